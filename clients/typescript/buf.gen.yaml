@@ -5,6 +5,7 @@ inputs:
     paths:
       - ../../proto/troupe/actor/v1/actor.proto
       - ../../proto/troupe/actor/v1/host.proto
+      - ../../proto/troupe/actor/v1/virtual.proto
       - ../../proto/troupe/kv/v1/coordination.proto
       - ../../proto/troupe/kv/v1/kv.proto
       - ../../proto/troupe/messaging/v1

@@ -36,6 +36,7 @@ export interface Command {
   by: string;
   prefix: string | boolean;
   keys: string[];
+  writes: { key: string; value?: string; if_version?: string }[];
   from_key?: string;
   to_key?: string;
   reverse?: boolean;
@@ -55,6 +56,7 @@ export interface Command {
   schema_version: number;
   stall: boolean;
   extended?: boolean;
+  hooks?: boolean;
   concurrency?: number;
   turn_timeout_ms?: number;
   retry?: Partial<Record<RetryField, number>>;
@@ -68,7 +70,9 @@ export interface Command {
   group?: string;
   client?: string;
   reject: number;
-  max_messages: number;
+  max_messages?: number;
+  max_age_ms?: number;
+  max_bytes?: number;
   messages: { subject: string; data: string }[];
   consumer: string;
   filter: string;
@@ -132,13 +136,27 @@ function relay<T>(command: Command, events: AsyncIterable<T> & { close(): void }
   register(command, events, forward());
 }
 
+/** For a generator that a signal ends. */
+function iterate<T>(command: Command, start: (signal: AbortSignal) => AsyncIterable<T>, convert: (event: T) => object) {
+  const controller = new AbortController();
+  const forward = async () => {
+    for await (const event of start(controller.signal)) emit(command, convert(event));
+  };
+  const ended = forward();
+  const close = async () => {
+    controller.abort();
+    await ended.catch(() => undefined);
+  };
+  register(command, { close }, ended);
+}
+
 function known<K, V>(map: Map<K, V>, key: K): V {
   const value = map.get(key);
   if (value === undefined) throw new Error(`the driver does not know ${String(key)}`);
   return value;
 }
 
-function conditionOf(c: Command): troupe.Condition | undefined {
+function conditionOf(c: Pick<Command, "if_version" | "if_absent">): troupe.Condition | undefined {
   if (c.if_version !== undefined) return { version: BigInt(c.if_version) };
   return c.if_absent ? { exists: false } : undefined;
 }
@@ -159,6 +177,7 @@ async function take(from: AsyncIterator<troupe.Entry, void>, count = Infinity) {
   return { entries };
 }
 
+const retentionOf = (c: Command) => ({ maxMessages: c.max_messages, maxAgeMs: c.max_age_ms, maxBytes: c.max_bytes });
 const stateOf = ({ version, value = null }: troupe.StateValue) => ({ version, value });
 
 const handlers: Record<string, Handler> = {
@@ -183,6 +202,30 @@ const handlers: Record<string, Handler> = {
     deleted: await client.kv.delete(decode(c.key), { ...options, if: conditionOf(c) }),
   }),
   increment: async (c, options) => ({ value: await client.kv.increment(decode(c.key), BigInt(c.by), options) }),
+  async batch_get(c, options) {
+    const results = await client.kv.batchGet(c.keys.map(decode), options);
+    return {
+      entries: results.map((each) =>
+        each.ok ? { found: !!each.entry, ...each.entry } : { error: describe(each.error) },
+      ),
+    };
+  },
+  async batch_write(c, options) {
+    const writes = c.writes.map((write): troupe.BatchWrite => {
+      const target = { key: decode(write.key), if: conditionOf(write) };
+      return write.value === undefined
+        ? { op: "delete", ...target }
+        : { op: "put", ...target, value: decode(write.value) };
+    });
+    const results = (await client.kv.batchWrite(writes, options)).map((each) => {
+      if (!each.ok) return { error: describe(each.error) };
+      return each.version === 0n ? { deleted: true } : { version: each.version };
+    });
+    return { results };
+  },
+  delete_range: async (c, options) => ({
+    deleted: String(await client.kv.deletePrefix(decode(c.prefix as string), options)),
+  }),
   list: (c, options) => take(client.kv.list(decode(c.prefix as string), { ...options, ...rangeOf(c) })),
   scan(c, options) {
     const scan = client.kv.scan(decode(c.prefix as string), { ...options, ...rangeOf(c), snapshot: c.snapshot });
@@ -213,10 +256,16 @@ const handlers: Record<string, Handler> = {
   revoke: (c, options) => known(leases, c.lease).revoke(options),
   async lock(c, options) {
     const lease = c.lease === undefined ? undefined : known(leases, c.lease);
-    const lock = await client.lock(c.name, { ...options, ttlMs: c.ttl_ms, lease });
+    const lock = await client.lock(c.name, { ...options, ttlMs: c.ttl_ms, lease, value: decode(c.value) });
     locks.set(c.name, lock);
     return { token: lock.token, key: lock.key };
   },
+  observe: (c, options) =>
+    iterate(
+      c,
+      (signal) => client.observe(c.name, { ...options, signal }),
+      (holder) => holder ?? { free: true },
+    ),
   async held(c) {
     const lock = known(locks, c.name);
     if (c.wait) await wait(c.timeout_ms, lock.signal);
@@ -260,8 +309,12 @@ const handlers: Record<string, Handler> = {
   drain: (c, options) => known(subscriptions, c.stream).drain(options),
 
   topic_create: async (c, options) => ({
-    created: await client.topic(c.topic).create({ ...options, maxMessages: c.max_messages }),
+    created: await client.topic(c.topic).create({ ...options, ...retentionOf(c) }),
   }),
+  async topic_update(c, options) {
+    const { maxMessages, maxAgeMs, maxBytes } = await client.topic(c.topic).update({ ...options, ...retentionOf(c) });
+    return { max_messages: Number(maxMessages), max_age_ms: maxAgeMs, max_bytes: Number(maxBytes) };
+  },
   topic_delete: async (c, options) => ({ deleted: await client.topic(c.topic).delete(options) }),
   async append(c, options) {
     const messages = c.messages.map(({ subject, data }) => ({ subject, data: decode(data) }));
@@ -270,19 +323,12 @@ const handlers: Record<string, Handler> = {
   fetch: (c, options) =>
     client.topic(c.topic).fetch({ ...options, consumer: c.consumer, filter: c.filter, waitMs: c.wait_ms }),
   commit: (c, options) => client.topic(c.topic).commit(c.consumer, BigInt(c.next), { ...options, rewind: c.rewind }),
-  consume(c) {
-    const controller = new AbortController();
-    const { signal } = controller;
-    const forward = async () => {
-      for await (const message of client.topic(c.topic).consume(c.consumer, { signal })) emit(c, message);
-    };
-    const ended = forward();
-    const close = async () => {
-      controller.abort();
-      await ended.catch(() => undefined);
-    };
-    register(c, { close }, ended);
-  },
+  consume: (c) =>
+    iterate(
+      c,
+      (signal) => client.topic(c.topic).consume(c.consumer, { signal }),
+      (message) => message,
+    ),
 
   async work(c, options) {
     const handler = async ({ data, attempt }: troupe.Task) => {

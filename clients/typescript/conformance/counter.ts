@@ -27,6 +27,12 @@ interface Onward {
   arg?: unknown;
 }
 
+interface Target {
+  to: string;
+  method: string;
+  arg?: unknown;
+}
+
 export interface Surroundings {
   emit(event: object): void;
   exit(): Promise<never>;
@@ -51,6 +57,20 @@ export function wait(ms: number, signal?: AbortSignal): Promise<void> {
 /** Throws something that is no Error, and cannot even be turned into a string. */
 export function abruptly(): never {
   throw Object.create(null);
+}
+
+function refuse(): never {
+  throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
+}
+
+function hooksOf(around: Surroundings) {
+  return {
+    onActivate({ actor, id }: troupe.HookContext<State>) {
+      around.emit({ step: "activated", actor });
+      if (id === "broken") refuse();
+    },
+    onPassivate: ({ actor }: troupe.HookContext<State>) => around.emit({ step: "passivated", actor }),
+  };
 }
 
 async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
@@ -88,7 +108,23 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
     get: (context: Context) => context.state.count,
     fail(context: Context, n: number) {
       context.state.count += n;
-      throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
+      refuse();
+    },
+    notify(context: Context, { to, n, fail }: { to: string; n: number; fail?: boolean }) {
+      context.tell(to, "add", n);
+      if (fail) refuse();
+    },
+    async relay(context: Context, { to, method, arg, idempotency_key }: Target & { idempotency_key?: string }) {
+      try {
+        return await context.ask(to, method, arg, { idempotencyKey: idempotency_key, timeoutMs: 30_000 });
+      } catch (error) {
+        around.emit({ step: "ask_failed", failure: describe(error) });
+        throw error;
+      }
+    },
+    passivate(context: Context) {
+      context.passivate();
+      return context.state.count;
     },
     run: (context: Context, steps?: Steps) => run(context, steps ?? {}, around),
     ...(command.extended && {
@@ -99,12 +135,11 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       },
     }),
   } as Record<string, troupe.ActorMethod<Context>>;
-  if (!command.durable) return troupe.virtualActor({ name, state, turnTimeoutMs, methods: common, readOnly: ["get"] });
+  const definition = { name, state, turnTimeoutMs, readOnly: ["get"], ...(command.hooks && hooksOf(around)) };
+  if (!command.durable) return troupe.virtualActor({ ...definition, methods: common });
   return troupe.durableActor<State, string>({
-    name,
-    state,
+    ...definition,
     schemaVersion: command.schema_version,
-    turnTimeoutMs,
     retry: retry && {
       maxAttempts: retry.max_attempts,
       maxDurationMs: retry.max_duration_ms,
@@ -124,8 +159,15 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
         context.state.count += n;
       },
       clear: (context: Durable) => context.deleteState(),
+      request(context: Durable, { to, method, arg, context: given }: Target & { context?: unknown }) {
+        context.request(to, method, arg, { replyTo: "replied", context: given });
+      },
+      replied({ sender, state }: Durable, { context, reply, error }: troupe.Outcome) {
+        around.emit({ step: "replied", sender, context, ...(error ? { failure: describe(error) } : { reply }) });
+        state.count++;
+      },
     },
-    readOnly: ["get"],
     internal: ["tick"],
+    replies: ["replied"],
   });
 }

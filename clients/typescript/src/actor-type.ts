@@ -1,37 +1,5 @@
-import type { HandlerContext } from "./handler-context.js";
-
-export interface ActorContext<State> extends HandlerContext {
-  /** Such as "account:42". */
-  readonly actor: string;
-  /** Change it in place, or replace it. */
-  state: State;
-  /** The actor that sent the message; empty for a client and a reminder. */
-  readonly sender: string;
-  /** The turn's ID: unique, and the same each time that its message is handled. Use it as an idempotency key. */
-  readonly messageId: string;
-  /** The wall clock of the node that owns the actor, in milliseconds since 1970. */
-  readonly timeMs: number;
-  /** Aborted when this instance ends, also after the turn: by passivation, a time limit or a lost connection. */
-  readonly signal: AbortSignal;
-}
-
-/** `atMs` counts from 1970. The default zone is UTC. */
-export type Schedule = { afterMs: number } | { atMs: number } | { everyMs: number } | { cron: string; zone?: string };
-
-/** The effects of a turn are committed with its state, and only if the handler returns. */
-export interface DurableContext<State> extends ActorContext<State> {
-  /** Grows with each commit of the actor, so it can serve as a fencing token. */
-  readonly version: bigint;
-  /** For a reminder's message: how many of its ticks were skipped. */
-  readonly missedTicks: bigint;
-  /** Sends a message to a durable actor, which handles it once. */
-  send(actor: string, method: string, argument?: unknown): void;
-  /** Replaces the reminder of the same name. */
-  remind(name: string, schedule: Schedule, method: string, argument?: unknown): void;
-  cancelReminder(name: string): void;
-  /** Deletes the stored state, and resets `state` to its initial value. */
-  deleteState(): void;
-}
+import type { ActorContext, DurableContext, HookContext } from "./actor-context.js";
+import type { TypedActorType } from "./typed-calls.js";
 
 /** Annotate the argument with the type that callers send. It is parsed JSON, and is not checked. */
 export type ActorMethod<Context> = (context: Context, argument: never) => unknown;
@@ -50,6 +18,10 @@ export interface ActorDefinition<State, Context, Name extends string> {
   idleTimeoutMs?: number;
   /** The time limit of one running handler. The default is 30 s; at most an hour. */
   turnTimeoutMs?: number;
+  /** Runs as a part of an instance's first turn. If it throws, that turn fails, and the next one tries again. */
+  onActivate?: (context: HookContext<NoInfer<State>>) => unknown;
+  /** Runs when an instance has ended and its handler has returned, but not after a crash. It has 5 s. */
+  onPassivate?: (context: HookContext<NoInfer<State>>) => unknown;
 }
 
 /** A queued message whose turn fails becomes a dead letter at either limit. With neither, it has 5 attempts. */
@@ -68,9 +40,11 @@ export interface RetryPolicy {
 
 export interface DurableDefinition<State, Name extends string> extends ActorDefinition<
   State,
-  DurableContext<State>,
+  DurableContext<State, NoInfer<Name>>,
   Name
 > {
+  /** Methods that get the `Outcome` of a request. They are internal. */
+  replies?: readonly NoInfer<Name>[];
   /** Stored with the state. The default is 1. */
   schemaVersion?: number;
   retry?: RetryPolicy;
@@ -81,14 +55,45 @@ export interface DurableDefinition<State, Name extends string> extends ActorDefi
 /** What Client.host takes. */
 export type ActorType = DurableDefinition<unknown, string> & { durable: boolean };
 
+/** The parts of a definition from which the types of calls are inferred. Where the result goes must not count. */
+interface Inferred<Type, Methods, Internal> {
+  name: Type;
+  methods: Methods;
+  internal?: readonly Internal[];
+}
+
 /** Defines actors whose state is JSON, and is stored in the cluster. */
-export function durableActor<State, Name extends string>(definition: DurableDefinition<State, Name>): ActorType {
+export function durableActor<
+  State,
+  Name extends string,
+  Methods = Record<Name, ActorMethod<never>>,
+  Internal extends string = string,
+  Type extends string = string,
+>(
+  definition: DurableDefinition<State, Name> & Inferred<Type, Methods, Internal> & { replies?: readonly Internal[] },
+): TypedActorType<{
+  type: NoInfer<Type>;
+  state: NoInfer<State>;
+  methods: NoInfer<Methods>;
+  internal: NoInfer<Internal>;
+}> {
   return { ...definition, durable: true } as ActorType;
 }
 
 /** Defines actors whose state is any value, and lasts until they are passivated or their host disconnects. */
-export function virtualActor<State, Name extends string>(
-  definition: ActorDefinition<State, ActorContext<State>, Name>,
-): ActorType {
+export function virtualActor<
+  State,
+  Name extends string,
+  Methods = Record<Name, ActorMethod<never>>,
+  Internal extends string = string,
+  Type extends string = string,
+>(
+  definition: ActorDefinition<State, ActorContext<State>, Name> & Inferred<Type, Methods, Internal>,
+): TypedActorType<{
+  type: NoInfer<Type>;
+  state: NoInfer<State>;
+  methods: NoInfer<Methods>;
+  internal: NoInfer<Internal>;
+}> {
   return { ...definition, durable: false } as ActorType;
 }

@@ -68,6 +68,16 @@ export class Caller {
     return timeoutMs;
   }
 
+  /** For several calls with one deadline: gives a function that returns the options for the next one. */
+  withinDeadline(options: CallOptions): () => CallOptions {
+    const deadline = performance.now() + this.timeoutOf(options);
+    return () => {
+      const timeoutMs = deadline - performance.now();
+      if (timeoutMs > 0) return { ...options, timeoutMs };
+      throw new TroupeError("DEADLINE_EXCEEDED", "the call did not finish in time; raise timeoutMs");
+    };
+  }
+
   /** Gives a controller that is aborted with `signal` or the client. Its user must abort it when it is done. */
   scope(signal?: AbortSignal): AbortController {
     if (this.lifetime.closed) throw new TroupeError("CANCELLED", "the client is closed; connect again");
@@ -109,17 +119,22 @@ export class Caller {
     return this.run(policy, options, (attempt) => unary(attempt, method, request, traceparent));
   }
 
-  /** Makes a call that carries a request ID, and so takes effect once. */
+  /** Makes a call that carries a request ID, and so takes effect once. An RpcError from `check` fails the attempt. */
   async write<I extends DescMessage, O extends DescMessage>(
     method: Method<I, O>,
     request: (requestId: RequestId, retry: boolean) => MessageInitShape<I>,
     options: CallOptions,
     policy: Policy = { kind: "write" },
+    check?: (response: MessageShape<O>) => void,
   ): Promise<MessageShape<O>> {
     const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
     const traceparent = this.traceparentOf(options);
     return this.ids.use((id) =>
-      this.run(policy, capped, (attempt) => unary(attempt, method, request(id, attempt.retry), traceparent)),
+      this.run(policy, capped, async (attempt) => {
+        const response = await unary(attempt, method, request(id, attempt.retry), traceparent);
+        check?.(response);
+        return response;
+      }),
     );
   }
 

@@ -1,4 +1,4 @@
-import { ActorRef } from "./actor-ref.js";
+import { ActorRef, type TypedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { Caller, type CallOptions, type Settings } from "./caller.js";
 import { DurableTopic } from "./durable-topic.js";
@@ -7,11 +7,14 @@ import { host, type HostOptions } from "./host.js";
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
 import { acquireLock, type Lock, type LockOptions } from "./lock.js";
+import { type LockHolder, observe } from "./observe.js";
 import { Publisher } from "./publisher.js";
 import { PubSub } from "./pubsub.js";
 import type { Service } from "./resuming-stream.js";
 import { StatePool } from "./state-pool.js";
 import type { Transport } from "./transport.js";
+import { type ActorApi, type ActorName, type ApiOf, joinName } from "./typed-calls.js";
+import type { NameOf, TypedActorType } from "./typed-calls.js";
 import { type Bytes, randomId } from "./values.js";
 import { WorkerPool } from "./worker-pool.js";
 
@@ -78,9 +81,26 @@ export class Client {
     return acquireLock(this.caller, name, false, options);
   }
 
+  /**
+   * Yields the holder of a lock, or undefined while it is free, and again whenever that has changed. A slow reader
+   * skips to the latest. The timeout applies to the first value. Then it outlasts outages, and ends with `signal`.
+   */
+  observe(name: Bytes, options: CallOptions = {}): AsyncGenerator<LockHolder | undefined, void> {
+    return observe(this.caller, name, options);
+  }
+
+  /** Calls are checked against the type: `actor(stock, "tea")`. */
+  actor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): TypedActorRef<Api>;
+  actor<Api extends ActorApi>(name: ActorName<Api>): TypedActorRef<Api>;
   /** `name` is that of an exposed actor, or the type and ID of a virtual one, such as "counter:42". */
-  actor(name: string): ActorRef {
-    return new ActorRef(this.caller, name);
+  actor(name: string): ActorRef;
+  /** Calls are checked without the definition's code: `actor<typeof stock>("stock:tea")`. */
+  actor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): TypedActorRef<ApiOf<Type>>;
+  // `ReturnType`, and a function that is passed on, see only the last signature.
+  // eslint-disable-next-line @typescript-eslint/unified-signatures
+  actor(name: string): ActorRef;
+  actor(type: ActorType | string, id?: string): unknown {
+    return new ActorRef(this.caller, joinName(type, id));
   }
 
   /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */

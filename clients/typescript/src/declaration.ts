@@ -24,7 +24,8 @@ function declareRetry(name: string, policy: RetryPolicy): MessageInitShape<typeo
 
 /** Checks a type's options, and gives them as a node takes them. */
 export function declare(type: ActorType): MessageInitShape<typeof HostRequest_TypeSchema> {
-  const { name, durable, schemaVersion, idleTimeoutMs, methods, retry, readOnly = [], internal = [] } = type;
+  const { name, durable, schemaVersion, idleTimeoutMs, methods, retry } = type;
+  const { readOnly = [], internal = [], replies = [] } = type;
   return {
     name,
     durable,
@@ -35,7 +36,7 @@ export function declare(type: ActorType): MessageInitShape<typeof HostRequest_Ty
     methods: Object.keys(methods).map((method) => ({
       name: method,
       readOnly: readOnly.includes(method),
-      internal: internal.includes(method),
+      internal: internal.includes(method) || replies.includes(method),
     })),
   };
 }

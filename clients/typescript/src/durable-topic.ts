@@ -1,6 +1,7 @@
 import type { Caller, CallOptions } from "./caller.js";
+import { requireVersion } from "./cluster-version.js";
 import { hasCode, UnknownOutcomeError } from "./errors.js";
-import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
+import { DurableTopicService, type TopicInfo as WireInfo } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 
 export interface StoredMessage {
@@ -47,8 +48,23 @@ export interface Fetched {
   cursor?: bigint;
 }
 
+/** The oldest messages are deleted at each of these limits, whether they were consumed or not. */
+export interface Retention {
+  /** 0 means the default, 1,000,000. */
+  maxMessages?: number;
+  /** At least a second. 0 means no limit, which is the default. */
+  maxAgeMs?: number;
+  /** For the messages' data and subjects together. 0 means no limit, which is the default. */
+  maxBytes?: number;
+}
+
 export interface TopicInfo {
   maxMessages: bigint;
+  /** 0 for no limit. */
+  maxAgeMs: number;
+  maxBytes: bigint;
+  /** The size of the kept messages. Absent while it is not known, as on release 0.3. */
+  bytes?: bigint;
   /** The oldest message that is kept, and the newest. */
   first: bigint;
   last: bigint;
@@ -63,6 +79,19 @@ interface Conditions {
 
 const rpc = DurableTopicService.method;
 const CONSUME_WAIT_MS = 20_000;
+const RETENTION_VERSION = 11;
+
+function encodeRetention(retention: Retention) {
+  const limit = (name: keyof Retention) => (retention[name] === undefined ? undefined : uint64(name, retention[name]));
+  return { maxMessages: limit("maxMessages"), maxAgeMs: limit("maxAgeMs"), maxBytes: limit("maxBytes") };
+}
+
+function infoOf(info: WireInfo): TopicInfo {
+  const { maxMessages, maxBytes, first, last } = info;
+  const consumers = info.consumers.map(({ name, next }) => ({ name, next }));
+  const size = info.bytes !== undefined && { bytes: info.bytes };
+  return { maxMessages, maxAgeMs: Number(info.maxAgeMs), maxBytes, ...size, first, last, consumers };
+}
 
 /** A replicated log with consumer cursors. */
 export class DurableTopic {
@@ -71,10 +100,20 @@ export class DurableTopic {
     readonly name: string,
   ) {}
 
-  /** Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default. */
-  async create(options: CallOptions & { maxMessages?: number } = {}): Promise<boolean> {
-    const request = { topic: this.name, maxMessages: uint64("maxMessages", options.maxMessages) };
+  /** Returns false, and changes nothing, if the topic exists. */
+  async create(options: CallOptions & Retention = {}): Promise<boolean> {
+    const request = { topic: this.name, ...encodeRetention(options) };
+    if (request.maxAgeMs || request.maxBytes) {
+      options = await requireVersion(this.caller, RETENTION_VERSION, "retention by age or bytes", options);
+    }
     return (await this.caller.write(rpc.createTopic, (requestId) => ({ ...request, requestId }), options)).created;
+  }
+
+  /** Changes the limits that are given, and deletes the messages beyond them. */
+  async update(options: CallOptions & Retention): Promise<TopicInfo> {
+    const request = { topic: this.name, ...encodeRetention(options) };
+    const remaining = await requireVersion(this.caller, RETENTION_VERSION, "updating a topic", options);
+    return infoOf(await this.caller.write(rpc.updateTopic, (requestId) => ({ ...request, requestId }), remaining));
   }
 
   /** Returns whether the topic existed. */
@@ -84,9 +123,7 @@ export class DurableTopic {
   }
 
   async describe(options: CallOptions = {}): Promise<TopicInfo> {
-    const info = await this.caller.call(rpc.describeTopic, { topic: this.name }, options);
-    const { maxMessages, first, last } = info;
-    return { maxMessages, first, last, consumers: info.consumers.map(({ name, next }) => ({ name, next })) };
+    return infoOf(await this.caller.call(rpc.describeTopic, { topic: this.name }, options));
   }
 
   /** Appends all messages or none, and returns the sequence number of the first. */

@@ -88,6 +88,10 @@ export function codeOf(number: number): Code {
   return CODES[number - 1] ?? "UNKNOWN";
 }
 
+export function codeNamed(name: unknown): Code {
+  return CODES.find((code) => code === name) ?? "UNKNOWN";
+}
+
 export function hasCode(error: unknown, ...codes: Code[]): boolean {
   return error instanceof TroupeError && !(error instanceof UnknownOutcomeError) && codes.includes(error.code);
 }

@@ -1,4 +1,4 @@
-// The transport for Node. Only it, grpc-channel.ts and credentials.ts may use Node's APIs.
+// The transport for Node. Only it, grpc-channel.ts, credentials.ts and the test kit may use Node's APIs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hostname } from "node:os";
 import { basename } from "node:path";
@@ -34,14 +34,21 @@ const REFRESH_AFTER_FAILURE_MS = 50;
 
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions = {}): Client {
+  return clientOver(transportsOf(options), options);
+}
+
+export function clientOver(transports: readonly Transport[], options: ClientOptions): Client {
   keepChainsIn(new AsyncLocalStorage());
+  return newClient(transports, options, processName());
+}
+
+export function transportsOf(options: ConnectOptions): Transport[] {
   const { endpoints = process.env.TROUPE_ENDPOINT || DEFAULT_ENDPOINT } = options;
   const given = options.endpoints === undefined ? withEnvironment(options) : options;
   const credentials = new Credentials(given, settingsOf(options).log);
-  const transports = listEndpoints(endpoints, options).map(
+  return listEndpoints(endpoints, options).map(
     (endpoint) => new GrpcTransport(addressOf(endpoint), credentials, options.tls?.serverName),
   );
-  return newClient(transports, options, processName());
 }
 
 function addressOf(endpoint: string): string {

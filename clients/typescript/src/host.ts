@@ -12,8 +12,9 @@ import {
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { type Instance, type Result, Run } from "./invocation.js";
 import type { Link } from "./link.js";
+import { PassivationHooks } from "./passivation-hooks.js";
 import type { Service } from "./resuming-stream.js";
-import { onAbort } from "./time.js";
+import { after, onAbort } from "./time.js";
 import type { Host } from "./turn.js";
 import { inRange } from "./values.js";
 import { serveWorker } from "./worker-service.js";
@@ -25,11 +26,18 @@ export interface HostOptions extends CallOptions {
   concurrency?: number;
 }
 
+interface Hosted extends Instance {
+  readonly type: ActorType;
+  readonly actor: string;
+  run?: Run;
+}
+
 /** One stream to a node. Instances end with it. */
 interface Session {
   link: Link<typeof HostRequestSchema, typeof HostResponseSchema>;
   acceptsPartialResults: boolean;
-  instances: Map<bigint, Instance & { run?: Run }>;
+  host: Host;
+  instances: Map<bigint, Hosted>;
   /** Its invocations that run or wait. */
   unfinished: number;
   /** What the node knows of the invocations of other streams. */
@@ -50,7 +58,8 @@ class Dispatcher {
   constructor(
     private readonly types: readonly ActorType[],
     private readonly concurrency: number,
-    private readonly host: Host,
+    private readonly host: Omit<Host, "acceptsRequests">,
+    private readonly hooks: PassivationHooks,
     private readonly onError: (error: unknown) => void,
   ) {}
 
@@ -59,8 +68,9 @@ class Dispatcher {
     return this.running + this.waiting.size;
   }
 
-  receive(link: Session["link"], { opened, acceptsPartialResults, passivated, invocations }: HostResponse): void {
-    if (opened) this.open(link, acceptsPartialResults);
+  receive(link: Session["link"], response: HostResponse): void {
+    const { opened, passivated, invocations } = response;
+    if (opened) this.open(link, response);
     const session = this.sessions.get(link);
     if (!session) return;
     for (const number of passivated) this.passivate(session, number);
@@ -74,17 +84,17 @@ class Dispatcher {
     link.send({ drain: true });
   }
 
-  private open(link: Session["link"], acceptsPartialResults: boolean): void {
+  private open(link: Session["link"], { acceptsPartialResults, acceptsRequests }: HostResponse): void {
     const instances: Session["instances"] = new Map();
     const { leftover = 0 } = link.firstRequest;
-    this.sessions.set(link, { link, acceptsPartialResults, instances, unfinished: 0, leftover, draining: false });
+    const host = { ...this.host, acceptsRequests };
+    this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, leftover, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);
       const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
-      for (const { run, controller } of instances.values()) {
-        if (run) this.waiting.delete(run);
-        run?.abandon(reason);
-        controller.abort(reason);
+      for (const instance of instances.values()) {
+        if (instance.run && this.waiting.delete(instance.run)) instance.run = undefined;
+        this.end(instance, reason);
       }
       instances.clear();
       this.reportLeftover();
@@ -92,26 +102,33 @@ class Dispatcher {
   }
 
   private passivate({ instances }: Session, number: bigint): void {
-    const { run, controller } = instances.get(number) ?? {};
+    const instance = instances.get(number);
+    if (!instance) return;
     instances.delete(number);
+    const { run } = instance;
     const cause = run ? "abandoned the turn, such as after its time limit" : "passivated the actor";
-    const reason = new TroupeError("CANCELLED", `the node ${cause}`);
-    run?.abandon(reason);
-    controller?.abort(reason);
+    this.end(instance, new TroupeError("CANCELLED", `the node ${cause}`));
     // This sends the result that the node waits for, without running a handler.
     if (run) this.waiting.get(run)?.();
   }
 
+  private end(instance: Hosted, reason: TroupeError): void {
+    instance.run?.abandon(reason);
+    instance.controller.abort(reason);
+    if (!instance.run) this.hooks.start(instance.type, instance.actor, instance);
+  }
+
   private invoke(session: Session, invocation: Invocation): void {
     const { link, instances } = session;
-    const type = this.types.find(({ name }) => invocation.actor.startsWith(`${name}:`));
-    if (!type) throw new TroupeError("INTERNAL", `the node sent a turn of ${invocation.actor}, which is not hosted`);
+    const { actor } = invocation;
+    const type = this.types.find(({ name }) => actor.startsWith(`${name}:`));
+    if (!type) throw new TroupeError("INTERNAL", `the node sent a turn of ${actor}, which is not hosted`);
     // A node that gave up on an invocation may reuse the number, but a handler still has that object.
     if (instances.get(invocation.instance)?.run) this.passivate(session, invocation.instance);
-    const instance = instances.get(invocation.instance) ?? { controller: new AbortController() };
+    const instance: Hosted = instances.get(invocation.instance) ?? { type, actor, controller: new AbortController() };
     instances.set(invocation.instance, instance);
 
-    const run = (instance.run = new Run(type, instance, invocation, this.host));
+    const run = (instance.run = new Run(type, instance, invocation, session.host));
     session.unfinished++;
     const send = (result: Result) => link.send({ results: [result] });
     const start = () => {
@@ -121,6 +138,7 @@ class Dispatcher {
         .run(session.acceptsPartialResults ? send : undefined)
         .finally(() => {
           instance.run = undefined;
+          if (instance.controller.signal.aborted) this.hooks.start(type, actor, instance);
           this.finish(session);
         })
         .then(send)
@@ -158,18 +176,32 @@ export async function host(
   const open = { types: types.map(declare), client: options.client ?? caller.settings.name, concurrency };
   const { log, onError } = caller.settings;
   const clientFor: Host["clientFor"] = (traceparent, chain) => clientOf(caller.withTrace(traceparent, chain));
-  const dispatcher = new Dispatcher(types, concurrency, { clientFor, log }, onError);
+  const hooks = new PassivationHooks({ clientFor, log });
+  const awaitPassivation = (actor: string) => hooks.awaitFor(actor);
+  const dispatcher = new Dispatcher(types, concurrency, { clientFor, log, awaitPassivation }, hooks, onError);
   const spec = {
     method: HostService.method.host,
     request: () => ({ open, leftover: dispatcher.unfinished }),
     isOpen: (response: HostResponse) => response.opened,
     logAs: `the host of ${types.map(({ name }) => name).join(", ")}`,
   };
-  return serveWorker(
+  const service = await serveWorker(
     caller,
     spec,
     options,
     ({ response, link }) => dispatcher.receive(link, response),
     (link) => dispatcher.drain(link),
   );
+  const closed = service.closed.finally(() => hooks.finished());
+  // The stream has told `onError`.
+  const settled = closed.catch(() => undefined);
+  return {
+    closed,
+    async close(options = {}) {
+      const cancelTimer = after(caller.timeoutOf(options), () => hooks.stopWaiting());
+      await service.close(options);
+      await settled;
+      cancelTimer();
+    },
+  };
 }

@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
+import { nodeTooOld } from "./cluster-version.js";
 import { handlerFailure, invalid, TroupeError } from "./errors.js";
 import {
   type Invocation,
@@ -20,6 +21,10 @@ export type Result = MessageInitShape<typeof InvocationResultSchema>;
 export interface Instance {
   /** Only for an actor that is not durable. */
   state?: unknown;
+  /** Only for a durable actor that has a passivation hook: its latest state. Empty for the initial one. */
+  stateJson?: string;
+  /** Its activation has succeeded, and its passivation hook has not started. */
+  active?: boolean;
   /** Aborted when the instance ends. */
   readonly controller: AbortController;
 }
@@ -58,10 +63,13 @@ function effectsOf(type: ActorType, method: string, turn: Turn, before: string) 
   const { sends, reminders, resetTo } = turn;
   const deleted = resetTo !== undefined;
   const changed = after !== (resetTo ?? before);
-  if (type.readOnly?.includes(method) && (changed || deleted || sends.length + reminders.length > 0)) {
-    throw new TroupeError("FAILED_PRECONDITION", `${method} has effects; remove it from readOnly`);
-  }
+  if (changed || deleted || sends.length + reminders.length > 0) checkMayHaveEffects(type, method);
   return { stateJson: changed ? after : "", deletesState: deleted && !changed, sends, reminders };
+}
+
+function checkMayHaveEffects(type: ActorType, method: string): void {
+  if (!type.readOnly?.includes(method)) return;
+  throw new TroupeError("FAILED_PRECONDITION", `${method} has effects; remove it from readOnly`);
 }
 
 function sizeOf(result: TurnResult): number {
@@ -97,7 +105,7 @@ export class Run {
    * would otherwise wait for a slow turn.
    */
   async run(sendEarly?: (result: Result) => void): Promise<Result> {
-    const { type, invocation } = this;
+    const { type, instance, invocation } = this;
     const { id } = invocation;
     if (this.abandoned) return { id, turns: [handlerFailure(this.abandoned)] };
     this.lastStart = performance.now() + ENOUGH_MS;
@@ -118,10 +126,13 @@ export class Run {
     const cancelTimer = sendEarly && invocation.turns.length > 1 ? after(ENOUGH_MS, timeUp) : undefined;
     for (const message of invocation.turns) {
       try {
+        if (type.onActivate && !instance.active) await this.activate(message);
+        instance.active = true;
         const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
         size += sizeOf(result);
         if (result.stateJson || result.deletesState) this.stateJson = result.stateJson ?? "";
         turns.push(result);
+        if (result.passivate) break;
       } catch (error) {
         const failure = this.failureOf(message, error);
         size += sizeOf(failure);
@@ -131,6 +142,7 @@ export class Run {
       if (size >= ENOUGH_RESULT_BYTES || performance.now() >= this.lastStart) break;
     }
     cancelTimer?.();
+    if (type.durable && type.onPassivate) instance.stateJson = this.stateJson;
     return { id, turns };
   }
 
@@ -140,11 +152,41 @@ export class Run {
     return failure;
   }
 
+  private async activate(message: Invocation_Turn): Promise<void> {
+    const { type, instance } = this;
+    await this.host.awaitPassivation(this.invocation.actor);
+    this.checkNotAbandoned();
+    const before = type.durable ? this.durableState() : undefined;
+    const turn = this.newTurn(message, before === undefined ? type.state() : fromJson(before, "state"));
+    await turn.activate();
+    if (before === undefined) instance.state = turn.state;
+    else if (stateAfter(turn, before) !== before) {
+      throw new TroupeError("FAILED_PRECONDITION", "onActivate has changed the state; do that in a method");
+    }
+    instance.active = true;
+    this.checkNotAbandoned();
+  }
+
+  private checkNotAbandoned(): void {
+    if (this.abandoned) throw this.abandoned;
+  }
+
+  /** Runs the handler, and gives the results that any actor may have. */
+  private async runHandler({ method }: Invocation_Turn, turn: Turn) {
+    const replyJson = await turn.run();
+    const { tells, sends, passivates } = turn;
+    if (tells.length > 0) checkMayHaveEffects(this.type, method);
+    if (!this.host.acceptsRequests && (passivates || tells.length > 0 || sends.some((send) => send.replyMethod))) {
+      nodeTooOld("request, tell and passivate", "UNIMPLEMENTED");
+    }
+    return { replyJson, tells, passivate: passivates };
+  }
+
   private async runVirtual(message: Invocation_Turn): Promise<TurnResult> {
     const { type, instance } = this;
     const turn = this.newTurn(message, "state" in instance ? instance.state : type.state());
     try {
-      return { replyJson: await turn.run() };
+      return await this.runHandler(message, turn);
     } finally {
       instance.state = turn.state;
     }
@@ -152,10 +194,13 @@ export class Run {
 
   // Each turn gets its own copy of the state, so a failed one leaves no trace.
   private async runDurable(message: Invocation_Turn): Promise<TurnResult> {
-    const before = (this.stateJson ||= toJson(this.type.state(), "state", "state"));
+    const before = this.durableState();
     const turn = this.newTurn(message, fromJson(before, "state"));
-    const replyJson = await turn.run();
-    return { replyJson, ...effectsOf(this.type, message.method, turn, before) };
+    return { ...(await this.runHandler(message, turn)), ...effectsOf(this.type, message.method, turn, before) };
+  }
+
+  private durableState(): string {
+    return (this.stateJson ||= toJson(this.type.state(), "state", "state"));
   }
 
   private newTurn(message: Invocation_Turn, state: unknown): Turn {

@@ -1,26 +1,17 @@
-import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
+import { create, equals } from "@bufbuild/protobuf";
 
+import { batchGet, type BatchGetResult, batchWrite, type BatchWrite, type BatchWriteResult } from "./batches.js";
+import { deletePrefix, type DeletePrefixOptions } from "./batches.js";
 import type { Caller, CallOptions } from "./caller.js";
-import { hasCode, invalid, TroupeError } from "./errors.js";
-import { type ConditionSchema, type KeyRange, KeyRangeSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import { nodeTooOld } from "./cluster-version.js";
+import { type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
+import { hasCode } from "./errors.js";
+import { type KeyRange, KeyRangeSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { scanBatches } from "./scan.js";
 import { encodeTxn, type Txn, type TxnResult } from "./txn.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 import { Watch, type WatchOptions } from "./watch.js";
 import { pages } from "./wire.js";
-
-export interface Entry {
-  key: Uint8Array;
-  value: Uint8Array;
-  /** Grows with each write of the key, and is never reused. */
-  version: bigint;
-  /** The time that the key has left; 0 if it has no TTL. */
-  ttlMs: number;
-  /** The lease that the key is attached to; 0n for none, and always in the result of `getMany`. */
-  lease: bigint;
-}
-
-export type Condition = { exists: boolean } | { version: bigint } | { value: Bytes };
 
 export interface DeleteOptions extends CallOptions {
   /** If it does not hold, the call fails with ConditionFailedError. */
@@ -51,31 +42,14 @@ export interface ScanOptions extends ListOptions {
 const rpc = KvService.method;
 const PAGE_SIZE = 1000;
 
-function encodeCondition(condition?: Condition): MessageInitShape<typeof ConditionSchema> | undefined {
-  if (condition === undefined) return undefined;
-  if ("exists" in condition) return { kind: { case: "exists", value: condition.exists } };
-  if ("version" in condition) return { kind: { case: "version", value: condition.version } };
-  return { kind: { case: "value", value: bytes("if.value", condition.value) } };
-}
-
 /** Gives undefined if it would change nothing, because older clusters refuse any range. */
 function encodeRange({ from = "", to = "", reverse = false }: ListOptions): KeyRange | undefined {
   const range = create(KeyRangeSchema, { fromKey: bytes("from", from), toKey: bytes("to", to), reverse });
   return range.fromKey.length > 0 || range.toKey.length > 0 || reverse ? range : undefined;
 }
 
-/** For a response that does not echo a field. Older nodes ignore those that they do not know. */
-function nodeTooOld(feature: string): never {
-  const remedy = "upgrade all nodes, and then run `troupe upgrade finalize`";
-  throw new TroupeError("FAILED_PRECONDITION", `the node is too old for ${feature}; ${remedy}`);
-}
-
 function checkRange(asked?: KeyRange, echoed?: KeyRange): void {
   if (asked && !(echoed && equals(KeyRangeSchema, asked, echoed))) nodeTooOld("key ranges and reverse order");
-}
-
-function entryOf(key: Uint8Array, stored: Pick<Entry, "value" | "version"> & { ttlMs: bigint; lease?: bigint }): Entry {
-  return { key, value: stored.value, version: stored.version, ttlMs: Number(stored.ttlMs), lease: stored.lease ?? 0n };
 }
 
 /** Keys and values. Reads are linearizable, and a write takes effect once however often it is retried. */
@@ -94,12 +68,25 @@ export class Kv {
 
   /** Reads 1 to 1,000 keys at one point in time. Returns an entry or undefined for each, in their order. */
   async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Entry | undefined)[]> {
-    const given: unknown = keys;
-    if (!Array.isArray(given)) invalid("keys must be an array of keys; use get for one");
-    const request = { keys: keys.map((key, i) => bytes(`keys[${i}]`, key)), atomic: true };
+    const request = { keys: encodeKeys(keys), atomic: true };
     const { results, atomic } = await this.caller.call(rpc.batchGet, request, options);
     if (!atomic) nodeTooOld("atomic reads");
     return request.keys.map((key, i) => (results[i]?.exists ? entryOf(key, results[i]) : undefined));
+  }
+
+  /** Reads 1 to 1,000 keys, each by itself and whatever their size. Returns a result for each, in their order. */
+  batchGet(keys: readonly Bytes[], options: CallOptions = {}): Promise<BatchGetResult[]> {
+    return batchGet(this.caller, keys, options);
+  }
+
+  /** Makes 1 to 1,000 writes with up to 2 MiB, each by itself. Returns a result for each, in their order. */
+  batchWrite(writes: readonly BatchWrite[], options: CallOptions = {}): Promise<BatchWriteResult[]> {
+    return batchWrite(this.caller, writes, options);
+  }
+
+  /** Deletes the keys that begin with the prefix, but not those written meanwhile, and returns their number. */
+  deletePrefix(prefix: Bytes, options: DeletePrefixOptions = {}): Promise<number> {
+    return deletePrefix(this.caller, prefix, options);
   }
 
   /** Returns the key's new version. */

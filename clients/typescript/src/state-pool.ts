@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
+import { requireVersion } from "./cluster-version.js";
 import { invalid, TroupeError } from "./errors.js";
 import {
   StatePoolService,
@@ -32,6 +33,8 @@ export interface StateWatch extends AsyncIterable<StateValue> {
 }
 
 const rpc = StatePoolService.method;
+const DEFAULT_QUOTA_BYTES = 512 << 10;
+const LARGE_POOLS_VERSION = 11;
 
 function copy(path: Path): string[] {
   // A string would be spread into its letters.
@@ -66,10 +69,13 @@ export class StatePool {
     readonly name: string,
   ) {}
 
-  /** Returns false, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB. */
+  /** Returns false, and changes nothing, if the pool exists. The quota is 512 KiB by default, and at most 64 MiB. */
   async create(initial: object = {}, options: CallOptions & { quotaBytes?: number } = {}): Promise<boolean> {
     const quotaBytes = uint64("quotaBytes", options.quotaBytes);
     const request = { pool: this.name, initialJson: toJson(initial, "initial", "pool"), quotaBytes };
+    if (quotaBytes > DEFAULT_QUOTA_BYTES) {
+      options = await requireVersion(this.caller, LARGE_POOLS_VERSION, "a quota above 512 KiB", options);
+    }
     return (await this.caller.write(rpc.createStatePool, (requestId) => ({ ...request, requestId }), options)).created;
   }
 
@@ -79,6 +85,7 @@ export class StatePool {
     return (await this.caller.write(rpc.deleteStatePool, (requestId) => ({ pool, requestId }), options)).deleted;
   }
 
+  /** Throws OUT_OF_RANGE if the value has more than 2 MiB. */
   async get(path: Path = [], options: CallOptions = {}): Promise<StateValue> {
     const { version, json } = await this.caller.call(rpc.getState, { pool: this.name, path: copy(path) }, options);
     return { version, value: fromJson(json) };
@@ -97,7 +104,10 @@ export class StatePool {
     return { version: updated.version, sums };
   }
 
-  /** Yields the value at the path, and again when it has changed. A slow reader skips to the latest value. */
+  /**
+   * Yields the value at the path, and again when it has changed. A slow reader skips to the latest value. The loop
+   * throws OUT_OF_RANGE once the value has more than 2 MiB.
+   */
   async watch(path: Path = [], options: CallOptions = {}): Promise<StateWatch> {
     const request = { pool: this.name, path: copy(path) };
     const spec = { method: rpc.watchState, request: () => request, isOpen: ({ version }: WireValue) => version !== 0n };

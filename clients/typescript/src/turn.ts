@@ -1,9 +1,12 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { ActorType, DurableContext, Schedule } from "./actor-type.js";
+import type { AskOptions, DurableContext, HookContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
+import { READ_ONLY } from "./actor-ref.js";
+import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
 import type { Client } from "./client.js";
-import { invalid, TroupeError } from "./errors.js";
+import { nodeTooOld } from "./cluster-version.js";
+import { codeNamed, invalid, TroupeError } from "./errors.js";
 import type {
   Invocation,
   Invocation_Turn,
@@ -11,18 +14,37 @@ import type {
   InvocationResult_SendSchema,
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { fromJson, toJson } from "./json.js";
+import type { OwnMethod } from "./typed-calls.js";
 import { uint64 } from "./values.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
+type Send = MessageInitShape<typeof InvocationResult_SendSchema>;
 
 export interface Host {
   clientFor: (traceparent: string | undefined, chain: CallChain) => Client;
   log: (message: string, error: unknown) => void;
+  /** As in HostResponse. */
+  acceptsRequests: boolean;
+  /** Waits a moment for the passivation hook of the actor's previous instance. */
+  awaitPassivation: (actor: string) => Promise<void>;
+}
+
+const nameOf = (method: string | OwnMethod<never>) => (typeof method === "object" ? method.name : method);
+
+export const idOf = (actor: string) => actor.slice(actor.indexOf(":") + 1);
+
+function outcomeOf(method: string, argument: unknown): Outcome {
+  const { context = null, reply, error } = (argument ?? {}) as Record<string, unknown>;
+  const { code, message } = (error ?? {}) as Record<string, unknown>;
+  if (typeof message === "string") return { context, error: new TroupeError(codeNamed(code), message) };
+  if (reply === undefined) invalid(`${method} is among the type's replies, so it takes only the outcome of a request`);
+  return { context, reply };
 }
 
 /** The context of one run of a handler, which collects its effects. */
 export class Turn implements DurableContext<unknown> {
   readonly actor: string;
+  readonly id: string;
   readonly sender: string;
   readonly messageId: string;
   readonly timeMs: number;
@@ -30,10 +52,12 @@ export class Turn implements DurableContext<unknown> {
   readonly missedTicks: bigint;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
-  readonly sends: MessageInitShape<typeof InvocationResult_SendSchema>[] = [];
+  readonly sends: Send[] = [];
+  readonly tells: Send[] = [];
   readonly reminders: Reminder[] = [];
   /** After `deleteState`: the initial state that it has made, which may differ each time. */
   resetTo?: string;
+  passivates = false;
   private readonly chain: CallChain;
 
   constructor(
@@ -48,6 +72,7 @@ export class Turn implements DurableContext<unknown> {
     this.traceparent = message.traceparent || undefined;
     this.tracestate = message.tracestate || undefined;
     this.actor = invocation.actor;
+    this.id = idOf(invocation.actor);
     this.timeMs = Number(invocation.timeMs);
     this.version = invocation.version;
     this.sender = message.sender;
@@ -63,13 +88,26 @@ export class Turn implements DurableContext<unknown> {
     this.chain.actors = [];
   }
 
+  /** Runs the activation hook, whose asks count as this turn's. */
+  async activate(): Promise<void> {
+    const { actor, id, state, signal, traceparent, tracestate, client } = this;
+    const context: HookContext<unknown> = { actor, id, state, signal, traceparent, tracestate, client };
+    try {
+      await withChain(this.chain, () => this.type.onActivate?.(context));
+      this.state = context.state;
+    } finally {
+      this.chain.actors = [];
+    }
+  }
+
   /** Runs the handler, and returns its reply as JSON. */
   async run(): Promise<string> {
     const { method, json } = this.message;
     const handler = Object.hasOwn(this.type.methods, method) ? this.type.methods[method] : undefined;
     if (!handler) throw new TroupeError("UNIMPLEMENTED", `this host has no method ${JSON.stringify(method)}`);
     try {
-      return toJson(await withChain(this.chain, () => handler(this, fromJson(json) as never)), "reply");
+      const argument = this.type.replies?.includes(method) ? outcomeOf(method, fromJson(json)) : fromJson(json);
+      return toJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
     } finally {
       this.chain.actors = [];
     }
@@ -79,10 +117,37 @@ export class Turn implements DurableContext<unknown> {
     this.sends.push({ actor, method, json: toJson(argument, "argument") });
   }
 
-  remind(name: string, schedule: Schedule, method: string, argument?: unknown): void {
+  request(actor: string, method: string, argument: unknown, options?: RequestOptions<string | OwnMethod<never>>): void {
+    const { name, durable, replies = [] } = this.type;
+    if (!durable) throw new TroupeError("FAILED_PRECONDITION", `${name} is not durable, so use ask instead of request`);
+    if (!options?.replyTo) invalid("a request needs the option replyTo; use send if no reply is needed");
+    const replyMethod = nameOf(options.replyTo);
+    if (!replies.includes(replyMethod)) invalid(`replyTo is ${replyMethod}; add it to the replies of ${name}`);
+    const contextJson = toJson(options.context, "context");
+    this.sends.push({ actor, method, json: toJson(argument, "argument"), replyMethod, contextJson });
+  }
+
+  tell(actor: string, method: string, argument?: unknown): void {
+    this.tells.push({ actor, method, json: toJson(argument, "argument") });
+  }
+
+  async ask<Reply>(actor: string, method: string, argument?: unknown, given: AskOptions = {}): Promise<Reply> {
+    const { idempotencyKey, timeoutMs } = given;
+    const readOnly = (this.type.durable || this.message.readOnly) && !idempotencyKey;
+    // An older node would miss a cycle, and make a change each time that this turn runs.
+    if (!this.host.acceptsRequests) nodeTooOld("context.ask", "UNIMPLEMENTED");
+    const options = { idempotencyKey, timeoutMs, signal: this.signal, [READ_ONLY]: readOnly };
+    return this.client.actor(actor).ask<Reply>(method, argument, options);
+  }
+
+  passivate(): void {
+    this.passivates = true;
+  }
+
+  remind(name: string, schedule: Schedule, method: string | OwnMethod<never>, argument?: unknown): void {
     const zone = "zone" in schedule ? schedule.zone : undefined;
     const json = toJson(argument, "argument");
-    this.reminders.push({ name, method, json, schedule: this.encodeSchedule(schedule), zone });
+    this.reminders.push({ name, method: nameOf(method), json, schedule: this.encodeSchedule(schedule), zone });
   }
 
   cancelReminder(name: string): void {

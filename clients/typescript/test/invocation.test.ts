@@ -3,7 +3,8 @@ import { mock, test } from "node:test";
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 
-import { durableActor, type DurableContext } from "../src/actor-type.js";
+import type { DurableContext } from "../src/actor-context.js";
+import { durableActor } from "../src/actor-type.js";
 import { newClient } from "../src/client.js";
 import { RetryLaterError, TroupeError } from "../src/errors.js";
 import { InvocationResultSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
@@ -36,7 +37,12 @@ const logged: unknown[] = [];
 mock.method(performance, "now", () => 0);
 
 async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = type) {
-  const host = { clientFor: () => newClient([new FakeNode()]), log: (_: string, error: unknown) => logged.push(error) };
+  const host = {
+    clientFor: () => newClient([new FakeNode()]),
+    log: (_: string, error: unknown) => logged.push(error),
+    acceptsRequests: true,
+    awaitPassivation: () => Promise.resolve(),
+  };
   const instance = { controller: new AbortController() };
   return create(InvocationResultSchema, await new Run(of, instance, create(InvocationSchema, invocation), host).run());
 }

@@ -1,0 +1,121 @@
+import type { ActorCallOptions } from "./actor-ref.js";
+import type { TroupeError } from "./errors.js";
+import type { HandlerContext } from "./handler-context.js";
+import type { ActorApi, ActorName, ArgumentOf, KnownName, MethodOf, OwnMethod } from "./typed-calls.js";
+import type { PublicMethodOf, ReceivedOrNull, ReplyOf, UntypedName, WithArgument } from "./typed-calls.js";
+
+/** What `onActivate` and `onPassivate` get. */
+export interface HookContext<State> extends HandlerContext {
+  /** Such as "account:42". */
+  readonly actor: string;
+  /** The part of `actor` after the first colon. */
+  readonly id: string;
+  /** Change it in place, or replace it. The hooks of a durable actor only read it. */
+  state: State;
+  /**
+   * Aborted when this instance ends, also after the turn: by passivation, a time limit or a lost connection. In
+   * `onPassivate`, when the hook's time is up.
+   */
+  readonly signal: AbortSignal;
+}
+
+export type AskOptions = Pick<ActorCallOptions, "idempotencyKey" | "timeoutMs">;
+
+export interface ActorContext<State> extends HookContext<State> {
+  /** The actor that sent the message; empty for a client and a reminder. */
+  readonly sender: string;
+  /** The turn's ID: unique, and the same each time that its message is handled. Use it as an idempotency key. */
+  readonly messageId: string;
+  /** The wall clock of the node that owns the actor, in milliseconds since 1970. */
+  readonly timeMs: number;
+
+  /**
+   * Waits for another actor's reply, and ends if the turn is cancelled. The ask is outside the turn's transaction. So
+   * in a turn that may run again, a durable actor's method must be read-only, unless the ask has an idempotency key.
+   */
+  ask<Api extends ActorApi, Method extends PublicMethodOf<Api>>(
+    actor: ActorName<Api>,
+    method: Method,
+    ...rest: WithArgument<ArgumentOf<Api, Method>, [options: AskOptions]>
+  ): Promise<ReplyOf<Api, Method>>;
+  ask<Reply = unknown>(actor: UntypedName, method: string, argument?: unknown, options?: AskOptions): Promise<Reply>;
+
+  /** Sends a message to any virtual actor once the turn has succeeded: at most once, and in no particular order. */
+  tell<Api extends ActorApi, Method extends MethodOf<Api>>(
+    actor: ActorName<Api>,
+    method: Method,
+    ...rest: WithArgument<ArgumentOf<Api, Method>>
+  ): void;
+  tell(actor: UntypedName, method: string, argument?: unknown): void;
+
+  /** Ends this instance once the turn has succeeded. The next message activates a new one. */
+  passivate(): void;
+}
+
+/** `atMs` counts from 1970. The default zone is UTC. */
+export type Schedule = { afterMs: number } | { atMs: number } | { everyMs: number } | { cron: string; zone?: string };
+
+/** What became of a request. `context` is the one that was given to it, or null. */
+export type Outcome<Reply = unknown, Context = unknown> =
+  { context: Context; reply: Reply; error?: undefined } | { context: Context; reply?: undefined; error: TroupeError };
+
+export interface RequestOptions<ReplyTo, Context = unknown> {
+  /** The method that gets the outcome. It must be among the type's `replies`. */
+  replyTo: ReplyTo;
+  /** Comes back in the outcome. At most 4 KiB as JSON. */
+  context?: Context;
+}
+
+type ReplyTo<Given extends string, Names extends string, Reply, Context> =
+  KnownName<Given, Names> | OwnMethod<NoInfer<Outcome<Reply, ReceivedOrNull<Context>>>>;
+
+/**
+ * The effects of a turn are committed with its state, and only if the handler returns. `Names` are the actor's own
+ * methods.
+ */
+export interface DurableContext<State, Names extends string = string> extends ActorContext<State> {
+  /** Grows with each commit of the actor, so it can serve as a fencing token. */
+  readonly version: bigint;
+  /** For a reminder's message: how many of its ticks were skipped. */
+  readonly missedTicks: bigint;
+
+  /** Sends a message to a durable actor, which handles it once. */
+  send<Api extends ActorApi, Method extends MethodOf<Api>>(
+    actor: ActorName<Api>,
+    method: Method,
+    ...rest: WithArgument<ArgumentOf<Api, Method>>
+  ): void;
+  send(actor: UntypedName, method: string, argument?: unknown): void;
+
+  /** Like `send`, but the reply or error comes back once, in a later turn. It never becomes a dead letter. */
+  request<Api extends ActorApi, Method extends MethodOf<Api>, Given extends string, Context = undefined>(
+    actor: ActorName<Api>,
+    method: Method,
+    argument: ArgumentOf<Api, Method>,
+    options: RequestOptions<ReplyTo<Given, Names, ReplyOf<Api, Method>, Context>, Context>,
+  ): void;
+  request<Given extends string, Context = undefined>(
+    actor: UntypedName,
+    method: string,
+    argument: unknown,
+    options: RequestOptions<ReplyTo<Given, Names, never, Context>, Context>,
+  ): void;
+
+  /** Replaces the reminder of the same name. */
+  remind<Argument>(
+    name: string,
+    schedule: Schedule,
+    method: OwnMethod<Argument>,
+    ...rest: WithArgument<NoInfer<Argument>>
+  ): void;
+  remind<Given extends string>(
+    name: string,
+    schedule: Schedule,
+    method: KnownName<Given, Names>,
+    argument?: unknown,
+  ): void;
+
+  cancelReminder(name: string): void;
+  /** Deletes the stored state, and resets `state` to its initial value. */
+  deleteState(): void;
+}

@@ -1,0 +1,22 @@
+import type { Caller, CallOptions } from "./caller.js";
+import { type Code, TroupeError } from "./errors.js";
+import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+
+/** Older nodes ignore the fields that they do not know, so a client has to notice that. */
+export function nodeTooOld(feature: string, code: Code = "FAILED_PRECONDITION"): never {
+  const remedy = "upgrade all nodes, and then run `troupe upgrade finalize`";
+  throw new TroupeError(code, `the node is too old for ${feature}; ${remedy}`);
+}
+
+/** For a write whose response would show too late that a field was ignored. Returns the options for that write. */
+export async function requireVersion(
+  caller: Caller,
+  version: number,
+  feature: string,
+  options: CallOptions,
+): Promise<CallOptions> {
+  const next = caller.withinDeadline(options);
+  const { clusterVersion } = await caller.call(KvService.method.getLimits, {}, options);
+  if (clusterVersion < version) nodeTooOld(`${feature}, which needs cluster version ${version}`);
+  return next();
+}

@@ -1,0 +1,37 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+
+import { invalid } from "./errors.js";
+import type { ConditionSchema } from "./gen/troupe/kv/v1/kv_pb.js";
+import { type Bytes, bytes } from "./values.js";
+
+export interface Entry {
+  key: Uint8Array;
+  value: Uint8Array;
+  /** Grows with each write of the key, and is never reused. */
+  version: bigint;
+  /** The time that the key has left; 0 if it has no TTL. */
+  ttlMs: number;
+  /** The lease that the key is attached to; 0n for none, and always in the results of `getMany` and `batchGet`. */
+  lease: bigint;
+}
+
+export type Condition = { exists: boolean } | { version: bigint } | { value: Bytes };
+
+type Stored = Pick<Entry, "value" | "version"> & { ttlMs: bigint; lease?: bigint };
+
+export function encodeCondition(condition?: Condition): MessageInitShape<typeof ConditionSchema> | undefined {
+  if (condition === undefined) return undefined;
+  if ("exists" in condition) return { kind: { case: "exists", value: condition.exists } };
+  if ("version" in condition) return { kind: { case: "version", value: condition.version } };
+  return { kind: { case: "value", value: bytes("if.value", condition.value) } };
+}
+
+export function entryOf(key: Uint8Array, stored: Stored): Entry {
+  return { key, value: stored.value, version: stored.version, ttlMs: Number(stored.ttlMs), lease: stored.lease ?? 0n };
+}
+
+export function encodeKeys(keys: readonly Bytes[]): Uint8Array[] {
+  const given: unknown = keys;
+  if (!Array.isArray(given)) invalid("keys must be an array of keys; use get for one");
+  return keys.map((key, i) => bytes(`keys[${i}]`, key));
+}

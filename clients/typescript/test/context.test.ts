@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+import { format } from "node:util";
+
+import { durableActor, type DurableDefinition, type TroupeError } from "../src/api.js";
+import { accepting, connectTo, settle, until } from "./fake-socket.js";
+
+type Definition = Omit<DurableDefinition<{ n: number }, string>, "name" | "state">;
+
+/** Hosts a durable type on a node that answers no call, and ends the stream at a drain. */
+async function start(t: TestContext, definition: Definition, accepts_requests = true) {
+  const node = accepting(({ id, method, message }, socket) => {
+    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true, accepts_requests } });
+    if ((message as { drain?: boolean } | undefined)?.drain) socket.reply({ id, status: {} });
+  });
+  const { client, socket } = connectTo(t, [node]);
+  const logged: string[] = [];
+  t.mock.method(console, "error", (...values: unknown[]) => logged.push(format(...values)));
+  const host = await client.host([durableActor({ name: "a", state: () => ({ n: 0 }), ...definition })]);
+  const reply = async (message: object) => {
+    socket().reply({ id: 1, message });
+    await settle();
+  };
+  const invoke = (instance: number, ...methods: string[]) => {
+    const turns = methods.map((method) => ({ method, message_id: "m" }));
+    return reply({ invocations: [{ id: instance, instance, actor: "a:1", turns }] });
+  };
+  type Sent = { results?: { turns: { code?: number; error?: string }[] }[] } | undefined;
+  const turns = () => socket().frames.flatMap(({ message }) => (message as Sent)?.results?.[0]?.turns ?? []);
+  return { host, logged, reply, invoke, turns };
+}
+
+test("on a node of release 0.3, what it would ignore fails the turn", async (t) => {
+  const methods: Definition["methods"] = {
+    request: (context) => context.request("a:2", "m", 1, { replyTo: "replied" }),
+    tell: (context) => context.tell("a:2", "m"),
+    ask: (context) => context.ask("a:2", "m"),
+    passivate: (context) => context.passivate(),
+    send: (context) => context.send("a:2", "m"),
+  };
+  const { invoke, turns } = await start(t, { methods: { ...methods, replied: () => 0 }, replies: ["replied"] }, false);
+  for (const [i, method] of Object.keys(methods).entries()) await invoke(i + 1, method);
+  assert.deepEqual(
+    turns().map(({ code }) => code),
+    [12, 12, 12, 12, undefined],
+  );
+});
+
+test("mistakes in a handler or hook name their remedy", async (t) => {
+  let hookWrites = true;
+  const { invoke, turns } = await start(t, {
+    onActivate: ({ state }) => hookWrites && state.n++,
+    methods: {
+      request: (context) => context.request("a:2", "m", 1, { replyTo: "request" }),
+      tell: (context) => context.tell("a:2", "m"),
+    },
+    readOnly: ["tell"],
+  });
+  await invoke(1, "request");
+  hookWrites = false;
+  await invoke(1, "request");
+  await invoke(1, "tell");
+  const errors = turns().map(({ error }) => error);
+  assert.match(errors.join("\n"), /do that in a method\n.*add it to the replies of a\n.*remove it from readOnly/);
+});
+
+test("a handler's exception is logged with its stack trace", async (t) => {
+  const faultyHandler = () => assert.fail(new TypeError("a bug"));
+  const { invoke, logged } = await start(t, { methods: { m: faultyHandler } });
+  await invoke(1, "m");
+  assert.match(logged.join(), /m of a:1 failed TypeError: a bug\n +at .*faultyHandler/);
+});
+
+test("no turn follows one that passivates", async (t) => {
+  t.mock.method(performance, "now", () => 0);
+  const { invoke, turns } = await start(t, { methods: { m: (context) => context.passivate() } });
+  await invoke(1, "m", "m");
+  assert.deepEqual(turns(), [{ passivate: true }]);
+});
+
+test("a cancelled turn's ask ends, and the passivation hook waits for its handler", async (t) => {
+  const steps: string[] = [];
+  let finish = (): void => undefined;
+  const { invoke, reply } = await start(t, {
+    onPassivate: () => steps.push("passivated"),
+    methods: {
+      async m(context) {
+        await context.ask("a:2", "m").catch((error: unknown) => steps.push((error as TroupeError).code));
+        await new Promise<void>((resolve) => (finish = resolve));
+      },
+    },
+  });
+  await invoke(1, "m");
+  await reply({ passivated: [1] });
+  assert.deepEqual(steps, ["CANCELLED"]);
+  finish();
+  await settle();
+  assert.deepEqual(steps, ["CANCELLED", "passivated"]);
+});
+
+test("a passivation hook that hangs holds up neither the actor nor the drain", async (t) => {
+  const signals: AbortSignal[] = [];
+  const { host, invoke, reply, turns } = await start(t, {
+    onActivate: () => undefined,
+    onPassivate: ({ signal }) => new Promise(() => signals.push(signal)),
+    methods: { m: () => 0 },
+  });
+  await invoke(1, "m");
+  await reply({ passivated: [1] });
+  await invoke(2, "m");
+  await until(() => turns().length === 2);
+  await host.close({ timeoutMs: 50 });
+  assert.deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [true, true],
+  );
+});

@@ -1,0 +1,223 @@
+import { setImmediate } from "node:timers/promises";
+
+import type { HostRequest_Type, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
+import { CallFailure, handlerError } from "./call-failure.js";
+import { fits, Inbox, type Message, type Queued } from "./memory-inbox.js";
+import { changeReminders, type StoredReminder } from "./memory-reminders.js";
+import type { MemoryWorker } from "./memory-worker.js";
+import { checkTurn, type Declarations, methodOf, typeOf } from "./node-rules.js";
+
+/** What an actor needs of its node. */
+export interface Surroundings {
+  readonly nowMs: number;
+  readonly declarations: Declarations;
+  workerOf(type: string): MemoryWorker | undefined;
+  /** Called after each turn, with that turn if it has committed. */
+  onTurn(actor: MemoryActor, committed?: InvocationResult_Turn): void;
+}
+
+export interface Ask extends Message {
+  messageId: string;
+  idempotencyKey: string;
+  callers: string[];
+  readOnly: boolean;
+  traceparent?: string;
+  answer(result: Answer): void;
+}
+
+/** A reply as JSON, or an error. */
+export type Answer = string | CallFailure;
+type Attempt = { answer: Answer; retryAfterMs?: number; turn?: InvocationResult_Turn };
+
+const DEFAULT_IDLE_MS = 120_000;
+const DEFAULT_TURN_MS = 30_000;
+const RECEIPT_MS = 24 * 3_600_000;
+
+/** One actor as its owner sees it. It runs one turn at a time, in the background. See durable/actors/turn_runner.cc. */
+export class MemoryActor {
+  stateJson = "";
+  schemaVersion = 0;
+  version = 0n;
+  readonly inbox = new Inbox();
+  outbox: (Message & { actor: string })[] = [];
+  reminders = new Map<string, StoredReminder>();
+  /** The first may be running. */
+  readonly asks = new Map<Ask, { afterInbox: number }>();
+  busy = false;
+  private readonly receipts = new Map<string, { call: string; answer: Answer; expiresMs: number }>();
+  private instance?: { worker: MemoryWorker; number: bigint; usedMs: number };
+  private suspended?: { worker: MemoryWorker; failure: CallFailure };
+
+  constructor(
+    readonly name: string,
+    private readonly node: Surroundings,
+  ) {}
+
+  get type(): HostRequest_Type {
+    return typeOf(this.name, this.node.declarations);
+  }
+
+  /** When the clock next makes something happen. */
+  get dueMs(): number {
+    const times = [...this.reminders.values()].map(({ dueMs }) => dueMs);
+    times.push(this.inbox.status.retryMs, this.idleAtMs());
+    return Math.min(...times.filter((time) => time > this.node.nowMs));
+  }
+
+  /** Gives the first result of a call with this key. */
+  receiptOf(key: string, call: string): Answer | undefined {
+    const receipt = this.receipts.get(key);
+    if (!receipt || receipt.expiresMs < this.node.nowMs) return undefined;
+    if (receipt.call === call) return receipt.answer;
+    const remedy = "use a new one for each distinct call";
+    return new CallFailure("DUPLICATE", `${this.name} has had another message with this idempotency key: ${remedy}`);
+  }
+
+  storeReceipt(key: string, call: string, answer: Answer): void {
+    if (key !== "") this.receipts.set(key, { call, answer, expiresMs: this.node.nowMs + RECEIPT_MS });
+  }
+
+  /** Does all that is due. */
+  wake(): void {
+    if (this.busy) return;
+    this.busy = true;
+    void this.work();
+  }
+
+  private async work(): Promise<void> {
+    if (this.idleAtMs() <= this.node.nowMs) this.passivate();
+    for (;;) {
+      // Actors that send to each other without end must not starve the timers.
+      await setImmediate();
+      this.fireReminders();
+      const worker = this.node.workerOf(this.type.name);
+      const refusal = this.suspended && this.suspended.worker === worker ? this.suspended.failure : undefined;
+      const [ask, { afterInbox = Infinity } = {}] = this.asks.entries().next().value ?? [];
+      const queued = this.inbox.status.retryMs <= this.node.nowMs ? this.inbox.messages[0] : undefined;
+      if (worker && !refusal && queued && queued.sequence <= afterInbox) await this.runQueued(worker, queued);
+      else if (!ask) break;
+      else if (worker && !refusal) await this.runAsk(worker, ask);
+      else ask.answer(refusal ?? new CallFailure("HOST_UNAVAILABLE", `no live node hosts the type of ${this.name}`));
+    }
+    this.busy = false;
+  }
+
+  private async runAsk(worker: MemoryWorker, ask: Ask): Promise<void> {
+    const call = JSON.stringify(["ask", ask.method, ask.json]);
+    const receipt = this.receiptOf(ask.idempotencyKey, call);
+    if (receipt !== undefined) {
+      ask.answer(receipt);
+      return;
+    }
+    const attempt = await this.attempt(worker, ask);
+    if (!attempt) return;
+    const { answer, turn } = attempt;
+    const decided = typeof answer === "string" || (answer.delivery === "DELIVERED" && answer.final);
+    const readOnly = this.type.methods.some(({ name, readOnly }) => name === ask.method && readOnly);
+    if (decided && !readOnly) this.storeReceipt(ask.idempotencyKey, call, answer);
+    ask.answer(answer);
+    this.node.onTurn(this, turn);
+  }
+
+  private async runQueued(worker: MemoryWorker, message: Queued): Promise<void> {
+    const attempt = await this.attempt(worker, { ...message, messageId: `${this.name}#${message.sequence}` });
+    if (!attempt) return;
+    const { answer, retryAfterMs = 0, turn } = attempt;
+    const { durable, retry } = this.type;
+    const failed = durable && typeof answer !== "string";
+    if (failed && !this.inbox.onFailure(message, answer, retryAfterMs, retry, this.node.nowMs)) return;
+    this.inbox.remove((each) => each === message);
+    if (message.sender && message.replyMethod) {
+      const outcome =
+        typeof answer === "string"
+          ? `"reply":${answer}`
+          : `"error":${JSON.stringify({ code: answer.code, message: answer.text })}`;
+      const json = `{"context":${message.contextJson || "null"},${outcome}}`;
+      this.outbox.push({ actor: message.sender, method: message.replyMethod, json });
+    }
+    this.node.onTurn(this, turn);
+  }
+
+  /** Runs a turn, and commits it. Gives undefined if the message must wait for another worker. */
+  private async attempt(worker: MemoryWorker, message: Message & Partial<Ask>): Promise<Attempt | undefined> {
+    const { name, type, node } = this;
+    const { method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent } = message;
+    let retryAfterMs;
+    try {
+      const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
+      if (readOnly && type.durable && !declared.readOnly) throw this.nestedChange(callers?.at(-1));
+      if (this.instance?.worker !== worker) this.passivate();
+      const instance = (this.instance ??= { worker, number: worker.newInstance(), usedMs: 0 });
+      instance.usedMs = node.nowMs;
+      const { stateJson, schemaVersion, version } = this;
+      const turns = [{ method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent }];
+      const timeMs = BigInt(node.nowMs);
+      const limitMs = type.turnTimeoutMs || DEFAULT_TURN_MS;
+      const invocation = { actor: name, instance: instance.number, stateJson, schemaVersion, version, timeMs, turns };
+      const result = await worker.invoke(invocation, limitMs);
+      const turn = typeof result === "string" ? undefined : result.turns[0];
+      if (!turn) this.passivate();
+      if (result === "timeout") throw handlerError("DEADLINE_EXCEEDED", `the handler took longer than ${limitMs} ms`);
+      if (result === "disconnected") {
+        if (type.durable) return undefined;
+        throw new CallFailure("CONNECTION_LOST", `the worker that hosts ${name} has disconnected`, "MAYBE_DELIVERED");
+      }
+      if (!turn) {
+        const text = `${name} is suspended until a program runs that can read its data: ${result.stateError}`;
+        this.suspended = { worker, failure: new CallFailure("SUSPENDED", text) };
+        return undefined;
+      }
+      retryAfterMs = turn.retryAfterMs;
+      const stored = !declared.readOnly || !message.answer;
+      checkTurn(name, turn, stored, node.declarations);
+      if (type.durable && stored) this.commit(turn, Number(timeMs));
+      if (turn.passivate) this.passivate();
+      return { answer: turn.replyJson || "null", turn };
+    } catch (error) {
+      if (!(error instanceof CallFailure)) throw error;
+      return { answer: error, retryAfterMs };
+    }
+  }
+
+  private nestedChange(caller = "a handler"): CallFailure {
+    const remedy = "use send or request, give an idempotency key, or make the method read-only";
+    const text = `${caller} asks ${this.name} for a change from a turn that may run again: ${remedy}`;
+    return new CallFailure("APPLICATION", text, "NOT_DELIVERED", "FAILED_PRECONDITION");
+  }
+
+  private commit(turn: InvocationResult_Turn, timeMs: number): void {
+    if (!fits([...this.outbox, ...turn.sends]))
+      throw new CallFailure("MAILBOX_FULL", `the outbox of ${this.name} is full: retry later`);
+    this.reminders = changeReminders(this.name, this.reminders, turn.reminders, timeMs);
+    this.inbox.remove(({ reminder }) => turn.reminders.some(({ name }) => name === reminder));
+    this.outbox.push(...turn.sends);
+    if (turn.stateJson !== "" || turn.deletesState) {
+      this.stateJson = turn.stateJson;
+      this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
+    }
+    this.version++;
+  }
+
+  private fireReminders(): void {
+    const { nowMs } = this.node;
+    for (const [name, reminder] of this.reminders) {
+      if (reminder.dueMs > nowMs) continue;
+      for (; reminder.dueMs <= nowMs; reminder.missedTicks++)
+        reminder.dueMs = reminder.next?.(reminder.dueMs) ?? Infinity;
+      if (!reminder.next) this.reminders.delete(name);
+      else if (this.inbox.messages.some((message) => message.reminder === name)) continue;
+      const { method, json } = reminder.set;
+      this.inbox.push({ method, json, reminder: name, missedTicks: BigInt(reminder.missedTicks - 1) });
+      reminder.missedTicks = 0;
+    }
+  }
+
+  private idleAtMs(): number {
+    return this.instance ? this.instance.usedMs + (this.type.idleTimeoutMs || DEFAULT_IDLE_MS) : Infinity;
+  }
+
+  private passivate(): void {
+    this.instance?.worker.respond({ passivated: [this.instance.number] });
+    this.instance = undefined;
+  }
+}

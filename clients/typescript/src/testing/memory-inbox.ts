@@ -1,0 +1,88 @@
+import type { RetryPolicy } from "../gen/troupe/actor/v1/host_pb.js";
+import type { CallFailure } from "./call-failure.js";
+import { bytesOf, LIMITS, retryPauseMs } from "./node-rules.js";
+
+export interface Message {
+  method: string;
+  json: string;
+  sender?: string;
+  reminder?: string;
+  missedTicks?: bigint;
+  /** Only for a request. */
+  replyMethod?: string;
+  contextJson?: string;
+}
+
+export type Queued = Message & { sequence: number };
+
+const MAX_STALLS = 600;
+const STALL_PAUSE_MS = 1000;
+const MIN_DEFERRAL_MS = 100;
+const WAIT_FOR_HANDLER_MS = 3_600_000;
+const DEAD_LETTERS_FULL_PAUSE_MS = 30_000;
+
+export function fits(queue: readonly Message[]): boolean {
+  return queue.length <= LIMITS.queueMessages && bytesOf(...queue.map(({ json }) => json)) <= LIMITS.queueBytes;
+}
+
+const fresh = () => ({ failures: 0, stalls: 0, sinceMs: NaN, retryMs: -Infinity, error: "", lacksHandler: false });
+
+/** The queued messages of an actor, and what becomes of those that fail. See durable/actors/inbox.cc. */
+export class Inbox {
+  messages: Queued[] = [];
+  deadLetters: (Queued & { error: string })[] = [];
+  last = 0;
+  /** About the first message. */
+  status = fresh();
+
+  get full(): boolean {
+    return !fits([...this.messages, { method: "", json: "" }]);
+  }
+
+  push(message: Message): void {
+    this.messages.push({ ...message, sequence: ++this.last });
+  }
+
+  remove(matches: (message: Queued) => boolean): void {
+    const first = this.messages[0];
+    this.messages = this.messages.filter((message) => !matches(message));
+    if (this.messages[0] !== first) this.status = fresh();
+  }
+
+  /** A new worker may have the method that the first message waits for. */
+  onWorker(): void {
+    if (this.status.lacksHandler) this.status = fresh();
+  }
+
+  /** Pauses the inbox, or returns true if the first message is given up. */
+  onFailure(
+    message: Queued,
+    failure: CallFailure,
+    retryAfterMs: number,
+    policy: RetryPolicy | undefined,
+    nowMs: number,
+  ) {
+    const { status } = this;
+    status.error = failure.text;
+    let pauseMs: number | undefined;
+    if (retryAfterMs > 0) {
+      status.sinceMs = NaN;
+      pauseMs = Math.max(retryAfterMs, MIN_DEFERRAL_MS);
+    } else if (failure.why === "UNKNOWN_ACTOR" || failure.why === "MAILBOX_FULL") {
+      if (++status.stalls < MAX_STALLS) pauseMs = STALL_PAUSE_MS;
+    } else if (failure.why === "UNKNOWN_MESSAGE" && !message.replyMethod) {
+      if (!status.lacksHandler) pauseMs = WAIT_FOR_HANDLER_MS;
+      status.lacksHandler = true;
+    } else if (!(message.replyMethod && failure.final)) {
+      if (Number.isNaN(status.sinceMs)) status.sinceMs = nowMs;
+      const applies = failure.why === "UNKNOWN_MESSAGE" ? undefined : policy;
+      pauseMs = retryPauseMs(applies, ++status.failures, nowMs - status.sinceMs);
+    }
+    if (pauseMs === undefined && !message.replyMethod) {
+      if (this.deadLetters.length >= LIMITS.deadLetters) pauseMs = DEAD_LETTERS_FULL_PAUSE_MS;
+      else this.deadLetters.push({ ...message, error: failure.text });
+    }
+    if (pauseMs !== undefined) status.retryMs = nowMs + pauseMs;
+    return pauseMs === undefined;
+  }
+}

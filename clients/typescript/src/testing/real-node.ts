@@ -1,0 +1,182 @@
+// The second level: a real node, whose traffic with the kit's client and worker shows what the actors do.
+import { setTimeout } from "node:timers/promises";
+
+import { type DescMethod, fromBinary } from "@bufbuild/protobuf";
+
+import { Caller } from "../caller.js";
+import { settingsOf } from "../client.js";
+import { ActorService, CallSchema } from "../gen/troupe/actor/v1/actor_pb.js";
+import { type HostRequest_Type, HostRequestSchema, HostResponseSchema } from "../gen/troupe/actor/v1/host_pb.js";
+import { HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
+import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
+import { transportsOf } from "../grpc.js";
+import { onAbort } from "../time.js";
+import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "../transport.js";
+import { type Backend, sentBy, type SentMessage } from "./backend.js";
+import { CallFailure } from "./call-failure.js";
+import type { NodeProcess } from "./node-process.js";
+import { checkTurn, typeNameOf } from "./node-rules.js";
+
+/** A tell that no inbox shows yet, or ever. */
+interface Expected {
+  actor: string;
+  method: string;
+  sender: string;
+  untilMs: number;
+}
+
+// After this time, a tell counts as lost or as waiting in an inbox.
+const TELL_MS = 2000;
+const POLL_MS = 10;
+const MAX_STEP_MS = 60_000;
+
+export class RealNode implements Backend, Transport {
+  readonly transport = this;
+  readonly endpoint: string;
+  readonly sent: SentMessage[] = [];
+  private readonly inner: Transport;
+  private readonly caller: Caller;
+  private readonly declarations = new Map<string, HostRequest_Type>();
+  private readonly actors = new Set<string>();
+  private readonly running = new Set<{ actor: string; instance: bigint }>();
+  private expected: Expected[] = [];
+  private results = 0;
+
+  constructor(private readonly process: NodeProcess) {
+    this.endpoint = process.endpoint;
+    [this.inner] = transportsOf({ endpoints: this.endpoint }) as [Transport];
+    this.caller = new Caller([this.inner], settingsOf({}));
+  }
+
+  get nowMs(): number {
+    return Date.now();
+  }
+
+  async busyActors(): Promise<string[]> {
+    const { results } = this;
+    // The outcome of a request may move from an actor that is not yet described to one that is, so look twice.
+    const busy = [...(await this.withMessages()), ...(await this.withMessages())];
+    this.expected = this.expected.filter(({ untilMs }) => untilMs > performance.now());
+    busy.push(...[...this.running, ...this.expected].map(({ actor }) => actor));
+    if (this.results !== results && busy.length === 0) return this.busyActors();
+    if (busy.length > 0) await setTimeout(POLL_MS);
+    return [...new Set(busy)];
+  }
+
+  step(untilMs: number): Promise<void> {
+    return setTimeout(Math.min(Math.max(untilMs - this.nowMs, 0), MAX_STEP_MS));
+  }
+
+  stop(): Promise<void> {
+    return this.process.stop();
+  }
+
+  ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    return this.inner.ready(timeoutMs, signal);
+  }
+
+  async unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
+    if (method.input !== CallSchema) return this.inner.unary(method, request, options);
+    const { actor, message } = fromBinary(CallSchema, request);
+    const isTell = method === ActorService.method.tell;
+    const tell = isTell && this.isDurable(actor) === false && this.expect(actor, message, "");
+    try {
+      const response = await this.inner.unary(method, request, options);
+      this.actors.add(actor);
+      return response;
+    } catch (error) {
+      this.expected = this.expected.filter((each) => each !== tell);
+      throw error;
+    }
+  }
+
+  stream(method: DescMethod, first: Uint8Array, options: RpcOptions): TransportStream {
+    const stream = this.inner.stream(method, first, options);
+    if (method !== HostService.method.host) return stream;
+    const invocations = new Map<bigint, { actor: string; instance: bigint }>();
+    const forget = (matches: (id: bigint, instance: bigint) => boolean) => {
+      for (const [id, invocation] of invocations) {
+        if (!matches(id, invocation.instance)) continue;
+        invocations.delete(id);
+        this.running.delete(invocation);
+      }
+    };
+    onAbort(options.signal, () => forget(() => true));
+    return {
+      end: () => stream.end(),
+      send: (request) => {
+        for (const { id, turns, more } of fromBinary(HostRequestSchema, request).results) {
+          const actor = invocations.get(id)?.actor;
+          if (actor !== undefined) for (const turn of turns) this.onTurn(actor, turn);
+          if (!more) forget((each) => each === id);
+        }
+        stream.send(request);
+      },
+      receive: async () => {
+        const bytes = await stream.receive();
+        const response = fromBinary(HostResponseSchema, bytes ?? new Uint8Array());
+        const types = response.opened ? fromBinary(HostRequestSchema, first).open?.types : undefined;
+        for (const type of types ?? []) this.declarations.set(type.name, type);
+        forget((_id, instance) => response.passivated.includes(instance));
+        for (const invocation of response.invocations) {
+          const { id, actor, turns } = invocation;
+          invocations.set(id, invocation);
+          this.running.add(invocation);
+          this.actors.add(actor);
+          for (const { method, sender } of turns) this.onArrival(actor, method, sender);
+        }
+        return bytes;
+      },
+    };
+  }
+
+  close(): void {
+    this.caller.close();
+  }
+
+  private isDurable(actor: string): boolean | undefined {
+    return this.declarations.get(typeNameOf(actor))?.durable;
+  }
+
+  private expect(actor: string, method: string, sender: string): Expected {
+    const expected = { actor, method, sender, untilMs: performance.now() + TELL_MS };
+    this.expected.push(expected);
+    return expected;
+  }
+
+  private onArrival(actor: string, method: string, sender: string): void {
+    const index = this.expected.findIndex(
+      (each) => each.actor === actor && each.method === method && each.sender === sender,
+    );
+    if (index >= 0) this.expected.splice(index, 1);
+  }
+
+  private onTurn(actor: string, turn: InvocationResult_Turn): void {
+    this.results++;
+    try {
+      checkTurn(actor, turn, true, this.declarations);
+    } catch (error) {
+      if (!(error instanceof CallFailure)) throw error;
+      // The node may have types that the kit does not host.
+      if (error.why !== "UNKNOWN_ACTOR") return;
+    }
+    this.sent.push(...sentBy(actor, turn));
+    for (const send of [...turn.sends, ...turn.tells]) this.actors.add(send.actor);
+    for (const tell of turn.tells)
+      if (this.isDurable(tell.actor) !== undefined) this.expect(tell.actor, tell.method, actor);
+  }
+
+  /** The actors with a message or reminder that is due, and has not failed. */
+  private async withMessages(): Promise<string[]> {
+    const busy = [];
+    for (const actor of [...this.actors].filter((each) => this.isDurable(each))) {
+      const described = await this.caller.call(VirtualActorService.method.describeActor, { actor }, {});
+      const { inbox, outbox, reminders, host } = described;
+      const waiting = (queue: typeof inbox) =>
+        queue && queue.size > 0 && queue.failures === 0 && queue.lastError === "";
+      const due = waiting(inbox) || reminders.some(({ dueMs }) => dueMs <= this.nowMs);
+      if (waiting(outbox) || (due && host !== "")) busy.push(actor);
+    }
+    return busy;
+  }
+}

@@ -1,11 +1,16 @@
 #!/usr/bin/env bash
-# Lints and tests the SDK, and installs its package, the conformance drivers and the guide's examples into DIRECTORY.
-#   clients/typescript/check.sh DIRECTORY
+# Lints and tests the SDK, and installs its package, the conformance drivers and the examples into DIRECTORY.
+#   [TROUPE_NODE=PROGRAM] clients/typescript/check.sh DIRECTORY
 set -euo pipefail
 
 (($# == 1)) || { echo "usage: $0 DIRECTORY (empty, and outside the checkout)" >&2; exit 2; }
 mkdir -p "$1"
 target=$(realpath "$1")
+if [[ -n ${TROUPE_NODE:-} ]]; then
+  TROUPE_NODE=$(realpath "$(command -v "$TROUPE_NODE")")
+else
+  echo "TROUPE_NODE is not set, so the tests that start a node are skipped" >&2
+fi
 cd "$(dirname "${BASH_SOURCE[0]}")"
 sdk=$PWD
 export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false npm_config_prefer_offline=true
@@ -33,13 +38,27 @@ echo '{"transport": "websocket", "sends_origin": true,
        "lacks": ["client_certificates", "environment", "credential_files"]}' >driver-browser.json
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
-# imports and its client.
-awk '/^```ts$/ { inside = 1; blocks++; next } /^```$/ { inside = 0 }
+# imports and its client. Those under the two headings below are a test, which runs.
+awk '/^#/ { test = /^##+ (Requests, asks and tells|Testing)$/ }
+     /^```ts$/ { inside = 1; blocks++; next } /^```$/ { inside = 0 }
+     inside && test { print >"guide.test.ts" }
      inside { print >"guide.ts"; if (blocks == 1) print >"example.ts" }' "$sdk/README.md"
+sed -i '1i import { durableActor, TroupeError } from "@troupe/client";' guide.test.ts
 "$sdk/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext \
-  --typeRoots "$sdk/node_modules/@types" --types node example.ts guide.ts
+  --typeRoots "$sdk/node_modules/@types" --types node example.ts guide.ts guide.test.ts
+node --test guide.test.js
 
-for program in driver example driver-browser example-browser; do
+mkdir order-service
+cp "$sdk"/../examples/orders/typescript/*.{ts,json} order-service/
+(
+  cd order-service
+  npm install --ignore-scripts --no-save ../troupe-client-*.tgz
+  npm test
+  "$sdk/node_modules/.bin/eslint" --config "$sdk/eslint.config.js" ./*.ts
+)
+echo 'import "./order-service/dist/main.js";' >orders.js
+
+for program in driver example driver-browser example-browser orders; do
   printf '#!/usr/bin/env bash\nexec %q %q\n' "$(command -v node)" "$target/$program.js" >"$program"
   chmod +x "$program"
 done

@@ -43,6 +43,14 @@ class FakeVirtualActorApi final : public VirtualActorApi {
       const actor::v1::ReplayDeadLettersRequest& request, absl::Duration) override {
     return Parse<actor::v1::ReplayDeadLettersResponse>(Next(request));
   }
+  absl::StatusOr<actor::v1::DeleteActorResponse> DeleteActor(const actor::v1::DeleteActorRequest& request,
+                                                             absl::Duration) override {
+    return Parse<actor::v1::DeleteActorResponse>(Next(request));
+  }
+  absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& request,
+                                                           absl::Duration) override {
+    return Parse<actor::v1::ForgetTypeResponse>(Next(request));
+  }
 
  private:
   absl::StatusOr<std::string> Next(const google::protobuf::Message& request) {

@@ -442,7 +442,7 @@ TEST(VirtualActorClientTest, SkipsNodesWithoutTheService) {
   request.set_actor("t:1");
   EXPECT_EQ(client.DescribeActor(request, absl::Seconds(30)).value().actor(), "t:1");
   EXPECT_THAT(only_old.ListTypes(absl::Seconds(30)).status().ToString(),
-              HasSubstr("UNIMPLEMENTED: the node runs a release without virtual actors"));
+              HasSubstr("UNIMPLEMENTED: the node runs an earlier release, which lacks this call"));
 }
 
 }  // namespace

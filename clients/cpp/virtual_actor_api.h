@@ -1,10 +1,12 @@
-// Inspects virtual actors and replays their dead letters. VirtualActorClient makes these calls over the network; tests
-// can fake them. proto/troupe/actor/v1/virtual.proto describes the messages and errors. ActorApi sends messages.
+// Inspects virtual actors, replays their dead letters, and deletes them. VirtualActorClient makes these calls over the
+// network; tests can fake them. proto/troupe/actor/v1/virtual.proto describes the messages and errors. ActorApi sends
+// messages.
 //
-// Every call blocks for at most `timeout`, and is safe to retry.
+// Every call blocks for at most `timeout`, and all but DeleteActor are safe to retry.
 #ifndef TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_API_H_
 #define TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_API_H_
 
+#include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "troupe/actor/v1/virtual.pb.h"
@@ -27,6 +29,15 @@ class VirtualActorApi {
   // After a retry, the count omits what an earlier attempt has moved, and a single one may be NOT_FOUND.
   virtual absl::StatusOr<actor::v1::ReplayDeadLettersResponse> ReplayDeadLetters(
       const actor::v1::ReplayDeadLettersRequest& request, absl::Duration timeout) = 0;
+  // Its own retries delete the actor once. To repeat it as safely, give the request an ID.
+  virtual absl::StatusOr<actor::v1::DeleteActorResponse> DeleteActor(const actor::v1::DeleteActorRequest& /*request*/,
+                                                                     absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("this VirtualActorApi cannot delete actors");
+  }
+  virtual absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& /*request*/,
+                                                                   absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("this VirtualActorApi cannot forget types");
+  }
 };
 
 }  // namespace troupe

@@ -1,4 +1,4 @@
-// Inspects virtual actors and replays their dead letters, through any node of a cluster.
+// Inspects virtual actors, replays their dead letters and deletes them, through any node of a cluster.
 //
 //   troupe::VirtualActorClient client({"127.0.0.1:7101"});
 //   actor::v1::DescribeActorRequest request;
@@ -44,6 +44,10 @@ class VirtualActorClient final : public VirtualActorApi {
                                                                      absl::Duration timeout) override;
   absl::StatusOr<actor::v1::ReplayDeadLettersResponse> ReplayDeadLetters(
       const actor::v1::ReplayDeadLettersRequest& request, absl::Duration timeout) override;
+  absl::StatusOr<actor::v1::DeleteActorResponse> DeleteActor(const actor::v1::DeleteActorRequest& request,
+                                                             absl::Duration timeout) override;
+  absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& request,
+                                                           absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

@@ -155,11 +155,29 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanize }} messages to actors of type {{ $labels.type }} became dead letters in ten minutes."
-          description: "The node logs name the actors. Fix the cause of the error, and replay or discard their dead letters."
+          description: "Run troupe actor dead-letters {{ $labels.type }}, and fix the cause of the errors."
+      - alert: TroupeDeadLettersStored
+        expr: sum by (type) (troupe_virtual_stored_dead_letters) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} dead letters are stored for actors of type {{ $labels.type }}."
+          description: "Fix the errors that troupe actor dead-letters {{ $labels.type }} shows, and run troupe actor replay {{ $labels.type }}."
+      - alert: TroupeBacklogWithoutWorker
+        expr: sum by (type) (troupe_virtual_backlog) > 0 unless sum by (type) (troupe_virtual_hosts) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} messages wait for actors of type {{ $labels.type }}, which has no worker."
+          description: "Start a worker or node that hosts the type. Run troupe actor list to watch the backlog drain."
       - alert: TroupeActorsSuspended
-        expr: sum by (type) (increase(troupe_virtual_suspensions_total[10m])) > 0
+        expr: >
+          sum by (type) (troupe_virtual_suspended_actors) > 0
+          or sum by (type) (increase(troupe_virtual_suspensions_total[10m])) > 0
         labels:
           severity: warning
         annotations:
           summary: "Actors of type {{ $labels.type }} cannot decode their stored state, and reject calls."
-          description: "Run troupe actor describe for the state's type and schema version, and deploy a program that reads them."
+          description: "Run troupe actor list {{ $labels.type }} --attention for the errors, and deploy a program that reads the state."

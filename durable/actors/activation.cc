@@ -52,9 +52,14 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
   }
   if (!shortage.total) outbox_.Advance(now, output.deliveries);
   if (!record_.commits().full() && !HostIsMissing()) FireReminders(record_, inbox_, now);
-  calls_.Admit(inbox_, now);
-  output.turns = turns_.NextBatch(now);
-  if (!record_.commits().in_flight()) Commit(now, output);
+  calls_.Admit(inbox_, deletion_, now);
+  output.drops_instance = deletion_.TakeBegun();
+  if (woken_by_.has_value()) turns_.CheckSuspension();
+  if (!deletion_.blocks_calls()) output.turns = turns_.NextBatch(now);
+  if (!record_.commits().in_flight()) {
+    output.lists_dead_letters = !shortage.total && deletion_.Advance(now);
+    Commit(now, output);
+  }
   output.reads = record_.TakeReads();
   output.wake_ms = TakeWakeTime(now);
   return output;
@@ -63,15 +68,22 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
 bool Activation::UpdateDue(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
   const pb::ActorHead& head = record_.head();
-  if (!IsVacant()) {
+  // The head of a deleted journal stays, with its numbers.
+  const bool stays = head.journal().last() != 0;
+  if (HoldsData(head) || deletion_.has_work()) {
     if (overdue(now) && waits_for_host(now)) return true;
     const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
-    const bool has_work = InboxIsDue(now) || !outbox_.queue().empty();
+    const bool has_work = InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work();
     record_.SetDue(has_work ? kDueNow : EarlierTime(inbox_retry, NextReminder(head)));
+  } else if (stays && head.receipts().empty()) {
+    record_.SetDue(0);
   } else if (commits.changed() || (commits.version() != 0 && !now.IsOlder(head.written(), kReceiptRetention))) {
     // The head stays for as long as its receipts.
     const int64_t removal = now.After(kReceiptRetention + kRemovalMargin);
     record_.SetDue(head.due_ms() > now.wall_ms ? std::min(head.due_ms(), removal) : removal);
+  } else if (stays) {
+    record_.mutable_head().clear_receipts();
+    record_.SetDue(0);
   } else if (commits.version() != 0) {
     return false;
   }
@@ -92,12 +104,6 @@ void Activation::Commit(const ActorTime& now, Output& output) {
   }
 }
 
-bool Activation::IsVacant() const {
-  const pb::ActorHead& head = record_.head();
-  return !head.has_state() && head.reminders().empty() && head.journal().last() == 0 && head.dead_letters() == 0 &&
-         inbox_.queue().empty() && outbox_.queue().empty();
-}
-
 bool Activation::waits_for_host(const ActorTime& now) const {
   const int64_t reminder = NextReminder(record_.head());
   return HostIsMissing() && (InboxIsDue(now) || (reminder != 0 && reminder <= now.wall_ms));
@@ -105,9 +111,12 @@ bool Activation::waits_for_host(const ActorTime& now) const {
 
 int64_t Activation::NextTimer(const ActorTime& now) const {
   int64_t next = 0;
-  for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms(),
-                              NextReminder(record_.head())}) {
+  for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms()}) {
     if (timer > now.wall_ms) next = EarlierTime(next, timer);
+  }
+  // Also behind an overdue one, since each adds to the backlog.
+  for (const pb::ActorReminder& reminder : record_.head().reminders()) {
+    if (reminder.due_ms() > now.wall_ms) next = EarlierTime(next, reminder.due_ms());
   }
   return next;
 }
@@ -128,6 +137,7 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 bool Activation::idle(const ActorTime& now) const {
   const bool inbox_runs = InboxIsDue(now) && !turns_.inbox_postponed() && !turns_.backoff().waiting(now);
   const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
+  if (deletion_.has_work()) return false;
   return loaded_ && calls_.empty() && !turns_.busy() && !turns_.loads_rows() && record_.commits().idle() &&
          !inbox_runs && !outbox_runs;
 }

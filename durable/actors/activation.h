@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "durable/actors/actor_record.h"
+#include "durable/actors/deletion.h"
 #include "durable/actors/inbox.h"
 #include "durable/actors/loaded_actor.h"
 #include "durable/actors/outbox.h"
@@ -29,6 +30,8 @@ class Activation {
     std::vector<RowRead> reads;
     std::vector<pb::OwnerCall> deliveries;
     std::vector<actor::v1::Call> tells;
+    bool lists_dead_letters = false;  // for OnDeadLetters
+    bool drops_instance = false;      // at its host
     // Wake must be called at this time, which the due index may not have; 0 if there is none.
     int64_t wake_ms = 0;
   };
@@ -45,6 +48,7 @@ class Activation {
   void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
     turns_.OnResults(std::move(results), now);
   }
+  void OnDeadLetters(std::vector<std::string> keys) { deletion_.OnDeadLetters(std::move(keys)); }
   void OnDelivered(std::string target, absl::Status status) {
     outbox_.OnDelivered(std::move(target), std::move(status));
   }
@@ -82,7 +86,6 @@ class Activation {
   void Commit(const ActorTime& now, Output& output);
   // Moves the row in the due index. Returns false if it is time to delete the head instead.
   bool UpdateDue(const ActorTime& now);
-  bool IsVacant() const;
   bool InboxIsDue(const ActorTime& now) const { return !inbox_.queue().empty() && !inbox_.paused(now); }
   // Meanwhile reminders do not fire, since their ticks could only wait.
   bool HostIsMissing() const {
@@ -97,6 +100,7 @@ class Activation {
   Outbox outbox_{record_};
   Inbox inbox_{record_, outbox_};
   TurnRunner turns_;
+  Deletion deletion_{record_, calls_, inbox_, turns_};
   std::optional<int64_t> woken_by_;
   int64_t reported_timer_ = 0;
 };

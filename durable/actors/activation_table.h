@@ -49,6 +49,7 @@ class ActivationTable {
   void Evict(Instant now);
 
   void AllowSharedEventRows() { owner_.shares_event_rows = true; }
+  void AllowSuspensionMarks() { owner_.marks_suspensions = true; }
   bool shares_event_rows() const { return owner_.shares_event_rows; }
 
   const Busy& busy() const { return busy_; }

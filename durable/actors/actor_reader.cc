@@ -17,7 +17,6 @@
 #include "kvstore/service/router.h"
 
 namespace troupe::durable {
-namespace {
 
 ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, size_t limit) {
   return {.request = {.prefix = std::move(prefix),
@@ -29,6 +28,16 @@ ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, 
 
 absl::Status UnparsableRow(const std::string& key) {
   return absl::DataLossError(absl::StrCat("the row ", KeyForPeople(key), " cannot be parsed"));
+}
+
+namespace {
+
+// A head that holds no data has little more than its receipts.
+constexpr size_t kMaxVacantHeadBytes = kMaxInlineReceiptBytes + 1024;
+
+bool RowHoldsData(const KeyRecord& row) {
+  pb::ActorHead head;
+  return row.left_out_bytes != 0 || !head.ParseFromString(row.record.value) || HoldsData(head);
 }
 
 bool DecodeNumberedRow(const std::string& value, std::vector<pb::QueuedMessage>& messages) {
@@ -128,9 +137,10 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
     const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);
     if (!stored.ok()) co_return stored.status();
     const pb::ActorJournal& journal = stored->head.journal();
-    EventPage page{*std::move(events), journal.truncated() + 1, journal.last()};
-    if (in_row == 1 || from >= page.first) co_return page;
-    // A shared row outlasts its first events, and the scan may have ended before the oldest that is kept.
+    EventPage page{*std::move(events), journal.truncated() + 1, journal.last(), journal.deleted()};
+    if ((in_row == 1 && !IsPurging(journal)) || from >= page.first) co_return page;
+    // A shared row outlasts its first events, and a deleted actor's rows wait for their purge. The scan may have ended
+    // before the oldest event that is kept.
     from = page.first;
     std::erase_if(page.events, [from](const actor::v1::Event& event) { return event.sequence() < from; });
     if (!page.events.empty() || !may_repeat) co_return page;
@@ -151,14 +161,14 @@ Task<ActorNamePage> ListActors(Router& router, std::string type, std::string tok
   ActorNamePage names;
   do {
     ScanShard scan = ScanOfActorRows(HeadPrefix(type), std::nullopt, limit - names.actors.size());
-    scan.request.keys_only = true;
+    scan.request.max_value_bytes = kMaxVacantHeadBytes;
     if (!last.empty()) scan.request.after = ActorKeys(last).Head();
     const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, static_cast<ShardId>(shard), scan, deadline);
     if (!page.ok()) co_return page.status();
     for (const KeyRecord& entry : page->entries) {
       const std::optional<std::string> name = ActorOfKey(entry.key);
       if (!name.has_value()) co_return UnparsableRow(entry.key);
-      names.actors.push_back(*name);
+      if (RowHoldsData(entry)) names.actors.push_back(*name);
       last = *name;
     }
     if (page->more) continue;
@@ -167,6 +177,17 @@ Task<ActorNamePage> ListActors(Router& router, std::string type, std::string tok
   } while (shard < shards && names.actors.size() < limit && router.executor().Now() < half_time);
   if (shard < shards) names.next_token = absl::StrCat(shard, "/", last);
   co_return names;
+}
+
+Task<std::string> FindStoredActor(Router& router, std::string type, Instant deadline) {
+  std::string token;
+  do {
+    const absl::StatusOr<ActorNamePage> page = co_await ListActors(router, type, token, kDefaultPageEntries, deadline);
+    if (!page.ok()) co_return page.status();
+    if (!page->actors.empty()) co_return page->actors.front();
+    token = page->next_token;
+  } while (!token.empty());
+  co_return std::string();
 }
 
 }  // namespace troupe::durable

@@ -4,20 +4,26 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/loaded_actor.h"
 #include "durable/actors/turn_context.h"
+#include "kvstore/replica/requests.h"
 
 namespace troupe {
 
 class Router;
 
 namespace durable {
+
+ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, size_t limit);
+absl::Status UnparsableRow(const std::string& key);
 
 // Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router.
@@ -29,9 +35,11 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
                                                Instant deadline);
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline);
-// Actors that have a head, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
+// Actors that hold data, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
 // is the last, or half of the time is used.
 Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline);
+// Any of those; empty if there is none.
+Task<std::string> FindStoredActor(Router& router, std::string type, Instant deadline);
 
 }  // namespace durable
 

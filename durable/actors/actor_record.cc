@@ -32,6 +32,21 @@ void ActorRecord::SetDue(int64_t due_ms) {
   head_.set_due_ms(due_ms);
 }
 
+void ActorRecord::MarkSuspended(const absl::Status& error, const ActorTime& now) {
+  const bool has_state = head_.has_state() || head_.journal().last() > head_.journal().deleted();
+  if (head_.has_suspension() || !has_state || !shortage_.refusal.ok()) return;
+  pb::ActorSuspension& suspension = *mutable_head().mutable_suspension();
+  suspension.set_since_ms(now.wall_ms);
+  suspension.set_error(CauseOf(error));
+  Put(keys_.Suspension(), "");
+}
+
+void ActorRecord::ClearSuspension() {
+  if (!head_.has_suspension() || shortage_.total) return;
+  mutable_head().clear_suspension();
+  Delete(keys_.Suspension());
+}
+
 const ActorRecord::Row* ActorRecord::Fetch(const std::string& key, uint64_t min_revision) {
   if (const Row* written = commits_.Find({key, SystemKind::kActor})) return written;
   const auto [entry, is_new] = fetched_.try_emplace(key);

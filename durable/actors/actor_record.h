@@ -64,6 +64,9 @@ class ActorRecord {
   void Delete(std::string key) { commits_.Write({std::move(key), SystemKind::kActor}, std::nullopt); }
   // Moves the actor's row in the due index; 0 removes it.
   void SetDue(int64_t due_ms);
+  // These write nothing if the actor is already so, or if the disks have no space for it.
+  void MarkSuspended(const absl::Status& error, const ActorTime& now);
+  void ClearSuspension();
 
   // Null until the row has been read, which this requests. The row is cached until Forget.
   const Row* Fetch(const std::string& key, uint64_t min_revision = 0);

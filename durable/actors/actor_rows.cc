@@ -61,6 +61,19 @@ std::optional<std::string> ActorOfKey(std::string_view key) {
                              {{"%25", "%"}, {"%7b", "{"}, {"%7d", "}"}});
 }
 
+std::string_view TypeOfKey(std::string_view key) {
+  const size_t open = key.find('{'), colon = key.find(':');
+  return colon == std::string_view::npos || open >= colon ? "" : key.substr(open + 1, colon - open - 1);
+}
+
+bool IsInboxKey(std::string_view key) { return key.starts_with(kQueueRows) && AfterTag(key).starts_with('i'); }
+
+uint64_t SequenceOfKey(std::string_view key) {
+  uint64_t sequence = 0;
+  if (key.size() < kHexDigits) return 0;
+  return absl::SimpleHexAtoi(std::string(key.substr(key.size() - kHexDigits)), &sequence) ? sequence : 0;
+}
+
 int64_t TimeOfDueKey(std::string_view key) {
   int64_t time_ms = 0;
   return absl::SimpleHexAtoi(std::string(key.substr(0, kHexDigits)), &time_ms) ? time_ms : 0;
@@ -75,6 +88,17 @@ Duration RetentionOfKey(std::string_view key) {
 std::optional<std::string> SenderOfMarkKey(std::string_view key) {
   if (!AfterTag(key).starts_with('m')) return std::nullopt;
   return std::string(AfterTag(key).substr(1));
+}
+
+bool HoldsData(const pb::ActorHead& head) {
+  return head.has_state() || !head.reminders().empty() || head.journal().last() > head.journal().deleted() ||
+         head.dead_letters() > 0 || head.inbox().size() > 0 || head.outbox().size() > 0;
+}
+
+uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {
+  uint32_t count = 0;
+  for (const pb::ActorReminder& reminder : head.reminders()) count += reminder.due_ms() <= now_ms ? 1 : 0;
+  return count;
 }
 
 pb::ActorStamp ActorTime::Stamp() const {

@@ -5,6 +5,7 @@
 //                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
+//                          s{NAME}               empty: the head has a suspension
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
 //                          d{NAME}NUMBER         a data row: see turn_rows.h
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
@@ -14,6 +15,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -38,6 +40,7 @@ class ActorKeys {
   std::string QueuePrefix() const { return "q" + tag_; }
   std::string InboxPrefix() const { return QueuePrefix() + "i"; }
   std::string OutboxPrefix() const { return QueuePrefix() + "o"; }
+  std::string Suspension() const { return "s" + tag_; }
   std::string DeadLetterPrefix() const { return "x" + tag_; }
   std::string EventPrefix() const { return "e" + tag_; }
   std::string Inbox(uint64_t sequence) const;
@@ -58,14 +61,28 @@ std::string NumberedKey(const std::string& prefix, uint64_t sequence);
 // The heads of a type's actors; those of all actors if the type is empty.
 std::string HeadPrefix(const std::string& type);
 inline constexpr char kExpiringPrefix[] = "t{";
+inline constexpr char kQueueRows[] = "q{";
+inline constexpr char kSuspensionRows[] = "s{";
+inline constexpr char kDeadLetterRows[] = "x{";
+// The rows of actors that may need an operator's attention.
+inline constexpr std::array<const char*, 3> kCountedRows = {kQueueRows, kSuspensionRows, kDeadLetterRows};
 
 // The actor that any of the above keys belongs to; none if the key is malformed.
 std::optional<std::string> ActorOfKey(std::string_view key);
-// 0 if the key is malformed.
+// The type of that actor; empty if the key is malformed.
+std::string_view TypeOfKey(std::string_view key);
+bool IsInboxKey(std::string_view key);
+// These give 0 if the key is malformed.
+uint64_t SequenceOfKey(std::string_view key);
 int64_t TimeOfDueKey(std::string_view key);
 // For the key of an ExpiringRow: how long it is kept, and its sender if it is a mark.
 Duration RetentionOfKey(std::string_view key);
 std::optional<std::string> SenderOfMarkKey(std::string_view key);
+
+// False for a head that is kept only for its receipts, or for the numbers of a deleted journal.
+bool HoldsData(const pb::ActorHead& head);
+inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
+uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
 
 struct ActorTime {
   int64_t wall_ms = 0;

@@ -75,8 +75,12 @@ absl::Status HostDirectory::ClaimHost(const std::string& type, bool durable, con
   return cluster_.RegisterAs(durable ? kDurableType : kVolatileType, NameOfType(type, cluster_.self().name), holder);
 }
 
-absl::Status HostDirectory::DeclareDurable(const std::string& type, const Address<WorkerRegistry>& holder) {
+absl::Status HostDirectory::DeclareDurable(const std::string& type, const Address<TypeClaim>& holder) {
   return cluster_.RegisterAs(kDurableType, NameOfDeclaration(type, cluster_.self().name), holder);
+}
+
+void HostDirectory::NoteStored(std::string_view type) {
+  if (!local_.contains(type) && !IsReservedActorType(type)) catalog_.NoteStored(type);
 }
 
 const VirtualType* HostDirectory::FindLocal(std::string_view type) const {
@@ -116,7 +120,7 @@ std::optional<bool> HostDirectory::FindDurability(std::string_view type) const {
     if (host.has_value() && !durable.has_value()) durable = host->type == kDurableType;
     if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) durable = true;
   }
-  return durable;
+  return catalog_.Contains(type) ? true : durable;
 }
 
 // A node's endpoint holds the names of the types that are built in, and other actors hold those of its workers.
@@ -131,7 +135,7 @@ bool HostDirectory::RunsInWorkers(std::string_view type) const {
     }
     if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) in_workers = true;
   }
-  return in_workers;
+  return in_workers || catalog_.RunsInWorkers(type);
 }
 
 absl::Status HostDirectory::CheckEncoding(const actor::v1::Call& call) const {
@@ -384,6 +388,20 @@ Future<pb::HostReport> HostDirectory::QueryNode(const std::string& node, pb::Hos
   const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node));
   if (!endpoint.ok()) return ResolvedFuture<pb::HostReport>(NoLiveHostError(query.actor()));
   return WithHostErrors(endpoint->Ask(std::move(query), timeout), node, &IgnoreHostFailure);
+}
+
+void HostDirectory::DropInstance(const std::string& actor) {
+  pb::DropInstance drop;
+  drop.set_actor(actor);
+  DropInstanceHere(drop);
+  for (const auto& [node, endpoint] : FindEndpoints(TypeOfActor(actor))) {
+    if (node != node_) endpoint.Tell(drop);
+  }
+}
+
+void HostDirectory::DropInstanceHere(const pb::DropInstance& drop) {
+  if (const Address<TypeHost> host = LocalHostOf(drop.actor())) host.Tell(drop);
+  for (const WorkerTable::Connection& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) each.worker.Tell(drop);
 }
 
 void HostDirectory::ReleaseLocally(const pb::ReleaseOwner& release) {

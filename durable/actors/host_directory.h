@@ -18,6 +18,7 @@
 #include "cluster/cluster.h"
 #include "durable/actors/batch_scheduler.h"
 #include "durable/actors/host_backoff.h"
+#include "durable/actors/type_catalog.h"
 #include "durable/actors/virtual_actor.h"
 #include "durable/actors/wire_messages.h"
 #include "durable/actors/worker_table.h"
@@ -27,10 +28,9 @@ namespace troupe::durable {
 class TypeClaim;
 class TypeHost;
 class VirtualEndpoint;
-class WorkerRegistry;
 
-// A node claims the name `type/TYPE@NODE` while it hosts a type, itself or through workers. It keeps
-// `declared/TYPE@NODE` after the last worker of a durable type has left, so that tells are still accepted.
+// A node claims the name `type/TYPE@NODE` while it hosts a type, itself or through workers. A durable type without
+// a host is known from the TypeCatalog, so that tells are still accepted.
 //
 // Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
 class HostDirectory {
@@ -44,10 +44,14 @@ class HostDirectory {
   void Advertise(const Address<VirtualEndpoint>& endpoint);
   WorkerTable& workers() { return workers_; }
   const WorkerTable& workers() const { return workers_; }
+  TypeCatalog& catalog() { return catalog_; }
+  const TypeCatalog& catalog() const { return catalog_; }
+  // A shard has the head of such an actor.
+  void NoteStored(std::string_view type);
   BatchScheduler& batches() { return batches_; }
-  // These claim the two names until the holder terminates.
+  // These claim `type/TYPE@NODE` and `declared/TYPE@NODE` until the holder terminates.
   absl::Status ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder);
-  absl::Status DeclareDurable(const std::string& type, const Address<WorkerRegistry>& holder);
+  absl::Status DeclareDurable(const std::string& type, const Address<TypeClaim>& holder);
 
   // Null unless this process hosts the type.
   const VirtualType* FindLocal(std::string_view type) const;
@@ -82,6 +86,9 @@ class HostDirectory {
   void ReleaseLocally(const pb::ReleaseOwner& release);
   // Also on the other nodes that this one has used.
   void Release(uint64_t owner);
+  // Passivates the actor on all hosts of its type, unless a message is lost.
+  void DropInstance(const std::string& actor);
+  void DropInstanceHere(const pb::DropInstance& drop);
 
  private:
   struct LocalType {
@@ -133,6 +140,7 @@ class HostDirectory {
   std::map<std::string, LocalType, std::less<>> local_;
 
   WorkerTable workers_;
+  TypeCatalog catalog_;
   BatchScheduler batches_;
 
   mutable Mutex mutex_;

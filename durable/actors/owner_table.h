@@ -13,6 +13,7 @@
 
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
+#include "durable/actors/wire_messages.h"
 #include "kvstore/replica/shard_listener.h"
 
 namespace troupe {
@@ -22,7 +23,9 @@ class TaskRunner;
 
 namespace durable {
 
+class CensusTaker;
 class HostDirectory;
+class ShardCensus;
 class ShardOwner;
 class TypeStatsTable;
 class TellSender;
@@ -53,6 +56,8 @@ class OwnerTable final : public ShardListener {
   // Empty unless this node leads the shard.
   Address<ShardOwner> Find(uint32_t shard) const;
   std::vector<ShardId> Shards() const;
+  // The backlog, dead letters and suspended actors of those shards.
+  pb::NodeCounts Counts() const;
 
   // From now on, `observer` gets the head's key after each commit of an actor of this type in a shard that is led here.
   // It runs in the replica's turn and under this table's lock.
@@ -63,6 +68,8 @@ class OwnerTable final : public ShardListener {
   struct Owned {
     Address<ShardOwner> owner;
     std::shared_ptr<std::atomic<bool>> leads;
+    std::shared_ptr<ShardCensus> census;
+    Address<CensusTaker> census_taker;
   };
 
   ActorSystem& system_;

@@ -16,6 +16,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/task_runner.h"
 
@@ -45,8 +46,13 @@ absl::Status StorageFailure(const std::string& actor, const absl::Status& cause)
 
 }  // namespace
 
-ShardOwner::ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads)
-    : env_(*env), shard_(shard), leads_(std::move(leads)), table_(env->new_token(), env->stats, env->memory) {}
+ShardOwner::ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
+                       std::shared_ptr<ShardCensus> census)
+    : env_(*env),
+      shard_(shard),
+      leads_(std::move(leads)),
+      census_(std::move(census)),
+      table_(env->new_token(), env->stats, env->memory) {}
 
 void ShardOwner::Started(Context& context) {
   const WakeScheduler::Wake wake = [self = context.self()](std::string actor, int64_t row_ms) {
@@ -146,6 +152,7 @@ void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context
 
 void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
   span.SetAttribute("troupe.actor", actor->name());
+  if (env_.router.routes().shared_map()->version >= kActorOperationsVersion) table_.AllowSuspensionMarks();
   const Instant deadline = context.Now() + kDefaultTimeout;
   Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
         [this, context, span, loaded = std::move(loaded)](Activation& activation,
@@ -168,6 +175,10 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const bool resumes = output.turns.has_value() && output.turns->has_resume();
   SetSlow(*actor, resumes || (actor->slow && actor->activation.has_turns_at_host()));
   if (resumes) ReleaseHeldWakes(context);
+  if (output.drops_instance) env_.hosts.DropInstance(actor->name());
+  const uint32_t overdue = CountOverdueReminders(actor->activation.record().head(), now.wall_ms);
+  if (overdue > 0 || has_overdue_reminders_)
+    has_overdue_reminders_ = census_->SetOverdueReminders(actor->name(), overdue);
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
@@ -178,6 +189,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   }
   if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
   if (output.check) CheckHead(actor, context);
+  if (output.lists_dead_letters) ListDeadLetters(actor, context);
   for (const RowRead& read : output.reads) {
     ReadKey request{.key = read.key, .freshness = {.min_revision = read.min_revision}, .kind = SystemKind::kActor};
     Await(actor, env_.router.Read(std::move(request), kDefaultTimeout), context,
@@ -283,6 +295,21 @@ void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
           const uint64_t version = reading->record.has_value() ? reading->record->version : 0;
           if (version != activation.record().commits().version()) return FencedError();
           activation.OnCommitted(version);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
+  ScanShard scan = ScanOfActorRows(actor->activation.record().keys().DeadLetterPrefix(), std::nullopt, kMaxPageEntries);
+  scan.request.keys_only = true;
+  const Instant deadline = context.Now() + kDefaultTimeout;
+  Await(actor, env_.runner.Start(ScanWithRetry(env_.router, shard_, std::move(scan), deadline), deadline), context,
+        [](Activation& activation, absl::StatusOr<ScanResult> page) {
+          if (!page.ok()) return page.status();
+          std::vector<std::string> keys;
+          keys.reserve(page->entries.size());
+          for (KeyRecord& row : page->entries) keys.push_back(std::move(row.key));
+          activation.OnDeadLetters(std::move(keys));
           return absl::OkStatus();
         });
 }

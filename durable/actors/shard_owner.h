@@ -16,6 +16,7 @@
 #include "durable/actors/activation_table.h"
 #include "durable/actors/delivery_gate.h"
 #include "durable/actors/owner_table.h"
+#include "durable/actors/shard_census.h"
 #include "durable/actors/turn_spans.h"
 #include "durable/actors/wake_scheduler.h"
 #include "durable/actors/wire_messages.h"
@@ -47,7 +48,8 @@ class ShardOwner : public Actor<ShardOwner> {
   static constexpr bool kReentrant = true;
 
   // `leads` is cleared when the term ends, before the replica can commit anything in a later one.
-  ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads);
+  ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
+             std::shared_ptr<ShardCensus> census);
 
   void Started(Context& context);
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
@@ -79,6 +81,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
   SharedSpans StartStorageSpans(std::string_view name, const OwnedActor& actor) const;
   void CheckHead(const ActorPtr& actor, Context& context);
+  void ListDeadLetters(const ActorPtr& actor, Context& context);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   void OnActorLeft(Context& context);
@@ -90,6 +93,7 @@ class ShardOwner : public Actor<ShardOwner> {
   const OwnerEnv& env_;
   const ShardId shard_;
   const std::shared_ptr<const std::atomic<bool>> leads_;
+  const std::shared_ptr<ShardCensus> census_;
   ActivationTable table_;
   DeliveryGate gate_;
   DiskShortage shortage_;
@@ -110,6 +114,7 @@ class ShardOwner : public Actor<ShardOwner> {
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;
   bool ticking_ = false;
+  bool has_overdue_reminders_ = false;
   bool has_run_turns_ = false;
 };
 

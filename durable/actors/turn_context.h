@@ -55,6 +55,8 @@ struct EventPage {
   // The sequence numbers of the oldest event that is kept and of the newest. With no events, `last` is `first` - 1.
   uint64_t first = 1;
   uint64_t last = 0;
+  // The events up to this one were removed when the actor was deleted.
+  uint64_t deleted = 0;
 };
 
 struct ActorNamePage {

@@ -82,13 +82,21 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
   const bool committed = record_.commits().IsCommitted(effects_batch_);
   pb::TurnBatch batch;
   if (!needs_commit_ || committed) SelectTurns(batch, now);
-  busy_ = !running_.empty() || probe_ == Probe::kSelected;
+  if (!inbox_.queue().empty() || !running_.empty()) checks_suspension_ = false;
+  busy_ = !running_.empty() || probe_ == Probe::kSelected || checks_suspension_;
   if (!busy_) {
     search_.Reset();
     if (calls_.empty() && inbox_.queue().empty()) rows_.Need({});
     return std::nullopt;
   }
-  search_.Constrain((running_.empty() ? inbox_.queue().front().call() : batch.turns(0).call()).message(), batch);
+  if (checks_suspension_) {
+    search_.Constrain("", batch);
+    batch.clear_required_messages();
+    batch.set_suspended_ms(record_.head().suspension().since_ms());
+    host_state_ = 0;
+  } else {
+    search_.Constrain((running_.empty() ? inbox_.queue().front().call() : batch.turns(0).call()).message(), batch);
+  }
   batch.set_actor(record_.name());
   batch.set_owner(owner_.token);
   batch.set_resumable(true);
@@ -193,6 +201,12 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& bat
 }
 
 void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
+  if (ignores_results_ || (checks_suspension_ && (!results.ok() || results->no_host_left()))) {
+    ignores_results_ = checks_suspension_ = false;
+    search_.Reset();
+    host_state_ = 0;
+    return EndBatch();
+  }
   if (!results.ok()) return OnHostFailed(results.status(), now);
   if (results->has_refused_by() || results->no_host_left()) {
     host_state_ = host_state_before_;
@@ -204,6 +218,7 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorT
     host_state_ = 0;
   } else if (!results->has_unfinished() || !results->results().empty()) {
     search_.OnAccepted();
+    if (std::exchange(checks_suspension_, false) || !results->results().empty()) record_.ClearSuspension();
     if (InboxIsFirst()) probe_ = Probe::kNotNeeded;
     if (InboxIsFirst() && !running_.empty()) backoff_.Reset();
   }
@@ -220,6 +235,7 @@ void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   const CallError::Reason reason = ErrorOfCall(error).reason();
   if (reason == CallError::SUSPENDED) {
     ++record_.stats().suspensions;
+    if (durable_ && owner_.marks_suspensions) record_.MarkSuspended(error, now);
     // This has the head checked, since a restore may have replaced the state.
     if (durable_ && InboxIsFirst()) record_.commits().ReplyAfterCommit({.result = error});
   }
@@ -264,6 +280,16 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
   const std::string text =
       absl::StrCat("its handler was started ", kMaxTurnAttempts, " times, and never finished: ", CauseOf(error));
   return WithDelivery(ApplicationFailure(absl::AbortedError(text)), CallError::NOT_DELIVERED);
+}
+
+void TurnRunner::Reset() {
+  const bool awaits_host = busy_ && !results_.has_value() && !unfinished_.has_value();
+  EndBatch();
+  busy_ = ignores_results_ = awaits_host;
+  checks_suspension_ = false;
+  search_.Reset();
+  events_ = {};
+  host_state_ = 0;
 }
 
 void TurnRunner::EndBatch(std::vector<uint64_t> needed_rows) {

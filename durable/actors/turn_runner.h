@@ -33,6 +33,8 @@ struct OwnerIdentity {
   int64_t crashes_expire_ms = 0;
   // Whether the cluster's version allows a row with several events.
   bool shares_event_rows = false;
+  // Whether it allows marking an actor as suspended.
+  bool marks_suspensions = false;
 };
 
 class TurnRunner {
@@ -53,6 +55,13 @@ class TurnRunner {
   std::vector<actor::v1::Call> TakeTells() {
     return durable_ ? record_.commits().TakeTells() : std::exchange(tells_, {});
   }
+
+  // Has a host try to load the state of a suspended actor that has no turn to run.
+  void CheckSuspension() {
+    if (!busy_) checks_suspension_ = record_.head().has_suspension();
+  }
+  // The actor is being deleted. The results of a batch in flight are ignored.
+  void Reset();
 
   bool busy() const { return busy_; }
   bool loads_rows() const { return rows_.loading(); }
@@ -98,6 +107,8 @@ class TurnRunner {
   std::vector<actor::v1::Call> tells_;  // if the actor is not durable
 
   bool busy_ = false;
+  bool ignores_results_ = false;
+  bool checks_suspension_ = false;
   // For each turn that is left of the batch: its sequence number in the inbox, or 0 for the next ask.
   std::vector<uint64_t> running_;
   std::optional<pb::TurnResults> results_;

@@ -200,6 +200,10 @@ void TypeHost::Handle(const pb::ReleaseOwner& release, Context&) {
   }
 }
 
+void TypeHost::Handle(const pb::DropInstance& drop, Context&) {
+  if (instances_.Find(drop.actor()) != nullptr) Passivate(drop.actor(), PassivationReason::kRequested);
+}
+
 void TypeHost::Handle(PassivationTick, Context& context) {
   ticking_ = false;
   Evict(context);

@@ -42,6 +42,7 @@ class TypeHost : public Actor<TypeHost> {
   Task<> Handle(HostedBatch hosted, Context& context);
   absl::StatusOr<pb::HostReport> Handle(pb::HostQuery query, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);
+  void Handle(const pb::DropInstance& drop, Context& context);
   void Handle(PassivationTick, Context& context);
   void Stopping(Context& context);
 

@@ -66,7 +66,7 @@ enum class PassivationReason : uint8_t {
   kMemory,
   kMoved,      // its shard has another leader, or this node is stopping
   kFailed,     // a handler threw an exception or timed out
-  kRequested,  // see TurnContext::Passivate
+  kRequested,  // by TurnContext::Passivate, or because the actor was deleted
 };
 
 class VirtualActor {

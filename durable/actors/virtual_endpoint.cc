@@ -6,6 +6,7 @@
 #include "durable/actors/host_directory.h"
 #include "durable/actors/owner_table.h"
 #include "durable/actors/shard_owner.h"
+#include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
 
@@ -28,6 +29,16 @@ void VirtualEndpoint::Handle(pb::HostQuery query, Reply<pb::HostReport> reply, C
 }
 
 void VirtualEndpoint::Handle(const pb::ReleaseOwner& release, Context&) { hosts_.ReleaseLocally(release); }
+
+void VirtualEndpoint::Handle(const pb::DropInstance& drop, Context&) { hosts_.DropInstanceHere(drop); }
+
+void VirtualEndpoint::Handle(const pb::CatalogChanged&, Reply<pb::CatalogChanged> reloaded, Context&) {
+  hosts_.catalog().Reload(kDefaultTimeout).Then([reloaded = std::move(reloaded)](const absl::Status& status) mutable {
+    status.ok() ? reloaded(pb::CatalogChanged()) : reloaded(status);
+  });
+}
+
+pb::NodeCounts VirtualEndpoint::Handle(const pb::CountActors&, Context&) { return owners_.Counts(); }
 
 absl::Status VirtualEndpoint::Handle(const ConfirmHost& confirm, Context&) {
   for (const std::string& type : confirm.types) {

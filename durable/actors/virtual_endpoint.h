@@ -31,6 +31,9 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
   void Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);
+  void Handle(const pb::DropInstance& drop, Context& context);
+  void Handle(const pb::CatalogChanged&, Reply<pb::CatalogChanged> reloaded, Context& context);
+  pb::NodeCounts Handle(const pb::CountActors&, Context& context);
   absl::Status Handle(const ConfirmHost& confirm, Context& context);
 
  private:

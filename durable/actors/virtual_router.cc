@@ -96,7 +96,8 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
       const auto start = call_.kind() == pb::OwnerCall::ASK ? StartAskSpan : StartTellSpan;
       span_ = start(router_.cluster_.tracer(), *call_.mutable_call());
     }
-    if (!call_.durable() || !IsUserMessage(call_) || call_.call().has_request_id()) return;
+    const bool needs_id = IsUserMessage(call_) || call_.kind() == pb::OwnerCall::DELETE;
+    if (!call_.durable() || !needs_id || call_.call().has_request_id()) return;
     MutexLock lock(router_.mutex_);
     own_id_ = router_.ids_.Next();
     actor::v1::CallId& id = *call_.mutable_call()->mutable_request_id();
@@ -302,7 +303,10 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   const auto rejection = [retry](const absl::Status& error) {
     return WithDelivery(error, retry ? CallError::MAYBE_DELIVERED : CallError::NOT_DELIVERED);
   };
-  if (const absl::Status valid = Prepare(call); !valid.ok()) return done(rejection(valid));
+  if (const absl::Status valid = Prepare(call); !valid.ok()) {
+    if (ErrorOfCall(valid).reason() != CallError::UNKNOWN_ACTOR) return done(rejection(valid));
+    return RouteIfDeclared(std::move(call), timeout, rejection(valid), std::move(done));
+  }
   timeout = std::min(timeout, kWritesComeAgain);
   if (call.kind() != pb::OwnerCall::TELL) {
     return std::make_shared<RoutedCall>(*this, std::move(call), timeout, std::move(done))->Attempt(0);
@@ -332,6 +336,21 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   }
   hosts_.Query(std::move(query), timeout / 4).Then([send = std::move(send)](const auto& report) mutable {
     send(report.status());
+  });
+}
+
+void VirtualRouter::RouteIfDeclared(pb::OwnerCall call, Duration timeout, absl::Status unknown,
+                                    Done<actor::v1::Reply> done) {
+  const Instant deadline = router_.executor().Now() + timeout;
+  Future<void> reload = hosts_.catalog().Reload(std::min(timeout / 2, kDefaultTimeout));
+  std::move(reload).Then([this, deadline, call = std::move(call), unknown = std::move(unknown),
+                          done = std::move(done)](const absl::Status& reloaded) mutable {
+    if (reloaded.ok() && hosts_.catalog().Contains(TypeOfActor(call.call().actor()))) {
+      return Route(std::move(call), deadline - router_.executor().Now(), std::move(done));
+    }
+    if (reloaded.ok() || hosts_.catalog().loaded()) return done(std::move(unknown));
+    done(CallFailure(CallError::HOST_UNAVAILABLE, ErrorOfCall(unknown).delivery(),
+                     absl::StrCat("this node has not read the actor types yet (", reloaded.message(), ")")));
   });
 }
 
@@ -366,6 +385,7 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   const std::string& name = call.call().actor();
   if (absl::Status valid = CheckVirtualName(name); !valid.ok()) return valid;
   call.set_shard(ShardOf(name));
+  if (call.kind() == pb::OwnerCall::DELETE) return CheckDurableCall(call);
   if (!IsUserMessage(call)) return absl::OkStatus();
   // Unknown fields would escape the size limits.
   call.mutable_call()->DiscardUnknownFields();

@@ -60,6 +60,8 @@ class VirtualRouter final : public VirtualCalls {
   class RoutedCall;
 
   absl::Status Prepare(pb::OwnerCall& call) const;
+  // For a call whose type is unknown: routes it if the catalog has that by now, and otherwise gives `unknown`.
+  void RouteIfDeclared(pb::OwnerCall call, Duration timeout, absl::Status unknown, Done<actor::v1::Reply> done);
   // Quicker than asking the registry, as Routes does.
   std::string NodeNameOf(raft::ReplicaId replica) const;
   absl::StatusOr<Address<VirtualEndpoint>> EndpointOf(raft::ReplicaId replica);

@@ -12,6 +12,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/catalog_sync.h"
 #include "durable/actors/expiry_sweeper.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/owner_table.h"
@@ -83,7 +84,11 @@ class NodeTurnServices final : public TurnServices {
   absl::Status CheckSend(const actor::v1::Call& call) override {
     if (absl::Status valid = CheckVirtualName(call.actor()); !valid.ok()) return valid;
     const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(call.actor()));
-    if (!is_durable.ok()) return is_durable.status();
+    if (!is_durable.ok()) {
+      // This node may have missed the type's declaration, and the turn is tried again.
+      hosts_.catalog().Reload(kDefaultTimeout).Then([](const absl::Status&) {});
+      return is_durable.status();
+    }
     if (!*is_durable) {
       return Undelivered(
           CallError::MALFORMED,
@@ -173,7 +178,7 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
     : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
   namespace pb = internal::v1;
   cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
-                 pb::ReleaseOwner, durable::ConfirmHost>();
+                 pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, durable::ConfirmHost>();
   std::set<std::string> dispatchers;
   for (const App::VirtualSpec& spec : app.virtual_types()) {
     const Dispatch& dispatch = spec.options.dispatch;
@@ -201,6 +206,9 @@ VirtualRuntime::~VirtualRuntime() = default;
 
 void VirtualRuntime::Start() {
   Cluster& cluster = parts_->cluster;
+  parts_->hosts.catalog().Start(
+      cluster.system().Spawn<durable::CatalogLoader>(SpawnOptions{}, &parts_->router, &parts_->hosts),
+      cluster.system().Spawn<durable::CatalogSaver>(SpawnOptions{}, &cluster, &parts_->router, &parts_->hosts));
   const auto endpoint = cluster.system().Spawn<durable::VirtualEndpoint>(
       SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &parts_->owners, &parts_->hosts);
   // This cannot fail: no other actor has the name here yet.

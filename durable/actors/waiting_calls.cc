@@ -7,13 +7,15 @@
 #include "cluster/app/call_router.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/deletion.h"
 #include "durable/actors/receipts.h"
 
 namespace troupe::durable {
 namespace {
 
 bool HasReceipt(const pb::OwnerCall& call) {
-  return call.kind() == pb::OwnerCall::ASK || call.kind() == pb::OwnerCall::TELL;
+  return call.kind() == pb::OwnerCall::ASK || call.kind() == pb::OwnerCall::TELL ||
+         call.kind() == pb::OwnerCall::DELETE;
 }
 
 }  // namespace
@@ -34,7 +36,7 @@ void WaitingCalls::Add(WaitingCall call) {
   asks_.push_back(std::move(call));
 }
 
-void WaitingCalls::Admit(Inbox& inbox, const ActorTime& now) {
+void WaitingCalls::Admit(Inbox& inbox, Deletion& deletion, const ActorTime& now) {
   // The rows of all new calls are read at once, so that each does not wait for a read of its own.
   const auto first_new = std::prev(arrivals_.end(), static_cast<ptrdiff_t>(std::exchange(unprepared_, 0)));
   for (auto next = first_new; next != arrivals_.end(); ++next) {
@@ -44,14 +46,16 @@ void WaitingCalls::Admit(Inbox& inbox, const ActorTime& now) {
       record_.Fetch(RowOf(next->call));
     }
   }
-  while (!arrivals_.empty() && !record_.commits().full()) {
+  while (!arrivals_.empty() && !record_.commits().full() && !deletion.blocks_calls()) {
     const auto next = arrivals_.begin();
     if (next->abandoned()) {
       Remove(arrivals_, next);
     } else if (next->call.kind() == pb::OwnerCall::ASK) {
       next->after_inbox = inbox.queue().status().last();
       asks_.splice(asks_.end(), arrivals_, next);
-    } else if (std::optional<CallResult> result = inbox.Accept(next->call, now)) {
+    } else if (std::optional<CallResult> result = next->call.kind() == pb::OwnerCall::DELETE
+                                                      ? deletion.Accept(next->call, now)
+                                                      : inbox.Accept(next->call, now)) {
       Finish(arrivals_, next, *std::move(result));
     } else {
       return;

@@ -18,6 +18,8 @@
 
 namespace troupe::durable {
 
+class Deletion;
+
 struct WaitingCall {
   pb::OwnerCall call;
   Reply<actor::v1::Reply> reply;
@@ -42,8 +44,8 @@ class WaitingCalls {
 
   // Rejects the call if too many wait.
   void Add(WaitingCall call);
-  // Passes asks on to asks(), and gives all other calls to the inbox, while the open batch has space.
-  void Admit(Inbox& inbox, const ActorTime& now);
+  // Passes asks on to asks(), and carries out all other calls, while the open batch has space.
+  void Admit(Inbox& inbox, Deletion& deletion, const ActorTime& now);
 
   // Those that need a turn, including those that have begun it.
   List& asks() { return asks_; }

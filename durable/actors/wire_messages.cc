@@ -45,7 +45,8 @@ pb::TurnResult FailedTurn(const absl::Status& error) {
 }
 
 absl::Status NoLiveHostError(const std::string& actor) {
-  return Undelivered(CallError::HOST_UNAVAILABLE, absl::StrCat("no live node hosts the type of ", actor));
+  return Undelivered(CallError::HOST_UNAVAILABLE,
+                     absl::StrCat("no live node hosts the type of ", actor, ", and no worker does"));
 }
 
 pb::TurnOutcome OutcomeOf(CallResult result) {

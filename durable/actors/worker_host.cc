@@ -58,10 +58,11 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
   process_ = context.self().id().value;
   client_ = open.client();
+  connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
   concurrency_ = open.concurrency();
   UpdateCapacity();
   for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, env_);
-  context.Then(env_.registry.Ask(AttachWorker{context.self(), std::move(open)}),
+  context.Then(env_.registry.Ask(AttachWorker{context.self(), std::move(open), connected_ms_}),
                [this, context](const absl::Status& attached) mutable {
                  if (!attached.ok()) return End(attached, context);
                  opened_ = true;
@@ -105,6 +106,10 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   Type& type = found->second;
   if (!hosted.Begin(type.rules, context.Now())) return;
   if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return hosted.Refuse(capable);
+  // Only a turn shows whether the worker can decode the state, so a new worker is assumed to.
+  if (batch.suspended_ms() >= connected_ms_ && batch.suspended_ms() != 0) {
+    return hosted.Refuse(SuspendedError(actor, "the worker could not decode its state"));
+  }
   Instance* const instance = Activate(type, batch, context.Now());
   pb::TurnResults last;
   last.set_needs_load(instance == nullptr);
@@ -251,6 +256,13 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
   if (const auto method = SelectMethod(type.declared, query.actor(), turn); !method.ok()) return method.status();
   if (absl::Status valid = CheckJsonPayload(query.check()); !valid.ok()) return valid;
   return report;
+}
+
+void WorkerHost::Handle(const pb::DropInstance& drop, Context& context) {
+  const auto found = types_.find(TypeOfActor(drop.actor()));
+  if (found == types_.end()) return;
+  Passivate(found->second, drop.actor(), PassivationReason::kRequested);
+  FlushSoon(context);
 }
 
 void WorkerHost::Handle(WorkerTick, Context& context) {

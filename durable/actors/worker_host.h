@@ -55,6 +55,7 @@ class WorkerHost : public Actor<WorkerHost> {
   void Handle(WorkerRequest message, Context& context);
   void Handle(HostedBatch hosted, Context& context);
   absl::StatusOr<pb::HostReport> Handle(const pb::HostQuery& query, Context& context);
+  void Handle(const pb::DropInstance& drop, Context& context);
   void Handle(FlushToWorker, Context&) { Flush(); }
   void Handle(WorkerTick, Context& context);
   void Stopping(Context& context);
@@ -112,6 +113,7 @@ class WorkerHost : public Actor<WorkerHost> {
   std::unordered_set<uint64_t> abandoned_;  // invocations whose handlers may still be running
   HostProcess process_ = 0;
   std::string client_;
+  int64_t connected_ms_ = 0;
   size_t concurrency_ = 0;  // 0 for a worker of release 0.3
   size_t leftover_ = 0;
   int ticks_without_capacity_ = 0;

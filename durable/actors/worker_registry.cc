@@ -1,9 +1,11 @@
 #include "durable/actors/worker_registry.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "durable/actors/catalog_sync.h"
 #include "durable/actors/host_directory.h"
 #include "durable/actors/worker_host.h"
 
@@ -20,16 +22,25 @@ Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context
   for (const WorkerType& type : attach.open.types()) {
     if (absl::Status admitted = Admit(type); !admitted.ok()) co_return attached(std::move(admitted));
   }
+  TypeCatalog& catalog = hosts_.catalog();
+  const auto is_new = [&](const WorkerType& type) { return type.durable() && !catalog.Contains(type.name()); };
+  const auto new_types = static_cast<size_t>(std::ranges::count_if(attach.open.types(), is_new));
+  if (new_types > 0 && catalog.size() + new_types > kMaxDurableTypes) {
+    co_return attached(absl::OutOfRangeError(
+        absl::StrCat("the cluster may have ", kMaxDurableTypes,
+                     " durable actor types; remove those that are no longer used with `troupe actor forget TYPE`")));
+  }
   ConfirmHost confirm{.node = cluster_.self().name};
   for (const WorkerType& type : attach.open.types()) {
     confirm.types.push_back(type.name());
     known_types_.insert(type.name());
-    hosts_.workers().Add(type, attach.worker);
-    // This fails if an earlier worker has declared the type.
-    if (type.durable()) hosts_.DeclareDurable(type.name(), context.self()).IgnoreError();
+    hosts_.workers().Add(type, {attach.worker, attach.open.client(), attach.connected_ms});
+    if (type.durable()) catalog.Declare(type.name(), DeclarationOf(type));
   }
   UpdateClaims(context);
+  Future<void> saved = catalog.AwaitSaved(kAnnouncementTimeout);
   co_await AwaitAnnounced(std::move(confirm), context);
+  (co_await std::move(saved)).IgnoreError();
   attached(absl::OkStatus());
 }
 
@@ -52,7 +63,8 @@ absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
   };
   if (hosts_.FindLocal(type.name()) != nullptr) return taken(" is built into the node");
   if (hosts_.IsDurable(type.name()).value_or(type.durable()) != type.durable()) {
-    return taken(type.durable() ? " is already in use without durable state" : " is already in use with durable state");
+    return taken(type.durable() ? " is already in use without durable state"
+                                : " is already in use with durable state, until `troupe actor forget` removes it");
   }
   if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
   return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,

@@ -2,6 +2,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_WORKER_REGISTRY_H_
 #define TROUPE_DURABLE_ACTORS_WORKER_REGISTRY_H_
 
+#include <cstdint>
 #include <map>
 #include <set>
 #include <string>
@@ -19,6 +20,7 @@ class HostDirectory;
 struct AttachWorker {
   Address<WorkerHost> worker;
   actor::v1::HostRequest::Open open;
+  int64_t connected_ms = 0;
 };
 struct DetachWorker {
   ActorId worker;
@@ -34,7 +36,7 @@ class WorkerRegistry : public Actor<WorkerRegistry> {
 
   WorkerRegistry(Cluster* cluster, HostDirectory* hosts) : cluster_(*cluster), hosts_(*hosts) {}
 
-  // Replies once the other live nodes know of the types, or after a second.
+  // Replies once the other live nodes know of the types and the durable ones are stored, or after a second.
   Task<> Handle(AttachWorker attach, Reply<void> attached, Context& context);
   void Handle(DetachWorker detach, Context& context);
   void Handle(UpdateTypeClaims, Context& context);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/worker_host.h"
@@ -17,9 +18,10 @@ const actor::v1::HostRequest::Method* FindMethod(const WorkerType& type, std::st
 
 uint32_t SchemaVersionOf(const WorkerType& type) { return std::max(type.schema_version(), 1U); }
 
-void WorkerTable::Add(const WorkerType& type, const Address<WorkerHost>& worker) {
+void WorkerTable::Add(const WorkerType& type, Connection connection) {
+  connection.schema_version = SchemaVersionOf(type);
   MutexLock lock(mutex_);
-  types_[type.name()].push_back({type, worker});
+  types_[type.name()].push_back({std::move(connection), type});
 }
 
 void WorkerTable::Remove(ActorId worker) {
@@ -56,6 +58,13 @@ WorkerTable::Selection WorkerTable::Select(const std::string& actor, const Needs
 bool WorkerTable::Has(std::string_view type) const {
   MutexLock lock(mutex_);
   return types_.contains(type);
+}
+
+std::vector<WorkerTable::Connection> WorkerTable::ConnectionsOf(std::string_view type) const {
+  MutexLock lock(mutex_);
+  const auto found = types_.find(type);
+  if (found == types_.end()) return {};
+  return {found->second.begin(), found->second.end()};
 }
 
 std::map<std::string, WorkerType> WorkerTable::Types() const {

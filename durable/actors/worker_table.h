@@ -36,20 +36,28 @@ class WorkerTable {
     bool has_alternative = false;  // another worker meets the needs
   };
 
-  void Add(const WorkerType& type, const Address<WorkerHost>& worker);
+  struct Connection {
+    Address<WorkerHost> worker;
+    std::string client;
+    int64_t connected_ms = 0;
+    uint32_t schema_version = 0;  // Add takes it from the type
+  };
+
+  void Add(const WorkerType& type, Connection connection);
   void Remove(ActorId worker);
 
   // The same worker for as long as the same workers meet the needs. If none does, one that can say why. Empty if all
   // are excluded.
   Selection Select(const std::string& actor, const Needs& needs) const;
   bool Has(std::string_view type) const;
+  // In the order in which they have connected.
+  std::vector<Connection> ConnectionsOf(std::string_view type) const;
   // Each type that has a worker, as the latest of them declared it.
   std::map<std::string, WorkerType> Types() const;
 
  private:
-  struct Entry {
+  struct Entry : Connection {
     WorkerType type;
-    Address<WorkerHost> worker;
   };
 
   mutable Mutex mutex_;

@@ -143,6 +143,12 @@ class ClusterService::Gathering {
     MutexLock lock(mutex_);
     warned_nodes_[{warning.summary(), warning.remedy()}].insert(node);
   }
+  void AddWarning(const Problem& warning) {
+    MutexLock lock(mutex_);
+    cluster::v1::Problem& out = *status_.add_warnings();
+    out.set_summary(warning.summary);
+    out.set_remedy(warning.remedy);
+  }
   void AddStats(const StateStats& stats) {
     MutexLock lock(mutex_);
     status_.set_approximate_keys(status_.approximate_keys() + stats.approximate_keys);
@@ -183,6 +189,12 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
 
 // A node that does not answer, or whose release has no warnings, adds none.
 void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
+  if (application_warnings_) {
+    application_warnings_(timeout, [gathering](const absl::StatusOr<std::vector<Problem>>& warnings) {
+      if (!warnings.ok()) return;
+      for (const Problem& warning : *warnings) gathering->AddWarning(warning);
+    });
+  }
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state != swim::State::kAlive) continue;
     absl::StatusOr<Address<NodeReporter>> reporter = cluster_.Lookup<NodeReporter>(ReporterName(member.node.name));

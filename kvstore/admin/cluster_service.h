@@ -3,6 +3,7 @@
 #ifndef TROUPE_KVSTORE_ADMIN_CLUSTER_SERVICE_H_
 #define TROUPE_KVSTORE_ADMIN_CLUSTER_SERVICE_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,10 @@ class ClusterService {
  public:
   ClusterService(Cluster& cluster, Router& router, const PlacementObserver& observer, NodeFacts facts)
       : cluster_(cluster), router_(router), observer_(observer), facts_(std::move(facts)) {}
+
+  // Adds the warnings of a higher layer to each status. Call it before the node serves.
+  using WarningSource = std::function<void(Duration timeout, Done<std::vector<Problem>> done)>;
+  void set_application_warnings(WarningSource source) { application_warnings_ = std::move(source); }
 
   void GetStatus(const cluster::v1::GetStatusRequest& request, Duration timeout,
                  Done<cluster::v1::GetStatusResponse> done);
@@ -56,6 +61,7 @@ class ClusterService {
   Router& router_;
   const PlacementObserver& observer_;
   const NodeFacts facts_;
+  WarningSource application_warnings_;
 };
 
 }  // namespace troupe

@@ -28,6 +28,8 @@ inline constexpr uint32_t kTransactionsVersion = 11;
 inline constexpr uint32_t kSharedEventRowsVersion = 11;
 // Durable actors have data rows, for large state pools and for the retention of topics by age and by bytes.
 inline constexpr uint32_t kDataRowsVersion = 11;
+// Deleting durable actors, and the rows of their types and suspensions.
+inline constexpr uint32_t kActorOperationsVersion = 11;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = kTransactionsVersion;
 

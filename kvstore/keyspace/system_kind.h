@@ -12,9 +12,10 @@ enum class SystemKind : uint8_t {
   kActor = 2,     // durable actors (durable/actors/actor_rows.h)
   kActorDue = 3,  // when each of them has work to do
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
-  kLease = 128,    // kvstore/leases
-  kHistory = 129,  // the changes that watches read (replica/history.h)
-  kTxn = 130,      // transactions across shards (replica/txn_rows.h)
+  kLease = 128,      // kvstore/leases
+  kHistory = 129,    // the changes that watches read (replica/history.h)
+  kTxn = 130,        // transactions across shards (replica/txn_rows.h)
+  kActorType = 131,  // the declarations of durable types (durable/actors/type_catalog.h)
 };
 
 constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease; }
@@ -22,7 +23,7 @@ constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease;
 // For kinds that come from another process.
 constexpr bool IsKnownKind(uint32_t kind) {
   return kind <= static_cast<uint32_t>(SystemKind::kActorDue) ||
-         (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kTxn));
+         (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kActorType));
 }
 
 }  // namespace troupe

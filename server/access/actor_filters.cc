@@ -24,7 +24,9 @@ absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRequest& request) {
-  return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()));
+  const bool has_prefix = request.sorted() && !request.type().empty();
+  return Need(context, AccessKind::kCallPrefix,
+              PrefixOfActorType(request.type()) + (has_prefix ? request.id_prefix() : ""));
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::DescribeActorRequest& request) {
@@ -36,6 +38,8 @@ absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& 
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
+  // The service rejects a request that also names an actor.
+  if (!request.type().empty()) return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()));
   return Need(context, AccessKind::kCall, request.actor());
 }
 

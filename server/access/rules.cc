@@ -74,6 +74,8 @@ constexpr AccessRule kRules[] = {
     {"/troupe.actor.v1.VirtualActorService/ListDeadLetters", kGranted},
     // A dead letter may be a message that no client could send.
     {"/troupe.actor.v1.VirtualActorService/ReplayDeadLetters", kAdmin, kAction},
+    {"/troupe.actor.v1.VirtualActorService/DeleteActor", kAdmin, kAction},
+    {"/troupe.actor.v1.VirtualActorService/ForgetType", kAdmin, kAction},
 
     {"/troupe.messaging.v1.PubSubService/Publish", kGranted},
     {"/troupe.messaging.v1.PubSubService/PublishAcked", kGranted},

@@ -25,7 +25,9 @@ std::map<std::string, RpcMethod> InspectionMethods(const ActorInspector& inspect
           {service + "DescribeActor", InspectorMethod(inspector, &ActorInspector::DescribeActor, reading)},
           {service + "ReadEvents", InspectorMethod(inspector, &ActorInspector::ReadEvents, reading)},
           {service + "ListDeadLetters", InspectorMethod(inspector, &ActorInspector::ListDeadLetters, reading)},
-          {service + "ReplayDeadLetters", InspectorMethod(inspector, &ActorInspector::ReplayDeadLetters, operating)}};
+          {service + "ReplayDeadLetters", InspectorMethod(inspector, &ActorInspector::ReplayDeadLetters, operating)},
+          {service + "DeleteActor", InspectorMethod(inspector, &ActorInspector::DeleteActor, operating)},
+          {service + "ForgetType", InspectorMethod(inspector, &ActorInspector::ForgetType, operating)}};
 }
 
 }  // namespace troupe

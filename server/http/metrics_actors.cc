@@ -9,6 +9,9 @@
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/workers/worker_pools.h"
+#include "durable/actors/owner_table.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/actors/shard_census.h"
 #include "durable/actors/virtual_runtime.h"
 #include "server/http/metrics.h"
 
@@ -90,6 +93,33 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
           stats.queue_millis, absl::Milliseconds(1));
 }
 
+// A node counts only in the shards that it leads, so the sum over all nodes is the cluster's.
+void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
+  const durable::HostDirectory& hosts = runtime.hosts();
+  std::map<std::string, durable::pb::TypeCounts> types;
+  for (const auto& [type, declaration] : hosts.catalog().All()) types[type];
+  for (const std::string& type : hosts.LocalTypes()) {
+    if (hosts.FindLocal(type)->durable && !IsReservedActorType(type)) types[type];
+  }
+  const durable::pb::NodeCounts counts = runtime.owners().Counts();
+  for (const durable::pb::ShardCounts& shard : counts.shards()) durable::AddShardCounts(shard, types);
+  for (const auto& [type, sum] : types) {
+    const MetricsText::Labels labels = {{"type", type}};
+    const size_t here = hosts.FindLocal(type) != nullptr ? 1 : hosts.workers().ConnectionsOf(type).size();
+    page.Gauge("troupe_virtual_hosts",
+               "Workers of a durable type that are connected to this node, or 1 if it is built in.", labels,
+               static_cast<double>(here));
+    page.Gauge("troupe_virtual_backlog",
+               "Messages in inboxes, and overdue reminders, in the shards that this node leads.", labels,
+               static_cast<double>(sum.backlog()));
+    page.Gauge("troupe_virtual_stored_dead_letters", "Dead letters in the shards that this node leads.", labels,
+               static_cast<double>(sum.dead_letters()));
+    page.Gauge("troupe_virtual_suspended_actors",
+               "Actors whose state no host can read, in the shards that this node leads.", labels,
+               static_cast<double>(sum.suspended()));
+  }
+}
+
 void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
   const size_t parked = executor.workers().count_asleep();
   constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads, busy or parked.";
@@ -134,6 +164,7 @@ void AddPubSub(const PubSubStats& stats, MetricsText& page) {
 void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   AddActors(parts.node.system().Metrics(), page);
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
+  AddDurableTypes(parts.node.virtual_actors(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);
   AddWorkerPools(parts.worker_pools.stats(), page);
   AddPubSub(parts.pubsub.stats(), page);

@@ -1,6 +1,7 @@
 #include "server/node/node.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <utility>
 #include <vector>
@@ -12,6 +13,7 @@
 #include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
 #include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/inspect/type_warnings.h"
 #include "durable/actors/type_stats.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/change_log.h"
@@ -155,6 +157,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   TraceService::Expose(cluster_);
   WorkerPools::Expose(cluster_);
   durable::TypeReporter::Expose(cluster_);
+  cluster_service_.set_application_warnings(std::bind_front(&durable::FindTypeWarnings, std::ref(*virtual_actors_)));
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);

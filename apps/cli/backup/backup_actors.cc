@@ -29,6 +29,10 @@ bool IsVersion11Row(const BackupApi::SystemRow& row) {
   if (row.key.starts_with('d')) return true;
   // durable/actors/journal_rows.h has the value.
   if (row.key.starts_with('e')) return row.value.starts_with('\0');
+  if (row.key.starts_with('h')) {
+    internal::v1::ActorHead head;
+    return head.ParseFromString(row.value) && head.deleting();
+  }
   internal::v1::QueuedMessage message;
   return row.key.starts_with('q') && message.ParseFromString(row.value) && message.has_tag() &&
          !message.call().has_protobuf();

@@ -23,6 +23,7 @@ std::string ActorTimeText(int64_t unix_ms) {
 // A table shortens it, since a payload may have a megabyte.
 std::string PayloadText(const actor::v1::StoredPayload& payload, Format format) {
   const std::string& json = payload.json();
+  if (json.empty() && payload.size_bytes() == 0) return "(empty)";
   if (json.empty()) return absl::StrCat("(", SizeText(payload.size_bytes()), ", not decoded)");
   if (format != Format::kTable || json.size() <= kMaxShownJsonBytes) return json;
   size_t size = kMaxShownJsonBytes;
@@ -31,7 +32,7 @@ std::string PayloadText(const actor::v1::StoredPayload& payload, Format format) 
 }
 
 std::string HostText(const actor::v1::DescribeActorResponse& actor) {
-  if (actor.host().empty()) return "none: no live node hosts the type";
+  if (actor.host().empty()) return "none: no worker or live node hosts the type";
   if (!actor.host_error().empty()) return absl::StrCat(actor.host(), ", which cannot be asked: ", actor.host_error());
   return absl::StrCat(actor.host(), actor.active() ? ", active" : ", not active");
 }
@@ -63,6 +64,13 @@ std::string JournalText(const actor::v1::JournalInfo& journal) {
                                  : absl::StrCat(events, "; State is the snapshot after event ", journal.snapshot());
 }
 
+std::vector<std::string> DeadLetterCells(const actor::v1::DeadLetterInfo& letter, Format format) {
+  std::string sender = letter.sender().empty() ? "client" : letter.sender();
+  if (!letter.reminder().empty()) sender = "reminder " + letter.reminder();
+  return {absl::StrCat(letter.number()), ActorTimeText(letter.failed_ms()),     sender,
+          letter.message().type(),       PayloadText(letter.message(), format), letter.error()};
+}
+
 void PrintActorRow(Printer& print, Table& table, const google::protobuf::Message& item, std::vector<std::string> row) {
   for (std::string& cell : row) cell = cell.empty() ? "-" : Harmless(cell);
   if (print.format() == Format::kJson) {
@@ -86,6 +94,7 @@ void PrintActorDescription(Printer& print, const actor::v1::DescribeActorRespons
   line("Owner", absl::StrCat(actor.owner().empty() ? "no known leader" : actor.owner(), ", shard ", actor.shard()));
   line("Host", HostText(actor));
   if (!actor.durable()) return;
+  if (!actor.suspended().empty()) line("Suspended", actor.suspended());
   line("Version", actor.version() == 0
                       ? "0, nothing stored"
                       : absl::StrCat(actor.version(), ", written ", ActorTimeText(actor.written_ms())));
@@ -99,17 +108,38 @@ void PrintActorDescription(Printer& print, const actor::v1::DescribeActorRespons
   for (const actor::v1::ReminderInfo& reminder : actor.reminders()) line("Reminder", ReminderText(reminder));
 }
 
-Table ActorTypeTable() { return Table({{"TYPE"}, {"DURABLE"}, {"ACTIVE", true}, {"HOSTS"}, {"MESSAGES"}}); }
+Table ActorTypeTable() {
+  return Table({{"TYPE"},
+                {"DURABLE"},
+                {"WORKERS", true},
+                {"ACTIVE", true},
+                {"BACKLOG", true},
+                {"DEAD", true},
+                {"SUSPENDED", true},
+                {"HOSTS"},
+                {"MESSAGES"}});
+}
 
 void PrintActorItem(Printer& print, Table& table, const actor::v1::VirtualTypeInfo& type) {
   const bool for_people = print.format() == Format::kTable;
   const char* const separator = for_people ? ", " : ",";
   const std::string hosts =
       absl::StrJoin(type.hosts(), separator, [](std::string* out, const auto& host) { out->append(host.node()); });
-  PrintActorRow(
-      print, table, type,
-      {type.name(), type.durable() ? "yes" : "no", for_people ? Grouped(type.active()) : absl::StrCat(type.active()),
-       hosts, absl::StrJoin(MessageNames(type), separator)});
+  const std::string durable = type.durable() ? "yes" : "no", messages = absl::StrJoin(MessageNames(type), separator);
+  if (!for_people) {
+    // Scripts rely on the order of the first five.
+    return PrintActorRow(
+        print, table, type,
+        {type.name(), durable, absl::StrCat(type.active()), hosts, messages, absl::StrCat(type.workers_size()),
+         absl::StrCat(type.backlog()), absl::StrCat(type.dead_letters()), absl::StrCat(type.suspended())});
+  }
+  const auto count = [&](uint64_t number) {
+    return type.durable() ? Grouped(number) + (type.incomplete() ? "+" : "") : "";
+  };
+  const bool built_in = type.workers().empty() && !type.hosts().empty();
+  PrintActorRow(print, table, type,
+                {type.name(), durable, built_in ? "" : absl::StrCat(type.workers_size()), Grouped(type.active()),
+                 count(type.backlog()), count(type.dead_letters()), count(type.suspended()), hosts, messages});
 }
 
 Table ActorNameTable() { return Table({{"ACTOR"}}); }
@@ -124,6 +154,14 @@ void PrintActorItem(Printer& print, Table& table, const std::string& name) {
   }
 }
 
+Table ActorSummaryTable() { return Table({{"ACTOR"}, {"BACKLOG", true}, {"DEAD", true}, {"SUSPENDED"}, {"ERROR"}}); }
+
+void PrintActorItem(Printer& print, Table& table, const actor::v1::ListVirtualActorsResponse::Summary& summary) {
+  PrintActorRow(print, table, summary,
+                {summary.actor(), absl::StrCat(summary.backlog()), absl::StrCat(summary.dead_letters()),
+                 summary.suspended() ? "yes" : "no", summary.last_error()});
+}
+
 Table ActorEventTable() { return Table({{"SEQUENCE", true}, {"TIME"}, {"EVENT"}, {"DATA"}}); }
 
 void PrintActorItem(Printer& print, Table& table, const actor::v1::ReadEventsResponse::Entry& entry) {
@@ -135,11 +173,17 @@ void PrintActorItem(Printer& print, Table& table, const actor::v1::ReadEventsRes
 Table DeadLetterTable() { return Table({{"NUMBER", true}, {"FAILED"}, {"SENDER"}, {"MESSAGE"}, {"DATA"}, {"ERROR"}}); }
 
 void PrintActorItem(Printer& print, Table& table, const actor::v1::DeadLetterInfo& letter) {
-  std::string sender = letter.sender().empty() ? "client" : letter.sender();
-  if (!letter.reminder().empty()) sender = "reminder " + letter.reminder();
-  PrintActorRow(print, table, letter,
-                {absl::StrCat(letter.number()), ActorTimeText(letter.failed_ms()), sender, letter.message().type(),
-                 PayloadText(letter.message(), print.format()), letter.error()});
+  PrintActorRow(print, table, letter, DeadLetterCells(letter, print.format()));
+}
+
+Table DeadLetterOfTypeTable() {
+  return Table({{"ACTOR"}, {"NUMBER", true}, {"FAILED"}, {"SENDER"}, {"MESSAGE"}, {"DATA"}, {"ERROR"}});
+}
+
+void PrintActorItem(Printer& print, Table& table, DeadLetterOfType item) {
+  std::vector<std::string> row = DeadLetterCells(item.letter, print.format());
+  row.insert(row.begin(), item.letter.actor());
+  PrintActorRow(print, table, item.letter, std::move(row));
 }
 
 }  // namespace troupe

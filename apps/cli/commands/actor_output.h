@@ -16,10 +16,18 @@ Table ActorTypeTable();
 void PrintActorItem(Printer& print, Table& table, const actor::v1::VirtualTypeInfo& type);
 Table ActorNameTable();
 void PrintActorItem(Printer& print, Table& table, const std::string& name);
+Table ActorSummaryTable();
+void PrintActorItem(Printer& print, Table& table, const actor::v1::ListVirtualActorsResponse::Summary& summary);
 Table ActorEventTable();
 void PrintActorItem(Printer& print, Table& table, const actor::v1::ReadEventsResponse::Entry& entry);
 Table DeadLetterTable();
 void PrintActorItem(Printer& print, Table& table, const actor::v1::DeadLetterInfo& letter);
+// In a listing of several actors' dead letters, each begins with its actor.
+struct DeadLetterOfType {
+  const actor::v1::DeadLetterInfo& letter;
+};
+Table DeadLetterOfTypeTable();
+void PrintActorItem(Printer& print, Table& table, DeadLetterOfType item);
 
 }  // namespace troupe
 

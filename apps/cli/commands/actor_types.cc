@@ -15,6 +15,7 @@ constexpr size_t kMaxSuggestedTypes = 10;
 
 struct KnownTypes {
   std::vector<std::string> names;
+  std::vector<std::string> without_host;
   bool complete = false;  // every node has answered
 
   bool Contains(const std::string& type) const { return std::ranges::find(names, type) != names.end(); }
@@ -26,7 +27,10 @@ KnownTypes FetchKnownTypes(CommandCall call) {
   if (call.virtual_actors == nullptr) return known;
   const auto listed = call.virtual_actors->ListTypes(std::min(call.invocation.settings.timeout, kTypeHintTimeout));
   if (!listed.ok()) return known;
-  for (const actor::v1::VirtualTypeInfo& type : listed->types()) known.names.push_back(type.name());
+  for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+    known.names.push_back(type.name());
+    if (type.hosts().empty()) known.without_host.push_back(type.name());
+  }
   known.complete = listed->unreachable_nodes().empty();
   return known;
 }
@@ -55,11 +59,35 @@ std::string UnknownActorRemedy(CommandCall call, const std::string& name) {
   return "troupe actors lists the actors; only those that accept messages can be called";
 }
 
+std::string UnavailableActorRemedy(CommandCall call, const std::string& name) {
+  const KnownTypes known = FetchKnownTypes(call);
+  const std::string type = TypePartOf(name);
+  if (std::ranges::count(known.without_host, type) == 0) {
+    return "troupe actor list shows the type's workers, and troupe status the cluster's problems";
+  }
+  return Harmless(absl::StrCat("the type ", type, " has no worker: start one, or a node that hosts it",
+                               known.complete ? "" : "; some nodes cannot be asked, see troupe status"));
+}
+
 std::optional<std::string> UnknownTypeError(CommandCall call, const std::string& type) {
   const KnownTypes known = FetchKnownTypes(call);
   if (!known.complete || known.Contains(type)) return std::nullopt;
   return absl::StrCat("no live node hosts the type ", Quoted(type, kMaxShownValueBytes), "\n  ",
                       SuggestTypes(type, known));
+}
+
+ExitCode ActorRequestFailed(CommandCall call, const absl::Status& status, const std::string& name) {
+  if (!absl::IsNotFound(status)) {
+    const ExitCode code = call.print.Failed(status, Effect::kReads);
+    const std::string& action = call.invocation.arguments[0].text;
+    if (absl::IsInvalidArgument(status) && !ActorApi::IsVirtual(name) &&
+        (action == "replay" || action == "dead-letters")) {
+      call.print.Note("  a node of release 0.3 takes only TYPE:ID");
+    }
+    return code;
+  }
+  return call.print.Error(UnknownTypeError(call, TypePartOf(name)).value_or(FailureText(status, Effect::kReads)),
+                          ExitCode::kNo);
 }
 
 }  // namespace troupe

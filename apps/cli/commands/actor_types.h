@@ -21,8 +21,12 @@ std::vector<std::string> MessageNames(const actor::v1::VirtualTypeInfo& type);
 //
 // What to do after a call has not found the actor, whether that is named or virtual.
 std::string UnknownActorRemedy(CommandCall call, const std::string& name);
+// What to do after a call to a virtual actor has found no host, or has timed out.
+std::string UnavailableActorRemedy(CommandCall call, const std::string& name);
 // An error that suggests the known types, if it is certain that no node hosts `type`.
 std::optional<std::string> UnknownTypeError(CommandCall call, const std::string& type);
+// Prints the error of a request about a type or one of its actors.
+ExitCode ActorRequestFailed(CommandCall call, const absl::Status& status, const std::string& name);
 
 }  // namespace troupe
 

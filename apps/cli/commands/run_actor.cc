@@ -1,4 +1,4 @@
-// actor: lists and describes virtual actors, and replays their dead letters.
+// actor: lists and describes virtual actors. run_actor_changes.cc has the subcommands that change them.
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -6,12 +6,12 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/actor_output.h"
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/commands/run_actor_changes.h"
 #include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"
 
@@ -20,12 +20,6 @@ namespace {
 
 constexpr uint64_t kDefaultActorItems = 100;
 constexpr uint64_t kMaxActorItemsInPage = 1000;
-
-ExitCode ActorRequestFailed(CommandCall call, const absl::Status& status, const std::string& name) {
-  if (!absl::IsNotFound(status)) return call.print.Failed(status, Effect::kReads);
-  return call.print.Error(UnknownTypeError(call, TypePartOf(name)).value_or(FailureText(status, Effect::kReads)),
-                          ExitCode::kNo);
-}
 
 // Nothing is stored under a mistyped name either, so an empty answer is checked for that.
 ExitCode NothingStored(CommandCall call, const std::string& name, std::string_view note) {
@@ -36,19 +30,49 @@ ExitCode NothingStored(CommandCall call, const std::string& name, std::string_vi
   return ExitCode::kDone;
 }
 
-const auto& ItemsOf(const actor::v1::ListVirtualActorsResponse& page) { return page.actors(); }
-const auto& ItemsOf(const actor::v1::ReadEventsResponse& page) { return page.events(); }
-const auto& ItemsOf(const actor::v1::ListDeadLettersResponse& page) { return page.dead_letters(); }
-
-// Each makes the request ask for the next page, and returns the flag that does so. That is empty after the last page.
-std::string TurnPage(const actor::v1::ListVirtualActorsResponse& page, actor::v1::ListVirtualActorsRequest& request) {
-  request.set_page_token(page.next_page_token());
-  return page.next_page_token().empty() ? "" : "--after=" + Harmless(page.next_page_token());
+// Completion leaves a colon behind a type.
+bool NamesType(const std::string& word) {
+  return !TypePartOf(word).empty() && word.size() <= TypePartOf(word).size() + 1;
 }
+
+std::string AfterFlag(CommandCall call) {
+  return call.invocation.Has("--after") ? call.invocation.flags.find("--after")->second.text : "";
+}
+
+// Each prints the items of a page, and returns their number.
+int PrintItems(Printer& print, Table& table, const actor::v1::ListVirtualActorsRequest& request,
+               const actor::v1::ListVirtualActorsResponse& page) {
+  for (int i = 0; i < page.actors_size(); ++i) {
+    request.sorted() ? PrintActorItem(print, table, page.summaries(i)) : PrintActorItem(print, table, page.actors(i));
+  }
+  return page.actors_size();
+}
+int PrintItems(Printer& print, Table& table, const actor::v1::ReadEventsRequest&,
+               const actor::v1::ReadEventsResponse& page) {
+  for (const actor::v1::ReadEventsResponse::Entry& event : page.events()) PrintActorItem(print, table, event);
+  return page.events_size();
+}
+int PrintItems(Printer& print, Table& table, const actor::v1::ListDeadLettersRequest& request,
+               const actor::v1::ListDeadLettersResponse& page) {
+  for (const actor::v1::DeadLetterInfo& letter : page.dead_letters()) {
+    request.type().empty() ? PrintActorItem(print, table, letter)
+                           : PrintActorItem(print, table, DeadLetterOfType{letter});
+  }
+  return page.dead_letters_size();
+}
+
+// Makes the request ask for the next page, and returns the flag that does so. That is empty after the last page.
 template <typename Response, typename Request>
 std::string TurnPage(const Response& page, Request& request) {
-  request.set_from(page.next());
-  return page.next() == 0 ? "" : absl::StrCat("--from=", page.next());
+  if constexpr (requires { page.next_page_token(); }) {
+    request.set_page_token(page.next_page_token());
+    if (!page.next_page_token().empty()) return "--after=" + Harmless(page.next_page_token());
+  }
+  if constexpr (requires { page.next(); }) {
+    request.set_from(page.next());
+    if (page.next() != 0) return absl::StrCat("--from=", page.next());
+  }
+  return "";
 }
 
 // Prints page after page, up to --limit.
@@ -64,10 +88,15 @@ ExitCode PrintActorPages(CommandCall call,
     request.set_page_size(static_cast<uint32_t>(wanted));
     const absl::StatusOr<Response> page = (call.virtual_actors->*read)(request, call.invocation.settings.timeout);
     if (!page.ok()) return ActorRequestFailed(call, page.status(), name);
-    for (const auto& item : ItemsOf(*page)) PrintActorItem(call.print, table, item);
+    if constexpr (requires { request.sorted(); }) {
+      if (request.sorted() && page->summaries_size() != page->actors_size()) {
+        return call.print.Error("--attention: the node runs release 0.3; upgrade it, or choose another with --endpoint",
+                                ExitCode::kRefused);
+      }
+    }
+    shown += static_cast<uint64_t>(PrintItems(call.print, table, request, *page));
     table.Print(call.print);
     if (call.print.interrupted()) return call.print.Interrupted();
-    shown += static_cast<uint64_t>(ItemsOf(*page).size());
     const std::string next = TurnPage(*page, request);
     if (next.empty()) return shown == 0 ? NothingStored(call, name, if_empty) : ExitCode::kDone;
     if (limit != 0 && shown >= limit) {
@@ -97,11 +126,13 @@ ExitCode ListActorTypes(CommandCall call) {
 ExitCode ListActorsOfType(CommandCall call, const std::string& word) {
   actor::v1::ListVirtualActorsRequest request;
   request.set_type(TypePartOf(word));
-  // Completion leaves a colon behind the type.
-  if (request.type().empty() || word.size() > request.type().size() + 1) {
-    return UsageError(call, "list takes a TYPE without an ID, such as counter");
+  request.set_page_token(AfterFlag(call));
+  if (call.invocation.Has("--attention")) {
+    request.set_sorted(true);
+    request.set_needing_attention(true);
+    return PrintActorPages(call, &VirtualActorApi::ListVirtualActors, request, ActorSummaryTable(),
+                           "no actor of this type needs attention");
   }
-  if (call.invocation.Has("--after")) request.set_page_token(call.invocation.flags.find("--after")->second.text);
   return PrintActorPages(call, &VirtualActorApi::ListVirtualActors, request, ActorNameTable(),
                          "no actor of this type has stored anything");
 }
@@ -123,52 +154,40 @@ Request NumberedPageRequest(CommandCall call, const std::string& name) {
   return request;
 }
 
-ExitCode ReplayActorDeadLetters(CommandCall call, const std::string& name) {
-  const std::vector<Word>& words = call.invocation.arguments;
-  uint64_t number = 0;
-  if (words.size() > 2 && (!absl::SimpleAtoi(words[2].text, &number) || number == 0)) {
-    return UsageError(call, "dead letters are numbered from 1; omit NUMBER for all of them");
-  }
-  actor::v1::ReplayDeadLettersRequest request;
-  request.set_actor(name);
-  request.set_number(number);
-  request.set_all(number == 0);
-  request.set_discard(call.invocation.Has("--discard"));
-  const auto moved = call.virtual_actors->ReplayDeadLetters(request, call.invocation.settings.timeout);
-  if (!moved.ok()) {
-    const ExitCode code = ActorRequestFailed(call, moved.status(), name);
-    if (OutcomeUnknown(moved.status())) call.print.Note("  some may have been moved; the command is safe to repeat");
-    return code;
-  }
-  if (moved->count() == 0) {
-    if (const auto error = UnknownTypeError(call, TypePartOf(name))) return call.print.Error(*error, ExitCode::kNo);
-  }
-  const char* const verb = request.discard() ? "discarded" : "replayed";
-  if (call.print.format() == Format::kJson) {
-    call.print.Line(JsonObject().Text("actor", name).Number(verb, moved->count()).ToString());
-  } else {
-    call.print.Ok(absl::StrCat(Counted(moved->count(), "dead letter", "dead letters"), " ", verb));
-  }
-  return ExitCode::kDone;
+ExitCode ListDeadLettersOfType(CommandCall call, const std::string& word) {
+  actor::v1::ListDeadLettersRequest request;
+  request.set_type(TypePartOf(word));
+  request.set_page_token(AfterFlag(call));
+  return PrintActorPages(call, &VirtualActorApi::ListDeadLetters, request, DeadLetterOfTypeTable(), "no dead letters");
 }
 
 // Empty if the arguments and flags suit the subcommand.
 std::string ActorUsageProblem(const Invocation& invocation) {
   const std::vector<Word>& words = invocation.arguments;
   const std::string& action = words[0].text;
-  const bool numbered = action == "events" || action == "dead-letters";
-  const bool lists_actors = action == "list" && words.size() > 1;
-  if (action != "list" && action != "describe" && action != "replay" && !numbered) {
-    return Quoted(action, kMaxShownValueBytes) + " is not list, describe, events, dead-letters or replay";
+  const std::string name = words.size() > 1 ? words[1].text : "";
+  const bool takes_actor = action == "describe" || action == "events" || action == "delete";
+  const bool takes_either = action == "dead-letters" || action == "replay";
+  if (action != "list" && action != "forget" && !takes_actor && !takes_either) {
+    return Quoted(action, kMaxShownValueBytes) +
+           " is not list, describe, events, dead-letters, replay, delete or forget";
   }
-  if (action != "list" && (words.size() < 2 || !ActorApi::IsVirtual(words[1].text))) {
-    return action + " needs TYPE:ID, such as counter:a";
+  const bool lists_actors = action == "list" && words.size() > 1;
+  const bool lists_type = lists_actors || (action == "dead-letters" && NamesType(name));
+  const bool numbered = action == "events" || (action == "dead-letters" && !lists_type);
+  if (takes_actor && !ActorApi::IsVirtual(name)) return action + " needs TYPE:ID, such as counter:a";
+  if (takes_either && name.empty()) return action + " needs TYPE or TYPE:ID, such as counter or counter:a";
+  if ((lists_actors || action == "forget") && !NamesType(name)) {
+    return action + " takes a TYPE without an ID, such as counter";
   }
   if (action != "replay" && words.size() > 2) return "only replay takes a NUMBER";
+  if (words.size() > 2 && !ActorApi::IsVirtual(name))
+    return "a NUMBER needs TYPE:ID, since each actor has its own numbers";
   if (invocation.Has("--discard") && action != "replay") return "--discard is only for replay";
-  if (invocation.Has("--from") && !numbered) return "--from is only for events and dead-letters";
-  if (invocation.Has("--after") && !lists_actors) return "--after is only for list TYPE";
-  if (invocation.Has("--limit") && !numbered && !lists_actors)
+  if (invocation.Has("--attention") && !lists_actors) return "--attention is only for list TYPE";
+  if (invocation.Has("--from") && !numbered) return "--from is only for events and dead-letters of TYPE:ID";
+  if (invocation.Has("--after") && !lists_type) return "--after is only for list TYPE and dead-letters TYPE";
+  if (invocation.Has("--limit") && !numbered && !lists_type)
     return "--limit is only for list TYPE, events and dead-letters";
   return "";
 }
@@ -183,7 +202,10 @@ ExitCode RunActor(CommandCall call) {
   const std::string &action = words[0].text, &name = words[1].text;
   if (action == "list") return ListActorsOfType(call, name);
   if (action == "describe") return DescribeVirtualActor(call, name);
-  if (action == "replay") return ReplayActorDeadLetters(call, name);
+  if (action == "replay") return RunActorReplay(call, name);
+  if (action == "delete") return RunActorDelete(call, name);
+  if (action == "forget") return RunActorForget(call, TypePartOf(name));
+  if (action == "dead-letters" && NamesType(name)) return ListDeadLettersOfType(call, name);
   if (action == "events") {
     return PrintActorPages(call, &VirtualActorApi::ReadEvents,
                            NumberedPageRequest<actor::v1::ReadEventsRequest>(call, name), ActorEventTable(),

@@ -48,8 +48,10 @@ CallAdvice AdviceFor(CommandCall call, const absl::Status& status, CallError::Re
       return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
     case CallError::HOST_UNAVAILABLE:
     case CallError::CONNECTION_LOST:
+      if (is_virtual) return {ExitCode::kUnavailable, UnavailableActorRemedy(call, name)};
       return {ExitCode::kUnavailable, "troupe members shows which nodes are alive"};
     case CallError::TIMEOUT:
+      if (is_virtual) return {ExitCode::kUnavailable, UnavailableActorRemedy(call, name) + "; or raise --timeout"};
       return {ExitCode::kUnavailable, "check the nodes with troupe members, or raise --timeout"};
     case CallError::CALL_CYCLE:
       return {ExitCode::kRefused, "change the application so that one actor in the cycle uses Send instead of an ask"};

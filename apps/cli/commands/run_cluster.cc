@@ -257,7 +257,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
   lines.emplace_back("Node", about_node);
   lines.emplace_back(
       "Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
-                             ", ", Counted(status.dead_letters, "dead letter", "dead letters")));
+                             ", ", Counted(status.dead_letters, "undelivered message", "undelivered messages")));
   if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
   for (const auto& [label, problems] : {std::pair{"Problem", &status.problems}, {"Warning", &status.warnings}}) {
     for (const KvApi::Problem& problem : *problems) {

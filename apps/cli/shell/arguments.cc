@@ -346,8 +346,11 @@ class Parser {
     }
     const bool changes_placement = command.id == CommandId::kRebalance && (taken > 0 || invocation_.Has("--replicas"));
     if (changes_placement && invocation_.Has("--watch")) return Wrong("rebalance: --watch cannot repeat a change");
-    const bool replays = command.id == CommandId::kActor && invocation_.arguments[0].text == "replay";
-    if (replays && invocation_.Has("--watch")) return Wrong("actor: --watch cannot repeat a replay");
+    if (command.id == CommandId::kActor && invocation_.Has("--watch")) {
+      const std::string& action = invocation_.arguments[0].text;
+      if (action == "replay") return Wrong("actor: --watch cannot repeat a replay");
+      if (action == "delete" || action == "forget") return Wrong("actor: --watch cannot repeat a removal");
+    }
     absl::Status status = CheckConditions();
     if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
     return status;

@@ -408,7 +408,7 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
                   "Data       64 shards x 1 replica, all serving, 48.2 MB, about 1,204,311 keys\n"
                   "Node       n1 at 127.0.0.1:7101, version 0.1.0, up 2 h 14 min, generation 3, data in d/n1 "
                   "(format 1)\n"
-                  "Actors     214 alive, 1 restart, 0 dead letters\n",
+                  "Actors     214 alive, 1 restart, 0 undelivered messages\n",
                   "", 0}));
   api_.status.healthy = false;
   api_.status.problems = {{"shard 7 has no leader", "start n2 again"}};

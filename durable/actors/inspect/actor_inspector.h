@@ -1,7 +1,7 @@
 // The logic of troupe.actor.v1.VirtualActorService. It reads an actor's committed rows from its shard, and asks a host
 // only for what needs the type: whether the actor is active, and its payloads as JSON.
 //
-// Read next: type_reporter.h, durable/actors/actor_reader.h.
+// Read next: inspection.h, type_reporter.h, durable/actors/actor_reader.h.
 #ifndef TROUPE_DURABLE_ACTORS_INSPECT_ACTOR_INSPECTOR_H_
 #define TROUPE_DURABLE_ACTORS_INSPECT_ACTOR_INSPECTOR_H_
 

@@ -10,6 +10,8 @@
 #include "absl/status/statusor.h"
 #include "durable/actors/actor_instance.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/shard_census.h"
+#include "durable/actors/virtual_endpoint.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/actors/worker_turns.h"
 
@@ -40,9 +42,13 @@ Future<ListTypesResponse> AskReporter(Cluster& cluster, const std::string& node,
 
 // During an upgrade of the application, hosts may accept different messages.
 void MergeType(const VirtualTypeInfo& part, VirtualTypeInfo& all) {
+  // A declaration that is not stored yet has no host, and counts only if the type has none.
+  if (part.hosts().empty() && !all.hosts().empty()) return;
+  if (all.hosts().empty()) all.clear_messages();
   all.set_name(part.name());
   all.set_durable(part.durable());
   all.mutable_hosts()->MergeFrom(part.hosts());
+  all.mutable_workers()->MergeFrom(part.workers());
   all.set_active(all.active() + part.active());
   for (const actor::v1::MessageType& message : part.messages()) {
     if (std::ranges::count(all.messages(), message.name(), &actor::v1::MessageType::name) == 0) {
@@ -56,7 +62,6 @@ void MergeType(const VirtualTypeInfo& part, VirtualTypeInfo& all) {
 void TypeReporter::Expose(Cluster& cluster) { cluster.Expose<TypeReporter, ListTypesHere>(); }
 
 void TypeReporter::Start(Cluster& cluster, VirtualRuntime& runtime) {
-  if (runtime.hosts().LocalTypes().empty()) return;
   const std::string node = cluster.self().name;
   // This cannot fail: no other actor has such a name.
   cluster.Register(TypeReporterName(node), cluster.system().Spawn<TypeReporter>(node, &runtime)).IgnoreError();
@@ -82,6 +87,31 @@ Task<ListTypesResponse> TypeReporter::AskAll(Cluster& cluster, Duration timeout)
   co_return response;
 }
 
+Task<ClusterCounts> TypeReporter::CountAll(Cluster& cluster, size_t shards, Duration timeout) {
+  std::vector<Future<pb::NodeCounts>> reports;
+  for (const swim::Member& member : cluster.Members()) {
+    const auto endpoint = cluster.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
+    if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
+  }
+  // A deposed leader may not know yet.
+  std::map<uint32_t, pb::ShardCounts> newest;
+  for (Future<pb::NodeCounts>& pending : reports) {
+    absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
+    if (!report.ok()) continue;
+    for (pb::ShardCounts& shard : *report->mutable_shards()) {
+      if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
+    }
+  }
+  ClusterCounts counts;
+  size_t complete = 0;
+  for (const auto& [id, shard] : newest) {
+    AddShardCounts(shard, counts.by_type);
+    complete += id < shards && shard.complete() ? 1 : 0;
+  }
+  counts.complete = complete == shards;
+  co_return counts;
+}
+
 ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
   const std::vector<std::pair<std::string, const TypeStats*>> all_stats = runtime_.stats().All();
   const std::map<std::string, const TypeStats*> stats(all_stats.begin(), all_stats.end());
@@ -105,8 +135,22 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
     const VirtualType& type = *runtime_.hosts().FindLocal(name);
     add(name, type.durable, DescribePublicMessages(type));
   }
-  for (const auto& [name, type] : runtime_.hosts().workers().Types())
+  for (const auto& [name, type] : runtime_.hosts().workers().Types()) {
     add(name, type.durable(), DescribePublicMethods(type));
+    for (const WorkerTable::Connection& connection : runtime_.hosts().workers().ConnectionsOf(name)) {
+      VirtualTypeInfo::Worker& worker = *response.mutable_types()->rbegin()->add_workers();
+      worker.set_node(node_);
+      worker.set_client(connection.client);
+      worker.set_schema_version(connection.schema_version);
+      worker.set_connected_ms(connection.connected_ms);
+    }
+  }
+  for (const auto& [name, declaration] : runtime_.hosts().catalog().Unsaved()) {
+    VirtualTypeInfo& info = *response.add_types();
+    info.set_name(name);
+    info.set_durable(true);
+    *info.mutable_messages() = declaration.messages();
+  }
   return response;
 }
 

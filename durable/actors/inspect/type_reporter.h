@@ -1,13 +1,16 @@
-// Finds the types of virtual actors in a cluster. The registry cannot be listed, so each node that hosts types has an
-// actor that reports them, under the name `types/NODE`.
+// Finds the types of virtual actors in a cluster. The registry cannot be listed, so each node has an actor that
+// reports its own, under the name `types/NODE`.
 #ifndef TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 #define TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 
+#include <cstddef>
+#include <map>
 #include <string>
 #include <utility>
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
+#include "durable/actors/wire_messages.h"
 #include "troupe/actor/v1/virtual.pb.h"
 
 namespace troupe {
@@ -15,6 +18,11 @@ namespace troupe {
 class VirtualRuntime;
 
 namespace durable {
+
+struct ClusterCounts {
+  std::map<std::string, pb::TypeCounts> by_type;
+  bool complete = false;  // every shard was counted in full
+};
 
 struct ListTypesHere {
   using Result = actor::v1::ListTypesResponse;
@@ -27,6 +35,8 @@ class TypeReporter : public Actor<TypeReporter> {
   static void Start(Cluster& cluster, VirtualRuntime& runtime);
   // Asks all nodes at once, and merges the reports that arrive in time.
   static Task<actor::v1::ListTypesResponse> AskAll(Cluster& cluster, Duration timeout);
+  // The same for the counts of the shards that they lead. The cluster has `shards` in all.
+  static Task<ClusterCounts> CountAll(Cluster& cluster, size_t shards, Duration timeout);
 
   TypeReporter(std::string node, VirtualRuntime* runtime) : node_(std::move(node)), runtime_(*runtime) {}
 

@@ -129,6 +129,8 @@ absl::StatusOr<SagaStatus> SagaBase::Start(const google::protobuf::Message& inpu
   mutable_state().mutable_input()->PackFrom(input);
   *mutable_state().mutable_steps() = std::move(plan->steps_);
   if (absl::Status valid = CheckSaga(state(), context); !valid.ok()) return valid;
+  // Responses to an earlier saga of this name, which was deleted, may still arrive.
+  mutable_state().set_tag(static_cast<uint64_t>(absl::ToUnixMicros(context.Now())));
   mutable_status().set_phase(SagaStatus::RUNNING);
   if (absl::Status sent = DoNextStep(context); !sent.ok()) return sent;
   return state().status();

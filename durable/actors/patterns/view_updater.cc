@@ -32,6 +32,7 @@ void ViewUpdater::AddEvent(const std::string& source, const actor::v1::Event& ev
 void ViewUpdater::AddPage(const std::string& source, const EventPage& page) {
   if (!error_.empty()) return;
   Source& found = FindOrAdd(source);
+  found.set_offset(std::max(found.offset(), page.deleted));
   if (page.first > found.offset() + 1) {
     if (!updated_.allow_truncated()) {
       error_ = absl::StrCat("events ", found.offset() + 1, " to ", page.first - 1, " of ", source,

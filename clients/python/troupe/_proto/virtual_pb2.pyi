@@ -48,7 +48,7 @@ class DescribeActorRequest(_message.Message):
     def __init__(self, actor: _Optional[str] = ...) -> None: ...
 
 class DescribeActorResponse(_message.Message):
-    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "outbox", "owner", "reminders", "shard", "state", "version", "written_ms"]
+    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "outbox", "owner", "reminders", "shard", "state", "suspended", "version", "written_ms"]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
@@ -62,6 +62,7 @@ class DescribeActorResponse(_message.Message):
     REMINDERS_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
     active: bool
@@ -77,9 +78,10 @@ class DescribeActorResponse(_message.Message):
     reminders: _containers.RepeatedCompositeFieldContainer[ReminderInfo]
     shard: int
     state: StoredPayload
+    suspended: str
     version: int
     written_ms: int
-    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[str] = ...) -> None: ...
 
 class ForgetTypeRequest(_message.Message):
     __slots__ = ["type"]
@@ -157,20 +159,22 @@ class ListVirtualActorsRequest(_message.Message):
 class ListVirtualActorsResponse(_message.Message):
     __slots__ = ["actors", "next_page_token", "summaries"]
     class Summary(_message.Message):
-        __slots__ = ["actor", "backlog", "dead_letters", "last_error", "reminders", "written_ms"]
+        __slots__ = ["actor", "backlog", "dead_letters", "last_error", "reminders", "suspended", "written_ms"]
         ACTOR_FIELD_NUMBER: _ClassVar[int]
         BACKLOG_FIELD_NUMBER: _ClassVar[int]
         DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
         LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
+        SUSPENDED_FIELD_NUMBER: _ClassVar[int]
         WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
         actor: str
         backlog: int
         dead_letters: int
         last_error: str
         reminders: int
+        suspended: bool
         written_ms: int
-        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ...) -> None: ...
+        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., suspended: bool = ...) -> None: ...
     ACTORS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SUMMARIES_FIELD_NUMBER: _ClassVar[int]
@@ -254,12 +258,14 @@ class ReplayDeadLettersRequest(_message.Message):
     def __init__(self, actor: _Optional[str] = ..., number: _Optional[int] = ..., all: bool = ..., discard: bool = ..., type: _Optional[str] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class ReplayDeadLettersResponse(_message.Message):
-    __slots__ = ["count", "next_page_token"]
+    __slots__ = ["count", "next_page_token", "skipped"]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SKIPPED_FIELD_NUMBER: _ClassVar[int]
     count: int
     next_page_token: str
-    def __init__(self, count: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    skipped: int
+    def __init__(self, count: _Optional[int] = ..., next_page_token: _Optional[str] = ..., skipped: _Optional[int] = ...) -> None: ...
 
 class StoredPayload(_message.Message):
     __slots__ = ["json", "protobuf", "schema_version", "size_bytes", "type"]

@@ -1,0 +1,182 @@
+// Describes one actor, reads its events, and deletes it.
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "cluster/remote/wire_format.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/inspect/inspection.h"
+#include "durable/actors/worker_turns.h"
+#include "kvstore/keyspace/cluster_version.h"
+
+namespace troupe::durable {
+namespace {
+
+namespace api = actor::v1;
+
+// For a StoredState or an Event.
+template <typename Stored>
+api::StoredPayload StoredPayloadOf(const Stored& stored) {
+  api::StoredPayload payload;
+  payload.set_type(stored.type());
+  payload.set_schema_version(stored.version());
+  payload.set_size_bytes(static_cast<uint32_t>(stored.protobuf().size()));
+  payload.set_protobuf(stored.protobuf());
+  if (stored.type() == kJsonStateType && IsUtf8(stored.protobuf())) payload.set_json(stored.protobuf());
+  return payload;
+}
+
+void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& response) {
+  response.set_written_ms(head.written().wall_ms());
+  if (head.has_state()) *response.mutable_state() = StoredPayloadOf(head.state());
+  for (const pb::ActorReminder& reminder : head.reminders()) {
+    api::ReminderInfo& info = *response.add_reminders();
+    info.set_name(reminder.name());
+    info.set_message(reminder.call().message());
+    info.set_due_ms(reminder.due_ms());
+    info.set_interval_ms(reminder.interval_ms());
+    info.set_cron(reminder.cron());
+    info.set_zone(reminder.zone());
+  }
+  if (head.journal().last() > head.journal().deleted()) {
+    api::JournalInfo& journal = *response.mutable_journal();
+    journal.set_first(head.journal().truncated() + 1);
+    journal.set_last(head.journal().last());
+    journal.set_snapshot(head.journal().snapshot());
+  }
+  response.set_dead_letters(head.dead_letters());
+  response.set_suspended(head.suspension().error());
+}
+
+Task<api::QueueInfo> DescribeQueue(Inspection inspection, pb::ActorQueue queue, std::string prefix) {
+  api::QueueInfo info;
+  info.set_size(queue.size());
+  info.set_failures(queue.failures());
+  info.set_last_error(queue.error());
+  if (queue.size() == 0) co_return info;
+  const absl::StatusOr<std::vector<pb::QueuedMessage>> first =
+      co_await ReadQueue(inspection.router, prefix, /*from=*/0, /*limit=*/1, inspection.deadline);
+  if (!first.ok()) co_return first.status();
+  const int64_t now_ms = inspection.WallMillis();
+  if (!first->empty()) info.set_oldest_age_ms(std::max<int64_t>(0, now_ms - first->front().sent_ms()));
+  co_return info;
+}
+
+Task<> DescribeHost(Inspection inspection, api::DescribeActorResponse& response) {
+  HostDirectory& hosts = inspection.runtime.hosts();
+  response.set_host(hosts.HostOf(response.actor(), response.owner()));
+  if (response.host().empty()) co_return;
+  std::vector<api::StoredPayload*> payloads;
+  if (response.has_state() && response.state().json().empty()) payloads.push_back(response.mutable_state());
+  Future<pb::HostReport> pending =
+      hosts.QueryNode(response.host(), QueryForJson(response.actor(), payloads), inspection.HostTimeout());
+  const absl::StatusOr<pb::HostReport> report = co_await std::move(pending);
+  if (!report.ok()) {
+    response.set_host_error(CauseOf(report.status()));
+    co_return;
+  }
+  response.set_active(report->active());
+  SetJson(*report, payloads);
+}
+
+}  // namespace
+
+Task<api::DescribeActorResponse> Inspect(Inspection inspection, api::DescribeActorRequest request) {
+  const std::string& name = request.actor();
+  if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
+  // Also for a type that is not durable, since the read tells this node who leads the shard.
+  const absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  if (!stored.ok()) co_return stored.status();
+  if (stored->version == 0) {
+    const absl::Status known = co_await CheckTypeKnown(inspection, name);
+    if (!known.ok()) co_return known;
+  }
+
+  api::DescribeActorResponse response;
+  response.set_actor(name);
+  response.set_durable(inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true));
+  response.set_shard(inspection.runtime.router().ShardOf(name));
+  response.set_owner(inspection.runtime.router().OwnerOf(name));
+  if (response.durable()) {
+    response.set_version(stored->version);
+    DescribeHead(stored->head, response);
+    const ActorKeys keys(name);
+    absl::StatusOr<api::QueueInfo> inbox = co_await DescribeQueue(inspection, stored->head.inbox(), keys.InboxPrefix());
+    if (!inbox.ok()) co_return inbox.status();
+    absl::StatusOr<api::QueueInfo> outbox =
+        co_await DescribeQueue(inspection, stored->head.outbox(), keys.OutboxPrefix());
+    if (!outbox.ok()) co_return outbox.status();
+    *response.mutable_inbox() = *std::move(inbox);
+    *response.mutable_outbox() = *std::move(outbox);
+  }
+  co_await DescribeHost(inspection, response);
+  co_return response;
+}
+
+Task<api::ReadEventsResponse> Inspect(Inspection inspection, api::ReadEventsRequest request) {
+  if (absl::Status valid = inspection.CheckActor(request.actor()); !valid.ok()) co_return valid;
+  absl::StatusOr<EventPage> page = co_await ReadEvents(inspection.router, request.actor(), request.from(),
+                                                       EntriesOf(request.page_size()), inspection.deadline);
+  if (!page.ok()) co_return page.status();
+  if (page->last == 0) {
+    const absl::Status known = co_await CheckTypeKnown(inspection, request.actor());
+    if (!known.ok()) co_return known;
+  }
+  TrimToPageBytes(page->events);
+
+  api::ReadEventsResponse response;
+  response.set_first(page->first);
+  response.set_last(page->last);
+  std::vector<api::StoredPayload*> payloads;
+  for (const api::Event& event : page->events) {
+    api::ReadEventsResponse::Entry& entry = *response.add_events();
+    entry.set_sequence(event.sequence());
+    entry.set_time_ms(event.time_ms());
+    *entry.mutable_event() = StoredPayloadOf(event);
+    payloads.push_back(entry.mutable_event());
+    response.set_next(event.sequence() < page->last ? event.sequence() + 1 : 0);
+  }
+  co_await AddJson(inspection, request.actor(), payloads);
+  co_return response;
+}
+
+Task<api::DeleteActorResponse> Inspect(Inspection inspection, api::DeleteActorRequest request) {
+  const std::string& name = request.actor();
+  absl::Status valid = inspection.CheckActor(name);
+  valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "deleting an actor"));
+  if (!valid.ok()) co_return valid;
+  const absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  if (!stored.ok()) co_return stored.status();
+  if (stored->version == 0) {
+    const absl::Status known = co_await CheckTypeKnown(inspection, name);
+    if (!known.ok()) co_return known;
+    if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
+      co_return absl::FailedPreconditionError(
+          absl::StrCat(QuotedExcerpt(name), " is not durable, so it has nothing to delete"));
+    }
+  }
+  pb::OwnerCall call;
+  call.set_kind(pb::OwnerCall::DELETE);
+  call.mutable_call()->set_actor(name);
+  if (request.has_request_id()) {
+    api::CallId& id = *call.mutable_call()->mutable_request_id() = request.request_id();
+    id.DiscardUnknownFields();
+  }
+  const CallResult result = co_await CallOwner(inspection, std::move(call));
+  if (!result.ok()) {
+    const bool maybe = ErrorOfCall(result.status()).delivery() != CallError::NOT_DELIVERED;
+    co_return absl::Status(result.status().code(),
+                           absl::StrCat(CauseOf(result.status()), maybe ? "; the actor may have been deleted" : ""));
+  }
+  api::DeleteActorResponse response;
+  response.set_deleted(result->json() == "true");
+  co_return response;
+}
+
+}  // namespace troupe::durable

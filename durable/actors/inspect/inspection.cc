@@ -1,0 +1,103 @@
+#include "durable/actors/inspect/inspection.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/app/actor_registry.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxInspectedJsonBytes = 2 << 20;
+// A node that hangs, or a host whose handler does, delays a response only this long.
+constexpr Duration kMaxHostWait = absl::Seconds(2);
+
+absl::Status ReservedTypeError(const std::string& name) {
+  return absl::InvalidArgumentError(
+      absl::StrCat(QuotedExcerpt(name), " is a durable topic or a state pool; use the service for those"));
+}
+
+}  // namespace
+
+int64_t Inspection::WallMillis() const { return absl::ToUnixMillis(router.executor().WallTime()); }
+
+Duration Inspection::HostTimeout() const { return std::min(TimeLeft() / 2, kMaxHostWait); }
+
+absl::Status Inspection::CheckVersion() const { return router.CheckClusterVersion(kActorsVersion, "virtual actors"); }
+
+absl::Status Inspection::CheckActor(const std::string& name) const {
+  if (!IsVirtualName(name)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(QuotedExcerpt(name), " is not the name of a virtual actor; use TYPE:ID, such as counter:a"));
+  }
+  if (IsReservedActorType(TypeOfActor(name))) return ReservedTypeError(name);
+  const absl::Status valid = CheckVirtualName(name);
+  return valid.ok() ? CheckVersion() : absl::InvalidArgumentError(CauseOf(valid));
+}
+
+absl::Status Inspection::CheckType(const std::string& type) const {
+  if (!ActorRegistry::CheckName(type).ok()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat(QuotedExcerpt(type), " is not a type; give the part of a name before its colon"));
+  }
+  return IsReservedActorType(type) ? ReservedTypeError(type) : CheckVersion();
+}
+
+size_t EntriesOf(uint32_t page_size) {
+  return page_size == 0 ? kDefaultPageEntries : std::min<size_t>(page_size, kMaxPageEntries);
+}
+
+absl::Status InvalidPageTokenError() {
+  return absl::InvalidArgumentError("page_token is not the next_page_token of an earlier response");
+}
+
+Task<absl::Status> CheckTypeKnown(Inspection inspection, std::string name) {
+  HostDirectory& hosts = inspection.runtime.hosts();
+  if (hosts.IsDurable(TypeOfActor(name)).ok()) co_return absl::OkStatus();
+  (co_await hosts.catalog().Reload(inspection.HostTimeout())).IgnoreError();
+  const absl::Status known = hosts.IsDurable(TypeOfActor(name)).status();
+  co_return known.ok() ? known : absl::Status(known.code(), CauseOf(known));
+}
+
+pb::HostQuery QueryForJson(const std::string& name, const std::vector<actor::v1::StoredPayload*>& payloads) {
+  pb::HostQuery query;
+  query.set_actor(name);
+  for (const actor::v1::StoredPayload* payload : payloads) {
+    pb::HostQuery::Payload& render = *query.add_render();
+    render.set_type(payload->type());
+    render.set_protobuf(payload->protobuf());
+  }
+  return query;
+}
+
+void SetJson(const pb::HostReport& report, const std::vector<actor::v1::StoredPayload*>& payloads) {
+  size_t left = kMaxInspectedJsonBytes;
+  for (int i = 0; i < report.json_size() && static_cast<size_t>(i) < payloads.size(); ++i) {
+    if (report.json(i).size() > left) continue;
+    left -= report.json(i).size();
+    payloads[i]->set_json(report.json(i));
+  }
+}
+
+Task<> AddJson(Inspection inspection, std::string name, std::vector<actor::v1::StoredPayload*> payloads) {
+  if (payloads.empty()) co_return;
+  Future<pb::HostReport> pending =
+      inspection.runtime.hosts().Query(QueryForJson(name, payloads), inspection.HostTimeout());
+  const absl::StatusOr<pb::HostReport> report = co_await std::move(pending);
+  if (report.ok()) SetJson(*report, payloads);
+}
+
+Future<actor::v1::Reply> CallOwner(const Inspection& inspection, pb::OwnerCall call) {
+  auto [future, resolve] = MakeFuture<actor::v1::Reply>();
+  inspection.runtime.router().Route(std::move(call), inspection.TimeLeft(), std::move(resolve));
+  return std::move(future);
+}
+
+}  // namespace troupe::durable

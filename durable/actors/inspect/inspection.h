@@ -1,0 +1,80 @@
+// What the requests of ActorInspector share, and the coroutine that answers each.
+#ifndef TROUPE_DURABLE_ACTORS_INSPECT_INSPECTION_H_
+#define TROUPE_DURABLE_ACTORS_INSPECT_INSPECTION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/service/router.h"
+#include "troupe/actor/v1/virtual.pb.h"
+
+namespace troupe::durable {
+
+// This keeps a response below the 4 MiB that gRPC clients accept. A page's first entry may be larger.
+inline constexpr size_t kMaxInspectedBytes = 256 << 10;
+
+// Each coroutine of a request has its own copy.
+struct Inspection {
+  Cluster& cluster;
+  Router& router;
+  VirtualRuntime& runtime;
+  Instant deadline;
+
+  Instant Now() const { return router.executor().Now(); }
+  int64_t WallMillis() const;
+  uint32_t shards() const { return static_cast<uint32_t>(router.map().size()); }
+  Duration TimeLeft() const { return deadline - Now(); }
+  Duration HostTimeout() const;
+  absl::Status CheckVersion() const;
+  // These two also check the version.
+  absl::Status CheckActor(const std::string& name) const;
+  absl::Status CheckType(const std::string& type) const;
+};
+
+size_t EntriesOf(uint32_t page_size);
+absl::Status InvalidPageTokenError();
+
+template <typename Row>
+void TrimToPageBytes(std::vector<Row>& rows) {
+  size_t kept = 0;
+  for (size_t bytes = 0; kept < rows.size(); ++kept) {
+    bytes += rows[kept].ByteSizeLong();
+    if (kept > 0 && bytes > kMaxInspectedBytes) break;
+  }
+  rows.resize(kept);
+}
+
+// Tells a misspelled type from an actor that has stored nothing. `name` is a type or one of its actors.
+Task<absl::Status> CheckTypeKnown(Inspection inspection, std::string name);
+
+// For the payloads that have no JSON yet.
+pb::HostQuery QueryForJson(const std::string& name, const std::vector<actor::v1::StoredPayload*>& payloads);
+void SetJson(const pb::HostReport& report, const std::vector<actor::v1::StoredPayload*>& payloads);
+// Leaves the payloads as they are if no host answers.
+Task<> AddJson(Inspection inspection, std::string name, std::vector<actor::v1::StoredPayload*> payloads);
+
+// inspect_types.cc
+Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::ListTypesRequest request);
+Task<actor::v1::ForgetTypeResponse> Inspect(Inspection inspection, actor::v1::ForgetTypeRequest request);
+// inspect_listing.cc
+Task<actor::v1::ListVirtualActorsResponse> Inspect(Inspection inspection, actor::v1::ListVirtualActorsRequest request);
+// inspect_actor.cc
+Task<actor::v1::DescribeActorResponse> Inspect(Inspection inspection, actor::v1::DescribeActorRequest request);
+Task<actor::v1::ReadEventsResponse> Inspect(Inspection inspection, actor::v1::ReadEventsRequest request);
+Task<actor::v1::DeleteActorResponse> Inspect(Inspection inspection, actor::v1::DeleteActorRequest request);
+// inspect_dead_letters.cc
+Task<actor::v1::ListDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ListDeadLettersRequest request);
+Task<actor::v1::ReplayDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ReplayDeadLettersRequest request);
+
+// Sends a call to the owner of its actor.
+Future<actor::v1::Reply> CallOwner(const Inspection& inspection, pb::OwnerCall call);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_INSPECT_INSPECTION_H_

@@ -1,0 +1,74 @@
+#include "durable/actors/inspect/type_warnings.h"
+
+#include <cstddef>
+#include <iterator>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/virtual_runtime.h"
+#include "support/text.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxTypesPerWarning = 5;
+
+void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Problem>& warnings) {
+  if (of_types.size() > kMaxTypesPerWarning) {
+    const size_t others = of_types.size() - kMaxTypesPerWarning + 1;
+    of_types.resize(kMaxTypesPerWarning);
+    of_types.back() = {.summary = absl::StrCat(others, " more actor types have ", what),
+                       .remedy = "troupe actor list shows them"};
+  }
+  warnings.insert(warnings.end(), std::make_move_iterator(of_types.begin()), std::make_move_iterator(of_types.end()));
+}
+
+std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
+  std::vector<Problem> waiting, suspended, failed;
+  for (const auto& [type, sum] : counts.by_type) {
+    const std::string subject = "the actor type " + type;
+    if (sum.backlog() > 0 && hosts.FindLocal(type) == nullptr && hosts.NodesOf(type).empty()) {
+      waiting.push_back({.summary = absl::StrCat(subject, " has no worker, and a backlog of ",
+                                                 Counted(sum.backlog(), "message", "messages")),
+                         .remedy = absl::StrCat("start a worker or node that hosts ", type,
+                                                "; troupe actor list shows the backlog")});
+    }
+    if (sum.suspended() > 0) {
+      suspended.push_back(
+          {.summary = absl::StrCat(subject, " has ", Counted(sum.suspended(), "suspended actor", "suspended actors"),
+                                   ", whose state no host can read"),
+           .remedy =
+               absl::StrCat("deploy a program that can; troupe actor list ", type, " --attention has the errors")});
+    }
+    if (sum.dead_letters() > 0) {
+      failed.push_back(
+          {.summary = absl::StrCat(subject, " has ", Counted(sum.dead_letters(), "dead letter", "dead letters")),
+           .remedy = absl::StrCat("fix the errors that troupe actor dead-letters ", type,
+                                  " shows, and run troupe actor replay ", type)});
+    }
+  }
+  std::vector<Problem> warnings;
+  AddWarnings(std::move(waiting), "a backlog and no worker", warnings);
+  AddWarnings(std::move(suspended), "suspended actors", warnings);
+  AddWarnings(std::move(failed), "dead letters", warnings);
+  return warnings;
+}
+
+Task<std::vector<Problem>> CollectTypeWarnings(VirtualRuntime& runtime, Duration timeout) {
+  const absl::StatusOr<ClusterCounts> counts =
+      co_await TypeReporter::CountAll(runtime.cluster(), /*shards=*/0, timeout);
+  if (!counts.ok()) co_return counts.status();
+  co_return WarningsOf(*counts, runtime.hosts());
+}
+
+}  // namespace
+
+void FindTypeWarnings(VirtualRuntime& runtime, Duration timeout, Done<std::vector<Problem>> done) {
+  const Instant deadline = runtime.cluster().system().executor().Now() + timeout;
+  runtime.runner().Answer(CollectTypeWarnings(runtime, 0.9 * timeout), deadline, std::move(done));
+}
+
+}  // namespace troupe::durable

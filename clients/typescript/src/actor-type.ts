@@ -55,6 +55,8 @@ export interface DurableDefinition<State, Name extends string> extends ActorDefi
 /** What Client.host takes. */
 export type ActorType = DurableDefinition<unknown, string> & { durable: boolean };
 
+type MethodsOf<Name extends string, Context> = Record<Name, ActorMethod<Context>>;
+
 /** The parts of a definition from which the types of calls are inferred. Where the result goes must not count. */
 interface Inferred<Type, Methods, Internal> {
   name: Type;
@@ -66,7 +68,7 @@ interface Inferred<Type, Methods, Internal> {
 export function durableActor<
   State,
   Name extends string,
-  Methods = Record<Name, ActorMethod<never>>,
+  Methods extends MethodsOf<Name, DurableContext<State, Name>> = MethodsOf<Name, DurableContext<State, Name>>,
   Internal extends string = string,
   Type extends string = string,
 >(
@@ -84,7 +86,7 @@ export function durableActor<
 export function virtualActor<
   State,
   Name extends string,
-  Methods = Record<Name, ActorMethod<never>>,
+  Methods extends MethodsOf<Name, ActorContext<State>> = MethodsOf<Name, ActorContext<State>>,
   Internal extends string = string,
   Type extends string = string,
 >(

@@ -40,7 +40,8 @@ export class RealNode implements Backend, Transport {
   private readonly actors = new Set<string>();
   private readonly running = new Set<{ actor: string; instance: bigint }>();
   private expected: Expected[] = [];
-  private results = 0;
+  /** Those that have finished a turn while the others were looked at. */
+  private readonly recent = new Set<string>();
 
   constructor(private readonly process: NodeProcess) {
     this.endpoint = process.endpoint;
@@ -53,12 +54,11 @@ export class RealNode implements Backend, Transport {
   }
 
   async busyActors(): Promise<string[]> {
-    const { results } = this;
+    this.recent.clear();
     // The outcome of a request may move from an actor that is not yet described to one that is, so look twice.
     const busy = [...(await this.withMessages()), ...(await this.withMessages())];
     this.expected = this.expected.filter(({ untilMs }) => untilMs > performance.now());
-    busy.push(...[...this.running, ...this.expected].map(({ actor }) => actor));
-    if (this.results !== results && busy.length === 0) return this.busyActors();
+    busy.push(...[...this.running, ...this.expected].map(({ actor }) => actor), ...this.recent);
     if (busy.length > 0) await setTimeout(POLL_MS);
     return [...new Set(busy)];
   }
@@ -152,7 +152,7 @@ export class RealNode implements Backend, Transport {
   }
 
   private onTurn(actor: string, turn: InvocationResult_Turn): void {
-    this.results++;
+    this.recent.add(actor);
     try {
       checkTurn(actor, turn, true, this.declarations);
     } catch (error) {

@@ -24,9 +24,8 @@ absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRequest& request) {
-  const bool has_prefix = request.sorted() && !request.type().empty();
-  return Need(context, AccessKind::kCallPrefix,
-              PrefixOfActorType(request.type()) + (has_prefix ? request.id_prefix() : ""));
+  // The service rejects a prefix that it would not apply.
+  return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()) + request.id_prefix());
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::DescribeActorRequest& request) {

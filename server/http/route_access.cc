@@ -29,7 +29,7 @@ absl::Status CheckRouteAccess(AccessControl& access, const HttpRoute& route, con
     case HttpRoute::Handler::kActorCall:
       return need(AccessKind::kCall, CalledActor(request));
     case HttpRoute::Handler::kListVirtualActors:
-      return need(AccessKind::kCallPrefix, PrefixOfActorType(request.Query("type")));
+      return need(AccessKind::kCallPrefix, PrefixOfActorType(request.Query("type")) + request.Query("id_prefix"));
     case HttpRoute::Handler::kVirtualActor: {
       const std::string actor = request.Query("actor");
       const std::string prefix = PrefixOfActorType(request.Query("type"));

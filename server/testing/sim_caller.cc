@@ -89,6 +89,17 @@ absl::Status SimCaller::ReplayDeadLetter(const std::string& actor, uint64_t numb
   call.set_kind(durable::pb::OwnerCall::REPLAY);
   call.mutable_call()->set_actor(actor);
   call.set_number(number);
+  return CallOwner(call);
+}
+
+absl::Status SimCaller::DeleteActor(const std::string& actor) {
+  durable::pb::OwnerCall call;
+  call.set_kind(durable::pb::OwnerCall::DELETE);
+  call.mutable_call()->set_actor(actor);
+  return CallOwner(call);
+}
+
+absl::Status SimCaller::CallOwner(const durable::pb::OwnerCall& call) {
   const auto send = [&call](TroupeNode& node, Duration limit, Done<actor::v1::Reply> done) {
     node.virtual_actors().router().Route(call, limit, std::move(done));
   };

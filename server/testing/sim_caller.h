@@ -13,6 +13,7 @@
 #include "server/testing/app_simulation.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/internal/v1/actor_rows.pb.h"
+#include "troupe/internal/v1/actor_turns.pb.h"
 
 namespace troupe::sim {
 
@@ -23,6 +24,7 @@ class SimCaller {
   absl::StatusOr<actor::v1::Reply> Ask(actor::v1::Call call, Duration timeout);
   absl::Status Tell(actor::v1::Call call, Duration timeout);
   absl::Status ReplayDeadLetter(const std::string& actor, uint64_t number);
+  absl::Status DeleteActor(const std::string& actor);
 
   // These retry for a minute, and then throw.
   std::vector<actor::v1::Event> Events(const std::string& actor);
@@ -31,6 +33,7 @@ class SimCaller {
   std::optional<std::map<std::string, uint64_t>> VersionsIfIdle();
 
  private:
+  absl::Status CallOwner(const internal::v1::OwnerCall& call);
   template <typename R, typename Send>
   absl::StatusOr<R> CallActor(actor::v1::Call call, Duration timeout, const Send& send);
   // `read(router, deadline)` returns a Task<R>.

@@ -121,4 +121,6 @@ absl::Status TestCluster::ReplayDeadLetter(const std::string& actor, uint64_t nu
   return caller_->ReplayDeadLetter(actor, number);
 }
 
+absl::Status TestCluster::DeleteActor(const std::string& actor) { return caller_->DeleteActor(actor); }
+
 }  // namespace troupe::testing

@@ -97,6 +97,8 @@ class TestCluster {
   std::vector<actor::v1::Event> Events(const std::string& actor);
   std::vector<TestDeadLetter> DeadLetters(const std::string& actor);
   absl::Status ReplayDeadLetter(const std::string& actor, uint64_t number);
+  // Like `troupe actor delete`.
+  absl::Status DeleteActor(const std::string& actor);
 
  private:
   absl::StatusOr<actor::v1::Reply> AskUntyped(const std::string& actor, const google::protobuf::Message& message,

@@ -101,6 +101,19 @@ TEST(ProjectionTest, FillsAGapOfSeveralPagesAndSkipsTheDuplicates) {
   ExpectView(cluster, {{"a", 2201}});
 }
 
+TEST(ProjectionTest, FollowsASourceThatIsDeletedAndARebuildLeavesItsEarlierEventsOut) {
+  TestCluster cluster(ProjectedApp());
+  for (const char* actor : {"tally:again", "tally:gone"}) {
+    ASSERT_THAT(cluster.Ask(actor, RecordOf(3)), Succeeds());
+    ASSERT_THAT(cluster.DeleteActor(actor), Succeeds());
+  }
+  ASSERT_THAT(cluster.Ask("tally:again", RecordOf(2)), Succeeds());
+  StatusWhenIdle(cluster);
+  EXPECT_EQ(cluster.Ask(kView, GetDigests()).value().by_id().at("again").events(), 5);
+  EXPECT_EQ(Rebuild(cluster).rebuild_error(), "");
+  ExpectView(cluster, {{"again", 2}});
+}
+
 TEST(ProjectionTest, ARebuildThatMeetsTruncatedEventsKeepsTheOldView) {
   TestCluster cluster(ProjectedApp({.snapshot_every = 10, .keep_events = 4}));
   ASSERT_THAT(cluster.Ask("tally:a", RecordOf(10)), Succeeds());

@@ -219,6 +219,14 @@ TEST_P(SagaCaseTest, InterruptedAtEveryCommitItEndsCompletedOrFullyCompensated) 
   });
 }
 
+TEST(SagaTest, AResponseToADeletedSagaIsNotTakenForOneToItsSuccessor) {
+  SagaRun run;
+  ASSERT_THAT(run.cluster.Ask("job:1", JobOf(/*failing_step=*/1, /*slow_step=*/1)), Succeeds());
+  ASSERT_THAT(run.cluster.DeleteActor("job:1"), Succeeds());
+  ASSERT_THAT(run.cluster.Ask("job:1", JobOf(0)), Succeeds());
+  EXPECT_EQ(run.Await().phase(), SagaStatus::COMPLETED);
+}
+
 TEST(SagaTest, StartingTwiceHasNoEffect) {
   SagaRun run;
   EXPECT_EQ(run.Status().phase(), SagaStatus::NOT_STARTED);

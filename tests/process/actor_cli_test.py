@@ -1,12 +1,17 @@
-"""Calls and inspects the built-in durable counter with the CLI."""
+"""Calls, inspects and deletes durable actors with the CLI."""
 
+import contextlib
 import json
 import os
+import queue
 import re
 import subprocess
+import threading
 
 import claims
+import grpc
 import node
+from troupe.actor.v1 import host_pb2, host_pb2_grpc
 
 MAX_INT64 = 2**63 - 1
 
@@ -114,7 +119,7 @@ class OneNodeTest(CounterCliTest):
         names = ["counter:a", "counter:b:c", "counter:{x}%7B", "counter:$(id) é", "counter:" + 256 * "x"]
         for name in names:
             self.assertEqual(self.add(name, 7), 7)
-        self.assertRegex(self.output("actor", "list"), r"^counter\tyes\t5\tn1\t(Add|Get|Reset|,)+\n$")
+        self.assertRegex(self.output("actor", "list"), r"^counter\tyes\t5\tn1\t(Add|Get|Reset|,)+\t0\t0\t0\t0\n$")
         self.assertCountEqual([each["actor"] for each in self.objects("actor", "list", "counter")], names)
         first = self.cli("actor", "list", "counter", "--limit=2")
         token = re.fullmatch(r"2 shown, more: (--after=[\w.:=-]+)\n", first.stderr)[1]
@@ -167,6 +172,89 @@ class OneNodeTest(CounterCliTest):
         self.assertEqual([self.value(actor) for actor in actors], [5, 0])
         self.assertEqual([self.output("actor", "dead-letters", actor) for actor in actors], ["", ""])
         self.assertEqual(self.cli("actor", "replay", actors[0], letter["number"]).returncode, 1)
+
+
+class OperationsTest(CounterCliTest):
+    def connect_worker(self, at):
+        """Hosts `cart`, whose method `put` stores its argument, and `fail` always fails. Returns its stream."""
+        requests = queue.SimpleQueue()
+        self.addCleanup(requests.put, None)
+        cart = {"name": "cart", "durable": True, "methods": [{"name": "put"}, {"name": "fail"}]}
+        requests.put(host_pb2.HostRequest(open={"client": "w1", "types": [{**cart, "retry": {"max_attempts": 1}}]}))
+        stream = host_pb2_grpc.HostServiceStub(at.channel).Host(iter(requests.get, None))
+        node.wait_until("the worker is accepted", lambda: next(stream).opened)
+
+        def serve():
+            with contextlib.suppress(grpc.RpcError):
+                for response in stream:
+                    results = [
+                        {"id": each.id, "turns": [{"state_json": turn.json} if turn.method == "put" else {"code": 9}]}
+                        for each in response.invocations
+                        for turn in each.turns[:1]
+                    ]
+                    requests.put(host_pb2.HostRequest(results=results))
+
+        threading.Thread(target=serve, daemon=True).start()
+        return stream
+
+    def await_cart(self, workers, backlog, dead_letters):
+        def matches():
+            carts = [each for each in self.objects("actor", "list") if each["name"] == "cart"]
+            figures = [(len(c["workers"]), int(c["backlog"]), int(c["dead_letters"]), c["incomplete"]) for c in carts]
+            return figures == [(workers, backlog, dead_letters, False)] and carts[0]
+
+        return node.wait_until(f"cart has {workers=}, {backlog=}, {dead_letters=}", matches)
+
+    def metric(self, name):
+        pattern = re.compile(rf'^troupe_virtual_{name}{{type="cart"}} (\d+)$'.encode(), re.MULTILINE)
+        return sum(int(value) for each in self.nodes for value in pattern.findall(each.http("/metrics")[2]))
+
+    def test_an_application_stays_visible_without_its_worker_and_is_cleaned_up(self):
+        cluster = self.start_cluster(flags=["--shards=6"])
+        self.await_copies(cluster[0])
+        worker = self.connect_worker(cluster[1])
+        self.output("ask", "cart:ada", "put", '{"tea":2}')
+        for name in ("cart:ada", "cart:bob"):
+            self.output("tell", name, "fail", '{"why":1}')
+        self.assertEqual(self.await_cart(1, 0, 2)["workers"][0]["client"], "w1")
+        self.assertEqual(self.metric("hosts"), 1)
+        worker.cancel()
+        for each in cluster:
+            each.kill()
+        for each in cluster:
+            each.start(listen=each.address, await_ready=False)
+        self.output("status", "--wait=healthy")
+
+        self.output("tell", "cart:eve", "put", "[]")
+        self.assertEqual([message["name"] for message in self.await_cart(0, 1, 2)["messages"]], ["put", "fail"])
+        node.wait_until(
+            "the metrics agree",
+            lambda: [self.metric(name) for name in ("hosts", "backlog", "stored_dead_letters")] == [0, 1, 2],
+        )
+        warnings = node.wait_until(
+            "status warns", lambda: len(found := self.objects("status", "--wait=healthy")[0]["warnings"]) == 2 and found
+        )
+        self.assertIn("cart has no worker, and a backlog of 1 message", warnings[0]["summary"])
+        self.assertIn("troupe actor replay cart", warnings[1]["remedy"])
+        self.assertIn("the type cart has no worker", self.cli("ask", "cart:ada", "put", "--timeout=1s").stderr)
+        self.assertIn('\nState\t{"tea":2}\n', self.output("actor", "describe", "cart:ada"))
+        self.assertCountEqual(
+            [(each["actor"], each["message"]["json"]) for each in self.objects("actor", "dead-letters", "cart")],
+            [("cart:ada", '{"why":1}'), ("cart:bob", '{"why":1}')],
+        )
+        attention = [each["actor"] for each in self.objects("actor", "list", "cart", "--attention")]
+        self.assertEqual(attention, ["cart:ada", "cart:bob", "cart:eve"])
+        self.assertEqual(self.cli("actor", "replay", "cart").stdout, "OK  2 dead letters replayed\n")
+        self.await_cart(0, 3, 0)
+
+        self.assertEqual(self.cli("actor", "forget", "cart").returncode, 5)
+        for name in attention:
+            self.assertEqual(self.output("actor", "delete", name), f"OK  {name} is deleted\n")
+        self.assertEqual(self.cli("actor", "delete", "cart:ada").returncode, 1)
+        self.assertEqual(self.output("actor", "list", "cart"), "")
+        self.assertEqual(self.output("actor", "forget", "cart"), "OK  cart is forgotten\n")
+        self.assertEqual([each["name"] for each in self.objects("actor", "list")], ["counter"])
+        self.assertEqual(self.objects("status", "--wait=healthy")[0]["warnings"], [])
 
 
 class FailoverTest(CounterCliTest):

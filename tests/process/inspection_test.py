@@ -111,7 +111,18 @@ class InspectionAccessTest(HttpsCase):
             ("ListTypes", "types", {}, {"watcher", "boss"}),
             ("ListVirtualActors", "actors", {"type": "counter"}, tellers),
             ("ListVirtualActors", "actors", {}, {"caller", "boss"}),
+            ("ListVirtualActors", "actors", {"type": "counter", "sorted": True, "id_prefix": "ac"}, tellers),
+            (
+                "ListVirtualActors",
+                "actors",
+                {"type": "counter", "sorted": True, "id_prefix": "acme/"},
+                tellers | {"tenant"},
+            ),
+            ("ListDeadLetters", "dead_letters", {"type": "counter"}, tellers),
             ("ReplayDeadLetters", "replay", {"actor": "counter:acme/1", "all": True}, {"boss"}),
+            ("ReplayDeadLetters", "replay", {"type": "counter", "all": True}, {"boss"}),
+            ("DeleteActor", "delete", {"actor": "counter:acme/2"}, {"boss"}),
+            ("ForgetType", "forget", {"type": "cart"}, {"boss"}),
         ]
         for method, path in (
             ("DescribeActor", "describe"),
@@ -126,7 +137,7 @@ class InspectionAccessTest(HttpsCase):
             for name, token in tokens.items():
                 with self.subTest(url=url, user=name):
                     code = getattr(services[name], method).future(request, timeout=node.DEADLINE).code()
-                    status = self.https(url, "POST" if path == "replay" else "GET", token=token)[0]
+                    status = self.https(url, "POST" if allowed == {"boss"} else "GET", token=token)[0]
                     self.assertEqual(
                         (code, status),
                         (grpc.StatusCode.OK, 200) if name in allowed else (grpc.StatusCode.PERMISSION_DENIED, 403),
@@ -137,6 +148,8 @@ class InspectionAccessTest(HttpsCase):
         for operation in ("POST /api/v1/virtual/replay", "/troupe.actor.v1.VirtualActorService/ReplayDeadLetters"):
             line = f'operation="{operation}" request="actor: \\"counter:acme/1\\" all: true" outcome=OK'
             node.wait_until(f"{operation} is audited", lambda line=line: line in self.n1.log())
+        line = 'VirtualActorService/DeleteActor" request="actor: \\"counter:acme/2\\"" outcome=OK'
+        node.wait_until("the deletion is audited", lambda: line in self.n1.log())
 
 
 if __name__ == "__main__":

@@ -38,6 +38,25 @@ class PrometheusTest(tls_cluster.TlsTest):
         self.addCleanup(process.kill)
         return address
 
+    def test_the_alerts_about_durable_types_sum_over_the_nodes(self):
+        values = {  # on n1 and n2
+            ("backlog", "down"): (2, 3), ("hosts", "down"): (0, 0), ("backlog", "up"): (4, 0), ("hosts", "up"): (0, 1),
+            ("backlog", "idle"): (0, 0), ("stored_dead_letters", "up"): (1, 1), ("suspended_actors", "up"): (0, 1),
+        }
+        series = [{"series": f'troupe_virtual_{name}{{type="{kind}",instance="n{i}"}}', "values": f"{value}+0x30"}
+                  for (name, kind), pair in values.items() for i, value in enumerate(pair, start=1)]
+        firing = [{"labels": f'{{alertname="{alert}",type="{kind}"}}', "value": 1} for alert, kind in (
+            ("TroupeBacklogWithoutWorker", "down"), ("TroupeDeadLettersStored", "up"), ("TroupeActorsSuspended", "up"))]
+        check = {"expr": 'count by (alertname, type) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+                 "exp_samples": firing}
+        path = os.path.join(self.directory, "alerts_test.yml")
+        with open(path, "w") as file:
+            json.dump({"rule_files": [os.path.join(OPS, "alerts.yml")],
+                       "tests": [{"interval": "1m", "input_series": series, "promql_expr_test": [check]}]}, file)
+        command = ["promtool", "test", "rules", path]
+        done = subprocess.run(command, capture_output=True, text=True, timeout=node.DEADLINE)
+        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
     def test_it_takes_our_metrics_and_an_alert_fires_when_a_node_is_killed(self):
         nodes = self.start_tls_cluster("--metrics-listen=127.0.0.1:0")
         targets = [re.search(r"^ +metrics +http://(\S+)/metrics$", each.output(), re.MULTILINE).group(1) for each in nodes]

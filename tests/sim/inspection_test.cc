@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app.h"
+#include "durable/actors/actor_reader.h"
 #include "durable/actors/event_sourced_actor.h"
 #include "durable/actors/inspect/actor_inspector.h"
 #include "durable/actors/virtual_runtime.h"
@@ -260,6 +261,52 @@ TEST_F(InspectionTest, EventsArePagedByCountAndBySizeFromTheOldestThatIsKept) {
   ASSERT_EQ(page.events_size(), 1);
   EXPECT_GT(page.events(0).event().json().size(), 300 << 10);
   EXPECT_EQ(page.next(), 2);
+}
+
+TEST_F(InspectionTest, ADeletedJournalIsHiddenAtOnceAndPurgedThroughAFailover) {
+  StartCluster({"n1", "n2", "n3"});
+  Forward forward;
+  forward.set_to("diary:a");
+  forward.set_count(400);
+  for (int i = 0; i < 5; ++i) {
+    ASSERT_EQ(Ask("diary:sender", forward).status(), absl::OkStatus());
+    RunFor(absl::Seconds(2));
+  }
+  const api::DescribeActorResponse before = Describe("diary:a").value();
+  ASSERT_EQ(before.journal().last(), 2000);
+  const auto rows = [&] {
+    Router& router = cluster_.node("n1")->kv().router();
+    const ScanShard scan = durable::ScanOfActorRows(durable::ActorKeys("diary:a").EventPrefix(), std::nullopt, 1000);
+    const auto shard = static_cast<ShardId>(before.shard());
+    return Await<ScanResult>([&](auto done) { router.Scan(shard, scan, kCallTimeout).Then(std::move(done)); })
+        .value()
+        .entries.size();
+  };
+  api::DeleteActorRequest request;
+  request.set_actor("diary:a");
+  ASSERT_TRUE(Call(&ActorInspector::DeleteActor, request).value().deleted());
+  EXPECT_THAT(Events("diary:a").value().events(), IsEmpty());
+  cluster_.Kill(before.owner());
+  cluster_.Start(before.owner());
+  RunFor(absl::Seconds(20));
+  EXPECT_EQ(rows(), 0);
+  EXPECT_FALSE(Describe("diary:a").value().has_journal());
+
+  // The numbers go on, also after the receipts have expired.
+  RunFor(absl::Minutes(3));
+  Write("diary:a", {"1", "2"});
+  EXPECT_EQ(Events("diary:a").value().events(0).sequence(), 2001);
+  EXPECT_EQ(Describe("diary:a").value().state().json(), R"({"notes":2})");
+}
+
+TEST_F(InspectionTest, ABuiltInTypeStaysListedWithoutItsNodes) {
+  StartCluster({"n3"});
+  for (const char* name : {"n1", "n2", "n3"}) cluster_.Kill(name);
+  StartCluster({});
+  const api::ListTypesResponse types = Types();
+  ASSERT_EQ(types.types_size(), 1) << "the other type is not durable";
+  EXPECT_EQ(types.types(0).messages_size(), 3);
+  EXPECT_EQ(Tell("diary:a", NoteOf("1")), absl::OkStatus());
 }
 
 TEST_F(InspectionTest, StoredDataIsShownWithoutALiveHostAndForASuspendedActor) {

@@ -153,7 +153,8 @@ TEST_F(ActorCommandsTest, AnUnknownTypeSuggestsTheKnownOnes) {
   const std::string suggestion = "\n  nearest: counter; known types: cart, counter\n|1";
   EXPECT_THAT(Do("ask countr:a Add"), EndsWith(suggestion));
   EXPECT_THAT(Do("ask counter Add"), EndsWith("add an ID, as in counter:a\n|1"));
-  for (const char* command : {"actor list countr", "actor events countr:a", "actor replay countr:a"}) {
+  for (const char* command :
+       {"actor list countr", "actor events countr:a", "actor replay countr:a", "actor dead-letters countr"}) {
     EXPECT_EQ(Do(command), "|error: no live node hosts the type \"countr\"" + suggestion);
   }
   virtual_.answers.emplace_back(absl::NotFoundError("x"));
@@ -181,6 +182,14 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
       {"actor replay counter:a --from=3", "--from is only for"},
       {"actor replay counter:a --limit=3", "--limit is only for"},
       {"actor dead-letters counter:a --discard", "--discard is only for replay"},
+      {"actor delete counter", "delete needs TYPE:ID"},
+      {"actor delete counter:a --watch", "--watch cannot repeat a removal"},
+      {"actor forget counter:a", "forget takes a TYPE without an ID"},
+      {"actor forget", "forget takes a TYPE without an ID"},
+      {"actor replay", "replay needs TYPE or TYPE:ID"},
+      {"actor replay counter 3", "a NUMBER needs TYPE:ID"},
+      {"actor dead-letters counter --from=3", "--from is only for"},
+      {"actor list --attention", "--attention is only for list TYPE"},
       {"actor list --after=t", "--after is only for list TYPE"}};
   for (const auto& [command, error] : cases) EXPECT_THAT(Do(command), testing::AllOf(HasSubstr(error), EndsWith("|2")));
   EXPECT_THAT(virtual_.requests, IsEmpty());
@@ -189,11 +198,15 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
 
 TEST_F(ActorCommandsTest, ListsTheTypesInEveryFormat) {
   EXPECT_EQ(Do("actor list"),
-            "TYPE     DURABLE  ACTIVE  HOSTS   MESSAGES\n"
-            "cart     no            0  n2      -\n"
-            "counter  yes       1,200  n1, n2  Add, Get\n||0");
-  EXPECT_EQ(Do("actor list -o plain"), "cart\tno\t0\tn2\t-\ncounter\tyes\t1200\tn1,n2\tAdd,Get\n||0");
+            "TYPE     DURABLE  WORKERS  ACTIVE  BACKLOG  DEAD  SUSPENDED  HOSTS   MESSAGES\n"
+            "cart     no             -       0        -     -          -  n2      -\n"
+            "counter  yes            -   1,200        0     0          0  n1, n2  Add, Get\n||0");
+  EXPECT_EQ(Do("actor list -o plain"),
+            "cart\tno\t0\tn2\t-\t0\t0\t0\t0\ncounter\tyes\t1200\tn1,n2\tAdd,Get\t0\t0\t0\t0\n||0");
   EXPECT_THAT(Do("actor list -o json"), HasSubstr("}\n{\"name\":\"counter\",\"durable\":true,"));
+  virtual_.types =
+      std::string(R"(types { name: "cart" durable: true backlog: 1500 dead_letters: 2 incomplete: true })");
+  EXPECT_THAT(Do("actor list"), EndsWith("cart  yes            0       0   1,500+    2+         0+  -      -\n||0"));
   virtual_.types = std::string(R"(unreachable_nodes: "n3")");
   EXPECT_EQ(Do("actor list"), "|note: n3 cannot be asked now; hosts and types may be missing here\n|0");
 }
@@ -234,9 +247,9 @@ TEST_F(ActorCommandsTest, DescribesAnActor) {
             "Reminder   day: c.v1.Get at 1970-01-01T00:00:00.000Z, cron 0 0 * * * in UTC\n||0");
   EXPECT_THAT(Do("actor describe counter:a -o json"), HasSubstr(R"("version":"9","written_ms":"1500","state":{)"));
   virtual_.answers = {std::string(R"(actor: "cart:1")")};
-  EXPECT_EQ(
-      Do("actor describe cart:1 -o plain"),
-      "Actor\tcart:1 (not durable)\nOwner\tno known leader, shard 0\nHost\tnone: no live node hosts the type\n||0");
+  EXPECT_EQ(Do("actor describe cart:1 -o plain"),
+            "Actor\tcart:1 (not durable)\nOwner\tno known leader, shard 0\nHost\tnone: no worker or live node hosts "
+            "the type\n||0");
 }
 
 TEST_F(ActorCommandsTest, PagesThroughEventsAndShortensThemOnlyInATable) {
@@ -271,9 +284,58 @@ TEST_F(ActorCommandsTest, ReplaysOrDiscardsOneDeadLetterOrAll) {
   EXPECT_THAT(Do("actor replay counter:a"), EndsWith("the command is safe to repeat\n|4"));
 }
 
+TEST_F(ActorCommandsTest, ListsTheDeadLettersOfATypeWithTheirActors) {
+  virtual_.answers = {std::string(R"(next_page_token: "p1")"),
+                      std::string(R"(dead_letters { actor: "counter:a" number: 3 message { type: "Get" } }
+                                     next_page_token: "p2")")};
+  EXPECT_EQ(Do("actor dead-letters counter: --limit=1 -o plain"),
+            "counter:a\t3\t1970-01-01T00:00:00.000Z\tclient\tGet\t(empty)\t-\n|1 shown, more: --after=p2\n|0");
+  EXPECT_EQ(virtual_.requests.at(1), R"(page_size: 1 type: "counter" page_token: "p1")");
+}
+
+TEST_F(ActorCommandsTest, ReplaysATypePageByPage) {
+  const std::string first = R"(count: 2 next_page_token: "p")";
+  virtual_.answers = {first, std::string("count: 1"), first, absl::UnavailableError("down"), std::string("skipped: 4")};
+  EXPECT_EQ(Do("actor replay counter"), "OK  3 dead letters replayed\n|replayed 2 dead letters so far\n|0");
+  EXPECT_THAT(virtual_.requests,
+              ElementsAre(R"(all: true type: "counter")", R"(all: true type: "counter" page_token: "p")"));
+  EXPECT_THAT(Do("actor replay counter --discard"),
+              EndsWith("at least 2 dead letters; the same command moves the rest\n|4"));
+  EXPECT_THAT(Do("actor replay counter"), testing::AllOf(HasSubstr("4 left because"), EndsWith("|5")));
+  Do("actor replay counter: --discard");
+  EXPECT_EQ(virtual_.requests.back(), R"(actor: "counter:" all: true discard: true)") << "an empty ID is not the type";
+}
+
+TEST_F(ActorCommandsTest, ListsTheActorsThatNeedAttention) {
+  virtual_.answers = {
+      std::string(R"(actors: "counter:a" summaries { actor: "counter:a" backlog: 2 suspended: true last_error: "e" })"),
+      std::string(R"(actors: "counter:a")")};
+  EXPECT_EQ(Do("actor list counter --attention -o plain"), "counter:a\t2\t0\tyes\te\n||0");
+  EXPECT_THAT(Do("actor list counter --attention"), testing::AllOf(HasSubstr("release 0.3"), EndsWith("|5")));
+}
+
+TEST_F(ActorCommandsTest, DeletesAnActorAndForgetsAType) {
+  virtual_.answers = {std::string("deleted: true"), std::string(), std::string("forgotten: true"),
+                      absl::FailedPreconditionError("it has actors")};
+  EXPECT_EQ(Do("actor delete counter:a"), "OK  counter:a is deleted\n||0");
+  EXPECT_EQ(Do("actor delete counter:a -o json"), "{\"actor\":\"counter:a\",\"deleted\":false}\n||1");
+  EXPECT_EQ(Do("actor forget cart:"), "OK  cart is forgotten\n||0");
+  EXPECT_EQ(virtual_.requests.back(), R"(type: "cart")");
+  EXPECT_EQ(Do("actor forget counter"), "|error: it has actors\n|5");
+}
+
+TEST_F(ActorCommandsTest, AnAskWithoutAWorkerSaysSo) {
+  actors_.failure =
+      ActorApi::WithCallError(absl::UnavailableError("x"), CallError::HOST_UNAVAILABLE, CallError::NOT_DELIVERED);
+  virtual_.types = std::string(R"(types { name: "cart" durable: true })");
+  EXPECT_THAT(Do("ask cart:a get"), EndsWith("the type cart has no worker: start one, or a node that hosts it\n|4"));
+  virtual_.types = absl::PermissionDeniedError("no");
+  EXPECT_THAT(Do("ask cart:a get"), HasSubstr("troupe actor list shows the type's workers"));
+}
+
 TEST_F(ActorCommandsTest, CompletesTypesIdsAndTheirMessages) {
   const auto complete = [&](std::string_view line) { return Complete(line, api_, NodeControl::kNone, &virtual_); };
-  EXPECT_THAT(complete("actor de").words, ElementsAre("dead-letters", "describe"));
+  EXPECT_THAT(complete("actor de").words, ElementsAre("dead-letters", "delete", "describe"));
   EXPECT_THAT(complete("ask ca").words, ElementsAre("calculator", "cart:"));
   EXPECT_THAT(complete("actor describe co").words, ElementsAre("counter:"));
   EXPECT_TRUE(complete("ask co").open_ended);

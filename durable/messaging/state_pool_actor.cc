@@ -115,7 +115,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
 
   absl::StatusOr<pb::PoolReading> Handle(const api::GetStateRequest& request, const Context& context) const {
     if (!StatePoolExists(state())) return Missing(context);
-    if (last_read_.has_value() && last_read_->reading.value().version() == state().version() &&
+    if (last_read_.has_value() && last_read_->commit == context.version() &&
+        last_read_->reading.value().version() == state().version() &&
         std::ranges::equal(last_read_->path, request.path())) {
       return last_read_->reading;
     }
@@ -126,7 +127,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     reading.set_created(state().created());
     reading.mutable_value()->set_version(state().version());
     reading.mutable_value()->set_json(*std::move(json));
-    if (state().has_root() && !rows.lacking()) last_read_ = LastRead{request.path(), reading};
+    if (state().has_root() && !rows.lacking()) last_read_ = LastRead{context.version(), request.path(), reading};
     return reading;
   }
 
@@ -184,8 +185,10 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     return absl::OkStatus();
   }
 
-  // All watchers of a path read it after each update. A version that was undone can recur only through Change.
+  // All watchers of a path read it after each update. A version that was undone can recur with another document
+  // through Change, or by loading a commit whose outcome was unknown.
   struct LastRead {
+    uint64_t commit = 0;
     JsonPath path;
     pb::PoolReading reading;
   };

@@ -84,6 +84,18 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         value = next(pools.WatchState(state_pools_pb2.GetStateRequest(pool="p"), timeout=node.DEADLINE))
         self.assertEqual((value.version, value.json), (1, '{"n":1}'))
 
+    def test_a_large_quota_or_a_retention_limit_marks_a_backup_before_it_has_rows(self):
+        for name in ("pool", "topic"):
+            source = self.start_node("--shards=1", name=name)
+            if name == "pool":
+                create = state_pools_pb2.CreateStatePoolRequest(pool="p", quota_bytes=1 << 20)
+                state_pools_pb2_grpc.StatePoolServiceStub(source.channel).CreateStatePool(create, timeout=node.DEADLINE)
+            else:
+                self.troupe(source, "topic", "create", "t", "--max-age=1h")
+            backup = self.backup.with_name(name + "-backup")
+            self.troupe(source, "backup", backup)
+            self.assertIn('"format":4', (backup / "MANIFEST").read_text(), name)
+
     def test_a_large_pool_is_backed_up_whole_while_it_is_updated(self):
         source = self.start_node("--shards=2")
         pools = state_pools_pb2_grpc.StatePoolServiceStub(source.channel)

@@ -5,7 +5,9 @@
 #include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/system_kind.h"
 #include "troupe/internal/v1/actor_rows.pb.h"
+#include "troupe/internal/v1/messaging_actors.pb.h"
 #include "troupe/kv/v1/backup.pb.h"
+#include "troupe/messaging/v1/durable_topics.pb.h"
 
 namespace troupe {
 namespace {
@@ -22,6 +24,16 @@ ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
   return row.key.starts_with('t') ? ActorRestoreStage::kExpiring : ActorRestoreStage::kQueues;
 }
 
+// Only topics and pools do. Release 0.3 keeps a whole document of at most 512 KiB in the state.
+bool MayGetDataRows(const actor::v1::StoredState& state) {
+  if (messaging::v1::TopicInfo topic; state.type() == topic.GetTypeName()) {
+    return topic.ParseFromString(state.protobuf()) && topic.has_index();
+  }
+  internal::v1::StoredPool pool;
+  return state.type() == pool.GetTypeName() && pool.ParseFromString(state.protobuf()) &&
+         (pool.quota_bytes() > 512 << 10 || pool.last_id() != 0);
+}
+
 }  // namespace
 
 bool IsVersion11Row(const BackupApi::SystemRow& row) {
@@ -31,7 +43,7 @@ bool IsVersion11Row(const BackupApi::SystemRow& row) {
   if (row.key.starts_with('e')) return row.value.starts_with('\0');
   if (row.key.starts_with('h')) {
     internal::v1::ActorHead head;
-    return head.ParseFromString(row.value) && head.deleting();
+    return head.ParseFromString(row.value) && (head.deleting() || MayGetDataRows(head.state()));
   }
   internal::v1::QueuedMessage message;
   return row.key.starts_with('q') && message.ParseFromString(row.value) && message.has_tag() &&

@@ -34,8 +34,8 @@ struct ShardActors {
   bool has_version_11_rows = false;
 };
 
-// Whether a cluster before kSharedEventRowsVersion would misread the row: it is a data row, or holds several
-// messages of a topic or a request in JSON.
+// Whether a cluster before kSharedEventRowsVersion would misread the row: it is or may lead to a data row, or holds
+// several messages of a topic or a request in JSON.
 bool IsVersion11Row(const BackupApi::SystemRow& row);
 
 class ActorBackup {

@@ -69,7 +69,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  actor::v1::HostResponse response;
                  response.set_opened(true);
                  response.set_accepts_partial_results(true);
-                 response.set_accepts_requests(true);
+                 response.set_accepts_requests(AnnouncesRequests());
                  sink_->Send(response.SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
@@ -320,6 +320,11 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   CountPassivation(type.stats, reason);
 }
 
+bool WorkerHost::AnnouncesRequests() {
+  if (accepts_requests_) return false;
+  return accepts_requests_ = env_.services->CheckUpgraded("a request").ok();
+}
+
 void WorkerHost::FlushSoon(Context& context) {
   if (outgoing_bytes_ >= kFullWorkerMessageBytes) return Flush();
   // It queues behind the batches that are waiting. If the mailbox is full, the next tick flushes.
@@ -329,6 +334,11 @@ void WorkerHost::FlushSoon(Context& context) {
 void WorkerHost::Flush() {
   flushing_ = false;
   if (!opened_) return;
+  if (AnnouncesRequests()) {
+    actor::v1::HostResponse response;
+    response.set_accepts_requests(true);
+    sink_->Send(response.SerializeAsString());
+  }
   if (std::exchange(outgoing_bytes_, 0) != 0) sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());
 }
 

@@ -102,6 +102,8 @@ class WorkerHost : public Actor<WorkerHost> {
   static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
   void Evict(Type& type, Context& context);
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
+  // Whether the worker must now be told that requests, tells and read-only asks work on every node.
+  bool AnnouncesRequests();
   void FlushSoon(Context& context);
   void Flush();
   void End(const absl::Status& status, Context& context);
@@ -122,6 +124,7 @@ class WorkerHost : public Actor<WorkerHost> {
   size_t outgoing_bytes_ = 0;
   bool flushing_ = false;
   bool opened_ = false;
+  bool accepts_requests_ = false;
   bool draining_ = false;
 };
 

@@ -359,12 +359,14 @@ TEST_F(ActorMessagesUpgradeTest, WhatRelease03WouldMisreadWaitsForTheUpgrade) {
   EXPECT_EQ(Act("probe:a", "append: 'a' passivate: true sends { actor: 'clerk:b' method: 'add' json: '1' }" +
                                remind("*/5 1-9/2 * * *")),
             "a");
+  EXPECT_FALSE(workers_[0]->accepts_requests);
   ASSERT_TRUE(cluster_.Eventually([&] {
     Pending<cluster::v1::Upgrade> upgrade;
     cluster_.node("n1")->placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, ActorCluster::Into(upgrade));
     return cluster_.Await(upgrade).ok();
   }));
   cluster_.RunFor(Seconds(2));
+  EXPECT_TRUE(workers_[0]->accepts_requests);
   for (const actor::v1::Call& call : calls) EXPECT_TRUE(cluster_.Await(Begin(call)).ok());
   EXPECT_EQ(AwaitNotes(1), Strings{R"(clerk:b {"context":null,"reply":1})"});
 }

@@ -50,6 +50,7 @@ void FakeWorker::Send(std::string_view bytes) {
   actor::v1::HostResponse response;
   CHECK(response.ParseFromString(std::string(bytes)));
   opened |= response.opened();
+  accepts_requests |= response.accepts_requests();
   passivated += response.passivated_size();
   for (const uint64_t instance : response.passivated()) cancelled += static_cast<int>(running_.count(instance));
   invocations += response.invocations_size();

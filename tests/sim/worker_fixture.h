@@ -45,6 +45,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   Duration delay = absl::Milliseconds(2);  // before an invocation begins
   bool reads_state = true;
   bool opened = false;
+  bool accepts_requests = false;
   int invocations = 0;
   int passivated = 0;
   int cancelled = 0;

@@ -189,8 +189,9 @@ type HostResponse struct {
 	// With `opened`: the node accepts InvocationResult.more. Release 0.3 does not, and it ignores `concurrency`,
 	// `turn_timeout_ms`, `retry` and `retry_after_ms`.
 	AcceptsPartialResults bool `protobuf:"varint,4,opt,name=accepts_partial_results,json=acceptsPartialResults,proto3" json:"accepts_partial_results,omitempty"`
-	// With `opened`: the node knows Send.reply_method, Turn.tells and Turn.passivate. Release 0.3 would ignore them, so
-	// without this the worker fails a turn that uses one with UNIMPLEMENTED.
+	// With `opened`, or alone once the cluster reaches version 11: all nodes know Send.reply_method, Turn.tells,
+	// Turn.passivate and Call.read_only. Release 0.3 would ignore them, so until then the worker fails a turn that uses
+	// one with UNIMPLEMENTED.
 	AcceptsRequests bool `protobuf:"varint,5,opt,name=accepts_requests,json=acceptsRequests,proto3" json:"accepts_requests,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache

@@ -4,7 +4,6 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -12,35 +11,11 @@
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/service/delete_range.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/list_token.h"
 #include "kvstore/service/txn_wire.h"
-#include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
 namespace {
-
-// A page token names its listing and the last key of the page before it, so any node can go on from there.
-std::string MakePageToken(const std::string& prefix, const ScanRange& range, const std::string& after) {
-  internal::v1::ListPageToken token;
-  token.set_prefix(prefix);
-  token.set_after(after);
-  token.set_from_key(range.from);
-  token.set_to_key(range.to);
-  token.set_reverse(range.reverse);
-  return absl::WebSafeBase64Escape(token.SerializeAsString());
-}
-
-absl::StatusOr<std::string> KeyOfPageToken(const std::string& text, const std::string& prefix, const ScanRange& range) {
-  std::string bytes;
-  internal::v1::ListPageToken token;
-  if (!absl::WebSafeBase64Unescape(text, &bytes) || !token.ParseFromString(bytes) || token.after().empty()) {
-    return absl::InvalidArgumentError("page_token is not one of ours; begin without one");
-  }
-  if (token.prefix() != prefix || ScanRange{token.from_key(), token.to_key(), token.reverse()} != range) {
-    return absl::InvalidArgumentError(
-        "page_token belongs to a listing with another prefix or range; begin without one");
-  }
-  return token.after();
-}
 
 // Names the shard and the node that missed the deadline, which the status of a deadline alone does not say.
 absl::Status WithLocation(const absl::Status& status, const Router& router, const std::string& key) {

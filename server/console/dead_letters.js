@@ -1,5 +1,5 @@
 // The dead letters of an actor or of a type, and the buttons that replay or discard them.
-import {api, button, bytes, confirmed, counted, cut, dateTime, h, link, quiet, table, tell} from './dom.js';
+import {api, button, bytes, confirmed, counted, cut, dateTime, h, link, number, quiet, table, tell} from './dom.js';
 
 export const shortName = (type) => h('span', {title: type}, type.split('.').pop());
 export const undecoded = ({size_bytes: size}) => h('span', {class: 'quiet'}, `${bytes(size)}, not decoded`);
@@ -37,6 +37,7 @@ export function deadLetterActions(place, scope, line, refresh) {
     if (discard && !(await confirmed('Discard', what, h('code', null, owner.actor ?? owner.type)))) return;
     const request = {...owner, discard, ...(which === 'all' ? {all: true} : {number: which})};
     let count = 0;
+    let skipped = 0;
     const done = () => `${discard ? 'Discarded' : 'Replayed'} ${counted(count, 'dead letter', 'dead letters')}`;
     busy = true;
     try {
@@ -44,8 +45,10 @@ export function deadLetterActions(place, scope, line, refresh) {
         if (page.next_page_token) tell(line, `${done()} so far…`);
         page = await api('virtual/replay', {...request, page_token: page.next_page_token ?? ''}, {method: 'POST'});
         count += page.count;
+        skipped += page.skipped;
       }
-      tell(line, `${done()}.`, 'good');
+      if (skipped === 0) tell(line, `${done()}.`, 'good');
+      else tell(line, `${done()}, and left ${number(skipped)} whose actors' inboxes are full. Replay again once those have drained.`, 'warn');
     } catch (error) {
       tell(line, count > 0 ? `${done()}, and then: ${error.message}` : error.message, 'bad');
     }

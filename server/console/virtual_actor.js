@@ -20,11 +20,14 @@ async function readActor(actor, eventsFrom) {
 }
 
 function summary(actor) {
-  const otherwise = actor.host_error ? 'unknown' : 'inactive';
+  let status = actor.host_error ? 'unknown' : 'inactive';
+  if (actor.active) status = 'active';
+  if (actor.suspended) status = h('span', {class: 'bad'}, 'suspended');
   return [
-    figures(['Status', actor.active ? 'active' : otherwise], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
+    figures(['Status', status], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
       actor.durable && ['Dead letters', alarming(actor.dead_letters, 'bad')], ['Host', actor.host || h('span', {class: 'bad'}, 'none')],
       ['Owner', actor.owner || 'none'], ['Shard', actor.shard], actor.durable && ['Version', number(actor.version)]),
+    actor.suspended && h('p', {class: 'notice'}, actor.suspended),
     actor.host_error && h('p', {class: 'bad'}, `The host did not answer: ${actor.host_error}`)];
 }
 

@@ -37,17 +37,19 @@ function actorListing(type) {
     if (prefix.value) location.hash = href('actor', `${type}:${prefix.value}`);
   };
   const row = (each) => [link('actor', each.actor), alarming(each.backlog, 'warn'), alarming(each.dead_letters, 'bad'),
-    alarming(each.reminders, ''), Number(each.written_ms) > 0 && dateTime(each.written_ms), each.last_error && h('span', {class: 'bad'}, each.last_error)];
+    alarming(each.reminders, ''), Number(each.written_ms) > 0 && dateTime(each.written_ms),
+    (each.suspended || each.last_error) && h('span', {class: 'bad'}, each.suspended && h('strong', null, 'Suspended. '), each.last_error)];
   const actors = listing('names', 'Actors', STORED_PACE, async (limit) => {
     const filter = {id_prefix: prefix.value, needing_attention: attention.checked};
     const {items, more} = await readPages('virtual/actors', 'summaries', limit, {type, sorted: true, page_size: ROWS, ...filter});
+    items.sort((a, b) => (a.actor < b.actor ? -1 : 1));
     const filtered = filter.id_prefix || filter.needing_attention;
     const none = more ? 'None found so far.' : filtered ? 'No stored actor matches.' : 'No actor of this type has stored anything.';
     return {more, content: [
       items.length > 0 && table(['Actor', '#Backlog', '#Dead letters', '#Reminders', 'Last commit', 'Last error'], items.map(row)),
       h('p', {class: 'quiet', id: 'listed'}, items.length > 0 ? `${counted(items.length, 'actor', 'actors')}${more ? ' shown' : ''}` : none)]};
   }, h('form', {role: 'search', class: 'filter', onsubmit: open}, h('label', null, 'ID, or its beginning', prefix),
-    h('button', {type: 'submit'}, 'Open'), h('label', {class: 'check'}, attention, 'Only with a backlog or dead letters')));
+    h('button', {type: 'submit'}, 'Open'), h('label', {class: 'check'}, attention, 'Only with a backlog or failures')));
   let typing;
   prefix.addEventListener('input', () => {
     clearTimeout(typing);

@@ -156,6 +156,8 @@ class AccessTest(HttpsCase):
             ("type=counter&actor=counter:a", one, 403),
         ):
             self.assertEqual(self.https("/api/v1/virtual/dead_letters?" + query, token=caller)[0], expected, query)
+        for query, expected in (("sorted=true&id_prefix=a", 200), ("sorted=true", 403), ("id_prefix=a", 400)):
+            self.assertEqual(self.https("/api/v1/virtual/actors?type=counter&" + query, token=one)[0], expected, query)
 
 
 if __name__ == "__main__":

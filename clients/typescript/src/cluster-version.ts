@@ -2,10 +2,15 @@ import type { Caller, CallOptions } from "./caller.js";
 import { type Code, TroupeError } from "./errors.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 
+const REMEDY = "upgrade all nodes, and then run `troupe upgrade finalize`";
+
 /** Older nodes ignore the fields that they do not know, so a client has to notice that. */
-export function nodeTooOld(feature: string, code: Code = "FAILED_PRECONDITION"): never {
-  const remedy = "upgrade all nodes, and then run `troupe upgrade finalize`";
-  throw new TroupeError(code, `the node is too old for ${feature}; ${remedy}`);
+export function nodeTooOld(feature: string): never {
+  throw new TroupeError("FAILED_PRECONDITION", `the node is too old for ${feature}; ${REMEDY}`);
+}
+
+export function needsVersion(version: number, feature: string, code: Code): never {
+  throw new TroupeError(code, `${feature} needs cluster version ${version}; ${REMEDY}`);
 }
 
 /** For a write whose response would show too late that a field was ignored. Returns the options for that write. */
@@ -17,6 +22,6 @@ export async function requireVersion(
 ): Promise<CallOptions> {
   const next = caller.withinDeadline(options);
   const { clusterVersion } = await caller.call(KvService.method.getLimits, {}, options);
-  if (clusterVersion < version) nodeTooOld(`${feature}, which needs cluster version ${version}`);
+  if (clusterVersion < version) needsVersion(version, feature, "FAILED_PRECONDITION");
   return next();
 }

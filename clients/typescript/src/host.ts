@@ -69,10 +69,11 @@ class Dispatcher {
   }
 
   receive(link: Session["link"], response: HostResponse): void {
-    const { opened, passivated, invocations } = response;
-    if (opened) this.open(link, response);
+    const { opened, acceptsPartialResults, acceptsRequests, passivated, invocations } = response;
+    if (opened) this.open(link, acceptsPartialResults);
     const session = this.sessions.get(link);
     if (!session) return;
+    session.host.acceptsRequests ||= acceptsRequests;
     for (const number of passivated) this.passivate(session, number);
     for (const invocation of invocations) this.invoke(session, invocation);
     this.reportLeftover();
@@ -84,10 +85,10 @@ class Dispatcher {
     link.send({ drain: true });
   }
 
-  private open(link: Session["link"], { acceptsPartialResults, acceptsRequests }: HostResponse): void {
+  private open(link: Session["link"], acceptsPartialResults: boolean): void {
     const instances: Session["instances"] = new Map();
     const { leftover = 0 } = link.firstRequest;
-    const host = { ...this.host, acceptsRequests };
+    const host = { ...this.host, acceptsRequests: false };
     this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, leftover, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);

@@ -1,7 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
-import { nodeTooOld } from "./cluster-version.js";
 import { handlerFailure, invalid, TroupeError } from "./errors.js";
 import {
   type Invocation,
@@ -11,7 +10,7 @@ import {
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { fromJson, toJson } from "./json.js";
 import { after } from "./time.js";
-import { type Host, Turn } from "./turn.js";
+import { checkAccepted, type Host, Turn } from "./turn.js";
 import { encode } from "./wire.js";
 
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
@@ -176,8 +175,8 @@ export class Run {
     const replyJson = await turn.run();
     const { tells, sends, passivates } = turn;
     if (tells.length > 0) checkMayHaveEffects(this.type, method);
-    if (!this.host.acceptsRequests && (passivates || tells.length > 0 || sends.some((send) => send.replyMethod))) {
-      nodeTooOld("request, tell and passivate", "UNIMPLEMENTED");
+    if (passivates || tells.length > 0 || sends.some((send) => send.replyMethod)) {
+      checkAccepted(this.host, "a turn with request, tell or passivate");
     }
     return { replyJson, tells, passivate: passivates };
   }

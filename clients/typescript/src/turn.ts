@@ -5,7 +5,7 @@ import { READ_ONLY } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
 import type { Client } from "./client.js";
-import { nodeTooOld } from "./cluster-version.js";
+import { needsVersion } from "./cluster-version.js";
 import { codeNamed, invalid, TroupeError } from "./errors.js";
 import type {
   Invocation,
@@ -32,6 +32,10 @@ export interface Host {
 const nameOf = (method: string | OwnMethod<never>) => (typeof method === "object" ? method.name : method);
 
 export const idOf = (actor: string) => actor.slice(actor.indexOf(":") + 1);
+
+export function checkAccepted({ acceptsRequests }: Host, feature: string): void {
+  if (!acceptsRequests) needsVersion(11, feature, "UNIMPLEMENTED");
+}
 
 function outcomeOf(method: string, argument: unknown): Outcome {
   const { context = null, reply, error } = (argument ?? {}) as Record<string, unknown>;
@@ -135,7 +139,7 @@ export class Turn implements DurableContext<unknown> {
     const { idempotencyKey, timeoutMs } = given;
     const readOnly = (this.type.durable || this.message.readOnly) && !idempotencyKey;
     // An older node would miss a cycle, and make a change each time that this turn runs.
-    if (!this.host.acceptsRequests) nodeTooOld("context.ask", "UNIMPLEMENTED");
+    checkAccepted(this.host, "context.ask");
     const options = { idempotencyKey, timeoutMs, signal: this.signal, [READ_ONLY]: readOnly };
     return this.client.actor(actor).ask<Reply>(method, argument, options);
   }

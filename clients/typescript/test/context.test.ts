@@ -30,7 +30,7 @@ async function start(t: TestContext, definition: Definition, accepts_requests = 
   return { host, logged, reply, invoke, turns };
 }
 
-test("on a node of release 0.3, what it would ignore fails the turn", async (t) => {
+test("what release 0.3 would ignore fails the turn until the upgrade is finalized", async (t) => {
   const methods: Definition["methods"] = {
     request: (context) => context.request("a:2", "m", 1, { replyTo: "replied" }),
     tell: (context) => context.tell("a:2", "m"),
@@ -38,11 +38,14 @@ test("on a node of release 0.3, what it would ignore fails the turn", async (t) 
     passivate: (context) => context.passivate(),
     send: (context) => context.send("a:2", "m"),
   };
-  const { invoke, turns } = await start(t, { methods: { ...methods, replied: () => 0 }, replies: ["replied"] }, false);
+  const definition = { methods: { ...methods, replied: () => 0 }, replies: ["replied"] };
+  const { invoke, reply, turns } = await start(t, definition, false);
   for (const [i, method] of Object.keys(methods).entries()) await invoke(i + 1, method);
+  await reply({ accepts_requests: true });
+  await invoke(1, "request");
   assert.deepEqual(
     turns().map(({ code }) => code),
-    [12, 12, 12, 12, undefined],
+    [12, 12, 12, 12, undefined, undefined],
   );
 });
 

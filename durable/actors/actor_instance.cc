@@ -11,6 +11,7 @@
 #include "cluster/app/payload_codec.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/event_sourced_actor.h"
 #include "durable/actors/reserved_types.h"
 
 namespace troupe {
@@ -150,7 +151,10 @@ absl::Status ActorInstance::Prepare(const VirtualType& type, const internal::v1:
 absl::Status ActorInstance::Restore(const internal::v1::TurnBatch& batch) {
   const internal::v1::TurnBatch::Load& load = batch.load();
   const std::vector<const actor::v1::Event*> events(load.events().pointer_begin(), load.events().pointer_end());
-  return stateful().Restore(load.has_state() ? &load.state() : nullptr, load.snapshot(), events);
+  // The numbers of a deleted journal mean nothing to a class that has none.
+  const bool skips_journal =
+      load.snapshot() == load.deleted() && dynamic_cast<EventSourcedBase*>(&stateful()) == nullptr;
+  return stateful().Restore(load.has_state() ? &load.state() : nullptr, skips_journal ? 0 : load.snapshot(), events);
 }
 
 void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatch::Turn& turn,

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_reader.h"
@@ -41,9 +42,12 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
     if (type.second.suspended <= 0) continue;
     ticking_ = true;
     const HostsVersion hosts = env_.hosts.VersionOf(type.first);
-    if (hosts == kNoHosts || hosts == checked_hosts_[type.first]) continue;
+    Checked& checked = checked_[type.first];
+    // A restore adds actors that the current hosts have never seen.
+    const bool has_new = type.second.suspended > checked.actors && context.Now() - checked.time >= kBusyRecountInterval;
+    if (hosts == kNoHosts || (hosts == checked.hosts && !has_new)) continue;
     const absl::Status woken = co_await WakeSuspended(type.first);
-    if (woken.ok()) checked_hosts_[type.first] = hosts;
+    if (woken.ok()) checked = {hosts, type.second.suspended, context.Now()};
   }
   if (ticking_) context.After(kCensusTickInterval, CensusTick{});
 }
@@ -91,14 +95,28 @@ Task<absl::Status> CensusTaker::WakeSuspended(std::string type) {
     if (!page.ok()) co_return page.status();
     for (const KeyRecord& row : page->entries) {
       after = row.key;
-      const std::optional<std::string> actor = ActorOfKey(row.key);
-      if (!actor.has_value()) continue;
-      Future<void> wake = owner_.Ask(WakeActor{*actor}, kDefaultTimeout);
-      const absl::Status loaded = co_await std::move(wake);
-      if (!loaded.ok()) co_return loaded;
+      const absl::Status woken = co_await WakeOrUnmark(row);
+      if (!woken.ok()) co_return woken;
     }
     if (!page->more) co_return absl::OkStatus();
   }
+}
+
+Task<absl::Status> CensusTaker::WakeOrUnmark(KeyRecord row) {
+  const std::optional<std::string> actor = ActorOfKey(row.key);
+  if (!actor.has_value()) co_return absl::OkStatus();
+  const absl::StatusOr<StoredHead> stored =
+      co_await ReadHead(env_.router, *actor, env_.router.executor().Now() + kDefaultTimeout);
+  if (!stored.ok()) co_return absl::IsDataLoss(stored.status()) ? absl::OkStatus() : stored.status();
+  if (stored->head.has_suspension()) {
+    Future<void> wake = owner_.Ask(WakeActor{*actor}, kDefaultTimeout);
+    co_return co_await std::move(wake);
+  }
+  // The actor has ended its suspension before a restore wrote the row.
+  const WriteKeys removal =
+      OneWrite({.key = row.key, .condition = Condition::IfVersion(row.record.version), .kind = SystemKind::kActor});
+  const absl::StatusOr<std::vector<WriteOutcome>> removed = co_await env_.router.WriteLocally(removal, kDefaultTimeout);
+  co_return removed.status();
 }
 
 // After the first count, any replica with the last counted write will do, which leaves a quiescent shard as it is.

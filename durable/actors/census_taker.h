@@ -36,6 +36,7 @@ class CensusTaker : public Actor<CensusTaker> {
   // Adds the rows with this prefix, but skips the rest of a type that has `most` of them. Gives the rows of each type.
   Task<std::map<std::string, size_t>> CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows);
   Task<absl::Status> WakeSuspended(std::string type);
+  Task<absl::Status> WakeOrUnmark(KeyRecord row);
   Task<ScanResult> ScanKeys(const std::string& prefix, const std::string& after, size_t limit) const;
 
   const OwnerEnv& env_;
@@ -48,7 +49,13 @@ class CensusTaker : public Actor<CensusTaker> {
   uint64_t writes_ = 0;
   uint64_t revision_ = 0;
   Instant counted_at_;
-  std::map<std::string, HostsVersion> checked_hosts_;  // by type
+  // When the suspended actors of each type were last woken.
+  struct Checked {
+    HostsVersion hosts = kNoHosts;
+    int64_t actors = 0;
+    Instant time;
+  };
+  std::map<std::string, Checked> checked_;
 };
 
 }  // namespace troupe::durable

@@ -113,6 +113,7 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
     pb::TurnBatch::Load& load = *batch.mutable_load();
     if (record_.head().has_state()) *load.mutable_state() = record_.head().state();
     load.set_snapshot(record_.head().journal().snapshot());
+    load.set_deleted(record_.head().journal().deleted());
     load.mutable_events()->Add(events_.begin(), events_.end());
   }
   host_state_before_ = std::exchange(host_state_, ++owner_.last_state);

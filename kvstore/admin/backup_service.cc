@@ -392,8 +392,9 @@ void BackupService::RestoreActorRows(const kv::v1::RestoreActorRowsRequest& requ
       .Then([done = std::move(done)](const absl::StatusOr<std::vector<KeyRecord>>& others) mutable {
         if (!others.ok()) return done(others.status());
         kv::v1::RestoreActorRowsResponse response;
-        // Actors already run while the due index is restored, and write to it themselves.
-        const auto conflict = std::ranges::find(*others, SystemKind::kActor, &KeyRecord::kind);
+        // Actors already run while the due index and the suspensions are restored, and write those rows themselves.
+        const auto conflict = std::ranges::find_if(
+            *others, [](const KeyRecord& row) { return row.kind == SystemKind::kActor && !row.key.starts_with('s'); });
         if (conflict != others->end()) response.set_conflicting_key(conflict->key);
         done(std::move(response));
       });

@@ -14,6 +14,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/system_rows.h"
 #include "tests/sim/worker_fixture.h"
 
 namespace troupe::sim {
@@ -286,6 +287,32 @@ TEST_F(ActorOperationsTest, ASuspendedActorIsCountedUntilAProgramCanReadIt) {
   RestartAll();
   EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
   EXPECT_EQ(CountRows(durable::kSuspensionRows), 0U);
+}
+
+TEST_F(ActorOperationsTest, ARestoredSuspensionThatHasEndedIsRemoved) {
+  Act("probe:a", "append: 'a'");
+  SystemRows rows(cluster_.AnyNode().kv().router());
+  const std::string key = durable::ActorKeys("probe:a").Suspension();
+  ASSERT_TRUE(cluster_.Await(rows.Write(SystemKind::kActor, {{key, ""}}, ActorCluster::kTimeout)).value());
+  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
+  EXPECT_EQ(CountRows(key), 0U);
+}
+
+TEST_F(ActorOperationsTest, DeletionEndsASuspensionForAJournalThatTheClassLacks) {
+  Act("probe:a", "append: 'a'");
+  EditRow(durable::ActorKeys("probe:a").Head(), [](std::string& row) {
+    durable::pb::ActorHead head;
+    ASSERT_TRUE(head.ParseFromString(row));
+    head.mutable_journal()->set_last(3);
+    head.mutable_journal()->set_snapshot(3);
+    row = head.SerializeAsString();
+  });
+  ASSERT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED NOT_DELIVERED");
+  EXPECT_TRUE(Delete("probe:a").value());
+  EXPECT_EQ(Act("probe:a", "append: 'new'"), "new");
+  RestartAll();
+  EXPECT_EQ(Read("probe:a"), "new");
+  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
 }
 
 TEST_F(ActorOperationsTest, AWorkerThatCannotDecodeAStateKeepsItSuspendedThroughAFailover) {

@@ -20,6 +20,8 @@ constexpr size_t kMaxActorFiles = 35'000;
 // durable/actors/actor_rows.h has the keys.
 ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
   if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return ActorRestoreStage::kDue;
+  // A suspension wakes its actor, too.
+  if (row.key.starts_with('s')) return ActorRestoreStage::kDue;
   if (row.key.starts_with('h')) return ActorRestoreStage::kHeads;
   return row.key.starts_with('t') ? ActorRestoreStage::kExpiring : ActorRestoreStage::kQueues;
 }
@@ -43,7 +45,8 @@ bool IsVersion11Row(const BackupApi::SystemRow& row) {
   if (row.key.starts_with('e')) return row.value.starts_with('\0');
   if (row.key.starts_with('h')) {
     internal::v1::ActorHead head;
-    return head.ParseFromString(row.value) && (head.deleting() || MayGetDataRows(head.state()));
+    if (!head.ParseFromString(row.value)) return false;
+    return head.deleting() || head.journal().purged() < head.journal().deleted() || MayGetDataRows(head.state());
   }
   internal::v1::QueuedMessage message;
   return row.key.starts_with('q') && message.ParseFromString(row.value) && message.has_tag() &&

@@ -123,8 +123,10 @@ func (h *actorHost) serve(l *link) error {
 		if err != nil {
 			return err
 		}
+		// It comes later if the cluster's upgrade is finalized while the link lasts.
+		hosting.requests = hosting.requests || response.AcceptsRequests
 		if response.Opened {
-			hosting.partial, hosting.requests = response.AcceptsPartialResults, response.AcceptsRequests
+			hosting.partial = response.AcceptsPartialResults
 			l.established()
 		}
 		for _, number := range response.Passivated {

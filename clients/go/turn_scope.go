@@ -36,14 +36,14 @@ func (s *turnScope) callers() []string {
 	return append(slices.Clip(s.message.Callers), s.run.invocation.Actor)
 }
 
-// checkNode refuses a feature whose fields the worker's node would ignore.
+// checkNode refuses a feature whose fields a node of the cluster would ignore.
 func (s *turnScope) checkNode(feature string) error {
 	if s == nil {
 		return Errorf(codes.FailedPrecondition, "%s needs the Turn of a worker; in tests, use the package troupetest", feature)
 	}
 	if !s.run.acceptsRequests {
 		return Errorf(codes.Unimplemented,
-			"the node is too old for %s; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
+			"%s needs cluster version 11; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
 	}
 	return nil
 }

@@ -30,9 +30,14 @@ func TestOldNodeFailsWhatItWouldIgnore(t *testing.T) {
 	for name := range features {
 		h.invoke(1, 1, turnOf(name))
 		got := next(t, h.results).Turns[0]
-		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+"; upgrade") {
+		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+" needs cluster") {
 			t.Error(name, got)
 		}
+	}
+	h.stream.SendMsg(&actorv1.HostResponse{AcceptsRequests: true})
+	h.invoke(1, 1, turnOf("Tell"))
+	if got := next(t, h.results).Turns[0]; len(got.Tells) != 1 {
+		t.Error("after the upgrade:", got)
 	}
 }
 

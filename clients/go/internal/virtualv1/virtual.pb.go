@@ -40,7 +40,7 @@ type VirtualTypeInfo struct {
 	// The messages in its actors' inboxes, and the reminders that are overdue.
 	Backlog     uint64 `protobuf:"varint,7,opt,name=backlog,proto3" json:"backlog,omitempty"`
 	DeadLetters uint64 `protobuf:"varint,8,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
-	// The actors whose state no host could read.
+	// The actors whose state no host could read at the last attempt. They are counted from cluster version 11 on.
 	Suspended uint64 `protobuf:"varint,9,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	// The counts are lower bounds: a shard has not reported, or has too much to count.
 	Incomplete    bool `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
@@ -245,11 +245,12 @@ type ListVirtualActorsRequest struct {
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// A next_page_token of an earlier answer; empty for the first page.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
-	// With `type`: lists in ascending order across all shards, and fills `summaries`. Release 0.3 ignores these three.
+	// With `type`: lists in ascending order across all shards, and fills `summaries`. A page then has at most 100 actors,
+	// and an ID may be on a later page than the longer IDs that begin with it. Release 0.3 ignores these three.
 	Sorted bool `protobuf:"varint,4,opt,name=sorted,proto3" json:"sorted,omitempty"`
 	// With `sorted`: only the IDs that begin with this.
 	IdPrefix string `protobuf:"bytes,5,opt,name=id_prefix,json=idPrefix,proto3" json:"id_prefix,omitempty"`
-	// With `sorted`: only actors that have a backlog or dead letters.
+	// With `sorted`: only actors that have messages in their inbox or dead letters, or are suspended.
 	NeedingAttention bool `protobuf:"varint,6,opt,name=needing_attention,json=needingAttention,proto3" json:"needing_attention,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -401,7 +402,7 @@ type StoredPayload struct {
 	SizeBytes uint32 `protobuf:"varint,3,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
 	// Empty for a message that was sent as JSON.
 	Protobuf []byte `protobuf:"bytes,4,opt,name=protobuf,proto3" json:"protobuf,omitempty"`
-	// Empty if no live host can decode the message, or if the answer would be too large with it.
+	// Empty if it is protobuf and no live host can decode it, or if the answer would be too large with it.
 	Json          string `protobuf:"bytes,5,opt,name=json,proto3" json:"json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -759,8 +760,10 @@ type DescribeActorResponse struct {
 	Outbox    *QueueInfo      `protobuf:"bytes,12,opt,name=outbox,proto3" json:"outbox,omitempty"`
 	Reminders []*ReminderInfo `protobuf:"bytes,13,rep,name=reminders,proto3" json:"reminders,omitempty"`
 	// Absent unless the actor has recorded an event.
-	Journal       *JournalInfo `protobuf:"bytes,14,opt,name=journal,proto3" json:"journal,omitempty"`
-	DeadLetters   uint32       `protobuf:"varint,15,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	Journal     *JournalInfo `protobuf:"bytes,14,opt,name=journal,proto3" json:"journal,omitempty"`
+	DeadLetters uint32       `protobuf:"varint,15,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	// Why no host could read its state at the last attempt; empty unless it is suspended.
+	Suspended     string `protobuf:"bytes,16,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -898,6 +901,13 @@ func (x *DescribeActorResponse) GetDeadLetters() uint32 {
 		return x.DeadLetters
 	}
 	return 0
+}
+
+func (x *DescribeActorResponse) GetSuspended() string {
+	if x != nil {
+		return x.Suspended
+	}
+	return ""
 }
 
 type ReadEventsRequest struct {
@@ -1367,8 +1377,10 @@ type ReplayDeadLettersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The number of dead letters that were replayed or discarded.
 	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
-	// With `type`: empty once all actors were visited.
+	// With `type`: empty once all actors were visited. A message that fails again meanwhile is not replayed twice.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// With `type`: those that were left as they are, because their actor's inbox is full.
+	Skipped       uint32 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1415,6 +1427,13 @@ func (x *ReplayDeadLettersResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ReplayDeadLettersResponse) GetSkipped() uint32 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
 }
 
 type DeleteActorRequest struct {
@@ -1743,6 +1762,7 @@ type ListVirtualActorsResponse_Summary struct {
 	WrittenMs   int64                  `protobuf:"varint,5,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
 	// Why the first message in the inbox has failed, or cannot run.
 	LastError     string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	Suspended     bool   `protobuf:"varint,7,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1817,6 +1837,13 @@ func (x *ListVirtualActorsResponse_Summary) GetLastError() string {
 		return x.LastError
 	}
 	return ""
+}
+
+func (x *ListVirtualActorsResponse_Summary) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
 }
 
 type ReadEventsResponse_Entry struct {
@@ -1918,11 +1945,11 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x16\n" +
 	"\x06sorted\x18\x04 \x01(\bR\x06sorted\x12\x1b\n" +
 	"\tid_prefix\x18\x05 \x01(\tR\bidPrefix\x12+\n" +
-	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\xe8\x02\n" +
+	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\x86\x03\n" +
 	"\x19ListVirtualActorsResponse\x12\x16\n" +
 	"\x06actors\x18\x01 \x03(\tR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12P\n" +
-	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xb8\x01\n" +
+	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xd6\x01\n" +
 	"\aSummary\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\rR\abacklog\x12!\n" +
@@ -1931,7 +1958,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
 	"written_ms\x18\x05 \x01(\x03R\twrittenMs\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\x06 \x01(\tR\tlastError\"\x99\x01\n" +
+	"last_error\x18\x06 \x01(\tR\tlastError\x12\x1c\n" +
+	"\tsuspended\x18\a \x01(\bR\tsuspended\"\x99\x01\n" +
 	"\rStoredPayload\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12%\n" +
 	"\x0eschema_version\x18\x02 \x01(\rR\rschemaVersion\x12\x1d\n" +
@@ -1958,7 +1986,7 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
 	"\bsnapshot\x18\x03 \x01(\x04R\bsnapshot\",\n" +
 	"\x14DescribeActorRequest\x12\x14\n" +
-	"\x05actor\x18\x01 \x01(\tR\x05actor\"\xab\x04\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\"\xc9\x04\n" +
 	"\x15DescribeActorResponse\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12\x14\n" +
@@ -1977,7 +2005,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x06outbox\x18\f \x01(\v2\x1a.troupe.actor.v1.QueueInfoR\x06outbox\x12;\n" +
 	"\treminders\x18\r \x03(\v2\x1d.troupe.actor.v1.ReminderInfoR\treminders\x126\n" +
 	"\ajournal\x18\x0e \x01(\v2\x1c.troupe.actor.v1.JournalInfoR\ajournal\x12!\n" +
-	"\fdead_letters\x18\x0f \x01(\rR\vdeadLetters\"Z\n" +
+	"\fdead_letters\x18\x0f \x01(\rR\vdeadLetters\x12\x1c\n" +
+	"\tsuspended\x18\x10 \x01(\tR\tsuspended\"Z\n" +
 	"\x11ReadEventsRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x1b\n" +
@@ -2018,10 +2047,11 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\adiscard\x18\x04 \x01(\bR\adiscard\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\tR\x04type\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tR\tpageToken\"Y\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\"s\n" +
 	"\x19ReplayDeadLettersResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"b\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
+	"\askipped\x18\x03 \x01(\rR\askipped\"b\n" +
 	"\x12DeleteActorRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x126\n" +
 	"\n" +

@@ -44,7 +44,7 @@ const (
 type VirtualActorServiceClient interface {
 	// Lists the types that are hosted, and the durable ones that have been, ascending.
 	ListTypes(ctx context.Context, in *ListTypesRequest, opts ...grpc.CallOption) (*ListTypesResponse, error)
-	// Lists the durable actors that have stored anything: shard by shard, and ascending within each.
+	// Lists the durable actors that have stored data: shard by shard, and ascending within each.
 	ListVirtualActors(ctx context.Context, in *ListVirtualActorsRequest, opts ...grpc.CallOption) (*ListVirtualActorsResponse, error)
 	// Every ID of a hosted type exists, so NOT_FOUND means that the type is unknown and that nothing is stored.
 	DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error)
@@ -164,7 +164,7 @@ func (c *virtualActorServiceClient) ForgetType(ctx context.Context, in *ForgetTy
 type VirtualActorServiceServer interface {
 	// Lists the types that are hosted, and the durable ones that have been, ascending.
 	ListTypes(context.Context, *ListTypesRequest) (*ListTypesResponse, error)
-	// Lists the durable actors that have stored anything: shard by shard, and ascending within each.
+	// Lists the durable actors that have stored data: shard by shard, and ascending within each.
 	ListVirtualActors(context.Context, *ListVirtualActorsRequest) (*ListVirtualActorsResponse, error)
 	// Every ID of a hosted type exists, so NOT_FOUND means that the type is unknown and that nothing is stored.
 	DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error)

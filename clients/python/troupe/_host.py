@@ -63,7 +63,7 @@ class _Session:
 
 def _too_old(feature: str) -> TroupeError:
     remedy = "upgrade all nodes, and then run `troupe upgrade finalize`"
-    return TroupeError(f"the node is too old for {feature}; {remedy}", code=Code.UNIMPLEMENTED)
+    return TroupeError(f"the cluster is too old for {feature}; {remedy}", code=Code.UNIMPLEMENTED)
 
 
 class _Invocation:

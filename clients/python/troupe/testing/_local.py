@@ -206,9 +206,8 @@ class _LocalRuntime:
 
     async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
         turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
-        turn.message_id = (
-            f"{actor.name}#{f'key-{call.idempotency_key}' if call.idempotency_key else next(self._numbers)}"
-        )
+        number = f"key-{call.idempotency_key}" if call.idempotency_key else next(self._numbers)
+        turn.message_id = f"{actor.name}#{number}"
         async with actor.busy:
             try:
                 if result := self._receipt(actor, call, "ask"):

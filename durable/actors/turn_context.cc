@@ -2,9 +2,7 @@
 
 #include <algorithm>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "actor/timers/cron.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
@@ -13,6 +11,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/json_messages.h"
+#include "durable/actors/schedule_forms.h"
 #include "durable/actors/turn_services.h"
 
 namespace troupe {
@@ -45,14 +44,6 @@ absl::StatusOr<actor::v1::Call> JsonCallTo(std::string actor, JsonMessage messag
   if (valid.ok()) valid = durable::CheckJsonPayload(call);
   if (!valid.ok()) return valid;
   return call;
-}
-
-// Release 0.3 parses neither a nickname nor a step that follows a single value.
-bool IsNewScheduleForm(const std::string& schedule) {
-  for (const absl::string_view item : absl::StrSplit(schedule, absl::ByAnyChar(" \t,"))) {
-    if (absl::StrContains(item, '/') && item.find_first_of("*-") == absl::string_view::npos) return true;
-  }
-  return absl::StrContains(schedule, '@');
 }
 
 absl::Status InvalidReminder(const std::string& name, const std::string& fault) {

@@ -52,8 +52,7 @@ absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_versio
   if (files_ == 0) return absl::OkStatus();
   if (has_version_11_rows_ && cluster_version < kSharedEventRowsVersion) {
     return absl::AlreadyExistsError(absl::StrCat(
-        "the backup has actors' requests, state pools or durable topics that need cluster version ",
-        kSharedEventRowsVersion,
+        "the backup has actors, state pools or durable topics that need cluster version ", kSharedEventRowsVersion,
         "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
         "--skip-actors"));
   }

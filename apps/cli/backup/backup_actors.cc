@@ -1,8 +1,10 @@
 #include "apps/cli/backup/backup_actors.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "clients/cpp/backup_wire.h"
+#include "durable/actors/schedule_forms.h"
 #include "kvstore/keyspace/system_kind.h"
 #include "troupe/internal/v1/actor_rows.pb.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
@@ -46,6 +48,7 @@ bool IsVersion11Row(const BackupApi::SystemRow& row) {
   if (row.key.starts_with('h')) {
     internal::v1::ActorHead head;
     if (!head.ParseFromString(row.value)) return false;
+    if (std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) return true;
     return head.deleting() || head.journal().purged() < head.journal().deleted() || MayGetDataRows(head.state());
   }
   internal::v1::QueuedMessage message;

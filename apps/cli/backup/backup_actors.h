@@ -35,7 +35,7 @@ struct ShardActors {
 };
 
 // Whether a cluster before kSharedEventRowsVersion would misread the row: it is or may lead to a data row, or holds
-// several messages of a topic or a request in JSON.
+// several messages of a topic, a request in JSON or a new form of schedule.
 bool IsVersion11Row(const BackupApi::SystemRow& row);
 
 class ActorBackup {

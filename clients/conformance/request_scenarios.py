@@ -1,5 +1,6 @@
 """What hosted actors do through their context: requests, tells, asks, and hooks."""
 
+import json
 from typing import Any
 
 import node
@@ -42,7 +43,7 @@ class RequestTest(ContextScenario):
             self.request(self.actor("b"), "add", arg=2, context=context)
             event = next_step(worker, "replied")
             self.assertEqual((event["sender"], event["reply"], event["failure"]), (self.actor("b"), 2 * count, None))
-            self.assertEqual((type(event["context"]), event["context"]), (type(context), context))
+            self.assertEqual(json.dumps(event["context"]), json.dumps(context))
         self.await_count("a", len(contexts))
 
     def test_an_actor_can_request_from_itself_and_a_method_without_a_reply_gives_null(self) -> None:
@@ -52,14 +53,20 @@ class RequestTest(ContextScenario):
         self.assertEqual((event["sender"], event["reply"], event["failure"]), (self.actor("a"), None, None))
         self.await_count("a", 11)
 
-    def test_an_error_comes_back_and_is_no_dead_letter(self) -> None:
-        worker = self.host(self.peer, retry={"max_attempts": 2, "initial_backoff_ms": 10})
-        for method, code, text in (("fail", "FAILED_PRECONDITION", "refused"), ("divide", "UNIMPLEMENTED", "divide")):
-            self.request(self.actor("b"), method, arg=5, context=method)
-            event = next_step(worker, "replied")
-            self.assertEqual((event["context"], event["failure"]["code"]), (method, code))
-            self.assertIn(text, event["failure"]["message"])
+    def assert_error_comes_back(self, method: str, code: str, text: str) -> None:
+        worker = self.host(self.peer)
+        self.request(self.actor("b"), method, arg=5, context=method)
+        event = next_step(worker, "replied")
+        self.assertEqual((event["context"], event["failure"]["code"]), (method, code))
+        self.assertIn(text, event["failure"]["message"])
         self.assertEqual((self.ask("b", "get"), self.dead_letters("b")), (0, []))
+
+    def test_an_error_comes_back_and_is_no_dead_letter(self) -> None:
+        self.assert_error_comes_back("fail", "FAILED_PRECONDITION", "refused")
+
+    @slow
+    def test_a_request_for_an_unknown_method_fails_in_the_end(self) -> None:
+        self.assert_error_comes_back("divide", "UNIMPLEMENTED", "divide")
 
     def test_a_bad_request_fails_the_turn_that_makes_it(self) -> None:
         self.host(self.peer)
@@ -233,7 +240,7 @@ class NativeActorTest(ContextScenario):
 
 
 @needs("hosting")
-class OldNodeTest(ContextScenario):
+class OldNodeHostingTest(ContextScenario):
     def test_a_node_of_release_0_3_gets_no_effect_that_it_would_ignore(self) -> None:
         to = self.actor("b")
         calls = [("request", f'{{"to": "{to}", "method": "add", "arg": 1, "context": null}}'),

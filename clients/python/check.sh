@@ -27,7 +27,7 @@ orders=../examples/orders/python
   ./*.py troupe/*.py troupe/testing/*.py ../examples/*/*.py "$orders"/*.py
 
 # From here on, only the installed package is on the path.
-for test in tests/*_test.py; do "$bin/python" "$test"; done
+for test in tests/*_test.py; do SLOW_SCENARIOS=1 "$bin/python" "$test"; done
 cp conformance_driver.py "$orders"/*.py "$out"
 awk '/^```$/ && block ~ /def test_/ { printf "%s", block } { block = block $0 "\n" } /^```/ { block = "" }' README.md \
   >"$out/guide_test.py"

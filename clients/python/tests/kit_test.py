@@ -182,8 +182,15 @@ class Scenarios:
         self.assertEqual(request("do", self.failing(OSError())), (2, None))
         self.assertEqual(request("do", self.failing(*[OSError()] * 3)), (3, "INTERNAL"))
         self.assertEqual(request("do", self.turn(lambda _: "x" * (769 << 10))), (0, "OUT_OF_RANGE"))
-        self.assertEqual(request("subtract", 1), (0, "UNIMPLEMENTED"))
         self.assertEqual((self.kit.state("box:b"), self.kit.dead_letters("box:b")), ({"n": 6}, []))
+
+    @unittest.skipUnless(os.environ.get("SLOW_SCENARIOS"), "it takes 8.5 s on a node")
+    def test_a_request_for_an_unknown_method_fails_under_the_default_policy(self):
+        began = self.kit.now
+        self.do(lambda ctx: ctx.request("box:b", "subtract", reply_to="replied"))
+        [(_, outcome)] = self.kit.advance_until(lambda: self.events)
+        self.assertEqual((outcome.context, outcome.error.code.name), (None, "UNIMPLEMENTED"))
+        self.assertGreater((self.kit.now - began).total_seconds(), 8)
 
     def test_a_failing_message_blocks_its_inbox_until_it_is_a_dead_letter(self):
         index = self.failing(*[troupe.FailedPreconditionError("refused")] * 3)

@@ -58,6 +58,8 @@ class Message:
         else:
             self.failures += 1
             self.failing_since = now if self.failing_since is None else self.failing_since
+            # A node learns the policy from the result of a turn.
+            policy = pb.RetryPolicy() if reason == "UNKNOWN_MESSAGE" else policy
             pause = _rules.retry_pause(policy, self.failures, now - self.failing_since)
         self.retry_at = now + (pause or 0)
         return pause is not None

@@ -222,7 +222,7 @@ class OperationsTest(CounterCliTest):
         for each in cluster:
             each.kill()
         for each in cluster:
-            each.start(listen=each.address, await_ready=False)
+            each.start(listen=each.address)
         self.output("status", "--wait=healthy")
 
         self.output("tell", "cart:eve", "put", "[]")

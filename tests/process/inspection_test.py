@@ -43,7 +43,7 @@ class InspectionTest(node.NodeTest):
             (counter["name"], [(host["node"], host["active"]) for host in counter["hosts"]]),
             ("counter", [("n1", "1"), ("n2", "0")]),
         )
-        self.assertEqual(get("actors", type="counter"), {"actors": [name], "next_page_token": ""})
+        self.assertEqual(get("actors", type="counter"), {"actors": [name], "next_page_token": "", "summaries": []})
         described = get("describe", actor=name)
         self.assertEqual((described["owner"], described["host"], described["active"]), ("n1", "n1", True))
         self.assertEqual(json.loads(described["state"]["json"]), {"value": str(LARGEST)})
@@ -76,7 +76,7 @@ class InspectionTest(node.NodeTest):
             (route("describe", actor=b"counter:\xff"), 400, "actor must be UTF-8"),
             (route("describe", actor="cuonter:a"), 404, "cuonter"),
             (route("events", actor="counter:a", **{"from": -1}), 400, "from must be a number"),
-            (route("actors", kind="counter"), 400, "there are: type, page_size, page_token"),
+            (route("actors", kind="counter"), 400, "page_size, page_token, sorted, type"),
             (route("actors", type="counter:"), 400, "is not a type"),
             (route("actors", page_token="!"), 400, "token"),
             (route("actors", page_token="AAAA"), 400, "token"),

@@ -33,7 +33,7 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
   revision_ = state.rows.revision;
   const bool is_time = (paused && !state.rows.capped) || context.Now() - counted_at_ >= kBusyRecountInterval;
   if ((!state.counted || (state.inexact && is_time)) && env_.router.routes().shared_map()->version >= kActorsVersion) {
-    (co_await Count(state.rows)).IgnoreError();
+    (co_await Count()).IgnoreError();
     counted_at_ = context.Now();
     state = census_->state();
   }
@@ -52,12 +52,15 @@ Task<> CensusTaker::Handle(CensusTick, Context& context) {
   if (ticking_) context.After(kCensusTickInterval, CensusTick{});
 }
 
-Task<absl::Status> CensusTaker::Count(ShardCensus::Rows before) {
+Task<absl::Status> CensusTaker::Count() {
   ShardCensus::Rows rows;
   const absl::StatusOr<std::map<std::string, size_t>> heads = co_await CountRows(HeadPrefix(""), /*most=*/1, rows);
   if (!heads.ok()) co_return heads.status();
   for (const auto& type : *heads) env_.hosts.NoteStored(type.first);
   rows.capped = false;
+  // By now, a new leader has applied the entries of earlier terms.
+  const ShardCensus::Rows before = census_->state().rows;
+  revision_ = before.revision;
   for (const char* prefix : kCountedRows) {
     if (heads->empty() && before.by_type.empty()) break;
     const absl::StatusOr<std::map<std::string, size_t>> counted =

@@ -32,7 +32,7 @@ class CensusTaker : public Actor<CensusTaker> {
   Task<> Handle(CensusTick, Context& context);
 
  private:
-  Task<absl::Status> Count(ShardCensus::Rows before);
+  Task<absl::Status> Count();
   // Adds the rows with this prefix, but skips the rest of a type that has `most` of them. Gives the rows of each type.
   Task<std::map<std::string, size_t>> CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows);
   Task<absl::Status> WakeSuspended(std::string type);

@@ -211,8 +211,9 @@ void VirtualRuntime::Start() {
       cluster.system().Spawn<durable::CatalogSaver>(SpawnOptions{}, &cluster, &parts_->router, &parts_->hosts));
   const auto endpoint = cluster.system().Spawn<durable::VirtualEndpoint>(
       SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &parts_->owners, &parts_->hosts);
-  // This cannot fail: no other actor has the name here yet.
+  // These cannot fail: no other actor has the names here yet.
   (void)cluster.Register(durable::EndpointName(cluster.self().name), endpoint);
+  (void)cluster.Register(durable::CountingEndpointName(cluster.self().name), endpoint);
   parts_->hosts.Advertise(endpoint);
   cluster.system().Spawn<durable::ExpirySweeper>(SpawnOptions{}, &parts_->router, &parts_->owners);
   parts_->worker_env.registry = cluster.system().Spawn<durable::WorkerRegistry>(

@@ -27,7 +27,7 @@ class ActorCommandsTest : public testing::Test {
     api_.actors = {{1, "cache", "Cache", "n1", "running"},
                    {2, "calculator@n1", "Calc", "n1", "running", 0, 0, 8, 0, 0, "", messages},
                    {2, "calculator@n2", "Calc", "n2", "running", 0, 0, 8, 0, 1, "oops", messages}};
-    virtual_.types = std::string(R"(
+    virtual_.types = std::string(R"(counted: true
         types { name: "cart" hosts { node: "n2" } }
         types { name: "counter" durable: true active: 1200 hosts { node: "n1" } hosts { node: "n2" }
                 messages { name: "c.v1.Add" } messages { name: "c.v1.Get" } })");
@@ -204,9 +204,11 @@ TEST_F(ActorCommandsTest, ListsTheTypesInEveryFormat) {
   EXPECT_EQ(Do("actor list -o plain"),
             "cart\tno\t0\tn2\t-\t0\t0\t0\t0\ncounter\tyes\t1200\tn1,n2\tAdd,Get\t0\t0\t0\t0\n||0");
   EXPECT_THAT(Do("actor list -o json"), HasSubstr("}\n{\"name\":\"counter\",\"durable\":true,"));
-  virtual_.types =
-      std::string(R"(types { name: "cart" durable: true backlog: 1500 dead_letters: 2 incomplete: true })");
+  virtual_.types = std::string(
+      R"(types { name: "cart" durable: true backlog: 1500 dead_letters: 2 incomplete: true } counted: true)");
   EXPECT_THAT(Do("actor list"), EndsWith("cart  yes            0       0   1,500+    2+         0+  -      -\n||0"));
+  virtual_.types = std::string(R"(types { name: "cart" durable: true })");
+  EXPECT_THAT(Do("actor list"), testing::AllOf(HasSubstr("0+"), HasSubstr("release 0.3")));
   virtual_.types = std::string(R"(unreachable_nodes: "n3")");
   EXPECT_EQ(Do("actor list"), "|note: n3 cannot be asked now; hosts and types may be missing here\n|0");
 }

@@ -37,6 +37,7 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
   }
   for (actor::v1::VirtualTypeInfo& reported : *response->mutable_types()) types[reported.name()].Swap(&reported);
   response->clear_types();
+  response->set_counted(true);
   for (auto& [name, type] : types) {
     const pb::TypeCounts& sum = counts->by_type[name];
     type.set_name(name);

@@ -90,7 +90,7 @@ Task<ListTypesResponse> TypeReporter::AskAll(Cluster& cluster, Duration timeout)
 Task<ClusterCounts> TypeReporter::CountAll(Cluster& cluster, size_t shards, Duration timeout) {
   std::vector<Future<pb::NodeCounts>> reports;
   for (const swim::Member& member : cluster.Members()) {
-    const auto endpoint = cluster.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
+    const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
     if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
   }
   // A deposed leader may not know yet.

@@ -133,12 +133,14 @@ class ListTypesRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class ListTypesResponse(_message.Message):
-    __slots__ = ["types", "unreachable_nodes"]
+    __slots__ = ["counted", "types", "unreachable_nodes"]
+    COUNTED_FIELD_NUMBER: _ClassVar[int]
     TYPES_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
+    counted: bool
     types: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo]
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, types: _Optional[_Iterable[_Union[VirtualTypeInfo, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, types: _Optional[_Iterable[_Union[VirtualTypeInfo, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ..., counted: bool = ...) -> None: ...
 
 class ListVirtualActorsRequest(_message.Message):
     __slots__ = ["id_prefix", "needing_attention", "page_size", "page_token", "sorted", "type"]

@@ -16,7 +16,9 @@ go mod tidy -diff
 go vet ./...
 go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 command -v "${TROUPE_NODE:-troupe-node}" >/dev/null || echo 'without TROUPE_NODE, no test uses a real node' >&2
-go test ./...
+go test .
+# Go does not notice a new node or new cron cases.
+go test -count=1 ./troupetest ./internal/cron
 
 # A repository of its own, so that uncommitted changes are checked too.
 repository=$target/repository

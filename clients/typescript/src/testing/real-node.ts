@@ -5,6 +5,7 @@ import { type DescMethod, fromBinary } from "@bufbuild/protobuf";
 
 import { Caller } from "../caller.js";
 import { settingsOf } from "../client.js";
+import { hasCode } from "../errors.js";
 import { ActorService, CallSchema } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostRequestSchema, HostResponseSchema } from "../gen/troupe/actor/v1/host_pb.js";
 import { HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
@@ -33,12 +34,14 @@ const MAX_STEP_MS = 60_000;
 export class RealNode implements Backend, Transport {
   readonly transport = this;
   readonly endpoint: string;
-  readonly sent: SentMessage[] = [];
+  sent: SentMessage[] = [];
   private readonly inner: Transport;
   private readonly caller: Caller;
   private readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Set<string>();
   private readonly running = new Set<{ actor: string; instance: bigint }>();
+  /** The messages of turns that send to a type which only the node may know. */
+  private readonly doubtful: SentMessage[][] = [];
   private expected: Expected[] = [];
   /** Those that have finished a turn while the others were looked at. */
   private readonly recent = new Set<string>();
@@ -55,6 +58,7 @@ export class RealNode implements Backend, Transport {
 
   async busyActors(): Promise<string[]> {
     this.recent.clear();
+    await this.dropRefused();
     // The outcome of a request may move from an actor that is not yet described to one that is, so look twice.
     const busy = [...(await this.withMessages()), ...(await this.withMessages())];
     this.expected = this.expected.filter(({ untilMs }) => untilMs > performance.now());
@@ -153,17 +157,30 @@ export class RealNode implements Backend, Transport {
 
   private onTurn(actor: string, turn: InvocationResult_Turn): void {
     this.recent.add(actor);
+    const messages = sentBy(actor, turn);
     try {
       checkTurn(actor, turn, true, this.declarations);
     } catch (error) {
       if (!(error instanceof CallFailure)) throw error;
-      // The node may have types that the kit does not host.
       if (error.why !== "UNKNOWN_ACTOR") return;
+      this.doubtful.push(messages);
     }
-    this.sent.push(...sentBy(actor, turn));
+    this.sent.push(...messages);
     for (const send of [...turn.sends, ...turn.tells]) this.actors.add(send.actor);
     for (const tell of turn.tells)
       if (this.isDurable(tell.actor) !== undefined) this.expect(tell.actor, tell.method, actor);
+  }
+
+  private async dropRefused(): Promise<void> {
+    for (const messages of this.doubtful.splice(0)) {
+      const targets = messages.filter(({ kind, to }) => kind !== "tell" && this.isDurable(to) === undefined);
+      try {
+        for (const { to } of targets) await this.caller.call(ActorService.method.lookup, { actor: to }, {});
+      } catch (error) {
+        if (!hasCode(error, "NOT_FOUND")) throw error;
+        this.sent = this.sent.filter((message) => !messages.includes(message));
+      }
+    }
   }
 
   /** The actors with a message or reminder that is due, and has not failed. */

@@ -42,7 +42,7 @@ const PAGES = {
   members: {group: 'Cluster', tab: 'Members', make: members},
   shards: {group: 'Cluster', tab: 'Shards', make: shards},
   placement: {group: 'Cluster', tab: 'Placement', make: placement},
-  config: {group: 'Cluster', tab: 'Configuration', make: config},
+  config: {group: 'Cluster', tab: 'Config', make: config},
   actors: {group: 'Runtime', make: actors},
 };
 const pagesOf = (group) => Object.keys(PAGES).filter((name) => PAGES[name].group === group);

@@ -21,16 +21,22 @@ const BAD = ['EVENT_KIND_PROBLEM_BEGAN', 'EVENT_KIND_ACTOR_FAILED'];
 const ROUTINE = {
   EVENT_KIND_ELECTION: ['election', 'elections'],
   EVENT_KIND_CONFIGURATION: ['replica change', 'replica changes'],
+  EVENT_KIND_PLACEMENT: ['step of a shard move', 'steps of shard moves'],
   EVENT_KIND_SNAPSHOT: ['snapshot transfer', 'snapshot transfers'],
   EVENT_KIND_STALL: ['brief internal stall', 'brief internal stalls'],
 };
 
-// A stall is routine if it was one of the runtime's own actors, for less than a second.
-const isRoutine = ({kind, text}) => kind in ROUTINE && (kind !== 'EVENT_KIND_STALL' || / for [\d.]+ms with troupe::/.test(text));
+function isRoutine({kind, subject, text}) {
+  // Not a change to the settings of a node or of the cluster.
+  if (kind === 'EVENT_KIND_PLACEMENT') return /^(shard\/|map$)/.test(subject);
+  // Less than a second, and with none of the application's messages.
+  if (kind === 'EVENT_KIND_STALL') return / for [\d.]+ms with (troupe::|$)/.test(text);
+  return kind in ROUTINE;
+}
 
 const eventRow = (event) => [dateTime(Date.parse(event.time)), event.node, event.subject,
   h('span', {class: BAD.includes(event.kind) && 'bad'},
-    event.kind === 'EVENT_KIND_STALL' ? event.text.replace(/(\d+)\.\d+ms/, '$1 ms') : event.text)];
+    event.kind === 'EVENT_KIND_STALL' ? event.text.replace(/(\d+)\.\d+ms/, '$1 ms').replace(/ with $/, '') : event.text)];
 
 // Splits the events into runs of routine ones, and single others.
 function runsOf(list) {

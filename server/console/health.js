@@ -1,6 +1,6 @@
 // The cluster's health in a word for the header, and in a sentence for the overview. Warnings are not a part of the
 // health, but "Healthy" alone would hide an application that is down.
-import {counted, h} from './dom.js';
+import {counted, h, link} from './dom.js';
 import {store} from './store.js';
 
 // The words, and their class.
@@ -31,8 +31,10 @@ function explanation(status) {
 // The node puts commands in backticks.
 const withCode = (text) => text.split('`').map((part, i) => (i % 2 === 1 ? h('code', null, part) : part));
 
+const withTypeLink = (text) => text.split(/(?<=^the actor type )(\S+)/).map((part, i) => (i === 1 ? link('type', part) : part));
+
 const findings = (id, kind, list) => list.length > 0 && h('ul', {class: kind, id}, list.map(({summary, remedy}) =>
-  h('li', null, h('strong', null, summary), remedy && h('div', {class: 'quiet'}, withCode(`Remedy: ${remedy}.`)))));
+  h('li', null, h('strong', null, withTypeLink(summary)), remedy && h('div', {class: 'quiet'}, withCode(`Remedy: ${remedy}.`)))));
 
 export function healthReport(status) {
   const [words, kind] = verdict(status);

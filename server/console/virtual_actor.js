@@ -35,7 +35,7 @@ function state({durable, state: stored, written_ms: written, journal}) {
   if (!durable) return quiet('This type keeps its state only in memory.');
   if (!stored) return quiet(journal ? 'No snapshot yet.' : 'No state is stored.');
   return [stored.json ? jsonBlock(stored.json) : undecoded(stored),
-    quiet(`${stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
+    quiet(`${stored.type === 'json' ? 'JSON' : stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
       journal && `, as of event ${number(journal.snapshot)}`, '. Last commit: ', dateTime(written), '.')];
 }
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import time
 
 import node
 from selenium import webdriver
@@ -70,6 +71,7 @@ class BrowserCase(node.NodeTest):
         """The first element that is shown there and has this text."""
 
         def look():
+            time.sleep(0.02)  # the browser needs the processor too
             try:
                 found = self.browser.find_elements(By.CSS_SELECTOR, css)
                 return next((each for each in found if each.is_displayed() and text in each.text), None)
@@ -93,6 +95,7 @@ class BrowserCase(node.NodeTest):
     def set_size(self, width, height=780):
         metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500}
         self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+        self.browser.execute_async_script("requestAnimationFrame(() => requestAnimationFrame(arguments[0]))")
 
     def assert_nothing_is_cut_off(self, width):
         page_width, tables = self.browser.execute_script(OVERFLOW)

@@ -98,7 +98,7 @@ class OperationTest(OrderServiceCase):
         self.assertEqual(self.n1.http("/readyz")[0], 200)
         self.assertEqual(self.n1.api("status")["health"], "HEALTH_OK")
         self.keep_picture("no-worker", "overview")
-        self.find("#types a", "order").click()
+        self.find("#status-warnings a", "order").click()
         self.find("#no-worker")
         self.await_texts("#names [data-label=Backlog]", "1", "1", "0")
         self.keep_picture("no-worker", "type")
@@ -184,7 +184,7 @@ class AppearanceTest(OrderServiceCase):
         self.page = f"http://{self.n1.http_address}/"
 
     def keep_busy(self):
-        """Lets clients use keys and restock until the test is over, at a pace that changes."""
+        """Lets clients use keys and actors until the test is over, at a pace that changes."""
         over = threading.Event()
         chance = random.Random(1)
 
@@ -199,6 +199,7 @@ class AppearanceTest(OrderServiceCase):
                     self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=b"%d" % chance.randrange(1000)), timeout=30)
                 if chance.random() < 0.3:
                     self.call("stock:" + chance.choice(("book", "lamp", "mug")), "restock", 1)
+                    self.call(f"order:{chance.randint(1001, 1006)}", "get")
 
         worker = threading.Thread(target=work)
         worker.start()
@@ -228,11 +229,15 @@ class AppearanceTest(OrderServiceCase):
         return f"{ids[0]:016x}"
 
     def look_at(self, address, css, text):
+        self.set_size(1280)
         self.open(address)
         found = self.find(css, text)
         if address.startswith(("shards", "keys")):
             found.click()
             self.find("#shard" if address == "shards" else "#value")
+        if address.startswith("actor/"):
+            self.find("#call .chips button", "pay").click()
+            self.find("#argument").send_keys('{"card": "visa"}')
 
     def keep_whole_picture(self, page, width, variant):
         height = self.browser.execute_script("return Math.ceil(document.body.getBoundingClientRect().height)")
@@ -279,14 +284,18 @@ class AppearanceTest(OrderServiceCase):
             ("config", "#config", "flag --name"),
             ("actors", "#trees", "n3"),
         ]
-        for width, theme, variant in ((1280, "light", "light"), (1280, "dark", "dark"), (360, "light", "phone")):
-            self.set_size(width)
-            self.set_theme(theme)
-            for address, css, text in pages:
-                with self.subTest(address=address, variant=variant):
-                    self.look_at(address, css, text)
-                    node.wait_until("all is loaded", lambda: "Loading…" not in self.texts("main")[0])
-                    self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [])
+        for address, css, text in pages:
+            with self.subTest(address=address):
+                self.look_at(address, css, text)
+                node.wait_until("all is loaded", lambda: "Loading…" not in self.texts("main")[0])
+                for width, theme, variant in (
+                    (1280, "dark", "dark"),
+                    (1280, "light", "light"),
+                    (360, "light", "phone"),
+                ):
+                    self.set_size(width)
+                    self.set_theme(theme)
+                    self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], variant)
                     self.keep_whole_picture(address.split("/")[0], width, variant)
                     self.assert_nothing_is_cut_off(width)
         self.assert_no_complaints()

@@ -198,7 +198,7 @@ class ConsoleTest(BrowserCase):
     def test_routine_events_are_folded(self):
         self.open("events")
         self.find("#events .fold", "election")
-        self.assertNotIn("is led by", self.find("#events").text)
+        self.assertNotRegex(self.find("#events").text, "is led by|has moved to|has its replicas on")
         self.find("#events .fold", "election").send_keys(Keys.ENTER)
         self.find("#events td", "is led by")
         self.find("#kind").send_keys("Raft")

@@ -16,6 +16,8 @@ from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, sta
 
 class MessagingFormatsTest(cli_jobs.CliJobsTest):
     FORMAT = 10
+    # The topics and pools that the first fixtures lack.
+    FURTHER = ()
 
     def setUp(self):
         super().setUp()
@@ -44,7 +46,7 @@ class MessagingFormatsTest(cli_jobs.CliJobsTest):
         self.assertEqual(permissions, [["a."], ["b."], ["c."], ["visits:"]])
 
     def assert_has_topics(self, topics):
-        (orders,) = self.objects("topic", "list")
+        (orders,) = (topic for topic in self.objects("topic", "list") if topic["topic"] not in self.FURTHER)
         self.assertEqual((orders["topic"], orders["max_messages"]), ("orders", 4))
         self.assertEqual({each["name"]: each["next"] for each in orders["consumers"]}, {"away": 2, "billing": 5})
         fetched = topics.Fetch(durable_topics_pb2.FetchRequest(topic="orders", consumer="away"), timeout=node.DEADLINE)
@@ -59,7 +61,7 @@ class MessagingFormatsTest(cli_jobs.CliJobsTest):
             self.assertEqual(topics.Append(append, timeout=node.DEADLINE).sequence, sequence, topic)
 
     def assert_has_pools(self, pools):
-        (listed,) = self.objects("pool", "states")
+        (listed,) = (pool for pool in self.objects("pool", "states") if pool["pool"] not in self.FURTHER)
         self.assertEqual((listed["pool"], listed["version"], listed["quota_bytes"]), ("rooms.1", 2, 1000))
         document = {"joined": 2**63 + 1, "players": {"Grüße": [1, None], "ann": {"score": 0.5}}}
         self.assertEqual(json.loads(self.cli("pool", "get", "rooms.1")), document)
@@ -119,6 +121,26 @@ class BackupFormatTest(cli_jobs.CliJobsTest):
             backup = self.path / f"backup-{number}"
             self.cli("backup", str(backup))
             self.assertEqual(json.loads((backup / "MANIFEST").read_text().splitlines()[0])["format"], expected, turn)
+
+
+class DataRowsTest(SharedEventRowsTest):
+    FORMAT = "11-rows"
+    FURTHER = ("large", "sized")
+
+    def assert_has_all(self, at):
+        super().assert_has_all(at)
+        wide = {f"k{i}": i for i in range(500)}
+        document = {"wide": wide, "text": "é" * 20_000, "array": list(range(200)), "k" * 300: {"nested": wide}}
+        self.assertEqual(json.loads(self.cli("pool", "get", "large")), document)
+        # Only a path depends on the hash functions.
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(at.channel)
+        for key, value in wide.items():
+            request = state_pools_pb2.GetStateRequest(pool="large", path=["k" * 300, "nested", key])
+            self.assertEqual(pools.GetState(request, timeout=node.DEADLINE).json, str(value))
+        (sized,) = self.objects("topic", "describe", "sized")
+        self.assertEqual((sized["first"], sized["bytes"], sized["max_bytes"]), (51, 1500, 1500))
+        (sized,) = self.objects("topic", "update", "sized", "--max-bytes=11")
+        self.assertEqual((sized["first"], sized["bytes"]), (796, 10))
 
 
 if __name__ == "__main__":

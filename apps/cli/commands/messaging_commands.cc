@@ -7,7 +7,7 @@ std::vector<Command> MessagingCommands() {
   return {
       {.id = CommandId::kTopic,
        .name = "topic",
-       .usage = "SUBCOMMAND [TOPIC [MESSAGE...]] [FLAGS]",
+       .usage = "SUBCOMMAND [TOPIC [MESSAGE...]] [--FLAG...]",
        .alias = "",
        .group = "Pub/sub",
        .arguments = {{.name = "SUBCOMMAND", .kind = Argument::Kind::kTopicAction},

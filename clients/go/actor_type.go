@@ -35,7 +35,7 @@ type ActorType[S any] struct {
 	Retry RetryPolicy
 
 	// OnActivate runs before the first turn of an actor's instance in this worker, and counts as part of it. If it
-	// fails, so does that turn, and the next one activates again. Changes to a durable state are discarded.
+	// fails, so does that turn, and the next one activates again. A change to a durable state fails the turn.
 	OnActivate func(ctx context.Context, actor string, state *S) error
 	// OnPassivate runs when an activated instance is dropped and its handler has returned, also when the worker drains.
 	// It is best effort: its context ends after 5 s, an error is only logged, and changes to the state are discarded.
@@ -88,8 +88,9 @@ func Handle[S, Arg, Reply any](t *ActorType[S], method string,
 	if t.handlers == nil {
 		t.handlers = map[string]func(context.Context, *Turn[S], string) (string, error){}
 	}
+	internal := slices.Contains(options, Internal) || isOutcome[Arg]()
 	t.methods = append(t.methods, &actorv1.HostRequest_Method{
-		Name: method, ReadOnly: slices.Contains(options, ReadOnly), Internal: slices.Contains(options, Internal),
+		Name: method, ReadOnly: slices.Contains(options, ReadOnly), Internal: internal,
 	})
 	t.handlers[method] = func(ctx context.Context, turn *Turn[S], text string) (string, error) {
 		var arg Arg

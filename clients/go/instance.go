@@ -101,8 +101,12 @@ func (i *typedInstance[S]) activate(ctx context.Context, actor string) error {
 			return handlerBug(err)
 		}
 		i.state = nil // A hook that fails, or panics, leaves nothing behind.
+		before := i.storedForm(state)
 		if err := t.OnActivate(ctx, actor, state); err != nil {
 			return err
+		}
+		if i.storedForm(state) != before {
+			return Errorf(codes.FailedPrecondition, "OnActivate has changed the state; do that in a method")
 		}
 		if !t.Durable {
 			i.state = state
@@ -110,6 +114,14 @@ func (i *typedInstance[S]) activate(ctx context.Context, actor string) error {
 	}
 	i.activated = true
 	return nil
+}
+
+// storedForm is empty if the state is not durable or cannot be encoded.
+func (i *typedInstance[S]) storedForm(state *S) (text string) {
+	if i.actorType.Durable {
+		text, _ = marshalJSON(state)
+	}
+	return text
 }
 
 func (i *typedInstance[S]) passivation(actor string) func(context.Context) error {

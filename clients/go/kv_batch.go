@@ -1,7 +1,9 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 
 	"google.golang.org/grpc/codes"
@@ -124,37 +126,56 @@ func (c *Client) BatchWrite(ctx context.Context, writes ...Write) ([]WriteResult
 		request.Writes = append(request.Writes, write.wire)
 	}
 	call := &kvCall{Request: &kvv1.SessionRequest_Call_BatchWrite{BatchWrite: request}}
-	answer, repeated, err := c.routeKV(ctx, string(request.Writes[0].GetKey()), call, &request.RequestId)
-	if err != nil {
+	batch := batchResults{make([]WriteResult, len(writes)), make([]bool, len(writes))}
+	_, err := c.callCheckedKV(ctx, string(request.Writes[0].GetKey()), call, &request.RequestId, batch.collect)
+	if err != nil && !slices.Contains(batch.decided, true) {
 		return nil, err
 	}
-	outcomes := answer.GetBatchWrite().GetOutcomes()
-	if len(outcomes) != len(writes) {
-		failure := newError(codes.Internal, "the node gave %d results for %d writes", len(outcomes), len(writes))
-		failure.OutcomeUnknown = true
-		return nil, failure
+	for i, decided := range batch.decided {
+		if !decided {
+			batch.results[i].Err = err
+		}
 	}
-	results := make([]WriteResult, len(writes))
-	for i, outcome := range outcomes {
-		results[i] = WriteResult{outcome.Version, writeError(outcome, repeated)}
-	}
-	return results, nil
+	return batch.results, nil
 }
 
-func writeError(outcome *kvv1.BatchWriteResponse_Outcome, repeated bool) error {
-	failure := &Error{Code: codes.Code(outcome.Code), Message: outcome.Message}
-	switch failure.Code {
-	case codes.OK:
-		return nil
-	case codes.Unavailable, codes.ResourceExhausted:
-		failure.OutcomeUnknown = repeated // A refusal says nothing about an earlier attempt.
-	case codes.DeadlineExceeded, codes.Unknown, codes.Canceled, codes.Internal:
+// batchResults gathers the outcomes of a BatchWrite over its attempts.
+type batchResults struct {
+	results []WriteResult
+	decided []bool
+}
+
+// collect fails while a shard has not decided, so that the batch is retried. The other shards recognize its request ID.
+func (b batchResults) collect(answer *kvAnswer) (open error) {
+	outcomes := answer.GetBatchWrite().GetOutcomes()
+	if len(outcomes) != len(b.results) {
+		failure := newError(codes.Internal, "the node gave %d results for %d writes", len(outcomes), len(b.results))
 		failure.OutcomeUnknown = true
+		return failure
 	}
-	if state := outcome.State; state != nil {
-		failure.Key = &KeyState{Exists: state.Exists, Version: state.Version, Value: state.Value}
+	for i, outcome := range outcomes {
+		if b.decided[i] {
+			continue
+		}
+		failure := &Error{Code: codes.Code(outcome.Code), Message: outcome.Message}
+		switch failure.Code {
+		case codes.OK:
+			b.results[i].Version, b.decided[i] = outcome.Version, true
+		case codes.Unavailable, codes.ResourceExhausted:
+			failure.progress, failure.transient = refused, true
+			open = cmp.Or[error](open, failure)
+		case codes.DeadlineExceeded, codes.Unknown, codes.Canceled:
+			failure.progress, failure.transient = unanswered, true
+			open = failure
+		default:
+			failure.OutcomeUnknown = failure.Code == codes.Internal
+			if state := outcome.State; state != nil {
+				failure.Key = &KeyState{Exists: state.Exists, Version: state.Version, Value: state.Value}
+			}
+			b.results[i].Err, b.decided[i] = failure, true
+		}
 	}
-	return failure
+	return open
 }
 
 // DeletePrefix removes the keys with a prefix, which must not be empty, and returns their number. It is not atomic, and

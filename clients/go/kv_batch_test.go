@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -27,21 +28,44 @@ func TestBatchGetFetchesValuesThatWereLeftOut(t *testing.T) {
 	}
 }
 
-func TestRefusedWriteOfARetriedBatchHasAnUnknownOutcome(t *testing.T) {
-	var attempts atomic.Int32
+// scriptedBatch makes two writes. Each attempt has a code for each write, and any further one is denied.
+func scriptedBatch(t *testing.T, attempts ...[2]codes.Code) []WriteResult {
+	var count atomic.Int32
+	var id atomic.Pointer[kvv1.RequestId]
 	c := clientOf(t, fakeKV(t, func(call *kvCall) (*kvAnswer, error) {
-		if writes := call.GetBatchWrite().Writes; writes[0].Value == nil || writes[1].Value != nil {
-			t.Error("a nil value is empty, and only a delete has none:", writes)
+		request := call.GetBatchWrite()
+		if request.Writes[0].Value == nil || request.Writes[1].Value != nil {
+			t.Error("a nil value is empty, and only a delete has none:", request.Writes)
 		}
-		if attempts.Add(1) == 2 {
-			return nil, errBroken
+		if previous := id.Swap(request.RequestId); previous != nil && !proto.Equal(previous, request.RequestId) {
+			t.Error("a retry has another request ID")
 		}
-		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchWrite{BatchWrite: &kvv1.BatchWriteResponse{
-			Outcomes: []*kvv1.BatchWriteResponse_Outcome{{Version: 7}, {Code: int32(codes.Unavailable)}},
-		}}}, nil
+		attempt := int(count.Add(1)) - 1
+		if attempt >= len(attempts) {
+			denied := must(proto.Marshal(status.New(codes.PermissionDenied, "revoked").Proto()))
+			return &kvAnswer{Response: &kvv1.SessionResponse_Answer_Error{Error: denied}}, nil
+		}
+		response := &kvv1.BatchWriteResponse{}
+		for _, code := range attempts[attempt] {
+			response.Outcomes = append(response.Outcomes, &kvv1.BatchWriteResponse_Outcome{Code: int32(code), Version: 7})
+		}
+		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchWrite{BatchWrite: response}}, nil
 	}))
-	for _, want := range []error{ErrUnavailable, ErrUnknownOutcome} {
-		got := must(c.BatchWrite(t.Context(), WriteSet("a", nil), WriteDelete("b")))
+	return must(c.BatchWrite(t.Context(), WriteSet("a", nil), WriteDelete("b")))
+}
+
+func TestBatchIsRetriedUntilEachWriteIsDecided(t *testing.T) {
+	for _, code := range []codes.Code{codes.Unavailable, codes.ResourceExhausted, codes.DeadlineExceeded} {
+		got := scriptedBatch(t, [2]codes.Code{codes.OK, code}, [2]codes.Code{codes.Unavailable, codes.OK})
+		if done := (WriteResult{Version: 7}); got[0] != done || got[1] != done {
+			t.Error(code, got)
+		}
+	}
+}
+
+func TestUndecidedWriteOfABatchSaysWhetherItMayBeApplied(t *testing.T) {
+	for code, want := range map[codes.Code]error{codes.Unavailable: ErrDenied, codes.Unknown: ErrUnknownOutcome} {
+		got := scriptedBatch(t, [2]codes.Code{codes.OK, code}, [2]codes.Code{codes.OK, codes.Unavailable})
 		if got[0] != (WriteResult{Version: 7}) || !errors.Is(got[1].Err, want) {
 			t.Error(got, want)
 		}

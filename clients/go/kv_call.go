@@ -15,16 +15,15 @@ const leaderPatience = 500 * time.Millisecond
 // callKV tries the leader of the key's shard once, and then the endpoints. For a write, id points to the request's
 // RequestId field.
 func (c *Client) callKV(ctx context.Context, key string, call *kvCall, id **kvv1.RequestId) (*kvAnswer, error) {
-	answer, _, err := c.routeKV(ctx, key, call, id)
-	return answer, err
+	return c.callCheckedKV(ctx, key, call, id, func(*kvAnswer) error { return nil })
 }
 
-// routeKV is callKV, and also tells whether an attempt before the last one may have had an effect.
-func (c *Client) routeKV(ctx context.Context, key string, call *kvCall,
-	id **kvv1.RequestId) (_ *kvAnswer, repeated bool, _ error) {
+// callCheckedKV is callKV where an error that check finds in an answer fails that attempt.
+func (c *Client) callCheckedKV(ctx context.Context, key string, call *kvCall, id **kvv1.RequestId,
+	check func(*kvAnswer) error) (*kvAnswer, error) {
 	deadline := c.deadline(ctx)
 	if err := c.takeKVSlot(ctx, deadline); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	defer func() { <-c.kvSlots }()
 	policy := readOnly
@@ -39,17 +38,22 @@ func (c *Client) routeKV(ctx context.Context, key string, call *kvCall,
 	leader, remaining := c.router.leader(key), time.Until(deadline)
 	if leader != nil && remaining > 0 && ctx.Err() == nil && !sampled(ctx) {
 		answer, err := leader.kvSession().call(ctx, leader, call, deadline, min(leaderPatience, remaining/2))
+		responded := err == nil
+		if responded {
+			err = check(answer)
+		}
 		if err == nil {
-			return answer, false, nil
+			return answer, nil
 		}
 		if failure = classify(err); failure.progress == answered {
-			return nil, false, failure
+			return nil, failure
 		}
-		if ctx.Err() == nil && failure.Code != codes.ResourceExhausted && failure.Code != codes.PermissionDenied {
+		if !responded && ctx.Err() == nil && failure.Code != codes.ResourceExhausted &&
+			failure.Code != codes.PermissionDenied {
 			c.avoid(leader)
 		}
 	}
-	return c.callEndpoints(ctx, deadline, policy, failure, call)
+	return c.callEndpoints(ctx, deadline, policy, failure, call, check)
 }
 
 func (c *Client) takeKVSlot(ctx context.Context, deadline time.Time) error {
@@ -81,8 +85,7 @@ func (c *Client) leave(n *node) {
 }
 
 func (c *Client) callEndpoints(ctx context.Context, deadline time.Time, policy retryPolicy, earlier *Error,
-	call *kvCall) (answer *kvAnswer, repeated bool, err error) {
-	repeated = earlier != nil && earlier.progress == unanswered
+	call *kvCall, check func(*kvAnswer) error) (answer *kvAnswer, err error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	err = c.retryAfter(ctx, earlier, &c.preferred, policy, func(ctx context.Context, n *node) (err error) {
@@ -91,8 +94,10 @@ func (c *Client) callEndpoints(ctx context.Context, deadline time.Time, policy r
 		} else {
 			answer, err = n.kvSession().call(ctx, n, call, deadline, 0)
 		}
-		repeated = repeated || (err != nil && classify(err).progress == unanswered)
-		return err
+		if err != nil {
+			return err
+		}
+		return check(answer)
 	})
-	return answer, repeated, err
+	return answer, err
 }

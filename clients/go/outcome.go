@@ -8,12 +8,20 @@ import (
 )
 
 // Outcome is the argument of the method that gets the result of a request. Turn.Sender is the requested actor.
+// Such a method is always Internal, so that no client can make up a result.
 type Outcome[Context, Reply any] struct {
 	// Context is the value that was given with the request.
 	Context Context
 	Reply   Reply
 	// Err is nil, or an *Error that matches ErrApplication and has the failure's code.
 	Err error
+}
+
+func (Outcome[Context, Reply]) markOutcome() {}
+
+func isOutcome[Arg any]() bool {
+	_, marked := any(*new(Arg)).(interface{ markOutcome() })
+	return marked
 }
 
 // UnmarshalJSON reads the form in which a node delivers an outcome.

@@ -41,7 +41,7 @@ func methodsOf(name string) methods {
 		troupe.NewMethod[account, none, int](name, "get", troupe.ReadOnly),
 		troupe.NewMethod[account, int, int](name, "credit", troupe.Internal),
 		troupe.NewMethod[account, string, int](name, "run"),
-		troupe.NewMethod[account, outcome, none](name, "replied", troupe.Internal),
+		troupe.NewMethod[account, outcome, none](name, "replied"),
 	}
 }
 

@@ -289,8 +289,12 @@ func TestHooks(t *testing.T) {
 		hooked := newType("account", scripts{"leave": effect((*turn).Passivate)})
 		hooked.OnActivate = func(_ context.Context, actor string, state *account) error {
 			events <- fmt.Sprint("activate ", actor, " ", state.Balance)
-			if state.Balance = 1000; activations.Add(1) == 1 {
+			switch activations.Add(1) {
+			case 1:
+				state.Balance = 1000
 				return troupe.Errorf(codes.Aborted, "not yet")
+			case 2:
+				state.Balance = 1000
 			}
 			return nil
 		}
@@ -300,14 +304,22 @@ func TestHooks(t *testing.T) {
 		}
 		worker := f.Host(hooked)
 		f.expectError(codes.Aborted, "APPLICATION", "account:a", "add", 1)
+		f.expectError(codes.FailedPrecondition, "APPLICATION", "account:a", "add", 1)
 		f.expect(2, "account:a", "add", 2)
 		f.expect(2, "account:a", "run", "leave")
 		f.expect(5, "account:a", "add", 3)
 		f.equal(worker.Drain(f.Context()), nil)
-		f.equal(len(events), 5)
-		for _, want := range []string{"activate 0", "activate 0", "passivate 2", "activate 2", "passivate 5"} {
+		f.equal(len(events), 6)
+		for _, want := range []string{"activate 0", "activate 0", "activate 0", "passivate 2", "activate 2", "passivate 5"} {
 			f.equal(<-events, strings.Replace(want, " ", " account:a ", 1))
 		}
+	})
+}
+
+func TestClientCannotCallAReplyMethod(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.Host(newType("account", nil))
+		f.expectError(codes.Unimplemented, "UNKNOWN_MESSAGE", "account:a", "replied", map[string]int{"reply": 1})
 	})
 }
 

@@ -33,7 +33,9 @@ awk '/^```$/ && block ~ /def test_/ { printf "%s", block } { block = block $0 "\
   >"$out/guide_test.py"
 selection=''
 [[ -n ${TROUPE_NODE:-} ]] || { selection='not node'; echo 'TROUPE_NODE is not set, so no test runs on a node'; }
-"$bin/pytest" --quiet -p no:cacheprovider -k "$selection" "$out/orders_test.py" "$out/guide_test.py"
+# A program that has imported the package must be able to start pytest without a warning from the plugin.
+(cd "$out" && "$bin/python" -c 'import sys, troupe, pytest; sys.exit(pytest.main())' --quiet -p no:cacheprovider \
+  -W error::pytest.PytestAssertRewriteWarning -k "$selection" orders_test.py guide_test.py)
 awk '/^```python$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$out/example.py"
 launcher() {
   printf '#!/usr/bin/env bash\nexec %s\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"

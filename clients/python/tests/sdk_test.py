@@ -243,6 +243,12 @@ class BatchTest(ScriptedNode):
         self.assertEqual(await self.write("OK DEADLINE_EXCEEDED", "UNAVAILABLE OK"), [7, 7])
         self.assertEqual(self.requests[0], self.requests[1])
 
+    async def test_each_write_has_its_own_error(self):
+        self.assertEqual(await self.write("OUT_OF_RANGE ABORTED"), [troupe.OutOfRangeError, troupe.AbortedError])
+
+    async def test_an_overloaded_shard_is_asked_again(self):
+        self.assertEqual(await self.write("OK RESOURCE_EXHAUSTED", "OK OK"), [7, 7])
+
     async def test_a_write_that_stays_unanswered_says_whether_it_may_be_applied(self):
         self.assertEqual(await self.write("OK UNAVAILABLE"), [7, troupe.UnavailableError])
         self.assertEqual(await self.write("OK RESOURCE_EXHAUSTED"), [7, troupe.OverloadedError])
@@ -259,6 +265,16 @@ class BatchTest(ScriptedNode):
             await self.client.delete_prefix("a")
         with self.assertRaises(troupe.AccessError):
             await self.client.delete_prefix("", all_keys=True)
+
+
+class StatePoolQuotaTest(ScriptedNode):
+    async def test_an_old_cluster_is_not_asked_for_a_large_quota(self):
+        async def answer(*_):
+            return kv_pb2.GetLimitsResponse(cluster_version=10)
+
+        self.serve("GetLimits", kv_pb2.GetLimitsRequest, answer)
+        with self.assertRaisesRegex(troupe.FailedPreconditionError, "troupe upgrade finalize"):
+            await self.client.state_pool("p").create(quota_bytes=1 << 20)
 
 
 class SettingsTest(unittest.TestCase):
@@ -916,6 +932,29 @@ class ContextTest(Hosting):
         await self.host(type("Actor", (), {"leave": lambda _, ctx: ctx.passivate()}))
         self.invoke(1, "leave", "leave")
         self.assertEqual([each.passivate for each in (await self.result()).turns], [True])
+
+    async def test_an_activation_that_succeeds_after_its_turn_was_abandoned_is_followed_by_passivation(self):
+        events = []
+
+        class Actor:
+            def m(self, ctx):
+                events.append("turn")
+
+            @troupe.on_activate
+            def open(self, ctx):
+                events.append("open")
+                ctx.wait_cancelled()
+
+            @troupe.on_passivate
+            def close(self, ctx):
+                events.append("close")
+
+        await self.host(Actor)
+        self.invoke(1, "m")
+        await until(lambda: events)
+        self.responses.put_nowait(host_pb2.HostResponse(passivated=[1]))
+        await until(lambda: len(events) > 1)
+        self.assertEqual(events, ["open", "close"])
 
     async def test_a_passivation_hook_that_hangs_is_cancelled_and_takes_no_place(self):
         self.enterContext(mock.patch("troupe._instances._HOOK_TIME", 0.2))

@@ -1,4 +1,7 @@
-"""The Troupe SDK. Client blocks, and AsyncClient has the same methods for asyncio."""
+"""The Troupe SDK. Client blocks, and AsyncClient has the same methods for asyncio.
+
+PYTEST_DONT_REWRITE: pytest would otherwise warn if this package, which has a plugin, is imported before it starts.
+"""
 
 from . import txn
 from ._actors import AsyncActor

@@ -108,12 +108,15 @@ async def write_each(
             error = error_for(outcome.code, outcome.message)
             if not outcome.code:
                 results[i] = outcome.version
-            elif isinstance(error, FailedPreconditionError) and outcome.HasField("state"):
-                error.version, results[i] = outcome.state.version, error
+            elif error.code in (Code.UNAVAILABLE, Code.RESOURCE_EXHAUSTED):
+                failures.append(Failure(error, transient=True))
+            elif error.code in UNANSWERED:
+                failures.append(Failure(error, transient=True, in_doubt=True))
             else:
-                transient = error.code in UNANSWERED
-                failures.append(Failure(error, transient, in_doubt=transient and error.code != Code.UNAVAILABLE))
-        return max(failures, key=lambda each: (each.in_doubt, each.transient), default=None)
+                results[i] = error
+                if isinstance(error, FailedPreconditionError) and outcome.HasField("state"):
+                    error.version = outcome.state.version
+        return max(failures, key=lambda each: each.in_doubt, default=None)
 
     try:
         await connection.write(_BATCH_WRITE, request, timeout, check=collect)

@@ -190,9 +190,11 @@ class _Invocation:
     async def _activate(self, turn: pb.Invocation.Turn, state: str) -> None:
         await self._session.passivations.before_activation(self._wire.actor)
         created = await self._job.call(self._type.factory)
+        keep = functools.partial(setattr, self._instance, "object", created)
         if self._type.on_activate:
-            await run_hook(self._job, created, self._type.on_activate, self._context(turn, state), state)
-        self._instance.object = created
+            await run_hook(self._job, getattr(created, self._type.on_activate), self._context(turn, state), state, keep)
+        else:
+            keep()
         # An async hook may have ignored its cancellation.
         if self._job.cancelled.is_set():
             raise asyncio.CancelledError

@@ -1,6 +1,7 @@
 """The objects that run the turns of hosted actors, and their passivation."""
 
 import asyncio
+import inspect
 from collections.abc import Callable
 from typing import Any
 
@@ -36,10 +37,27 @@ class Instance:
             )
 
 
-async def run_hook(job: Job, target: Any, name: str, context: Context, state: str) -> None:
-    await job.call(getattr(target, name), context)
-    if context._effects.ByteSize() or context._type.encode_state(context.state, state) != state:
-        raise FailedPreconditionError(f"the hook {name!r} cannot change state, send, set reminders or passivate")
+async def run_hook(
+    job: Job, hook: Callable[[Context], Any], context: Context, state: str, on_success: Callable[[], None] | None = None
+) -> None:
+    """A plain hook cannot be stopped, so `on_success` follows it in its thread, even if the job is cancelled."""
+
+    def finish() -> None:
+        if context._effects.ByteSize() or context._type.encode_state(context.state, state) != state:
+            name = hook.__name__
+            raise FailedPreconditionError(f"the hook {name!r} cannot change state, send, set reminders or passivate")
+        if on_success:
+            on_success()
+
+    def plain() -> Any:
+        result = hook(context)
+        return awaited(lambda: result) if inspect.isawaitable(result) else finish()
+
+    async def awaited(start: Callable[[], Any]) -> None:
+        await start()
+        finish()
+
+    await (job.call(awaited, lambda: hook(context)) if inspect.iscoroutinefunction(hook) else job.call(plain))
 
 
 class Passivations:
@@ -81,7 +99,7 @@ class Passivations:
         async def hook() -> None:
             try:
                 context: Context = Context(last, pb.Invocation.Turn(), last.state_json, instance.type, job.cancelled)
-                await run_hook(job, instance.object, instance.type.on_passivate, context, last.state_json)
+                await run_hook(job, getattr(instance.object, instance.type.on_passivate), context, last.state_json)
             except Exception as error:
                 describe(error, f"the passivation hook of {last.actor!r}", expected=False)
 

@@ -18,6 +18,9 @@ _GET = Rpc(_SERVICE + "GetState", pb.StateValue)
 _UPDATE = Rpc(_SERVICE + "UpdateState", pb.UpdateStateResponse, Retry.WRITE)
 _WATCH = Rpc(_SERVICE + "WatchState", pb.StateValue)
 
+_DEFAULT_QUOTA_BYTES = 512 << 10
+_LARGE_POOLS_VERSION = 11
+
 # Keys joined by dots, or a tuple if a key contains a dot. An empty path is the whole document.
 Path = str | tuple[str, ...]
 
@@ -84,6 +87,8 @@ class AsyncStatePool:
         """Returns False, and changes nothing, if the pool exists. The quota is 512 KiB by default, and up to 64 MiB."""
         document = "" if initial is None else to_json(initial, "initial", INTEGERS_OF_64_BITS)
         request = pb.CreateStatePoolRequest(pool=self._name, initial_json=document, quota_bytes=quota_bytes)
+        if quota_bytes > _DEFAULT_QUOTA_BYTES:
+            timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "a quota above 512 KiB", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
 
     async def delete(self, *, timeout: float | None = None) -> bool:

@@ -189,8 +189,10 @@ type ListTypesResponse struct {
 	Types []*VirtualTypeInfo     `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
 	// Nodes that could not be asked. A type that only they host is missing.
 	UnreachableNodes []string `protobuf:"bytes,2,rep,name=unreachable_nodes,json=unreachableNodes,proto3" json:"unreachable_nodes,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	// False from a node of release 0.3, which reports neither workers nor counts.
+	Counted       bool `protobuf:"varint,3,opt,name=counted,proto3" json:"counted,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListTypesResponse) Reset() {
@@ -235,6 +237,13 @@ func (x *ListTypesResponse) GetUnreachableNodes() []string {
 		return x.UnreachableNodes
 	}
 	return nil
+}
+
+func (x *ListTypesResponse) GetCounted() bool {
+	if x != nil {
+		return x.Counted
+	}
+	return false
 }
 
 type ListVirtualActorsRequest struct {
@@ -1934,10 +1943,11 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12%\n" +
 	"\x0eschema_version\x18\x03 \x01(\rR\rschemaVersion\x12!\n" +
 	"\fconnected_ms\x18\x04 \x01(\x03R\vconnectedMs\"\x12\n" +
-	"\x10ListTypesRequest\"x\n" +
+	"\x10ListTypesRequest\"\x92\x01\n" +
 	"\x11ListTypesResponse\x126\n" +
 	"\x05types\x18\x01 \x03(\v2 .troupe.actor.v1.VirtualTypeInfoR\x05types\x12+\n" +
-	"\x11unreachable_nodes\x18\x02 \x03(\tR\x10unreachableNodes\"\xcc\x01\n" +
+	"\x11unreachable_nodes\x18\x02 \x03(\tR\x10unreachableNodes\x12\x18\n" +
+	"\acounted\x18\x03 \x01(\bR\acounted\"\xcc\x01\n" +
 	"\x18ListVirtualActorsRequest\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +

@@ -32,12 +32,17 @@ class CopyComparison {
 
   absl::Status Compare(uint32_t shard) {
     std::optional<BackupApi::ShardCopies> copies;
+    // By node. The last attempt may have too little time left to find the same error again.
+    std::map<std::string, std::string> causes;
     const absl::Status compared = patience_.Try([&]() -> absl::Status {
       // Copies that were not ready go on with their hashes meanwhile.
       const absl::Duration timeout = hangs_ ? std::min(kForTheOthers, patience_.left()) : patience_.left();
       auto answer = call_.api.backup().VerifyShard(shard, copies.has_value() ? copies->place : 0, timeout);
       if (!answer.ok()) return answer.status();
       copies = *std::move(answer);
+      for (const BackupApi::Copy& copy : copies->copies) {
+        if (!copy.not_ready) causes[copy.node] = copy.error;
+      }
       const auto failed = std::find_if(copies->copies.begin(), copies->copies.end(), [this](const auto& copy) {
         return !copy.error.empty() && !silent_.contains(copy.node);
       });
@@ -55,7 +60,7 @@ class CopyComparison {
         hangs_ |= copy.not_ready;
         auto& [shards, why] = uncompared_[copy.node];
         ++shards;
-        why = copy.error;
+        why = causes[copy.node].empty() ? copy.error : causes[copy.node];
       } else if (!copy.differs_in.empty()) {
         differ_ = true;
         TellDifference(shard, copy);

@@ -43,7 +43,7 @@ class CatalogLoader : public Actor<CatalogLoader> {
 
   Router& router_;
   HostDirectory& hosts_;
-  std::map<std::string, uint64_t> versions_;  // of the cached rows, by type
+  std::map<std::string, uint64_t> versions_;  // the cached rows', by type
   // The last read, and the requests that were made before it began.
   absl::Status outcome_;
   uint64_t answered_ = 0;

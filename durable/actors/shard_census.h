@@ -34,7 +34,7 @@ class ShardCensus {
     int64_t* CounterOf(std::string_view key);
 
     std::map<std::string, RowCounts, std::less<>> by_type;
-    uint64_t revision = 0;  // of the newest write that they may include
+    uint64_t revision = 0;  // they include no newer write
     uint64_t writes = 0;    // since the term began; a restored row may have an old revision
     bool capped = false;    // a type has more rows than were counted
   };

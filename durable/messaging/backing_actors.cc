@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/virtual_runtime.h"
@@ -80,6 +81,11 @@ void BackingActors::Route(VirtualRuntime& runtime, const std::string& type, cons
                           actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) {
   if (const absl::Status valid = ValidateTopic(name); !valid.ok()) {
     return done(MalformedRequest(absl::StrCat("invalid name ", QuotedExcerpt(name), ": ", valid.message())));
+  }
+  if (call.protobuf().size() > kMaxCallPayloadBytes) {
+    const std::string text = absl::StrCat("the request has ", call.protobuf().size(), " bytes, and the limit is ",
+                                          kMaxCallPayloadBytes, ": split it into several updates or appends");
+    return done(WithoutDeliveryText(Undelivered(CallError::TOO_LARGE, text)));
   }
   internal::v1::OwnerCall ask;
   *ask.mutable_call() = std::move(call);

@@ -276,7 +276,8 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
   void PurgeBy(Context& context, absl::Time time) {
     if (state().has_index()) {
       const int64_t due_ms = state().index().due_ms();
-      if (due_ms <= absl::ToUnixMillis(time) && due_ms + kLostPurgeMs > absl::ToUnixMillis(context.Now())) return;
+      const bool pending = due_ms != 0 && due_ms + kLostPurgeMs > absl::ToUnixMillis(context.Now());
+      if (pending && due_ms <= absl::ToUnixMillis(time)) return;
       mutable_state().mutable_index()->set_due_ms(absl::ToUnixMillis(time));
     }
     context.RemindAt(kPurgeReminder, time, pb::PurgeTopic());

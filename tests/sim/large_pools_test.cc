@@ -130,6 +130,8 @@ TEST_F(LargePoolTest, AReadOrWatchGivesAtMostTwoMebibytesAndTheQuotaIsExact) {
   // Braces and commas take 4 bytes, and each member 6 besides its text.
   for (const char* key : {"'a'", "'b'"}) Update(Set(key, std::string(1'000'000, 'x')));
   Update(Set("'c'", std::string((2 << 20) - 2'000'000 - 22, 'x')));
+  const auto oversize = Begin(&StatePools::UpdateState, "pool: 'p'" + Set("'a'", std::string(1 << 20, 'x')));
+  EXPECT_THAT(cluster_.Await(oversize).status().ToString(), ::testing::HasSubstr("split it into several updates"));
   via_ = Bystander(kPoolActor);
   EXPECT_EQ(Json().size(), 2 << 20);
   EXPECT_EQ(Update(Set("'a'", std::string(1'000'002, 'x'))), "OUT_OF_RANGE");

@@ -201,7 +201,7 @@ TEST_F(StatePoolTest, TheActorServicesNeitherCallNorShowThem) {
     const absl::StatusOr<Response> response = cluster_.Await(pending);
     return response.ok() ? response->ShortDebugString() : response.status().ToString();
   };
-  EXPECT_EQ(inspect(&ActorInspector::ListTypes, ""), "");
+  EXPECT_EQ(inspect(&ActorInspector::ListTypes, ""), "counted: true");
   EXPECT_EQ(inspect(&ActorInspector::ListVirtualActors, ""), "");
   EXPECT_THAT(inspect(&ActorInspector::DescribeActor, "actor: 'troupe.state:p'"), HasSubstr("use the service"));
   EXPECT_THAT(inspect(&ActorInspector::ReadEvents, "actor: 'troupe.topic:t'"), HasSubstr("use the service"));

@@ -7,14 +7,13 @@ std::vector<Command> MessagingCommands() {
   return {
       {.id = CommandId::kTopic,
        .name = "topic",
-       .usage = "SUBCOMMAND [TOPIC [MESSAGE...]] [--FLAG...]",
+       .usage = "SUBCOMMAND [TOPIC] [--FLAG...]",
        .alias = "",
        .group = "Pub/sub",
        .arguments = {{.name = "SUBCOMMAND", .kind = Argument::Kind::kTopicAction},
                      {.name = "TOPIC", .optional = true},
                      {.name = "MESSAGE", .kind = Argument::Kind::kValue, .optional = true, .repeated = true}},
-       .flags = {{"--max-messages", "N", "create, update: keep the newest N messages (default 1,000,000)",
-                  Argument::Kind::kNumber},
+       .flags = {{"--max-messages", "N", "create, update: keep the newest N messages (default 1,000,000)"},
                  {"--max-age", "TIME", "create, update: delete messages after TIME, as in 90s or 7d; or none"},
                  {"--max-bytes", "SIZE", "create, update: keep at most SIZE, as in 512MiB; or none"},
                  {"--subject", "SUBJECT", "append: the messages' subject, such as eu.created"},
@@ -24,22 +23,15 @@ std::vector<Command> MessagingCommands() {
                  {"--limit", "N", "read: exit after N messages", Argument::Kind::kNumber},
                  {"--follow", "", "read: keep printing new messages until Ctrl-C"}},
        .summary = "manage durable topics, append messages and read them",
-       .details =
-           "topic list                        print all durable topics, with the largest lag of their consumers\n"
-           "topic describe TOPIC              print a topic's size and limits, and its consumers' cursors\n"
-           "topic create TOPIC                create a topic; if it exists, leave it unchanged and exit with 1\n"
-           "topic update TOPIC                change the given limits, and delete the messages beyond them\n"
-           "topic delete TOPIC                delete a topic with its messages and consumers\n"
-           "topic append TOPIC [MESSAGE...]   append up to 100 messages, all or none\n"
-           "topic read TOPIC                  print the messages: sequence number, time, subject and data\n"
-           "MESSAGE may be @FILE, or - for all of stdin. Without one, each line of stdin is a message; after a\n"
-           "failure, stderr says how many were appended. read escapes binary data, except with -o raw, which\n"
-           "prints only each message's data and a newline. Deleted messages are reported on stderr as a gap.\n"
-           "A consumer's lag is the number of stored messages from its cursor on.\n"
-           "Exits with 1 if the topic does not exist.",
-       .examples = "topic create orders --max-age=7d --max-bytes=1GiB\ntopic update orders --max-age=none\n"
-                   "topic append orders 'order 17' --subject=eu.created\n"
-                   "topic read orders --consumer=billing --follow -o json\ntopic describe orders"},
+       .details = "topic list                        print all topics, with the largest lag of their consumers\n"
+                  "topic describe TOPIC              print a topic's size and limits, and its consumers' cursors\n"
+                  "topic create TOPIC                create a topic; if it exists, leave it and exit with 1\n"
+                  "topic update TOPIC                change the given limits, and delete the messages beyond them\n"
+                  "topic delete TOPIC                delete a topic with its messages and consumers\n"
+                  "topic append TOPIC [MESSAGE...]   append up to 100 messages, or else each line of stdin\n"
+                  "topic read TOPIC                  print the messages: sequence number, time, subject and data\n"
+                  "Exits with 1 if there is no such topic. With --consumer, use --limit instead of a pipe to head.",
+       .examples = "topic read orders --consumer=billing --follow -o json"},
       {.id = CommandId::kPool,
        .name = "pool",
        .usage = "SUBCOMMAND [POOL [KEY...]]",
@@ -48,7 +40,7 @@ std::vector<Command> MessagingCommands() {
        .arguments = {{.name = "SUBCOMMAND", .kind = Argument::Kind::kPoolAction},
                      {.name = "NAME", .optional = true, .repeated = true}},
        .flags = {},
-       .summary = "list worker pools and state pools, read a state pool or set its quota",
+       .summary = "list pools, read a state pool or set its quota",
        .details = "pool workers             print the worker pools, with their workers and tasks\n"
                   "pool states              print the state pools, with their versions and sizes\n"
                   "pool get POOL [KEY...]   print a state pool's JSON document, or the value at a path of keys\n"

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "apps/cli/commands/messaging_input.h"
@@ -128,9 +129,13 @@ ExitCode PrintTopicChange(Printer& print, const std::string& name, const absl::S
 // The limits that the flags give.
 absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocation& invocation) {
   messaging::v1::UpdateTopicRequest limits;
-  if (invocation.Has("--max-messages")) {
-    limits.set_max_messages(invocation.NumberOf("--max-messages", 0));
-    if (limits.max_messages() == 0) return absl::InvalidArgumentError("--max-messages must be at least 1");
+  for (const std::string& text : invocation.ValuesOf("--max-messages")) {
+    uint64_t count = 0;
+    if (!absl::SimpleAtoi(text, &count) || count == 0) {
+      return absl::InvalidArgumentError(
+          "--max-messages must be a whole number of at least 1; every topic has this limit");
+    }
+    limits.set_max_messages(count);
   }
   for (const std::string& text : invocation.ValuesOf("--max-age")) {
     const absl::Duration age = ParseTtl(text).value_or(absl::ZeroDuration());
@@ -143,7 +148,8 @@ absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocat
   for (const std::string& text : invocation.ValuesOf("--max-bytes")) {
     const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(text);
     if (text != "none" && !bytes.ok()) {
-      return absl::InvalidArgumentError(absl::StrCat("--max-bytes: ", bytes.status().message()));
+      return absl::InvalidArgumentError(
+          absl::StrCat("--max-bytes: ", bytes.status().message(), "; for no limit, write none"));
     }
     limits.set_max_bytes(bytes.value_or(0));
   }

@@ -28,8 +28,9 @@ absl::Status CallUserCode(F code) {
 
 absl::Status CheckTurnLimit(const std::string& actor, const char* what, size_t amount, size_t limit) {
   if (amount <= limit) return absl::OkStatus();
-  return Undelivered(CallError::TOO_LARGE, absl::StrCat("the turn of ", actor, " was undone: it has ", amount, " ",
-                                                        what, ", and the limit is ", limit));
+  return Undelivered(CallError::TOO_LARGE,
+                     absl::StrCat("the turn of ", actor, " was undone after its handler had run: it has ", amount, " ",
+                                  what, ", and the limit is ", limit));
 }
 
 }  // namespace

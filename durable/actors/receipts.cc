@@ -52,10 +52,11 @@ ReceiptSearch FindReceiptRow(ActorRecord& record, const pb::OwnerCall& call, Rec
   pb::ExpiringRow row;
   if (!row.ParseFromString(**bytes)) return DamagedReceipt(record);
   if (row.fingerprint() == FingerprintOf(call)) return FoundReceipt(record, row.outcome());
-  return {.result = Undelivered(CallError::DUPLICATE,
-                                absl::StrCat(record.name(), " has had another message with this ",
-                                             by == ReceiptId::kRequestId ? "request ID" : "idempotency key",
-                                             ": use a new one for each distinct call"))};
+  return {.result =
+              Undelivered(CallError::DUPLICATE,
+                          absl::StrCat(record.name(), " has had another message with this ",
+                                       by == ReceiptId::kRequestId ? "request ID" : "idempotency key",
+                                       ": a retry must repeat its call byte for byte, also as an ask or a tell"))};
 }
 
 // Drops what no retry can ask for any more, and gives the size of the rest.

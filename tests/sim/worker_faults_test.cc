@@ -287,7 +287,8 @@ TEST_F(WorkerFaultsTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   for (int i = 0; i < kActors; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "add", "1")), "accepted");
   // This one waits for space in an inbox.
   for (int i = 0; i < 3; ++i) {
-    ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' }", kMaxTurnRows)), "") << last_error_;
+    ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' method: 'add' json: '1' }", kMaxTurnRows)), "")
+        << last_error_;
     cluster_.RunFor(Seconds(1));
   }
   cluster_.RunFor(Seconds(5));

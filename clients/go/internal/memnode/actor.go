@@ -167,7 +167,7 @@ func (a *actor) receiptFor(m *message, now time.Time) (result, bool) {
 	}
 	if r.isAsk != m.isAsk || r.method != m.method || r.json != m.json {
 		return result{failure: refusal(duplicate,
-			"%s has had another message with this idempotency key: use a new one for each distinct call", a.name)}, true
+			"%s has had another message with this idempotency key: a retry must repeat its call byte for byte", a.name)}, true
 	}
 	return r.result, true
 }

@@ -69,7 +69,7 @@ export class MemoryActor {
     const receipt = this.receipts.get(key);
     if (!receipt || receipt.expiresMs < this.node.nowMs) return undefined;
     if (receipt.call === call) return receipt.answer;
-    const remedy = "use a new one for each distinct call";
+    const remedy = "a retry must repeat its call byte for byte";
     return new CallFailure("DUPLICATE", `${this.name} has had another message with this idempotency key: ${remedy}`);
   }
 

@@ -29,7 +29,7 @@ std::pair<std::string_view, std::string_view> SplitCallPath(const HttpRequest& r
 
 // A handler's own code is not mapped: clients and proxies would take its 401 or 503 for the node's.
 int HttpCodeOfCall(const CallError& error) {
-  if (error.reason() == CallError::APPLICATION) return 422;
+  if (error.reason() == CallError::APPLICATION && error.delivery() == CallError::DELIVERED) return 422;
   if (error.delivery() != CallError::NOT_DELIVERED) return error.reason() == CallError::TIMEOUT ? 504 : 502;
   switch (error.reason()) {
     case CallError::MALFORMED:
@@ -39,6 +39,7 @@ int HttpCodeOfCall(const CallError& error) {
     case CallError::UNKNOWN_ACTOR:
     case CallError::UNKNOWN_MESSAGE:
       return 404;
+    case CallError::APPLICATION:  // the actor was deleted meanwhile
     case CallError::CALL_CYCLE:
     case CallError::SUSPENDED:
     case CallError::DUPLICATE:

@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/tap"
 )
 
 const (
@@ -55,6 +56,7 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 		client: c,
 		slots:  make(chan struct{}, concurrency),
 		hooks:  newPassivator(c.logger),
+		tap:    tap.From(ctx),
 	}
 	for _, t := range types {
 		declared, err := t.declaration()
@@ -79,6 +81,7 @@ type actorHost struct {
 	types  map[string]hostedType
 	client *Client
 	hooks  *passivator
+	tap    tap.Func
 	// Nodes of release 0.3 ignore the declared concurrency.
 	slots chan struct{}
 
@@ -209,7 +212,9 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	target.abandon = cancel
 	target.users.Add(1)
 	h.count(l, 1)
-	run := &invocationRun{invocation: invocation, logger: h.client.logger, client: h.client, acceptsRequests: l.requests}
+	run := &invocationRun{
+		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, acceptsRequests: l.requests,
+	}
 	if l.partial {
 		run.sendPartial = l.sendResult
 	}

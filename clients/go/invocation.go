@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/tap"
 )
 
 // An invocation starts no further turn once its results have this size, or it has run for this long.
@@ -34,6 +35,7 @@ type invocationRun struct {
 	invocation *actorv1.Invocation
 	logger     *slog.Logger
 	client     *Client
+	tap        tap.Func
 	// As in HostResponse.
 	acceptsRequests bool
 	// It is nil if the node accepts only one result.
@@ -83,6 +85,9 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 	var result *turnResult
 	defer func() {
 		scope.ended.Store(true)
+		if r.tap != nil {
+			r.tap(r.invocation.Actor, result)
+		}
 		r.bytes += proto.Size(result)
 		r.mutex.Lock()
 		defer r.mutex.Unlock()

@@ -105,11 +105,11 @@ func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
 	return Entry{key, got.GetValue(), got.GetVersion(), fromMillis(got.GetTtlMs()), LeaseID(got.GetLease())}, nil
 }
 
-// GetMany reads 1 to 1,000 keys at one point in time. It returns an entry for each, in their order, or nil if the key is
+// GetMany reads up to 1,000 keys at one point in time. It returns an entry for each, in their order, or nil if it is
 // missing. It does not report leases.
 func (c *Client) GetMany(ctx context.Context, keys ...string) ([]*Entry, error) {
 	if len(keys) == 0 {
-		return nil, Errorf(codes.InvalidArgument, "GetMany needs at least one key")
+		return nil, nil
 	}
 	results, err := c.readKeys(ctx, keys, true)
 	if err != nil {

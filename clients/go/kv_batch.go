@@ -11,7 +11,11 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-const maxParallelLargeReads = 8
+const (
+	maxParallelLargeReads = 8
+	maxKeyBytes           = 4096
+	maxValueBytes         = 1 << 20
+)
 
 // ReadResult is what BatchGet has found for one key.
 type ReadResult struct {
@@ -20,11 +24,11 @@ type ReadResult struct {
 	Err error
 }
 
-// BatchGet reads 1 to 1,000 keys, each by itself as Get does, and returns their results in order. Unlike GetMany, it
+// BatchGet reads up to 1,000 keys, each by itself as Get does, and returns their results in order. Unlike GetMany, it
 // has no limit on the values' total size. It does not report leases.
 func (c *Client) BatchGet(ctx context.Context, keys ...string) ([]ReadResult, error) {
 	if len(keys) == 0 {
-		return nil, Errorf(codes.InvalidArgument, "BatchGet needs at least one key")
+		return nil, nil
 	}
 	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
 	defer cancel()
@@ -57,10 +61,21 @@ func (c *Client) BatchGet(ctx context.Context, keys ...string) ([]ReadResult, er
 	return results, nil
 }
 
+// checkBatchKey names the index, which a node's refusal of the whole batch does not.
+func checkBatchKey(list string, index, size int) error {
+	if size == 0 || size > maxKeyBytes {
+		return Errorf(codes.InvalidArgument, "%s[%d]: the key has %d bytes; use 1 to %d", list, index, size, maxKeyBytes)
+	}
+	return nil
+}
+
 // readKeys gives one result for each key.
 func (c *Client) readKeys(ctx context.Context, keys []string, atomic bool) ([]*kvv1.KeyResult, error) {
 	request := &kvv1.BatchGetRequest{Atomic: atomic}
-	for _, key := range keys {
+	for i, key := range keys {
+		if err := checkBatchKey("keys", i, len(key)); err != nil {
+			return nil, err
+		}
 		request.Keys = append(request.Keys, []byte(key))
 	}
 	answer, err := c.callKV(ctx, keys[0], &kvCall{Request: &kvv1.SessionRequest_Call_BatchGet{BatchGet: request}}, nil)
@@ -104,6 +119,17 @@ func WriteDelete(key string, options ...WriteOption) Write {
 	return Write{&kvv1.BatchWriteRequest_Write{Key: []byte(key), Condition: o.condition}, err}
 }
 
+func (w Write) check(index int) error {
+	if w.err != nil {
+		return Errorf(codes.InvalidArgument, "writes[%d]: %s", index, classify(w.err).Message)
+	}
+	if size := len(w.wire.GetValue()); size > maxValueBytes {
+		return Errorf(codes.InvalidArgument, "writes[%d]: the value has %d bytes; at most %d are allowed",
+			index, size, maxValueBytes)
+	}
+	return checkBatchKey("writes", index, len(w.wire.GetKey()))
+}
+
 // WriteResult is the result of a Write.
 type WriteResult struct {
 	// Version is the key's new version, or 0 after WriteDelete.
@@ -112,16 +138,16 @@ type WriteResult struct {
 	Err error
 }
 
-// BatchWrite makes 1 to 1,000 writes with up to 2 MiB, each by itself, and returns their results in order. Some may
+// BatchWrite makes up to 1,000 writes with up to 2 MiB, each by itself, and returns their results in order. Some may
 // fail while others succeed; use Txn for all or none.
 func (c *Client) BatchWrite(ctx context.Context, writes ...Write) ([]WriteResult, error) {
 	if len(writes) == 0 {
-		return nil, Errorf(codes.InvalidArgument, "BatchWrite needs at least one write")
+		return nil, nil
 	}
 	request := &kvv1.BatchWriteRequest{NotAtomic: true}
-	for _, write := range writes {
-		if write.err != nil {
-			return nil, write.err
+	for i, write := range writes {
+		if err := write.check(i); err != nil {
+			return nil, err
 		}
 		request.Writes = append(request.Writes, write.wire)
 	}

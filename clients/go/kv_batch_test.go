@@ -2,8 +2,10 @@ package troupe
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -85,5 +87,29 @@ func TestDeletePrefixReportsItsProgressWithAnError(t *testing.T) {
 	}
 	if _, err := c.DeletePrefix(t.Context(), ""); !errors.Is(err, ErrInvalidArgument) {
 		t.Error(err)
+	}
+}
+
+func TestEmptyOrInvalidBatchMakesNoCall(t *testing.T) {
+	c := clientOf(t, fakeKV(t, func(call *kvCall) (*kvAnswer, error) {
+		t.Error("the node got a call")
+		return nil, status.Error(codes.PermissionDenied, "unexpected")
+	}))
+	ctx := t.Context()
+	if len(must(c.BatchGet(ctx)))+len(must(c.BatchWrite(ctx)))+len(must(c.GetMany(ctx))) > 0 {
+		t.Error("an empty batch has results")
+	}
+	for _, key := range []string{"", strings.Repeat("k", 4097)} {
+		_, err := c.BatchGet(ctx, strings.Repeat("k", 4096), key)
+		if !errors.Is(err, ErrInvalidArgument) || !strings.Contains(err.Error(), "keys[1]") {
+			t.Error(err)
+		}
+	}
+	large := make([]byte, 1<<20+1)
+	for _, write := range []Write{{}, WriteDelete(""), WriteSet("k", large), WriteDelete("k", WithTTL(time.Second))} {
+		_, err := c.BatchWrite(ctx, WriteSet("k", large[1:]), write)
+		if !errors.Is(err, ErrInvalidArgument) || !strings.Contains(err.Error(), "writes[1]") {
+			t.Error(err)
+		}
 	}
 }

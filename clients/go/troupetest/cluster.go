@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
+	"troupe.invalid/troupe.git/clients/go/internal/tap"
 	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
@@ -38,8 +39,11 @@ type Cluster interface {
 	Host(types ...troupe.Hostable) *troupe.Worker
 	// Now is the time that handlers get as Turn.Now.
 	Now() time.Time
-	// Settle waits until all messages are handled, except those that wait for a retry or a worker.
+	// Settle waits until all messages are handled, except those that wait for a retry or a worker. It fails the test if
+	// one waits for a method or an actor type that no worker has.
 	Settle()
+	// AllowUnhandled lets such messages wait, as in the test of a deployment that adds the method.
+	AllowUnhandled()
 	// Advance lets time pass, so that reminders fire, messages are retried and idle actors are passivated. It then
 	// settles.
 	Advance(time.Duration)
@@ -77,14 +81,21 @@ type connection struct {
 	client    *troupe.Client
 	inspector virtualv1.VirtualActorServiceClient
 	settle    func()
+	sends     *sendLog
+
+	allowsUnhandled bool
 }
 
-func connect(t testing.TB, endpoint string, settle func()) connection {
-	t.Helper()
+func newLogger(t testing.TB) *slog.Logger {
 	log := &testLog{output: t.Output()}
 	t.Cleanup(log.close)
+	return slog.New(slog.NewTextHandler(log, nil))
+}
+
+func connect(t testing.TB, endpoint string, logger *slog.Logger, settle func()) connection {
+	t.Helper()
 	client, err := troupe.New(troupe.Config{
-		Endpoints: []string{endpoint}, EndpointsOnly: true, Logger: slog.New(slog.NewTextHandler(log, nil)),
+		Endpoints: []string{endpoint}, EndpointsOnly: true, Logger: logger,
 	})
 	check(t, err)
 	t.Cleanup(func() { client.Close() })
@@ -92,7 +103,10 @@ func connect(t testing.TB, endpoint string, settle func()) connection {
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithNoProxy())
 	check(t, err)
 	t.Cleanup(func() { conn.Close() })
-	return connection{t, client, virtualv1.NewVirtualActorServiceClient(conn), settle}
+	return connection{
+		t: t, client: client, inspector: virtualv1.NewVirtualActorServiceClient(conn), settle: settle,
+		sends: &sendLog{sends: map[sendKey]struct{}{}},
+	}
 }
 
 func check(t testing.TB, err error) {
@@ -119,7 +133,7 @@ func (c *connection) Client() *troupe.Client { return c.client }
 // Host implements Cluster.
 func (c *connection) Host(types ...troupe.Hostable) *troupe.Worker {
 	c.t.Helper()
-	worker, err := c.client.Host(context.Background(), types...)
+	worker, err := c.client.Host(tap.With(context.Background(), c.sends.add), types...)
 	check(c.t, err)
 	c.t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)

@@ -25,11 +25,12 @@ func InProcess(t testing.TB, types ...troupe.Hostable) *Local {
 	t.Helper()
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	check(t, err)
-	l := &Local{node: memnode.New(time.UnixMilli(time.Now().UnixMilli()))}
+	logger := newLogger(t)
+	l := &Local{node: memnode.New(time.UnixMilli(time.Now().UnixMilli()), logger)}
 	server := l.node.NewServer()
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
-	if l.connection = connect(t, listener.Addr().String(), l.Settle); len(types) > 0 {
+	if l.connection = connect(t, listener.Addr().String(), logger, l.Settle); len(types) > 0 {
 		l.Host(types...)
 	}
 	return l
@@ -41,7 +42,14 @@ func (l *Local) Now() time.Time { return l.node.Now() }
 // Settle implements Cluster.
 func (l *Local) Settle() {
 	l.t.Helper()
-	check(l.t, l.node.Settle(patience))
+	check(l.t, l.trySettle())
+}
+
+func (l *Local) trySettle() error {
+	if err := l.node.Settle(patience); err != nil {
+		return err
+	}
+	return l.unhandled(l.node.Waits())
 }
 
 // Advance implements Cluster without waiting. It stops the clock at each time when something is due, so no tick is
@@ -49,7 +57,7 @@ func (l *Local) Settle() {
 func (l *Local) Advance(by time.Duration) {
 	l.t.Helper()
 	checkForwards(l.t, by)
-	check(l.t, l.node.Advance(by, patience))
+	check(l.t, l.node.Advance(by, l.trySettle))
 }
 
 func checkForwards(t testing.TB, by time.Duration) {

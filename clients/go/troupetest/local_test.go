@@ -96,3 +96,19 @@ func TestKeysNeedANode(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+func TestTooManyDeadLettersBlockTheInbox(t *testing.T) {
+	failing := newType("account", scripts{"send": effect(func(turn *turn) {
+		for range 205 {
+			accounts.add.Send(turn, "b", -1)
+		}
+	})})
+	failing.Retry = troupe.RetryPolicy{MaxAttempts: 1}
+	f := fixture{t, troupetest.InProcess(t, failing)}
+	for range 5 {
+		f.expect(0, "account:a", "run", "send")
+		f.Settle()
+	}
+	f.equal(accounts.add.Tell(t.Context(), f.Client(), "b", 1), nil)
+	f.equal([]int{len(f.DeadLetters("account:b")), f.state("b").Balance}, []int{1024, 0})
+}

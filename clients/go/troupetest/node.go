@@ -34,7 +34,7 @@ func StartNode(t testing.TB, types ...troupe.Hostable) *Node {
 		process.stop()
 	})
 	n := &Node{Endpoint: process.endpoint}
-	if n.connection = connect(t, n.Endpoint, n.Settle); len(types) > 0 {
+	if n.connection = connect(t, n.Endpoint, newLogger(t), n.Settle); len(types) > 0 {
 		n.Host(types...)
 	}
 	return n
@@ -58,14 +58,18 @@ func (n *Node) Settle() {
 	// A message can pass from an actor that is read later to one that was read earlier, so two passes must agree.
 	var previous map[string]uint64
 	for deadline := time.Now().Add(patience); ; time.Sleep(settlePoll) {
-		versions, busy := map[string]uint64{}, []string{}
+		versions, waits, busy := map[string]uint64{}, map[string]string{}, []string{}
 		for _, actor := range n.storedActors() {
 			described := n.describe(actor)
+			if inbox := described.Inbox; inbox.GetSize() > 0 && inbox.Failures == 0 {
+				waits[actor] = inbox.LastError
+			}
 			if versions[actor] = described.Version; hasWork(described) {
 				busy = append(busy, actor)
 			}
 		}
 		if len(busy) == 0 && previous != nil && maps.Equal(versions, previous) {
+			check(n.t, n.unhandled(waits))
 			return
 		}
 		if time.Now().After(deadline) {

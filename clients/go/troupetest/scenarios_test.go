@@ -361,6 +361,7 @@ func TestTimeLimitEndsTheTurnAndItsAsk(t *testing.T) {
 func TestDeployment(t *testing.T) {
 	atBothLevels(t, func(f fixture) {
 		old := f.Host(newType("account", scripts{"new": effect(func(turn *turn) { turn.Send("account:b", "double", nil) })}))
+		f.AllowUnhandled()
 		f.expect(3, "account:b", "add", 3)
 		f.expect(0, "account:a", "run", "new")
 		f.Settle()
@@ -385,5 +386,44 @@ func TestDeployment(t *testing.T) {
 		f.equal(current.Drain(f.Context()), nil)
 		f.Host(newType("account", nil))
 		f.expectError(codes.FailedPrecondition, "SUSPENDED", "account:b", "get", nil)
+	})
+}
+
+func TestBuiltInTypesAreRefused(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.hostBoth(scripts{"topic": effect(func(turn *turn) { turn.Tell("troupe.topic:t", "add", 1) })})
+		f.expectError(codes.PermissionDenied, "APPLICATION", "account:a", "run", "topic")
+		_, err := f.Client().Host(f.Context(), newType("counter", nil))
+		f.equal(codeOf(err), codes.FailedPrecondition)
+	})
+}
+
+// fatalPanics turns the kit's failure of a test into a panic.
+type fatalPanics struct{ *testing.T }
+
+func (fatalPanics) Fatal(args ...any) { panic(fmt.Sprint(args...)) }
+
+func TestUnhandledMessageFailsTheTest(t *testing.T) {
+	scenario := func(f fixture) {
+		f.hostBoth(scripts{
+			"method": effect(func(turn *turn) { turn.Send("account:b", "subtract", 1) }),
+			"type":   effect(func(turn *turn) { turn.Send("other:d", "add", 1) }),
+		})
+		f.expect(0, "account:a", "run", "method")
+		f.equal(accounts.run.Tell(f.Context(), f.Client(), "c", "type"), nil)
+		defer func() {
+			failure := fmt.Sprint(recover())
+			for _, want := range []string{`account:a sends "subtract" to account:b`, `account:c sends "add" to other:d`} {
+				if !strings.Contains(failure, want) {
+					f.Errorf("%s lacks %s", failure, want)
+				}
+			}
+		}()
+		f.Advance(time.Millisecond)
+	}
+	t.Run("InProcess", func(t *testing.T) { scenario(fixture{t, troupetest.InProcess(fatalPanics{t})}) })
+	t.Run("Node", func(t *testing.T) {
+		needNode(t)
+		scenario(fixture{t, troupetest.StartNode(fatalPanics{t})})
 	})
 }

@@ -17,7 +17,7 @@ import unittest
 from unittest import mock
 
 import troupe
-from troupe.testing import LocalKit, Node, NodeKit, Sent
+from troupe.testing import LocalKit, Node, NodeKit, Sent, UnhandledMessageError
 from troupe.testing._cron import next_tick
 
 CRON_CASES = pathlib.Path(__file__).absolute().parent.parent.parent / "conformance/cron_cases.json"
@@ -134,6 +134,29 @@ class Scenarios:
         self.assertEqual((self.kit.state("box:d"), self.kit.ask("cell:c", "get")), ({"n": 3}, 4))
         self.assertEqual([each.kind for each in self.kit.sent("box:a")], ["send", "send", "tell", "tell"])
         self.assertEqual(self.kit.sent("box:b"), [Sent("box:b", "tell", "cell:c", "note", 2)])
+
+    def test_a_message_that_no_worker_can_handle_is_reported_once(self):
+        with self.assertRaisesRegex(UnhandledMessageError, "box:a sends 'subtract' to box:b, .* method"):
+            self.do(lambda ctx: ctx.send("box:b", "subtract"))
+        with self.assertRaisesRegex(UnhandledMessageError, "^[^\n]*box:c sends 'add' to none:d, .* type$"):
+            self.kit.tell("box:c", "do", self.turn(lambda ctx: ctx.send("none:d", "add", 1)))
+        self.assertEqual(self.kit.ask("box:b", "add", 1), 1)
+
+    def test_a_built_in_type_cannot_be_declared(self):
+        worker = troupe.Worker()
+        worker.actor("counter", state={})(type("Counter", (), {"get": lambda self, ctx: 0}))
+        self.assertRaises(troupe.FailedPreconditionError, self.kit.host, worker)
+
+    def test_a_duration_is_seconds_or_a_timedelta(self):
+        began, step = self.kit.now, datetime.timedelta(milliseconds=50)
+        self.kit.advance(step)
+        self.assertGreaterEqual(self.kit.now, began + step)
+        self.assertRaises(TimeoutError, self.kit.advance_until, lambda: False, step)
+        for bad in ("1", None, -step):
+            self.assertRaisesRegex(troupe.InvalidArgumentError, "seconds or a timedelta", self.kit.advance, bad)
+            self.assertRaisesRegex(troupe.InvalidArgumentError, "seconds or a timedelta", self.level, timeout=bad)
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "total_seconds"):
+            self.do(lambda ctx: ctx.remind("r", "get", every=step))
 
     def test_effects_beyond_a_limit_fail_their_turn(self):
         def times(count, effect):
@@ -376,11 +399,16 @@ class LocalTest(Scenarios, unittest.TestCase):
         self.assertEqual(self.events[2:], [0, 2])
 
     def test_a_message_for_a_missing_method_waits_for_an_hour(self):
-        self.do(lambda ctx: ctx.send("box:b", "subtract"))
+        self.assertRaises(UnhandledMessageError, self.do, lambda ctx: ctx.send("box:b", "subtract"))
         self.kit.advance(3599)
         self.assertEqual(self.kit.dead_letters("box:b"), [])
         self.kit.advance(1)
         self.assertIn("subtract", self.kit.dead_letters("box:b")[0].error)
+
+    def test_an_unhandled_message_is_reported_before_it_becomes_a_dead_letter(self):
+        index = self.turn(lambda ctx: ctx.send("box:b", "subtract"))
+        self.do(lambda ctx: ctx.remind("r", "do", index, after=60))
+        self.assertRaises(UnhandledMessageError, self.kit.advance, datetime.timedelta(days=1))
 
     def test_endless_messages_end_in_a_timeout(self):
         with LocalKit(self.worker(), timeout=0.3) as kit, self.assertRaisesRegex(TimeoutError, "circle"):

@@ -18,7 +18,6 @@ import unittest
 from unittest import mock
 
 import grpc
-
 import troupe
 from troupe._connection import Connection
 from troupe._proto import (
@@ -242,6 +241,20 @@ class BatchTest(ScriptedNode):
     async def test_a_shard_that_has_not_answered_is_asked_again_under_the_same_id(self):
         self.assertEqual(await self.write("OK DEADLINE_EXCEEDED", "UNAVAILABLE OK"), [7, 7])
         self.assertEqual(self.requests[0], self.requests[1])
+
+    async def test_an_empty_batch_makes_no_call(self):
+        for call in (self.client.batch_get, self.client.batch_write, self.client.get_many):
+            self.assertEqual(await call([]), [])
+
+    async def test_an_invalid_part_of_a_batch_is_named_by_its_index(self):
+        for key in ("", "k" * 4097, 1):
+            for call in (self.client.batch_get, self.client.get_many):
+                with self.assertRaisesRegex(troupe.InvalidArgumentError, r"keys\[1\]"):
+                    await call(["k" * 4096, key])
+        large, twice = troupe.Put("k", bytes((1 << 20) + 1)), troupe.Delete("k", if_exists=True, if_version=1)
+        for write in (troupe.Delete(""), large, twice):
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, r"writes\[1\]"):
+                await self.client.batch_write([troupe.Put("k", bytes(1 << 20)), write])
 
     async def test_each_write_has_its_own_error(self):
         self.assertEqual(await self.write("OUT_OF_RANGE ABORTED"), [troupe.OutOfRangeError, troupe.AbortedError])

@@ -22,6 +22,9 @@ BATCH_GET = Rpc("/troupe.kv.v1.KvService/BatchGet", kv_pb2.BatchGetResponse)
 _BATCH_WRITE = Rpc("/troupe.kv.v1.KvService/BatchWrite", kv_pb2.BatchWriteResponse, Retry.WRITE)
 _DELETE_RANGE = Rpc("/troupe.kv.v1.KvService/DeleteRange", kv_pb2.DeleteRangeResponse, Retry.WRITE)
 
+_MAX_KEY_BYTES = 4096
+_MAX_VALUE_BYTES = 1 << 20
+
 
 @dataclasses.dataclass(frozen=True)
 class Put:
@@ -58,10 +61,20 @@ def to_condition(exists: bool | None, version: int | None, value: Data | None) -
     return None if version is None else kv_pb2.Condition(version=version)
 
 
+def batch_key(key: Data, field: str) -> bytes:
+    """A node would refuse the whole batch without saying which key is invalid."""
+    encoded = to_bytes(key, field)
+    if not 1 <= len(encoded) <= _MAX_KEY_BYTES:
+        raise InvalidArgumentError(f"{field} has {len(encoded)} bytes; a key has 1 to {_MAX_KEY_BYTES}")
+    return encoded
+
+
 async def get_each(
     connection: Connection, keys: list[bytes], timeout: float | None
 ) -> list[kv_pb2.KeyResult | TroupeError]:
     deadline = time.monotonic() + connection.budget(timeout)
+    if not keys:
+        return []
     response = await connection.call(BATCH_GET, kv_pb2.BatchGetRequest(keys=keys), timeout)
     results: list[kv_pb2.KeyResult | TroupeError] = list(response.results)
     # A response has room for 2 MiB, and so for at least one value.
@@ -84,10 +97,15 @@ async def get_each(
 def _write(write: Put | Delete, field: str) -> kv_pb2.BatchWriteRequest.Write:
     if not isinstance(write, Put | Delete):
         raise BadValueError(f"{field} must be a troupe.Put or troupe.Delete, not {type(write).__name__}")
-    condition = to_condition(write.if_exists, write.if_version, write.if_value)
-    wire = kv_pb2.BatchWriteRequest.Write(key=to_bytes(write.key, f"{field}.key"), condition=condition)
+    try:
+        condition = to_condition(write.if_exists, write.if_version, write.if_value)
+    except InvalidArgumentError as error:
+        raise BadValueError(f"{field}: {error}") from None
+    wire = kv_pb2.BatchWriteRequest.Write(key=batch_key(write.key, f"{field}.key"), condition=condition)
     if isinstance(write, Put):
         wire.value, wire.ttl_ms = to_bytes(write.value, f"{field}.value"), to_millis(write.ttl, f"{field}.ttl")
+        if (size := len(wire.value)) > _MAX_VALUE_BYTES:
+            raise InvalidArgumentError(f"{field}.value has {size} bytes; at most {_MAX_VALUE_BYTES} are allowed")
     return wire
 
 
@@ -98,6 +116,8 @@ async def write_each(
     request = kv_pb2.BatchWriteRequest(
         writes=[_write(each, f"writes[{i}]") for i, each in enumerate(writes)], not_atomic=True
     )
+    if not request.writes:
+        return []
     results: dict[int, int | TroupeError] = {}
 
     def collect(response: kv_pb2.BatchWriteResponse) -> Failure | None:

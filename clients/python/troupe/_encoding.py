@@ -1,5 +1,6 @@
 """Conversions between values and the fields of requests. A value reads back as it was written, or is refused."""
 
+import datetime
 import json
 import math
 from typing import Any
@@ -133,6 +134,8 @@ def to_millis(seconds: float | None, field: str = "a duration", most: float = 1e
     """Rounds up, because 0 means "never" or "the default" in requests."""
     if seconds is None:
         return 0
+    if isinstance(seconds, datetime.timedelta):
+        raise BadValueError(f"{field} must be a number of seconds, not a timedelta; use its total_seconds()")
     if not 0 < seconds <= most:
         limit = f" up to {most:,.0f}" if most < 1e15 else ""
         raise InvalidArgumentError(f"{field} must be a positive number of seconds{limit}, not {seconds}")

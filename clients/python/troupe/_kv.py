@@ -5,7 +5,7 @@ import dataclasses
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Literal
 
-from ._batches import BATCH_GET, Delete, Put, delete_range, get_each, to_condition, write_each
+from ._batches import BATCH_GET, Delete, Put, batch_key, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
 from ._encoding import Data, to_bytes, to_millis
 from ._proto import coordination_pb2, kv_pb2
@@ -106,7 +106,7 @@ def _check_echo(asked: object, echoed: object, feature: str) -> None:
 def _keys(keys: Iterable[Data]) -> list[bytes]:
     if isinstance(keys, str | bytes):
         raise InvalidArgumentError("keys must be a list of keys; use get() for one")
-    return [to_bytes(key, "key") for key in keys]
+    return [batch_key(key, f"keys[{i}]") for i, key in enumerate(keys)]
 
 
 class KeyValue:
@@ -124,8 +124,10 @@ class KeyValue:
             return None
 
     async def get_many(self, keys: Iterable[Data], *, timeout: float | None = None) -> list[Entry | None]:
-        """Reads 1 to 1,000 keys at one point in time. Returns an entry or None for each, in their order."""
+        """Reads up to 1,000 keys at one point in time. Returns an entry or None for each, in their order."""
         request = kv_pb2.BatchGetRequest(keys=_keys(keys), atomic=True)
+        if not request.keys:
+            return []
         response = await self._connection.call(BATCH_GET, request, timeout)
         _check_echo(request.atomic, response.atomic, "atomic reads")
         results = zip(request.keys, response.results, strict=True)
@@ -134,7 +136,7 @@ class KeyValue:
     async def batch_get(
         self, keys: Iterable[Data], *, timeout: float | None = None
     ) -> list[Entry | TroupeError | None]:
-        """Reads 1 to 1,000 keys of any size, each by itself. Returns an entry, None or an error for each."""
+        """Reads up to 1,000 keys of any size, each by itself. Returns an entry, None or an error for each."""
         wanted = _keys(keys)
         return [
             result if isinstance(result, TroupeError) else _entry(key, result) if result.exists else None
@@ -144,7 +146,7 @@ class KeyValue:
     async def batch_write(
         self, writes: Iterable[Put | Delete], *, timeout: float | None = None
     ) -> list[int | TroupeError]:
-        """Applies 1 to 1,000 writes with up to 2 MiB, each by itself. Raises only if the whole batch has failed.
+        """Applies up to 1,000 writes with up to 2 MiB, each by itself. Raises only if the whole batch has failed.
 
         Returns for each the key's new version, 0 after a Delete, or an error.
         """

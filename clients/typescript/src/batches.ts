@@ -2,7 +2,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
-import { type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
+import { batchKey, type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
 import { codeOf, ConditionFailedError, hasCode, invalid, TroupeError, UnknownOutcomeError } from "./errors.js";
 import type { BatchWriteRequest_WriteSchema, BatchWriteResponse } from "./gen/troupe/kv/v1/kv_pb.js";
 import { type BatchWriteResponse_Outcome, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
@@ -26,6 +26,7 @@ export interface DeletePrefixOptions extends CallOptions {
 
 const rpc = KvService.method;
 const PARALLEL_GETS = 4;
+const MAX_VALUE_BYTES = 1 << 20;
 // After these codes, a write was not made.
 const REFUSED = ["UNAVAILABLE", "RESOURCE_EXHAUSTED"];
 const UNANSWERED = ["DEADLINE_EXCEEDED", "UNKNOWN", "CANCELLED"];
@@ -38,6 +39,7 @@ export async function batchGet(
   options: CallOptions,
 ): Promise<BatchGetResult[]> {
   const keys = encodeKeys(given);
+  if (keys.length === 0) return [];
   const next = caller.withinDeadline(options);
   const found = (await caller.call(rpc.batchGet, { keys }, options)).results;
   const results = keys.map((key, i): BatchGetResult => {
@@ -60,18 +62,20 @@ export async function batchGet(
 }
 
 function encodeWrite(write: BatchWrite, i: number): MessageInitShape<typeof BatchWriteRequest_WriteSchema> {
-  const target = { key: bytes(`writes[${i}].key`, write.key), condition: encodeCondition(write.if) };
+  const field = `writes[${i}]`;
+  const target = { key: batchKey(`${field}.key`, write.key), condition: encodeCondition(write.if, `${field}.if`) };
   switch (write.op) {
     case "delete":
       return target;
-    case "put":
-      return {
-        ...target,
-        value: bytes(`writes[${i}].value`, write.value),
-        ttlMs: uint64(`writes[${i}].ttlMs`, write.ttlMs),
-      };
+    case "put": {
+      const value = bytes(`${field}.value`, write.value);
+      if (value.length > MAX_VALUE_BYTES) {
+        invalid(`${field}.value has ${value.length} bytes; at most ${MAX_VALUE_BYTES} are allowed`);
+      }
+      return { ...target, value, ttlMs: uint64(`${field}.ttlMs`, write.ttlMs) };
+    }
     default:
-      invalid(`writes[${i}].op must be put or delete`);
+      invalid(`${field}.op must be put or delete`);
   }
 }
 
@@ -89,6 +93,7 @@ export async function batchWrite(
   const list: unknown = given;
   if (!Array.isArray(list)) invalid("writes must be an array; use set or delete for one");
   const writes = given.map(encodeWrite);
+  if (writes.length === 0) return [];
   const results: (BatchWriteResult | undefined)[] = writes.map(() => undefined);
   // While a shard has not decided, the whole batch is retried. The other shards recognize its request ID.
   const collect = ({ outcomes }: BatchWriteResponse) => {

@@ -66,20 +66,21 @@ export class Kv {
     }
   }
 
-  /** Reads 1 to 1,000 keys at one point in time. Returns an entry or undefined for each, in their order. */
+  /** Reads up to 1,000 keys at one point in time. Returns an entry or undefined for each, in their order. */
   async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Entry | undefined)[]> {
     const request = { keys: encodeKeys(keys), atomic: true };
+    if (request.keys.length === 0) return [];
     const { results, atomic } = await this.caller.call(rpc.batchGet, request, options);
     if (!atomic) nodeTooOld("atomic reads");
     return request.keys.map((key, i) => (results[i]?.exists ? entryOf(key, results[i]) : undefined));
   }
 
-  /** Reads 1 to 1,000 keys, each by itself and whatever their size. Returns a result for each, in their order. */
+  /** Reads up to 1,000 keys, each by itself and whatever their size. Returns a result for each, in their order. */
   batchGet(keys: readonly Bytes[], options: CallOptions = {}): Promise<BatchGetResult[]> {
     return batchGet(this.caller, keys, options);
   }
 
-  /** Makes 1 to 1,000 writes with up to 2 MiB, each by itself. Returns a result for each, in their order. */
+  /** Makes up to 1,000 writes with up to 2 MiB, each by itself. Returns a result for each, in their order. */
   batchWrite(writes: readonly BatchWrite[], options: CallOptions = {}): Promise<BatchWriteResult[]> {
     return batchWrite(this.caller, writes, options);
   }

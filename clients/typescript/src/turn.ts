@@ -63,6 +63,7 @@ export class Turn implements DurableContext<unknown> {
   resetTo?: string;
   passivates = false;
   private readonly chain: CallChain;
+  private returned = false;
 
   constructor(
     private readonly type: ActorType,
@@ -113,6 +114,7 @@ export class Turn implements DurableContext<unknown> {
       const argument = this.type.replies?.includes(method) ? outcomeOf(method, fromJson(json)) : fromJson(json);
       return toJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
     } finally {
+      this.returned = true;
       this.chain.actors = [];
     }
   }
@@ -136,6 +138,9 @@ export class Turn implements DurableContext<unknown> {
   }
 
   async ask<Reply>(actor: string, method: string, argument?: unknown, given: AskOptions = {}): Promise<Reply> {
+    if (this.returned) {
+      throw new TroupeError("FAILED_PRECONDITION", "the handler has returned, so its context cannot ask; use a client");
+    }
     const { idempotencyKey, timeoutMs } = given;
     const readOnly = (this.type.durable || this.message.readOnly) && !idempotencyKey;
     // An older node would miss a cycle, and make a change each time that this turn runs.

@@ -97,3 +97,17 @@ test("an old cluster gets no limit that it would ignore", async (t) => {
   const { max_messages, max_age_ms, max_bytes } = current.calls[1]?.message ?? {};
   assert.deepEqual([max_messages, max_age_ms, max_bytes], [undefined, undefined, "0"]);
 });
+
+test("an empty batch makes no call, and neither does one with an invalid part, which is named", async (t) => {
+  const { client, calls } = scripted(t, 3);
+  const { kv } = client;
+  assert.deepEqual([await kv.batchGet([]), await kv.batchWrite([]), await kv.getMany([])], [[], [], []]);
+  for (const key of ["", "k".repeat(4097)]) {
+    await assert.rejects(kv.batchGet(["k".repeat(4096), key]), { code: "INVALID_ARGUMENT", message: /keys\[1\]/ });
+    await assert.rejects(kv.getMany(["k", key]), /keys\[1\]/);
+    await assert.rejects(kv.batchWrite(["k", key].map((key) => ({ op: "delete", key }))), /writes\[1\].key/);
+  }
+  const puts = [0, 1].map((more) => ({ op: "put", key: "k", value: new Uint8Array((1 << 20) + more) }) as const);
+  await assert.rejects(kv.batchWrite(puts), /writes\[1\].value/);
+  assert.deepEqual(calls, []);
+});

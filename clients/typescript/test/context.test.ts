@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test, type TestContext } from "node:test";
 import { format } from "node:util";
 
-import { durableActor, type DurableDefinition, type TroupeError } from "../src/api.js";
+import { durableActor, type DurableContext, type DurableDefinition, type TroupeError } from "../src/api.js";
 import { accepting, connectTo, settle, until } from "./fake-socket.js";
 
 type Definition = Omit<DurableDefinition<{ n: number }, string>, "name" | "state">;
@@ -117,4 +117,23 @@ test("a passivation hook that hangs holds up neither the actor nor the drain", a
     signals.map(({ aborted }) => aborted),
     [true, true],
   );
+});
+
+test("a context cannot ask after its handler has returned or thrown", async (t) => {
+  const asks: (() => Promise<unknown>)[] = [];
+  const { invoke } = await start(t, {
+    methods: { m: (context) => assert.equal(asks.push(() => context.ask("a:2", "m", 1, { timeoutMs: 100 })), 1) },
+  });
+  await invoke(1, "m");
+  await invoke(1, "m");
+  assert.equal(asks.length, 2);
+  for (const ask of asks) await assert.rejects(ask, { code: "FAILED_PRECONDITION", message: /has returned/ });
+});
+
+test("a mock with only some members of a context type-checks with an assertion", () => {
+  const sent: string[] = [];
+  const handler = (context: DurableContext<{ n: number }>) => context.send("a:2", "m", context.state.n);
+  const send = (actor: string, method: string, argument?: unknown) => void sent.push(format(actor, method, argument));
+  handler({ actor: "a:1", state: { n: 1 }, send } as DurableContext<{ n: number }>);
+  assert.deepEqual(sent, ["a:2 m 1"]);
 });

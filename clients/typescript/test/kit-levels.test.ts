@@ -77,6 +77,26 @@ test("in this process, other calls and actors that never rest get a clear error"
   await assert.rejects(kit.settle(), { code: "DEADLINE_EXCEEDED", message: /still busy.*clock:1/ });
 });
 
+test("in this process, a dropped tell is logged, and the clock stops at an unhandled message", async (t) => {
+  const type = durableActor({
+    name: "t",
+    state: () => 0,
+    methods: {
+      start(context) {
+        context.tell("t:2", "missing");
+        context.remind("r", { afterMs: 1000 }, "later");
+      },
+      later: (context) => context.send("t:2", "missing"),
+    },
+  });
+  const logged: string[] = [];
+  const kit = await startInProcess([type], { startMs: 0, log: (message) => logged.push(message) });
+  t.after(() => kit.close());
+  await kit.client.actor("t:1").ask("start");
+  await assert.rejects(kit.advance(86_400_000), /t:1 sends "missing" to t:2/);
+  assert.deepEqual([kit.nowMs, logged], [1000, ['a tell of "missing" from t:1 to t:2 is dropped']]);
+});
+
 test("a node that is missing or fails to start is reported", async (t) => {
   const program = join(temporaryDirectory(t), "node");
   await assert.rejects(startWithNode([clock], { program }), { code: "NOT_FOUND", message: /set TROUPE_NODE/ });

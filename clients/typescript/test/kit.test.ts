@@ -316,3 +316,11 @@ scenario("messages wait for a worker, and a new version migrates the state", asy
   await kit.deploy([d]);
   await assert.rejects(ask("d:1", "get"), { reason: "SUSPENDED" });
 });
+
+scenario("a message that no worker can handle is reported once", async ({ kit, ask }) => {
+  await ask("d:1", "send", { to: "d:2", method: "missing" });
+  await assert.rejects(kit.settle(), { code: "UNIMPLEMENTED", message: /d:1 sends "missing" to d:2, .* method$/ });
+  await kit.client.actor("d:3").tell("send", { to: "nobody:1", method: "add" });
+  await assert.rejects(kit.advance(1), { message: /^[^\n]*d:3 sends "add" to nobody:1, .* actor type$/ });
+  assert.equal(await kit.state("d:2"), undefined);
+});

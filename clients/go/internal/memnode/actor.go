@@ -11,25 +11,27 @@ import (
 
 // The limits of durable/actors/actor_limits.h and host.proto.
 const (
-	maxStateBytes       = 896 << 10
-	maxTurnMessages     = 400
-	maxTurnTells        = 100
-	maxTurnBytes        = 768 << 10
-	maxPayloadBytes     = 1 << 20
-	maxQueuedBytes      = 512 << 10
-	maxContextBytes     = 4 << 10
-	maxQueueMessages    = 1024
-	maxReminders        = 64
-	maxReminderBytes    = 32 << 10
-	maxReminderName     = 100
-	minReminderInterval = 100 * time.Millisecond
-	maxMethodName       = 128
-	maxIDBytes          = 256
-	maxKeyBytes         = 256
-	maxCallDepth        = 16
-	maxStalls           = 600
-	maxWaitForHandler   = time.Hour
-	keyRetention        = 24 * time.Hour
+	maxStateBytes        = 896 << 10
+	maxTurnMessages      = 400
+	maxTurnTells         = 100
+	maxTurnBytes         = 768 << 10
+	maxPayloadBytes      = 1 << 20
+	maxQueuedBytes       = 512 << 10
+	maxContextBytes      = 4 << 10
+	maxQueueMessages     = 1024
+	maxDeadLetters       = 1024
+	deadLettersFullPause = 30 * time.Second
+	maxReminders         = 64
+	maxReminderBytes     = 32 << 10
+	maxReminderName      = 100
+	minReminderInterval  = 100 * time.Millisecond
+	maxMethodName        = 128
+	maxIDBytes           = 256
+	maxKeyBytes          = 256
+	maxCallDepth         = 16
+	maxStalls            = 600
+	maxWaitForHandler    = time.Hour
+	keyRetention         = 24 * time.Hour
 )
 
 var (
@@ -69,6 +71,8 @@ type attempts struct {
 	// Since when no worker can run it.
 	waitingSince time.Time
 	retryAt      time.Time
+	// The error of the last attempt, if that has lacked a method or an actor type.
+	lacks string
 }
 
 type message struct {
@@ -105,6 +109,10 @@ type deadLetter struct {
 	info    *virtualv1.DeadLetterInfo
 }
 
+func isReserved(typeName string) bool {
+	return typeName == "troupe.topic" || typeName == "troupe.state"
+}
+
 func checkName(name string) *failure {
 	typeName, id, _ := strings.Cut(name, ":")
 	if typeNameFormat.MatchString(typeName) && id != "" && len(id) <= maxIDBytes && !controlChars.MatchString(id) {
@@ -124,8 +132,11 @@ func (n *Node) find(name string) (*actor, *failure) {
 		return nil, f
 	}
 	durable, known := n.durable[typeName]
-	if !known || !isVirtual {
-		return nil, refusal(unknownActor, "no worker hosts %.100q: pass its type to Host, and name it TYPE:ID", name)
+	if !isVirtual {
+		return nil, refusal(unknownActor, "there is no actor %.100q: name it TYPE:ID", name)
+	}
+	if !known {
+		return nil, refusal(unknownActor, "no node hosts the actor type %q: pass it to Host", typeName)
 	}
 	a := &actor{
 		name: name, typeName: typeName, durable: durable,

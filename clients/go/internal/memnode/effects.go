@@ -2,7 +2,10 @@ package memnode
 
 import (
 	"cmp"
+	"fmt"
+	"strings"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
@@ -56,6 +59,10 @@ func checkLimit(a *actor, what string, amount, limit int) *failure {
 }
 
 func checkMessage(target, method, json string) *failure {
+	if typeName, _, _ := strings.Cut(target, ":"); isReserved(typeName) {
+		return handlerFailure(codes.PermissionDenied,
+			fmt.Sprintf("%.100q is a durable topic or a state pool; use the service for those", target))
+	}
 	if method == "" || len(method) > maxMethodName {
 		return refusal(malformed, "a method's name has 1 to %d bytes", maxMethodName)
 	}
@@ -104,9 +111,12 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 	}
 	for _, s := range outcome.Tells {
 		n.sent = append(n.sent, Sent{From: a.name, Send: s, IsTell: true})
-		// A tell that cannot be delivered is dropped.
-		if target, f := n.find(s.Actor); f == nil {
-			_ = n.admitTell(target, messageFor(s))
+		target, f := n.find(s.Actor)
+		if f == nil {
+			f = n.admitTell(target, messageFor(s))
+		}
+		if f != nil {
+			n.logger.Warn("a tell is dropped", "from", a.name, "to", s.Actor, "method", s.Method, "error", f.text)
 		}
 	}
 	if outcome.Passivate {

@@ -8,6 +8,7 @@ package memnode
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -23,8 +24,9 @@ import (
 
 // Node is safe for concurrent use.
 type Node struct {
-	mutex sync.Mutex
-	now   time.Time
+	logger *slog.Logger
+	mutex  sync.Mutex
+	now    time.Time
 	// Whether each type is durable. A type stays when its workers leave.
 	durable map[string]bool
 	workers []*worker
@@ -50,9 +52,10 @@ type Sent struct {
 }
 
 // New makes a node whose clock shows this time.
-func New(now time.Time) *Node {
+func New(now time.Time, logger *slog.Logger) *Node {
 	return &Node{
-		now: now, durable: map[string]bool{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
+		now: now, logger: logger,
+		durable: map[string]bool{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
 	}
 }
 
@@ -112,6 +115,19 @@ func (n *Node) Sent() (sent []Sent) {
 	return sent
 }
 
+// Waits gives the error of each inbox that waits for a method or an actor type.
+func (n *Node) Waits() map[string]string {
+	waits := map[string]string{}
+	n.update(func() {
+		for name, a := range n.actors {
+			if a.front.lacks != "" {
+				waits[name] = a.front.lacks
+			}
+		}
+	})
+	return waits
+}
+
 // Settle waits until no turn runs. Then none can, until a call arrives or the clock moves.
 func (n *Node) Settle(timeout time.Duration) error {
 	var idle chan struct{}
@@ -136,11 +152,11 @@ func (n *Node) Settle(timeout time.Duration) error {
 	return fmt.Errorf("handlers are still running after %v: %q", timeout, busy)
 }
 
-// Advance moves the clock from one due time to the next, and settles at each within the timeout.
-func (n *Node) Advance(by, timeout time.Duration) error {
+// Advance moves the clock from one due time to the next, and calls settle at each.
+func (n *Node) Advance(by time.Duration, settle func() error) error {
 	end := n.Now().Add(by)
 	for arrived := false; ; {
-		if err := n.Settle(timeout); err != nil || arrived {
+		if err := settle(); err != nil || arrived {
 			return err
 		}
 		n.update(func() {

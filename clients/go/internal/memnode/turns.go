@@ -139,6 +139,9 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 // fail ends a call, or decides when a queued message is tried again.
 func (n *Node) fail(t *turn, f *failure, retryAfter time.Duration) {
 	a := t.actor
+	if a.isFront(t.message) {
+		a.front.lacks = ""
+	}
 	switch front := &a.front; {
 	case !a.isFront(t.message):
 		n.finishCall(t, result{failure: f})
@@ -148,7 +151,7 @@ func (n *Node) fail(t *turn, f *failure, retryAfter time.Duration) {
 		if front.stalls++; front.stalls >= maxStalls {
 			n.giveUp(a, f)
 		} else {
-			front.retryAt = n.now.Add(time.Second)
+			front.retryAt, front.lacks = n.now.Add(time.Second), f.text
 		}
 	case t.message.replyMethod != "" && !f.transient():
 		n.giveUp(a, f)
@@ -194,6 +197,9 @@ func (n *Node) awaitWorker(a *actor, f *failure) {
 		n.countFailure(a, f, nil) // The sender of a request can do better than wait.
 		return
 	}
+	if f.reason == unknownMessage {
+		front.lacks = f.text
+	}
 	if front.waitingSince.IsZero() {
 		front.waitingSince = n.now
 	}
@@ -206,6 +212,10 @@ func (n *Node) awaitWorker(a *actor, f *failure) {
 
 func (n *Node) giveUp(a *actor, f *failure) {
 	if m := a.inbox[0]; m.replyMethod == "" {
+		if len(a.deadLetters) >= maxDeadLetters {
+			a.front.retryAt = n.now.Add(deadLettersFullPause)
+			return
+		}
 		a.deadLetters = append(a.deadLetters, deadLetter{m, &virtualv1.DeadLetterInfo{
 			Number: m.sequence, Actor: a.name, Message: &virtualv1.StoredPayload{Type: m.method, Json: m.json},
 			Sender: m.sender, Reminder: m.reminder, Error: f.text, FailedMs: n.now.UnixMilli(),

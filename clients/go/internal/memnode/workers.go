@@ -83,6 +83,9 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 		case len(t.Methods) == 0 || len(t.Methods) > 256 || slices.ContainsFunc(t.Methods, badName):
 			return status.Errorf(codes.InvalidArgument,
 				"the actor type %s needs 1 to 256 methods, with names of 1 to %d bytes", t.Name, maxMethodName)
+		case t.Name == "counter" || isReserved(t.Name):
+			return status.Errorf(codes.FailedPrecondition,
+				"the actor type %s is built into the node: choose another name", t.Name)
 		case w.types[t.Name] != nil:
 			return status.Errorf(codes.InvalidArgument, "the actor type %s is declared twice", t.Name)
 		case known && durable != t.Durable:
@@ -97,7 +100,7 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 	n.workers = append(n.workers, w)
 	for _, a := range n.sortedActors() {
 		if !a.front.waitingSince.IsZero() {
-			a.front.waitingSince, a.front.retryAt = time.Time{}, time.Time{}
+			a.front.waitingSince, a.front.retryAt, a.front.lacks = time.Time{}, time.Time{}, ""
 			n.wake(a)
 		}
 	}

@@ -3,9 +3,9 @@
 With pytest, the fixtures `troupe_local`, `troupe_node` and `troupe_kit` (each in turn) give a kit without workers.
 """
 
-from ._kit import DeadLetter, Kit, Reminder, Sent
+from ._kit import DeadLetter, Kit, Reminder, Sent, UnhandledMessageError
 from ._local import LocalKit
 from ._node import Node
 from ._remote import NodeKit
 
-__all__ = ["DeadLetter", "Kit", "LocalKit", "Node", "NodeKit", "Reminder", "Sent"]
+__all__ = ["DeadLetter", "Kit", "LocalKit", "Node", "NodeKit", "Reminder", "Sent", "UnhandledMessageError"]

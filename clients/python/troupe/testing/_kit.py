@@ -4,7 +4,6 @@ import asyncio
 import dataclasses
 import datetime
 import json
-import math
 from collections.abc import Callable, Coroutine
 from typing import Any, Literal, Protocol, Self, TypeVar
 
@@ -13,8 +12,26 @@ from .._loop import run
 from .._proto import actor_pb2, host_pb2
 from .._worker import ActorType, Worker
 from ..errors import ClosedError, InvalidArgumentError, TroupeError
+from ._durations import Duration, to_seconds
 
 R = TypeVar("R")
+
+
+class UnhandledMessageError(AssertionError):
+    """An inbox waits for a method or an actor type that no worker has. A kit raises it once for such a wait."""
+
+
+@dataclasses.dataclass(frozen=True)
+class Unhandled:
+    # Whose inbox waits.
+    actor: str
+    # The message and its sender, or else the inbox's error.
+    cause: str
+
+    @classmethod
+    def of(cls, actor: str, sender: str, target: str, method: str) -> Self:
+        lacking = "method" if actor == target else "actor type"
+        return cls(actor, f"{sender} sends {method!r} to {target}, but no worker has that {lacking}")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -80,6 +97,9 @@ class Runtime(Protocol):
     async def settle(self) -> None:
         """Returns when no handler runs, and no message can be handled before some time has passed."""
 
+    def unhandled(self) -> list[Unhandled]:
+        """As of the last `settle`."""
+
     async def step(self, until: int) -> None:
         """Lets the time pass until the next thing may happen, or `until`."""
 
@@ -101,7 +121,8 @@ class Kit:
     """Runs the actors of some workers for a test. Its methods block, and actors are named "type:id".
 
     A call returns once all that it has caused is done, except what waits for a time. If that takes more than
-    `timeout` seconds of real time, it raises TimeoutError.
+    `timeout` seconds of real time, it raises TimeoutError. If a message waits for a method or an actor type that no
+    worker has, it raises UnhandledMessageError.
     """
 
     def __init__(self, runtime: Runtime, workers: tuple[Worker, ...], timeout: float) -> None:
@@ -109,6 +130,7 @@ class Kit:
         self._timeout = timeout
         self._types: dict[str, ActorType] = {}
         self._closed = False
+        self._reported: list[Unhandled] = []
         try:
             self.host(*workers)
         except BaseException:
@@ -131,8 +153,9 @@ class Kit:
         names = [name for worker in workers for name in worker._types]
         if twice := [name for name in names if names.count(name) > 1]:
             raise InvalidArgumentError(f"two workers declare the actor type {twice[0]!r}; a kit takes only one")
-        self._settled(self._runtime.host(list(workers)))
+        self._run(self._runtime.host(list(workers)))
         self._types.update(each for worker in workers for each in worker._types.items())
+        self._run(self._settle())
 
     def ask(
         self, actor: str, method: str, argument: Any = ..., *, idempotency_key: str = "", reply_type: Any = Any
@@ -149,25 +172,26 @@ class Kit:
     def now(self) -> datetime.datetime:
         return to_time(self._runtime.now())
 
-    def advance(self, seconds: float) -> None:
+    def advance(self, seconds: Duration) -> None:
         """Lets this time pass, and with it reminders, retries and idle timeouts, in order. On a node, it waits."""
 
         async def advance() -> None:
             while self._runtime.now() < end:
                 await self._runtime.step(end)
-                await self._runtime.settle()
+                await self._settle()
 
-        end = self._after(seconds)
+        end = self._after(to_seconds(seconds, "the time to advance"))
         self._settled(advance())
 
-    def advance_until(self, condition: Callable[[], R], within: float = 30.0) -> R:
+    def advance_until(self, condition: Callable[[], R], within: Duration = 30.0) -> R:
         """Lets time pass until `condition()` is true, and returns that. Raises TimeoutError after `within` seconds."""
+        within = to_seconds(within, "within")
         end = self._after(within)
         while not (result := condition()):
             if self._runtime.now() >= end:
                 raise TimeoutError(f"the condition is still false after {within:g} s")
             self._settled(self._runtime.step(end))
-        self._run(self._runtime.settle())
+        self._run(self._settle())
         return result
 
     def state(self, actor: str) -> Any:
@@ -194,18 +218,22 @@ class Kit:
         return self._settled(self._runtime.replay(actor))
 
     def _after(self, seconds: float) -> int:
-        if not 0 <= seconds < math.inf:
-            raise InvalidArgumentError(f"the time must be a finite number of seconds that is not negative: {seconds}")
         return self._runtime.now() + round(seconds * 1000)
+
+    async def _settle(self) -> None:
+        await self._runtime.settle()
+        reported, self._reported = self._reported, self._runtime.unhandled()
+        if new := [each for each in self._reported if each not in reported]:
+            raise UnhandledMessageError("\n".join(f"the inbox of {each.actor} waits: {each.cause}" for each in new))
 
     def _settled(self, work: Coroutine[Any, Any, R]) -> R:
         async def settled() -> R:
             try:
                 result = await work
             except TroupeError:
-                await self._runtime.settle()
+                await self._settle()
                 raise
-            await self._runtime.settle()
+            await self._settle()
             return result
 
         try:

@@ -16,7 +16,8 @@ from .._streams import log
 from .._worker import Worker
 from ..errors import Code, TroupeError, UnknownOutcomeError, error_for
 from . import _rules
-from ._kit import DeadLetter, Kit, Reminder, Sent, parse, sent_by, to_time, type_of
+from ._durations import Duration, to_seconds
+from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, to_time, type_of
 from ._link import Link
 from ._rules import refusal
 from ._stored import Message, Receipt, Result, StoredActor
@@ -38,8 +39,9 @@ class LocalKit(Kit):
         self,
         *workers: Worker,
         start: datetime.datetime = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC),
-        timeout: float = 30.0,
+        timeout: Duration = 30.0,
     ) -> None:
+        timeout = to_seconds(timeout, "timeout")
         super().__init__(_LocalRuntime(round(start.timestamp() * 1000), timeout), workers, timeout)
 
 
@@ -122,6 +124,9 @@ class _LocalRuntime:
             if (actor := self._next_ready()) is None:
                 return
             await asyncio.shield(self._start(self._handle_queued(actor)))
+
+    def unhandled(self) -> list[Unhandled]:
+        return [found for actor in self._queued.values() if actor.inbox and (found := actor.inbox[0].unhandled)]
 
     async def step(self, until: int) -> None:
         self._now = max(self._now, int(min([until, *(each.next_timer() for each in self._actors.values())])))
@@ -273,12 +278,21 @@ class _LocalRuntime:
     def _is_retried(self, actor: StoredActor, message: Message, result: Result) -> bool:
         if not result.error or not actor.durable:
             return False
+        message.unhandled = None
+        if result.error.reason == "UNKNOWN_MESSAGE" and not message.request:
+            turn = message.turn
+            sender = turn.sender or (f"the reminder {turn.reminder!r}" if turn.reminder else "a client")
+            message.unhandled = Unhandled.of(actor.name, sender, actor.name, turn.method)
+        elif result.error.reason == "UNKNOWN_ACTOR" and result.sends:
+            send = next(each for each in result.sends if type_of(each.actor) not in self._durable)
+            message.unhandled = Unhandled.of(actor.name, actor.name, send.actor, send.method)
         hosted = self._hosted.get(type_of(actor.name))
         if message.on_failure(result, hosted[0].retry if hosted else pb.RetryPolicy(), self._now):
             return True
         return not message.request and not actor.give_up(message, result.error, self._now)
 
     async def _run(self, actor: StoredActor, turn: pb.Invocation.Turn, reply_is_stored: bool) -> Result:
+        effects = pb.InvocationResult.Turn()
         try:
             self._method(actor, turn)
             declared, link = self._hosted[type_of(actor.name)]
@@ -290,7 +304,7 @@ class _LocalRuntime:
             if actor.durable and reply_is_stored:
                 actor.commit(effects, max(declared.schema_version, 1), self._now)
         except TroupeError as error:
-            return Result(error=error)
+            return Result(error=error, sends=effects.sends)
         self._deliver(actor, effects)
         if effects.passivate:
             self._passivate(actor)

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from typing import Self
 
 from .._fork import Owner
+from ._durations import Duration, to_seconds
 
 
 def _find_program() -> str:
@@ -30,7 +31,8 @@ class Node:
     ends in any way.
     """
 
-    def __init__(self, flags: Sequence[str] = (), *, timeout: float = 30.0) -> None:
+    def __init__(self, flags: Sequence[str] = (), *, timeout: Duration = 30.0) -> None:
+        timeout = to_seconds(timeout, "timeout")
         program = _find_program()
         directory = pathlib.Path(tempfile.mkdtemp(prefix="troupe-test-"))
         command = [program, f"--data-dir={directory / 'data'}", "--shards=1", "--http=off", "--listen=127.0.0.1:0"]

@@ -14,7 +14,8 @@ from .._streams import AsyncService
 from .._sync import Client
 from .._worker import Worker
 from ..errors import InvalidArgumentError, TroupeError
-from ._kit import DeadLetter, Kit, Reminder, Sent, parse, to_time, type_of
+from ._durations import Duration, to_seconds
+from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, to_time, type_of
 from ._node import Node
 from ._traffic import Tap, Traffic
 
@@ -31,12 +32,14 @@ _STEP = 0.025
 class NodeKit(Kit):
     """Runs actors on a Node of its own, which gets `flags`. `client` reaches its keys, locks, topics and pools too."""
 
-    def __init__(self, *workers: Worker, flags: Sequence[str] = (), timeout: float = 30.0) -> None:
+    def __init__(self, *workers: Worker, flags: Sequence[str] = (), timeout: Duration = 30.0) -> None:
+        timeout = to_seconds(timeout, "timeout")
         self.node = Node(flags, timeout=timeout)
         self.client = Client(self.node.endpoint, timeout=timeout)
         super().__init__(_NodeRuntime(self.client.aio._connection), workers, timeout)
 
-    def advance(self, seconds: float) -> None:
+    def advance(self, seconds: Duration) -> None:
+        seconds = to_seconds(seconds, "the time to advance")
         if seconds >= self._timeout:
             raise InvalidArgumentError(
                 f"a node follows the real clock, and {seconds:g} s exceed the kit's timeout; use a LocalKit, or a "
@@ -70,6 +73,7 @@ class _NodeRuntime:
         self._connection = connection
         self._traffic = Traffic()
         self._hosts: list[tuple[Host, AsyncService]] = []
+        self._unhandled: list[Unhandled] = []
 
     def now(self) -> int:
         return int(time.time() * 1000)
@@ -123,8 +127,15 @@ class _NodeRuntime:
                 quiet_passes = 0
                 await asyncio.sleep(_POLL)
         self._traffic.involved = {each.actor for each in described if each.reminders or each.inbox.size}
+        waiting = [each for each in described if each.inbox.size and not each.inbox.failures]
+        self._unhandled = [
+            found for each in waiting if (found := self._traffic.unhandled(each.actor, each.inbox.last_error))
+        ]
         for host, _ in self._hosts:
             await host.passivations.finished()
+
+    def unhandled(self) -> list[Unhandled]:
+        return self._unhandled
 
     async def step(self, until: int) -> None:
         await asyncio.sleep(min(_STEP, (until - self.now()) / 1000))

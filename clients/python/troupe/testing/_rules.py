@@ -18,6 +18,7 @@ MAX_CALL_BYTES = 1 << 20
 MAX_QUEUED_BYTES = 512 << 10
 
 _TYPE = re.compile(r"[A-Za-z0-9_.-]{1,100}")
+_RESERVED_TYPES = ("troupe.topic", "troupe.state")
 _CODES = {
     "UNKNOWN_ACTOR": Code.NOT_FOUND,
     "UNKNOWN_MESSAGE": Code.UNIMPLEMENTED,
@@ -60,6 +61,9 @@ def check_declaration(declared: pb.HostRequest.Type, durable: Mapping[str, bool]
         problem = "a name of 1 to 100 characters from A-Z a-z 0-9 _ . -"
     elif not 1 <= len(declared.methods) <= 256 or any(size(each.name) > 128 for each in declared.methods):
         problem = "1 to 256 methods, with names of up to 128 bytes"
+    elif declared.name in ("counter", *_RESERVED_TYPES):
+        text = f"the actor type {declared.name!r} is built into the node: choose another name"
+        raise error_for(Code.FAILED_PRECONDITION, text)
     elif durable.get(declared.name, declared.durable) != declared.durable:
         raise error_for(Code.FAILED_PRECONDITION, f"the actor type {declared.name!r} has another durability already")
     else:
@@ -89,7 +93,7 @@ def check_turn(declared: pb.HostRequest.Type, turn: pb.InvocationResult.Turn, du
     """For a turn whose handler has succeeded. The SDK has checked which effects the method may have."""
     check_limit("bytes of the reply", size(turn.reply_json), MAX_CALL_BYTES)
     for message in (*turn.sends, *turn.tells):
-        if type_of(message.actor) in ("troupe.topic", "troupe.state"):
+        if type_of(message.actor) in _RESERVED_TYPES:
             raise error_for(Code.PERMISSION_DENIED, f"{message.actor!r} is a topic or a state pool", "APPLICATION")
         if not 1 <= size(message.method) <= 128:
             raise refusal("MALFORMED", "a method's name has 1 to 128 bytes")

@@ -5,12 +5,13 @@ import collections
 import dataclasses
 import json
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from .._proto import host_pb2 as pb
 from ..errors import TroupeError
 from . import _rules
 from ._cron import next_tick
+from ._kit import Unhandled
 
 _MAX_REMINDERS = 64
 _MAX_REMINDER_BYTES = 32 << 10
@@ -26,6 +27,8 @@ class Result:
     reply: str = ""
     error: TroupeError | None = None
     retry_after: int = 0
+    # What a turn that was undone would have sent.
+    sends: Sequence[pb.InvocationResult.Send] = ()
 
 
 @dataclasses.dataclass
@@ -38,6 +41,7 @@ class Message:
     stalls: int = 0
     retry_at: float = 0
     waits_for_worker: bool = False
+    unhandled: Unhandled | None = None
 
     def on_failure(self, result: Result, policy: pb.RetryPolicy, now: int) -> bool:
         """Schedules the next attempt, and returns whether there is one."""
@@ -143,7 +147,7 @@ class StoredActor:
                 del self.reminders[name]
             else:
                 each.due = _next_due(reminder, now)
-            if any(message.turn.reminder == name for message in self.inbox):
+            if name in self.reminders and any(message.turn.reminder == name for message in self.inbox):
                 each.missed += 1
                 continue
             ticks.append(

@@ -8,7 +8,7 @@ from .._host import HostStream
 from .._proto import host_pb2 as pb
 from ..errors import TroupeError
 from . import _rules
-from ._kit import Sent, sent_by, type_of
+from ._kit import Sent, Unhandled, sent_by, type_of
 
 # Nothing reports a tell that is lost.
 _MAX_DELAY = 5.0
@@ -25,6 +25,8 @@ class Traffic:
         # By message ID, since a turn may run again.
         self.sent: dict[str, list[Sent]] = {}
         self.taps: set[Tap] = set()
+        # The sender, target and method of all sends, also of turns that the node has undone.
+        self._sends: dict[tuple[str, str, str], None] = {}
         # The tells that have not arrived: actor, method, argument, and the time until which they are awaited.
         self._tells: list[tuple[str, str, str, float]] = []
 
@@ -45,12 +47,25 @@ class Traffic:
     def forget_tells_to(self, actor: str) -> None:
         self._tells = [each for each in self._tells if each[0] != actor]
 
+    def unhandled(self, actor: str, error: str) -> Unhandled | None:
+        """`error` is that of an inbox which waits without having failed."""
+        no_method, no_type = f"{actor} has no message ", "no node hosts the actor type "
+        if not error.startswith((no_method, no_type)):
+            return None
+        for sender, target, method in self._sends:
+            if (target == actor and error.startswith(f'{no_method}"{method}"')) or (
+                sender == actor and error.startswith(f'{no_type}"{type_of(target)}"')
+            ):
+                return Unhandled.of(actor, sender, target, method)
+        return Unhandled(actor, error)
+
     def on_result(self, actor: str, turn: pb.Invocation.Turn, result: pb.InvocationResult.Turn) -> bool:
         """Returns whether the node will accept the turn."""
         self.forget_tell(actor, turn.method, turn.json)
         self.sent.pop(turn.message_id, None)
         if result.code or not (declared := self.hosted.get(type_of(actor))):
             return False
+        self._sends.update(((actor, each.actor, each.method), None) for each in result.sends)
         with contextlib.suppress(TroupeError):
             _rules.check_turn(declared, result, self.durable)
             _rules.check_turn_size(result, reply_is_stored=declared.durable)

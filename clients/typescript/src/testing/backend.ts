@@ -18,6 +18,8 @@ export interface Backend {
   readonly sent: readonly SentMessage[];
   /** The actors that have something to do now. */
   busyActors(): Promise<string[]>;
+  /** Describes the inboxes that wait for a method or an actor type, as of the last `busyActors`. */
+  unhandled(): string[];
   /** Lets time pass until `untilMs`, or until something is due before that. */
   step(untilMs: number): Promise<void>;
   stop(): Promise<void>;

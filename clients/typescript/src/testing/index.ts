@@ -1,5 +1,6 @@
 // The test kit, `@troupe/client/testing`. It needs Node.
 import type { ActorType } from "../actor-type.js";
+import { settingsOf } from "../client.js";
 import { uint64 } from "../values.js";
 import { type KitOptions, TestKit } from "./kit.js";
 import { MemoryNode } from "./memory-node.js";
@@ -14,7 +15,8 @@ export async function startInProcess(
   types: readonly ActorType[],
   options: KitOptions & { startMs?: number } = {},
 ): Promise<TestKit> {
-  return TestKit.start(new MemoryNode(Number(uint64("startMs", options.startMs ?? Date.now()))), types, options);
+  const startMs = Number(uint64("startMs", options.startMs ?? Date.now()));
+  return TestKit.start(new MemoryNode(startMs, settingsOf(options).log), types, options);
 }
 
 /**

@@ -45,6 +45,7 @@ export class TestKit {
   readonly client: Client;
   private readonly caller: Caller;
   private worker?: Service;
+  private reported: string[] = [];
 
   private constructor(
     private readonly backend: Backend,
@@ -76,7 +77,10 @@ export class TestKit {
     return this.backend.nowMs;
   }
 
-  /** Waits until no handler runs, and no message or reminder is due. A failed message may still wait for its retry. */
+  /**
+   * Waits until no handler runs, and no message or reminder is due. A failed message may still wait for its retry. One
+   * that waits for a method or an actor type that no worker has makes this fail with UNIMPLEMENTED, once.
+   */
   async settle(): Promise<void> {
     const { settleTimeoutMs = SETTLE_MS } = this.options;
     const deadline = performance.now() + settleTimeoutMs;
@@ -85,6 +89,10 @@ export class TestKit {
       const names = busy.slice(0, 10).join(", ");
       throw new TroupeError("DEADLINE_EXCEEDED", `actors are still busy after ${settleTimeoutMs} ms: ${names}`);
     }
+    const unhandled = this.backend.unhandled();
+    const unreported = unhandled.filter((each) => !this.reported.includes(each));
+    this.reported = unhandled;
+    if (unreported.length > 0) throw new TroupeError("UNIMPLEMENTED", unreported.join("\n"));
   }
 
   /** Lets time pass, with the reminders, retries and passivations that fall due. With a node, that is real time. */

@@ -6,11 +6,13 @@ import { fits, Inbox, type Message, type Queued } from "./memory-inbox.js";
 import { changeReminders, type StoredReminder } from "./memory-reminders.js";
 import type { MemoryWorker } from "./memory-worker.js";
 import { checkTurn, type Declarations, methodOf, typeOf } from "./node-rules.js";
+import type { SendLog } from "./unhandled.js";
 
 /** What an actor needs of its node. */
 export interface Surroundings {
   readonly nowMs: number;
   readonly declarations: Declarations;
+  readonly sendLog: SendLog;
   workerOf(type: string): MemoryWorker | undefined;
   /** Called after each turn, with that turn if it has committed. */
   onTurn(actor: MemoryActor, committed?: InvocationResult_Turn): void;
@@ -168,6 +170,7 @@ export class MemoryActor {
         return undefined;
       }
       retryAfterMs = turn.retryAfterMs;
+      node.sendLog.add(name, turn);
       const stored = !declared.readOnly || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
       if (type.durable && stored) this.commit(turn, Number(timeMs));

@@ -16,6 +16,7 @@ import { type Answer, type Ask, MemoryActor, type Surroundings } from "./memory-
 import type { Message } from "./memory-inbox.js";
 import { MemoryWorker } from "./memory-worker.js";
 import { bytesOf, checkDeclarations, checkLimit, LIMITS, methodOf, typeOf } from "./node-rules.js";
+import { SendLog } from "./unhandled.js";
 
 type Route = (request: Uint8Array, options: UnaryOptions) => Promise<Uint8Array>;
 
@@ -37,6 +38,7 @@ const jsonOf = ({ payload }: Call) => (payload.case === "json" ? payload.value :
 export class MemoryNode implements Backend, Transport, Surroundings {
   readonly transport = this;
   readonly sent: SentMessage[] = [];
+  readonly sendLog = new SendLog();
   readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Map<string, MemoryActor>();
   private readonly workers = new Map<string, MemoryWorker>();
@@ -79,11 +81,20 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     }),
   ]);
 
-  constructor(public nowMs: number) {}
+  constructor(
+    public nowMs: number,
+    private readonly log: (message: string, error: unknown) => void,
+  ) {}
 
   async busyActors(): Promise<string[]> {
     await setImmediate();
     return [...this.actors.values()].filter(({ busy }) => busy).map(({ name }) => name);
+  }
+
+  unhandled(): string[] {
+    return [...this.actors.values()].flatMap(({ name, inbox: { status } }) =>
+      status.lacksHandler || status.stalls > 0 ? this.sendLog.explain(name, status.error) : [],
+    );
   }
 
   step(untilMs: number): Promise<void> {
@@ -139,6 +150,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
       } catch (error) {
         // A tell is sent at most once.
         if (!(error instanceof CallFailure)) throw error;
+        this.log(`a tell of "${method}" from ${actor.name} to ${target} is dropped`, error);
       }
     }
     // This turn may also have made space for the messages of others.

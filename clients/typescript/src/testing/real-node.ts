@@ -17,6 +17,7 @@ import { type Backend, sentBy, type SentMessage } from "./backend.js";
 import { CallFailure } from "./call-failure.js";
 import type { NodeProcess } from "./node-process.js";
 import { checkTurn, typeNameOf } from "./node-rules.js";
+import { SendLog } from "./unhandled.js";
 
 /** A tell that no inbox shows yet, or ever. */
 interface Expected {
@@ -45,6 +46,9 @@ export class RealNode implements Backend, Transport {
   private expected: Expected[] = [];
   /** Those that have finished a turn while the others were looked at. */
   private readonly recent = new Set<string>();
+  private readonly sendLog = new SendLog();
+  /** The errors of the inboxes that wait without having failed. */
+  private readonly waits = new Map<string, string>();
 
   constructor(private readonly process: NodeProcess) {
     this.endpoint = process.endpoint;
@@ -65,6 +69,10 @@ export class RealNode implements Backend, Transport {
     busy.push(...[...this.running, ...this.expected].map(({ actor }) => actor), ...this.recent);
     if (busy.length > 0) await setTimeout(POLL_MS);
     return [...new Set(busy)];
+  }
+
+  unhandled(): string[] {
+    return [...this.waits].flatMap(([actor, error]) => this.sendLog.explain(actor, error));
   }
 
   step(untilMs: number): Promise<void> {
@@ -157,6 +165,7 @@ export class RealNode implements Backend, Transport {
 
   private onTurn(actor: string, turn: InvocationResult_Turn): void {
     this.recent.add(actor);
+    this.sendLog.add(actor, turn);
     const messages = sentBy(actor, turn);
     try {
       checkTurn(actor, turn, true, this.declarations);
@@ -189,6 +198,7 @@ export class RealNode implements Backend, Transport {
     for (const actor of [...this.actors].filter((each) => this.isDurable(each))) {
       const described = await this.caller.call(VirtualActorService.method.describeActor, { actor }, {});
       const { inbox, outbox, reminders, host } = described;
+      this.waits.set(actor, inbox?.size && inbox.failures === 0 ? inbox.lastError : "");
       const waiting = (queue: typeof inbox) =>
         queue && queue.size > 0 && queue.failures === 0 && queue.lastError === "";
       const due = waiting(inbox) || reminders.some(({ dueMs }) => dueMs <= this.nowMs);

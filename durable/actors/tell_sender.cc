@@ -30,7 +30,7 @@ void TellSender::Send(const std::string& sender, actor::v1::Call call, TypeStats
     LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << "a tell from " << QuotedExcerpt(sender) << " to "
                                                    << QuotedExcerpt(target) << " failed: " << result.status().message();
   };
-  if ((bytes_in_flight_ += bytes) > kMaxTellBytesInFlight) {
+  if (bytes_in_flight_.fetch_add(bytes) + bytes > kMaxTellBytesInFlight) {
     return done(Undelivered(CallError::OVERLOADED, "this node's actors have too many tells in flight"));
   }
   pb::OwnerCall tell;

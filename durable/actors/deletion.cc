@@ -6,7 +6,8 @@
 namespace troupe::durable {
 namespace {
 
-absl::Status DeletedError(const std::string& actor) {
+absl::Status DeletedError(const std::string& actor, bool at_host = false) {
+  if (at_host) return ApplicationFailure(absl::AbortedError(actor + " was deleted, which cancelled the turn"));
   return WithDelivery(ApplicationFailure(absl::AbortedError(actor + " was deleted")), CallError::NOT_DELIVERED);
 }
 
@@ -17,7 +18,7 @@ std::optional<CallResult> Deletion::Accept(const pb::OwnerCall& call, const Acto
   if (!receipt.is_new()) return std::move(receipt.result);
   if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
   pb::TurnOutcome outcome;
-  outcome.mutable_reply()->set_json(HoldsData(record_.head()) ? "true" : "false");
+  outcome.mutable_reply()->set_json(HoldsData(record_.head()) || !calls_.asks().empty() ? "true" : "false");
   StoreReceipt(record_, call, outcome, now);
   Begin();
   return std::nullopt;
@@ -26,7 +27,9 @@ std::optional<CallResult> Deletion::Accept(const pb::OwnerCall& call, const Acto
 void Deletion::Begin() {
   begun_ = true;
   turns_.Reset();
-  while (!calls_.asks().empty()) calls_.Fail(calls_.asks().begin(), DeletedError(record_.name()));
+  for (auto ask = calls_.asks().begin(); ask != calls_.asks().end();) {
+    ask = calls_.Fail(ask, DeletedError(record_.name(), ask->at_host));
+  }
   record_.ClearSuspension();
   pb::ActorHead& head = record_.mutable_head();
   head.set_deleting(true);

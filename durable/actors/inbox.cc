@@ -28,6 +28,11 @@ bool IsFinalError(const absl::Status& error) {
   return reason == CallError::MALFORMED || reason == CallError::TOO_LARGE;
 }
 
+std::string DeadLettersFullText() {
+  return absl::StrCat(kMaxDeadLetters,
+                      " dead letters block the inbox; replay or discard them. Its first message's error: ");
+}
+
 absl::Status DamagedRow(const std::string& actor, const char* what) {
   return Undelivered(CallError::SUSPENDED, absl::StrCat(actor, " has ", what, " that cannot be parsed"));
 }
@@ -117,6 +122,10 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
   }
   record_.Delete(key);
   record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
+  if (queue_.status().error().starts_with(DeadLettersFullText())) {
+    queue_.mutable_status().clear_error();
+    queue_.mutable_status().clear_retry_ms();
+  }
   return actor::v1::Reply();
 }
 
@@ -225,8 +234,7 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
     if (record_.head().dead_letters() >= kMaxDeadLetters) {
       // Asks pass an inbox only while it is failing.
       queue_.mutable_status().set_failures(std::max(queue_.status().failures(), kMaxTurnAttempts));
-      const std::string full = absl::StrCat(kMaxDeadLetters, " dead letters block the inbox; replay or discard them: ");
-      return Pause(absl::ResourceExhaustedError(full + CauseOf(error)), kDeadLettersFullPause, now);
+      return Pause(absl::ResourceExhaustedError(DeadLettersFullText() + CauseOf(error)), kDeadLettersFullPause, now);
     }
     pb::QueuedMessage letter = queue_.front();
     letter.set_error(CauseOf(error));

@@ -69,6 +69,24 @@ absl::Status CheckCallers(const pb::OwnerCall& ask) {
                                                          absl::StrJoin(ask.callers(), " -> "), " -> ", actor));
 }
 
+// For a client's tell that no host has checked. A declaration lists the methods of a type's last worker.
+absl::Status CheckDeclaredMethod(const HostDirectory& hosts, const pb::OwnerCall& tell) {
+  const actor::v1::Call& call = tell.call();
+  const std::string_view type = TypeOfActor(call.actor());
+  if (!tell.sender().empty() || !hosts.catalog().RunsInWorkers(type) || !hosts.NodesOf(type).empty()) {
+    return absl::OkStatus();
+  }
+  const TypeCatalog::Declarations declarations = hosts.catalog().All();
+  const auto declared = declarations.find(type);
+  if (declared == declarations.end()) return absl::OkStatus();
+  const auto& methods = declared->second.messages();
+  if (std::ranges::count(methods, call.message(), &actor::v1::MessageType::name) > 0) return absl::OkStatus();
+  const auto name = [](std::string* out, const auto& method) { out->append(QuotedExcerpt(method.name())); };
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(call.actor(), " has no message ", QuotedExcerpt(call.message()),
+                                  ": its type's last worker accepted ", absl::StrJoin(methods, ", ", name)));
+}
+
 absl::Status CheckVolatileCall(const actor::v1::Call& call) {
   if (call.retry()) {
     return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED,
@@ -312,7 +330,7 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
     return std::make_shared<RoutedCall>(*this, std::move(call), timeout, std::move(done))->Attempt(0);
   }
   // A tell is acknowledged before its turn, so a host checks it now. With none to ask, a durable one is queued if
-  // it can be parsed.
+  // it fits the type's declaration and can be parsed.
   pb::HostQuery query;
   query.set_actor(call.call().actor());
   *query.mutable_check() = PayloadOf(call.call());
@@ -323,8 +341,10 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
     const CallError::Reason reason = ErrorOfCall(checked).reason();
     const bool invalid = reason == CallError::UNKNOWN_MESSAGE || reason == CallError::MALFORMED;
     if (!checked.ok() && (invalid || !call.durable())) return done(rejection(checked));
-    if (const absl::Status parsed = checked.ok() ? checked : CheckJsonPayload(call.call()); !parsed.ok()) {
-      return done(rejection(parsed));
+    if (!checked.ok()) {
+      absl::Status valid = CheckDeclaredMethod(hosts_, call);
+      valid.Update(CheckJsonPayload(call.call()));
+      if (!valid.ok()) return done(rejection(valid));
     }
     std::make_shared<RoutedCall>(*this, std::move(call), deadline - router_.executor().Now(), std::move(done))
         ->Attempt(0);

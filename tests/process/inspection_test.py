@@ -64,7 +64,7 @@ class InspectionTest(node.NodeTest):
         self.assertEqual(n2.http(replay, "POST", Origin="http://example.com")[0], 403)
         for flaw in ("&discrad=true", "&discard=yes", "&all=true", "&number=1"):
             self.assertEqual(n2.http(replay + flaw, "POST")[0], 400, flaw)
-        self.assertEqual(json.loads(n2.http(replay, "POST")[2]), {"count": 1})
+        self.assertEqual(json.loads(n2.http(replay, "POST")[2]), {"count": 1, "next_page_token": "", "skipped": 0})
         self.assertEqual(n2.http(replay, "POST")[0], 404)
         reply = n2.actors.Ask(actor_pb2.Call(actor=name, message="Get"), timeout=node.DEADLINE)
         self.assertEqual(json.loads(reply.json), {"value": str(LARGEST - 2)})

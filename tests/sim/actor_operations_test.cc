@@ -149,6 +149,7 @@ TEST_F(ActorOperationsTest, ATypeWithoutAWorkerOutlivesARestartUntilItIsForgotte
   for (const char* node : {"n1", "n2", "n3"}) {
     via_ = node;
     EXPECT_EQ(Tell(MethodCall("tally:a", "add", "1")), "accepted") << node;
+    EXPECT_EQ(Tell(MethodCall("tally:a", "ad", "1")), "UNKNOWN_MESSAGE NOT_DELIVERED") << node;
   }
   const api::VirtualTypeInfo type = Type("tally");
   EXPECT_TRUE(type.durable());
@@ -365,6 +366,17 @@ TEST_F(ActorOperationsTest, AReplayOfATypeSkipsAnActorWhoseInboxIsFull) {
   EXPECT_EQ(ReplayProbes().ShortDebugString(), "count: 2 skipped: 2");
 }
 
+TEST_F(ActorOperationsTest, AnInboxThatDeadLettersHaveBlockedResumesWithTheirReplay) {
+  world_.broken = true;
+  SendFragile("probe:a", kMaxDeadLetters + 3);
+  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").inbox().error().starts_with("1024 dead letters"); }));
+  world_.broken = false;
+  const uint64_t number = cluster_.DeadLettersOf("probe:a").value().front().sequence();
+  ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, "probe:a", number).ok());
+  cluster_.RunFor(Seconds(1));
+  EXPECT_EQ(Stored("probe:a"), "x,x,x,x");
+}
+
 TEST_F(ActorOperationsTest, ASortedListingSpansTheShardsAndFindsWhatNeedsAttention) {
   std::vector<std::string> names;
   for (char id = 'a'; id <= 'q'; ++id) Act(names.emplace_back(StrCat("probe:%", std::string(1, id))), "append: 'a'");
@@ -456,13 +468,18 @@ TEST_F(ActorOperationsTest, ATurnInFlightDoesNotBringADeletedActorBack) {
     ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return worker.turns > turns; }, Seconds(1)));
     EXPECT_TRUE(Delete("tally:a").value());
     // The short one may have finished first.
-    EXPECT_THAT(Await(running), ::testing::AnyOf("42", "APPLICATION NOT_DELIVERED"));
+    EXPECT_THAT(Await(running), ::testing::AnyOf("42", "APPLICATION DELIVERED"));
     EXPECT_EQ(Call("tally:a", "get"), "0");
     cluster_.RunFor(Seconds(25));
     EXPECT_FALSE(Head("tally:a").has_state());
   }
   EXPECT_EQ(last_error_.code(), StatusCode::kAborted);
   EXPECT_GE(worker.cancelled, 1);
+
+  const Pending<api::Reply> first = Begin(MethodCall("tally:new", "sleep", "20000"));
+  cluster_.RunFor(Seconds(1));
+  EXPECT_TRUE(Delete("tally:new").value()) << "it has nothing stored, but a turn";
+  EXPECT_EQ(Await(first), "APPLICATION DELIVERED");
 }
 
 TEST_F(ActorOperationsTest, ALargeDeletionIsFinishedByTheNextOwner) {

@@ -53,25 +53,18 @@ std::vector<Command> ActorCommands() {
                  {"--from", "N", "events, dead-letters: start at this number", Argument::Kind::kNumber},
                  {"--discard", "", "replay: delete the dead letters instead"},
                  kWatchFlag},
-       .summary = "inspect virtual actors, replay their dead letters, and delete them",
-       .details = "actor list                     print the types, with their workers, backlog and dead letters\n"
-                  "actor list TYPE                print the type's durable actors that have stored data\n"
-                  "actor describe TYPE:ID         print an actor's owner, host, state, queues and reminders\n"
-                  "actor events TYPE:ID           print the journal of an event-sourced actor\n"
-                  "actor dead-letters TYPE:ID     print the messages that it has failed to handle\n"
-                  "actor dead-letters TYPE        print those of all actors of the type\n"
-                  "actor replay TYPE:ID [NUMBER]  move all dead letters, or one, to the end of its inbox\n"
-                  "actor replay TYPE              replay the dead letters of all actors of the type, once each\n"
-                  "actor delete TYPE:ID           remove its state, journal, reminders, inbox and dead letters\n"
-                  "actor forget TYPE              remove a type that has no host and no stored actors from the list\n"
-                  "Only replay activates an actor. A deletion cannot be undone, and the actor's next message starts\n"
-                  "it with a fresh state. The exit code is 1 if the type, actor or dead letter does not exist.\n"
-                  "In the list of types, a + marks a count that may be too low.\n"
-                  "Times are in UTC. Tables shorten data to 200 bytes. Data is shown as not decoded if no live\n"
-                  "host can convert it to JSON. If more entries remain, stderr has the next --after or --from.\n"
-                  "To list the named actors and the nodes' own, use the command actors.",
-       .examples = "actor list counter\nactor describe counter:a\nactor replay counter:a 3 --discard\n"
-                   "actor replay counter\nactor delete counter:a"},
+       .summary = "inspect and delete virtual actors, and replay dead letters",
+       .details = "actor list                       print the types, with their workers, backlog and dead letters\n"
+                  "actor list TYPE                  print the type's durable actors that have stored data\n"
+                  "actor describe TYPE:ID           print an actor's owner, host, state, queues and reminders\n"
+                  "actor events TYPE:ID             print the journal of an event-sourced actor\n"
+                  "actor dead-letters TYPE[:ID]     print the failed messages of a type, or of one actor\n"
+                  "actor replay TYPE[:ID] [NUMBER]  move them all, or one, to the end of their inboxes\n"
+                  "actor delete TYPE:ID             remove its state, journal, reminders, inbox and dead letters\n"
+                  "actor forget TYPE                remove a type that has no host and no actors from the list\n"
+                  "A deletion cannot be undone. Exits with 1 if the type, actor or dead letter does not exist.\n"
+                  "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
+       .examples = "actor describe counter:a\nactor replay counter:a 3 --discard"},
   };
 }
 

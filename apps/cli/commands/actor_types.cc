@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "support/nearest.h"
@@ -79,9 +80,8 @@ std::optional<std::string> UnknownTypeError(CommandCall call, const std::string&
 ExitCode ActorRequestFailed(CommandCall call, const absl::Status& status, const std::string& name) {
   if (!absl::IsNotFound(status)) {
     const ExitCode code = call.print.Failed(status, Effect::kReads);
-    const std::string& action = call.invocation.arguments[0].text;
-    if (absl::IsInvalidArgument(status) && !ActorApi::IsVirtual(name) &&
-        (action == "replay" || action == "dead-letters")) {
+    // That release ignores the type, and complains of an empty actor.
+    if (absl::IsInvalidArgument(status) && absl::StartsWith(status.message(), R"("" is not the name)")) {
       call.print.Note("  a node of release 0.3 takes only TYPE:ID");
     }
     return code;

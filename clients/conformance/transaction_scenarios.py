@@ -113,8 +113,11 @@ class TransactionTest(Scenario):
             self.peer.call("set", key=key, value=bytes(MIB))
         self.assertEqual(len(self.sdk.call("get_many", keys=self.keys[:1])["entries"][0].bytes("value")), MIB)
         self.assert_fails(self.sdk.send("get_many", keys=self.keys), "OUT_OF_RANGE")
-        for count in (0, 1001):
-            self.assert_fails(self.sdk.send("get_many", keys=[b"%d" % i for i in range(count)]), "INVALID_ARGUMENT")
+        self.assert_fails(self.sdk.send("get_many", keys=[b"%d" % i for i in range(1001)]), "INVALID_ARGUMENT")
+
+    @needs("get_many")
+    def test_an_atomic_read_of_no_keys_is_empty(self) -> None:
+        self.assertEqual(self.sdk.call("get_many", keys=[]).get("entries", []), [])
 
     @needs("get_many")
     def test_an_atomic_read_never_sees_half_a_transfer(self) -> None:

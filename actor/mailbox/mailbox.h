@@ -25,6 +25,11 @@
 // The holder keeps a second count, of what it has taken out, and the depth is the difference. Both counts wrap around
 // and are never set back: no thread could set both at once, and a sender would see a wrong depth in between.
 //
+// Memory order: each compare-and-swap of the word is acq_rel, and nothing else writes it. So a push publishes its item,
+// and the end of a turn publishes the actor's state to whoever wakes it. A push and the end of a turn swap the same
+// word, so one always sees the other, and no fence is needed. A relaxed load only chooses a path: no item is read until
+// a swap has acquired it.
+//
 // Read next: mailbox_item.h (what can wait here), ../cell/local_cell.h (the turn that reads it).
 #ifndef TROUPE_ACTOR_MAILBOX_MAILBOX_H_
 #define TROUPE_ACTOR_MAILBOX_MAILBOX_H_

@@ -4,6 +4,8 @@
 
 #include <chrono>
 
+#include "actor/base/spin_pause.h"
+
 namespace troupe::internal {
 
 constinit CallbackGuard then_guard("a callback of Future::Then");
@@ -18,9 +20,7 @@ void WaitForBits(std::atomic<uint32_t>& word, uint32_t bits, uint32_t asleep) {
   do {
     for (int i = 0; i < 16; ++i) {
       if ((word.load(std::memory_order_acquire) & bits) != 0) return;
-#ifdef __x86_64__
-      __builtin_ia32_pause();
-#endif
+      SpinPause();
     }
     sched_yield();
   } while (std::chrono::steady_clock::now() < end);

@@ -93,7 +93,9 @@ class FutureState final : public Deadline {
     if (executor_ != nullptr) executor_->Disarm(*this);
     if ((before & kWaiter) != 0) return waiter_.release()->Answer(std::move(outcome));
     outcome_ = std::move(outcome);
-    const uint32_t meanwhile = flags_.fetch_or(kReady, std::memory_order_acq_rel);
+    // seq_cst, because libstdc++'s notify_all does nothing unless a seq_cst load finds a waiter. That load must not
+    // pass this store. It pairs with the waiter, which counts itself and then reads flags_ (WaitForBits).
+    const uint32_t meanwhile = flags_.fetch_or(kReady, std::memory_order_seq_cst);
     if ((meanwhile & kWaiter) != 0) return waiter_.release()->Answer(*std::move(outcome_));
     if ((meanwhile & kAsleep) != 0) flags_.notify_all();
   }

@@ -72,7 +72,8 @@ class TimerService {
   static void End(std::vector<Deadline*>& ended, const absl::Status& status);
 
   const std::unique_ptr<internal::TimerShard[]> shards_;
-  // The time at which the thread will look again; Never while it is deciding.
+  // The time at which the thread will look again; Never while it is deciding. The thread stores Never before it locks
+  // a shard, and CallFor loads after an insertion under that lock, so one of the two sees the other.
   std::atomic<int64_t> next_look_{Instant::Never().nanos()};
   std::vector<Deadline*> due_;  // used within FireDue only
 

@@ -287,7 +287,7 @@ uint64_t StampOf(std::string_view bytes) {
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   if (bytes.empty() || bytes.front() < kOldestFormat || bytes.front() > kNewestFormat) {
     return absl::DataLossError(absl::StrCat("an entry of the log has format ",
-                                            bytes.empty() ? 0 : static_cast<int>(bytes.front()),
+                                            bytes.empty() ? 0 : static_cast<uint8_t>(bytes.front()),
                                             ", which this program does not know; was it written by a newer one?"));
   }
   internal::v1::ShardCommand from;

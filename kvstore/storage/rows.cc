@@ -25,7 +25,7 @@ absl::Status Decode(const char* what, std::string_view row, google::protobuf::Me
                     char newest = kVersion) {
   if (row.empty()) return absl::DataLossError(absl::StrCat(what, " is empty"));
   if (row.front() != kVersion && row.front() != newest) {
-    return absl::DataLossError(absl::StrCat(what, " has version ", static_cast<int>(row.front()),
+    return absl::DataLossError(absl::StrCat(what, " has version ", static_cast<uint8_t>(row.front()),
                                             ", and this program reads version ", static_cast<int>(newest),
                                             "; was the directory used by a newer one?"));
   }

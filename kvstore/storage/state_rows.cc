@@ -73,7 +73,7 @@ absl::StatusOr<Record> DecodeRecord(std::string_view row, bool with_value) {
   if (row.size() < kRecordHeader + (ends ? kEndBytes : 0)) return absl::DataLossError("a record is too short");
   if (row.front() != kLasts && !ends) {
     return absl::DataLossError(
-        absl::StrCat("a record has format ", static_cast<int>(row.front()),
+        absl::StrCat("a record has format ", static_cast<uint8_t>(row.front()),
                      ", which this program does not know; was the directory used by a newer one?"));
   }
   Record record{.version = ReadBigEndian(row.substr(1, 8))};

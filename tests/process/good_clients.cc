@@ -77,7 +77,7 @@ class Caller {
 
 std::string Quoted(std::string text) {
   std::replace_if(
-      text.begin(), text.end(), [](char c) { return c == '"' || c == '\\' || c < ' '; }, '?');
+      text.begin(), text.end(), [](char c) { return c == '"' || c == '\\' || c < ' ' || c > '~'; }, '?');
   return absl::StrCat("\"", text, "\"");
 }
 

@@ -27,6 +27,7 @@
 
 #include "absl/status/status.h"
 #include "actor/actor_context.h"
+#include "actor/base/shared_buffer.h"
 #include "actor/cell/actor_base.h"
 #include "actor/cell/local_cell.h"
 #include "actor/message/address.h"

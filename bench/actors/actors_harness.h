@@ -49,6 +49,7 @@ absl::StatusOr<double> RunProgram(const Program& program, const BenchSetting& se
 std::vector<Program> FigurePrograms();   // figures with a value to reach
 std::vector<Program> SavinaPrograms();   // the Savina suite (Imam and Sarkar, AGERE 2014), and skynet
 std::vector<Program> ServicePrograms();  // the runtime's other services: timers, topics, full mailboxes, loads
+std::vector<Program> PayloadPrograms();  // a shared buffer of 1 kB and of 1 GiB
 
 // Reads a system's metrics at once, and then every second.
 class MetricsReader {

@@ -8,8 +8,8 @@ _COPTS = ["-w"]
 # Empty in the checkout, and external/troupe in a workspace that depends on Troupe.
 _ROOT = Label("//proto").workspace_root
 
-# Our own files come first. gRPC's health and reflection services are those that Debian packages.
-_PROTOC = "protoc -I%s -I/usr/share/grpc-proto " % (_ROOT + "/proto" if _ROOT else "proto")
+# gRPC's health and reflection services are in third_party/grpc.
+_PROTOC = "protoc -I{root}proto -I{root}third_party ".format(root = _ROOT + "/" if _ROOT else "")
 
 # protoc gives two static arrays the same names in every file. This renames them in the lines that define and use them.
 _RENAME = "/^static const |^ +schemas, file_default_instances,/s/\\b(schemas|file_default_instances)\\b/\\1_{label}/g"
@@ -18,7 +18,7 @@ def _generate(name, src, suffix, cmd):
     base = src[:-len(".proto")] + suffix
     native.genrule(
         name = name,
-        srcs = native.glob(["troupe/**/*.proto"]),
+        srcs = native.glob(["troupe/**/*.proto"]) + ["//third_party:grpc_protos"],
         outs = [base + ".h", base + ".cc"],
         cmd = cmd,
     )

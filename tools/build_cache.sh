@@ -7,8 +7,9 @@
 set -euo pipefail
 
 # Packages that ./run installs only as dependencies, but whose code ends up in our binaries.
+gcc_major=$("${CC:-gcc}" -dumpversion 2>/dev/null || true)
 readonly indirect_packages=(
-  g++-12 libstdc++-12-dev libgcc-12-dev libc6-dev binutils
+  "g++-$gcc_major" "libstdc++-$gcc_major-dev" "libgcc-$gcc_major-dev" libc6-dev binutils
   libgrpc-dev libre2-dev libc-ares-dev libssl-dev zlib1g-dev libsnappy-dev liblz4-dev libzstd-dev libbz2-dev
 )
 

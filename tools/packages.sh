@@ -5,7 +5,7 @@
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
 for_build=(
   bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++
-  libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev grpc-proto libabsl-dev libgoogle-glog-dev
+  libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libabsl-dev libgoogle-glog-dev
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )

@@ -26,7 +26,7 @@ BUILT = CHECKOUT / "bazel-bin"
 CLI = BUILT / "apps/troupe"
 MAINTAINER = "Troupe maintainers <maintainers@troupe.invalid>"
 # Their code is compiled into the programs and the library.
-SOURCE_ONLY_PACKAGES = ["grpc-proto", "libtomlplusplus-dev", "nlohmann-json3-dev"]
+SOURCE_ONLY_PACKAGES = ["libtomlplusplus-dev", "nlohmann-json3-dev"]
 
 
 def statically_linked() -> list[DebianPackage]:

@@ -23,10 +23,10 @@ TEST(PackagesTest, AbseilCarriesAStatus) {
 
 TEST(PackagesTest, GlogChecks) { EXPECT_DEATH(CHECK_EQ(1, 2) << "broken promise", "broken promise"); }
 
-TEST(PackagesTest, GrpcIsTheVersionOfDebian12) { EXPECT_EQ(grpc::Version(), "1.51.1"); }
+TEST(PackagesTest, GrpcIsTheVersionOfDebian12And13) { EXPECT_EQ(grpc::Version(), "1.51.1"); }
 
 TEST(PackagesTest, RocksDbReadsWhatItWrote) {
-  EXPECT_EQ(rocksdb::GetRocksVersionAsString(), "7.8.3");
+  EXPECT_THAT(rocksdb::GetRocksVersionAsString(), testing::AnyOf("7.8.3", "9.10.0"));
   std::string directory = absl::StrCat(std::getenv("TEST_TMPDIR"), "/db");
   rocksdb::Options options;
   options.create_if_missing = true;

@@ -33,7 +33,7 @@ parse_arguments() {
         gate--fresh) gate_fresh=yes ;;
         lint--all) lint_flags=(--all) ;;
         gate--only | gate--minutes | gate--since | gate--since=) fail "$argument: its value is missing; put it after =" 2 ;;
-        gate--only=*) choose_steps "${argument#*=}" ;;
+        gate--only=*) choose_steps "${argument#*=}" "${gate_steps[@]}" ;;
         gate--since=*) gate_since=${argument#*=} ;;
         gate--minutes=*)
           gate_minutes=${argument#*=}

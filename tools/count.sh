@@ -73,7 +73,11 @@ lint() {
   install_linters || { failed=$((failed + 1)); return 0; }
   local failed_before=$failed again="./run lint $*"
   begin lint
-  check format check_format
+  if among clang-format-14 "${for_lint[@]}"; then
+    check format check_format
+  else
+    echo 'not checked: formatting, which needs the clang-format-14 of Debian 12'
+  fi
   check linters tools/lint_test.py "$lint_venv"
   check lint check_lint "$@"
   finish "$(verdict $((failed - failed_before)))" 'clang-format, shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log'

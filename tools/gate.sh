@@ -40,12 +40,13 @@ differ_since() {
   ! git diff --quiet "$commit" -- "$@" || [[ -n $(git ls-files --others --exclude-standard -- "$@") ]]
 }
 
-# Adds the comma-separated steps $1 to those of --only. A named step runs whether or not its sources have changed.
+# Adds the comma-separated steps $1, each one of "$2"..., to those of --only. A named step runs whether or not its
+# sources have changed.
 choose_steps() {
   local name names
   IFS=, read -ra names <<<"${1:-,}"
   for name in "${names[@]}"; do
-    among "$name" "${gate_steps[@]}" || fail "--only=$name: no such step; $(nearest "$name" "${gate_steps[@]}")" 2
+    among "$name" "${@:2}" || fail "--only=$name: no such step; $(nearest "$name" "${@:2}")" 2
   done
   gate_only+=("${names[@]}") gate_all=yes
 }

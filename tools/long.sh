@@ -4,6 +4,7 @@
 
 long_slices=(
   raft seeds sim timed disk power damage snapshots crash failover exactly-once overload sessions catchup soak fuzz
+  debian13
 )
 long_about() {
   cat <<'LIST'
@@ -23,6 +24,7 @@ sessions  sessions that break off, overrun their window or send junk; --rounds=1
 catchup  one of three nodes is down under full load, then comes back; --minutes=10
 soak    good clients beside bad ones of every kind; --minutes=60
 fuzz    libFuzzer on the gRPC server and the peer protocols, one target after the other; --minutes=60
+debian13  builds and tests in a Debian 13 root, and resumes; --only=demo,data,test,package,release or --fresh
 LIST
 }
 
@@ -32,6 +34,8 @@ long_seeds='' long_rounds='' long_minutes=''
 long_flag() {
   local name=${1%%=*} value=${1#*=}
   case $2$name in
+    debian13--only) choose_steps "$value" "${debian13_parts[@]}"; return ;;
+    debian13--fresh) gate_fresh=yes; return ;;
     raft--seeds | seeds--seeds | sim--seeds | timed--seeds | disk--seeds | power--seeds | crash--rounds | damage--rounds | snapshots--rounds) ;;
     raft--minutes | crash--minutes | failover--minutes | catchup--minutes | soak--minutes) ;;
     exactly-once--minutes | overload--minutes | sessions--rounds | fuzz--minutes) ;;
@@ -80,6 +84,7 @@ long() {
     overload) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-1} * 60))" ;;
     sessions) long_tests "$slice" "--test_arg=--rounds=${long_rounds:-10000}" ;;
     fuzz) packages "${for_build[@]}" "${for_fuzz[@]}"; fuzz $((${long_minutes:-60} * 60)) ;;
+    debian13) long_debian13 ;;
     soak) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-60} * 60))" ;;
   esac
   printf '%d passed, %d failed, after %s\n' "$passed" "$failed" "$(span "$SECONDS")"

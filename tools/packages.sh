@@ -10,7 +10,7 @@ for_build=(
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )
 for_test=(strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
-for_lint=(clang-format-14 clang-tidy-22 python3-venv shellcheck)
+for_lint=(clang-tidy-22 python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
 for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)
 # The gate's fuzzing engine, the compiler for h2spec and Porcupine unless Go is there already, and network partitions.
@@ -21,6 +21,15 @@ for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
 for_partitions=(iproute2)
 for_package=(dpkg-dev patchelf python3)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
+for_debian13=(debootstrap git)
+
+debian_release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release 2>/dev/null || true)
+case $debian_release in
+  # The linker that Bazel prefers has a package of its own there. Its versions of clang-format format differently.
+  trixie) for_build+=(binutils-gold) ;;
+  # Only earlier commits need grpc-proto; ./run bench --beside and tests/process/mixed_cluster.sh build those.
+  *) for_build+=(grpc-proto) for_lint+=(clang-format-14) ;;
+esac
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {
@@ -66,7 +75,8 @@ select_cache() {
 install_packages() {
   local install=(apt-get install -y --no-install-recommends "$@")
   local root=()
-  grep -qsx VERSION_CODENAME=bookworm /etc/os-release || say "warning: ./run needs Debian 12's packages. $use_docker"
+  among "$debian_release" bookworm trixie || say "warning: ./run needs the packages of Debian 12 or 13. $use_docker"
+  [[ $debian_release != trixie || $* != *-14* ]] || fail 'this command needs LLVM 14, which only Debian 12 has' 2
   if ((EUID != 0)); then
     command -v sudo >/dev/null || refuse_to_install "$# packages are missing, and this needs root or sudo" "${install[*]}"
     root=(sudo)

@@ -10,7 +10,7 @@ trap 'rm -rf "$house"' EXIT
 mkdir -p "$house"/{actor,apps,bench,clients/cpp,cluster,durable,include,kvstore,proto,server,support,tests}
 mkdir -p "$house"/{bin,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{arguments,bench,build,build_cache,count,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
+cp "$tools"/{arguments,bench,build,build_cache,count,debian13,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
 cp -r "$tools/h2spec" "$house/tools/"
 cp -r "$tools/../tests/porcupine" "$house/tests/"
 cp "$tools/../run" "$house/run"
@@ -131,6 +131,11 @@ call ./run long raft --minutes=1 </dev/null
 expect 'a violation fails' test "$status/$(tail -n 1 out | cut -d, -f1,2)" = '1/0 passed, 1 failed'
 expect 'a violation is told with the command that repeats it' says out '  ./run check-raft --seed=4711'
 
+call ./run long debian13 --only=demo,tets
+expect 'an unknown part is told the nearest' test "$status/$(cat err)" = '2/error: --only=tets: no such step; nearest: test'
+call ./run long debian13 </dev/null
+expect 'the Debian 13 check needs a checkout' says err 'needs a Git checkout'
+
 rm bazel.calls
 call ./run gate --quick </dev/null
 expect 'the quick gate is one TSan run' test "$status/$(cut -d' ' -f1,2 bazel.calls)" = '0/test --config=tsan'
@@ -195,9 +200,12 @@ call ./run test actor </dev/null
 expect 'the tests need no linter' test "$(grep -c -E 'clang|shellcheck' dpkg.calls)" = 0
 call ./run lint --all </dev/null
 expect 'lint installs its tools' says dpkg.calls 'clang-tidy-22'
-expect 'lint takes --all' test "$(tail -n 1 out)/$(cat lint.calls)" = '3 passed, 0 failed/--all'
+# Debian 13 has no formatting check.
+linters=3
+! grep -qsx VERSION_CODENAME=trixie /etc/os-release || linters=2
+expect 'lint takes --all' test "$(tail -n 1 out)/$(cat lint.calls)" = "$linters passed, 0 failed/--all"
 LINT_EXIT=1 call ./run test lint </dev/null
-expect 'test lint is lint' test "$status/$(tail -n 1 out)/$(cat lint.calls)" = '1/2 passed, 1 failed/'
+expect 'test lint is lint' test "$status/$(tail -n 1 out)/$(cat lint.calls)" = "1/$((linters - 1)) passed, 1 failed/"
 
 stand_in bazel-fuzz-bin/tests/fuzz/fuzz <<'FUZZ'
 (($# > 0)) || { printf 'one\ntwo\n'; exit; }
@@ -405,6 +413,31 @@ call ./run gate --all </dev/null
 call ./run gate --all </dev/null
 expect 'a step is not recorded if part of it was skipped, or if the tree changed meanwhile' \
   test "$(ran_earlier)" = 'lint tsan lanes asan console h2spec porcupine sdks fuzz bench mutants commands seeds locks '
+
+# ./run long debian13 resumes in the same way.
+mkdir -p .troupe/trixie
+stand_in tools/deploy_tools.sh <<'TOOLS'
+echo "$PWD/.troupe/trixie"
+TOOLS
+stand_in tools/in_root.sh <<'ROOT'
+echo "${*:3}" >>.troupe/root.calls
+[[ $4 != test ]] || echo "7 passed, ${ROOT_FAILURES:-0} failed"
+[[ $4 != test || -z ${ROOT_FAILURES:-} ]]
+ROOT
+stand_in bin/gcc <<<'echo x86_64-linux-gnu'
+ROOT_FAILURES=1 call ./run long debian13 </dev/null
+expect 'a part that fails on Debian 13 says how to repeat it' says out 'again: ./run long debian13 --only=test'
+expect 'the parts after it still run' test "$status/$(grep -c '' .troupe/root.calls)" = 1/5
+expect 'the clone has uncommitted files' test -x .troupe/trixie/root/troupe/tools/in_root.sh
+expect 'the data test gets the programs of the root' says bazel.calls "=OTHER_BUILD=$house/.troupe/debian13 "
+rm .troupe/root.calls
+call ./run long debian13 </dev/null
+expect 'the Debian 13 check resumes' test "$status/$(cat .troupe/root.calls)" = '0/./run test --yes'
+call ./run long debian13 --only=test </dev/null
+expect 'one part runs alone, and its cases count' test "$(tail -n 1 out | cut -d, -f1,2)" = '7 passed, 0 failed'
+call flock .troupe/trixie.lock ./run long debian13 </dev/null
+expect 'two checks do not share the root' says err 'another ./run long debian13 is using'
+rm bin/gcc
 rm -rf .git
 
 call ./run demo --yes < <(printf 'set a 1\nget a\n')

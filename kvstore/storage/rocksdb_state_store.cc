@@ -77,7 +77,7 @@ class RowsOfEachBatch final : public rocksdb::SliceTransform {
 rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudget>& budget) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
-  rocksdb::BlockBasedTableOptions table;
+  rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   table.block_cache = budget->cache();
   table.cache_index_and_filter_blocks = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;

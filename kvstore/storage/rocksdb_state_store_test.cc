@@ -196,6 +196,14 @@ TEST_F(RocksDbStateStoreTest, IndexesAndFiltersAreInTheCacheAndAMissIsNotAMissin
   EXPECT_TRUE(absl::IsUnavailable(read.status())) << read.status();
 }
 
+TEST_F(RocksDbStateStoreTest, BothStoresWriteTablesThatRocksDb78Reads) {
+  for (const rocksdb::DB* db : {stores_.log_db, stores_.state_db}) {
+    const auto table = *db->GetOptions().table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
+    EXPECT_EQ(table.format_version, 5u) << db->GetName();
+    EXPECT_EQ(table.checksum, rocksdb::kXXH3) << db->GetName();
+  }
+}
+
 TEST_F(RocksDbStateStoreTest, LongKeysLeaveEveryIndexSmallEnoughForTheCache) {
   Apply(Writes(0, 3000, "v", ("{tag}" + std::string(4000, 'k')).c_str()));
   rocksdb::CompactRangeOptions rewrite;

@@ -1,6 +1,7 @@
 #include "kvstore/storage/rocksdb_support.h"
 
 #include <glog/logging.h>
+#include <rocksdb/cache.h>
 #include <rocksdb/statistics.h>
 
 #include <filesystem>
@@ -13,6 +14,7 @@ namespace {
 
 constexpr size_t kMaxInfoLogBytes = 1 << 20;
 constexpr size_t kInfoLogs = 3;
+constexpr size_t kDefaultBlockCacheBytes = 8 << 20;
 constexpr char kOwner[] = "o";
 constexpr char kGivenUp[] = "/GIVEN-UP";
 
@@ -63,6 +65,13 @@ rocksdb::Status SyncParent(rocksdb::Env& env, const std::string& path) {
   return status.ok() ? handle->Fsync() : status;
 }
 
+rocksdb::BlockBasedTableOptions PortableTableOptions() {
+  rocksdb::BlockBasedTableOptions table;
+  table.format_version = 5;  // RocksDB 9 defaults to 6, which 7.8 reports as corrupt
+  table.checksum = rocksdb::kXXH3;
+  return table;
+}
+
 rocksdb::Options StrictOptions() {
   rocksdb::Options options;
   options.create_if_missing = true;
@@ -71,6 +80,15 @@ rocksdb::Options StrictOptions() {
   options.track_and_verify_wals_in_manifest = true;
   options.recycle_log_file_num = 0;
   options.paranoid_checks = true;
+
+  // These are the defaults of RocksDB 7.8, which later versions have changed.
+  rocksdb::BlockBasedTableOptions table = PortableTableOptions();
+  table.block_cache = rocksdb::NewLRUCache(kDefaultBlockCacheBytes);
+  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.write_dbid_to_manifest = false;
+  options.level_compaction_dynamic_level_bytes = false;
+  options.compaction_readahead_size = 0;
+  options.fail_if_options_file_error = false;  // the space reclaimer changes options on a full disk
 
   // Counts alone cost nearly nothing; to take the time of each call would cost a read some hundred nanoseconds.
   options.statistics = rocksdb::CreateDBStatistics();

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_SUPPORT_H_
 
 #include <rocksdb/db.h>
+#include <rocksdb/table.h>
 
 #include <memory>
 #include <string>
@@ -17,7 +18,11 @@ namespace troupe {
 
 // Options with which no synced write is dropped in silence: an incomplete record at the end of the log, which a crash
 // leaves, is dropped, and other damage is an error. RocksDB's default would drop all that follows the damage.
+// They are the same with RocksDB 7.8 and 9.10, and each version opens the files that the other writes.
 rocksdb::Options StrictOptions();
+
+// The table format of StrictOptions, for a store that makes its own table factory.
+rocksdb::BlockBasedTableOptions PortableTableOptions();
 
 enum class OpenMode {
   kNormal,

@@ -56,11 +56,26 @@ build_release_node() {
   build --config=release "--copt=-fprofile-use=$profiles/$digest" //apps:troupe-node
 }
 
-# Writes the packages to dist/ and prints their names. This takes five steps, or two with --quick. The library stays an
+# Writes the wheel and the npm package to the directory $1.
+pack_sdks() {
+  begin sdks
+  rm -rf "$1"
+  mkdir "$1"
+  if ! { clients/python/pack.sh "$1" && clients/typescript/pack.sh "$1"; } </dev/null &>.troupe/pack.log; then
+    finish FAILED 'the wheel and the npm package'
+    tail -n 40 .troupe/pack.log >&2
+    fail "the SDKs could not be packed, which needs PyPI and npm's registry; the whole log is .troupe/pack.log"
+  fi
+  finish ok 'the wheel and the npm package'
+}
+
+# Writes the packages to dist/ and prints their names. This takes six steps, or three with --quick. The library stays an
 # ordinary build, which any compiler can link.
 package() {
   local node=bazel-bin/apps/troupe-node
   local targets=(//apps:troupe-node //apps:troupe //third_party:archives //deploy:library)
+  # This needs the network, so it should not fail after the long build.
+  pack_sdks .troupe/packed
   if [[ $package_quick == yes ]]; then
     build "${targets[@]}"
   else
@@ -69,7 +84,7 @@ package() {
     node=bazel-release-bin/apps/troupe-node
   fi
   begin dist
-  deploy/packaging/package.py "$node" </dev/null ||
+  deploy/packaging/package.py "$node" .troupe/packed/* </dev/null ||
     { finish FAILED 'see above'; fail 'the packages could not be made'; }
   finish ok 'checksums in dist/SHA256SUMS'
 }

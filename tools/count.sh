@@ -38,6 +38,8 @@ checks() {
   check architecture tests/architecture_test.sh
   check guarantees tests/guarantees_test.sh
   check version-tool tools/version_test.py
+  check release tools/release_test.py
+  check symbol-versions deploy/packaging/symbol_versions_test.py
   check run tools/run_test.sh
   check cache tools/build_cache_test.sh
   check version tools/version.py --check

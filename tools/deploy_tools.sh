@@ -4,6 +4,8 @@
 #   deploy_tools.sh DIR root         a minimal Debian 12 root file system
 #   deploy_tools.sh DIR debian13     a Debian 13 root file system with Git, in which ./run long debian13 builds
 #   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, etcd and docker-compose
+#   deploy_tools.sh DIR glibc        a conda prefix with AlmaLinux 9's glibc 2.34, GCC 11's libgcc_s and time zones
+#   deploy_tools.sh DIR actionlint   the linter for GitHub's workflows
 set -euo pipefail
 
 mkdir -p "$1"
@@ -29,18 +31,30 @@ debian_root() {
 
 unavailable() { echo "$1"; exit 3; }
 
+# Sets path to the directory $1 in the cache, which has the packages "$2"... from conda-forge.
+from_conda() {
+  path=$cache/$1
+  [[ ! -e $path.complete ]] || return 0
+  command -v micromamba >/dev/null || unavailable "it needs micromamba, to get $2 from conda-forge"
+  rm -rf "$path"
+  micromamba create --yes --prefix "$path" --override-channels --channel conda-forge "${@:2}" >&2
+  touch "$path.complete"
+}
+
 case $2 in
   root) debian_root bookworm ;;
   debian13) debian_root trixie --include=ca-certificates,git ;;
   kubernetes)
-    path=$cache/kubernetes-1.34
-    if [[ ! -e $path.complete ]]; then
-      command -v micromamba >/dev/null || unavailable 'it needs micromamba, to get kube-apiserver from conda-forge'
-      rm -rf "$path"
-      micromamba create --yes --prefix "$path" --override-channels --channel conda-forge \
-        kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose >&2
-      touch "$path.complete"
-    fi
+    from_conda kubernetes-1.34 kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose
     echo "$path/bin"
+    ;;
+  glibc)
+    grep -qsx VERSION_CODENAME=bookworm /etc/os-release || unavailable 'it needs a tarball from Debian 12'
+    from_conda glibc-2.34 "sysroot_linux-$(uname -m | sed s/x86_64/64/)=2.34" libgcc-ng=11 tzdata
+    echo "$path"
+    ;;
+  actionlint)
+    from_conda actionlint actionlint
+    echo "$path/bin/actionlint"
     ;;
 esac

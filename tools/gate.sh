@@ -121,7 +121,7 @@ for_each_step() {
   "$1" h2spec 1 1 h2spec
   "$1" porcupine 1 1 porcupine
   "$1" sdks 30 $((3 * ${#sdk_languages[@]} + 5)) sdks
-  "$1" deploy 25 7 deploy
+  "$1" deploy 25 11 deploy
   "$1" fuzz 3 1 fuzz 120
   "$1" bench 2 1 benchmarks
   "$1" mutants 2 1 bazel_tests mutants opt --build_tests_only --test_tag_filters=mutants //...

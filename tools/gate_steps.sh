@@ -128,12 +128,23 @@ deploy_tool() {
   return 1
 }
 
-# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to seven steps.
+# Runs the command "$2"... as the step $1.
+check_step() {
+  local failed_before=$failed
+  begin "$1"
+  check "$@"
+  finish "$(verdict $((failed - failed_before)))" "${2##*/}"
+}
+
+# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to eleven steps.
 deploy() {
   deploy_tool deploy root || return 0
   local root=$tool
   package >/dev/null
+  check_step imports tests/sdk_packages_test.sh
   bazel_tests deploy opt "--test_env=DEBIAN_ROOT=$root" //tests/process:deploy_{packages,containers}_test
+  ! deploy_tool glibc glibc || bazel_tests glibc opt "--test_env=OLD_GLIBC=$tool" //tests/process:deploy_glibc_test
+  ! deploy_tool workflows actionlint || check_step workflows "$tool" .github/workflows/*.yml
   deploy_tool manifests kubernetes || return 0
   bazel_tests manifests opt "--test_env=KUBERNETES_TOOLS=$tool" //tests/process:deploy_manifests_test
 }

@@ -19,7 +19,11 @@ for_go=(golang-go)
 for_locks=(clang-14)
 for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
 for_partitions=(iproute2)
-for_package=(dpkg-dev patchelf python3)
+for_package=(ca-certificates dpkg-dev patchelf python3 python3-venv)
+# Debian's npm conflicts with a Node.js from elsewhere.
+command -v npm >/dev/null || for_package+=(npm)
+# For deploy/packaging/runtime.py.
+! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || for_package+=(libstdc++-12-pic)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
 

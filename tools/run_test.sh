@@ -274,7 +274,20 @@ expect 'the workers get all SDKs' grep -q -- "=SDK_ROOT=$TMPDIR/.*:sdk_workers_t
 mkdir -p deploy/packaging
 stand_in deploy/packaging/package.py <<'PACKAGE'
 echo "$1.deb"
+echo "${@:2}" >sdk.packages
 PACKAGE
+mkdir -p clients/{python,typescript}
+stand_in clients/python/pack.sh <<<'echo "PyPI is down"; exit 1'
+stand_in clients/typescript/pack.sh <<'PACK'
+: >"$1/sdk.tgz"
+PACK
+rm -f bazel.calls
+call ./run package </dev/null
+expect 'package stops before the build if an SDK cannot be packed' test "$status" = 1 -a ! -e bazel.calls
+expect 'it shows the log of the SDK' says err 'PyPI is down'
+stand_in clients/python/pack.sh <<'PACK'
+: >"$1/sdk.whl"
+PACK
 stand_in tools/train_node.sh <<<'echo "a call failed"; exit 1'
 call ./run package </dev/null
 expect 'package stops if the training fails' test "$status/$(cat out)" = 1/
@@ -283,6 +296,7 @@ stand_in tools/train_node.sh <<<':'
 call ./run package </dev/null
 expect 'the packaged node is built with the profile' grep -q -- '--config=release --copt=-fprofile-use=/' bazel.calls
 expect 'package packs that node, and prints what it wrote' test "$status/$(cat out)" = 0/bazel-release-bin/apps/troupe-node.deb
+expect 'it also packs the SDKs' says sdk.packages '.troupe/packed/sdk.tgz .troupe/packed/sdk.whl'
 call ./run package --quick </dev/null
 expect 'package --quick packs the ordinary node' test "$status/$(cat out)" = 0/bazel-bin/apps/troupe-node.deb
 stand_in tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
@@ -291,7 +305,9 @@ expect 'the gate says why it skips the deployment' grep -q '] deploy  *skip not 
 stand_in tools/deploy_tools.sh <<<'exit 1'
 call ./run gate --only=deploy </dev/null
 expect 'the gate fails if it cannot fetch the root' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
-stand_in tools/deploy_tools.sh <<<'echo /fetched'
+stand_in tools/deploy_tools.sh <<<'echo bin/fetched'
+stand_in bin/fetched </dev/null
+stand_in tests/sdk_packages_test.sh </dev/null
 mv bin/apt-get bin/apt-get.saved
 call ./run build
 expect 'without apt, the error points to Docker' test "$status/$(grep -c deploy/compose.yaml err)" = 2/1

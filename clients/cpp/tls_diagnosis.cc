@@ -83,7 +83,11 @@ class HandshakeProbe {
         system_roots_(files.ca.empty()),
         own_chain_(pem::ParseCertificates(files.certificate)),
         context_(SSL_CTX_new(TLS_client_method())) {
-    if (system_roots_) SSL_CTX_set_default_verify_paths(context_.get());
+    if (system_roots_) {
+      SSL_CTX_set_default_verify_paths(context_.get());
+      // OpenSSL's defaults are Debian's, also where the tarball runs. gRPC finds Red Hat's file too.
+      SSL_CTX_load_verify_file(context_.get(), "/etc/pki/tls/certs/ca-bundle.crt");
+    }
     for (const pem::Certificate& ca : pem::ParseCertificates(files.ca)) {
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context_.get()), ca.get());
     }

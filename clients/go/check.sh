@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints and tests the SDK, and installs it from a git URL, as README.md describes.
+# Lints and tests the SDK, and installs it from a directory and from a git URL, as README.md describes.
 #   check.sh DIRECTORY    leaves DIRECTORY/driver and DIRECTORY/example; DIRECTORY is outside the checkout
 set -euo pipefail
 
@@ -8,7 +8,6 @@ mkdir -p "$1"
 target=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")"
 sdk=$PWD
-module=$(go list -m)
 
 unformatted=$(gofmt -l .)
 [[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted" >&2; exit 1; }
@@ -24,7 +23,7 @@ go test -count=1 ./troupetest ./internal/cron
 repository=$target/repository
 mkdir -p "$repository/clients"
 cp -R "$sdk" "$repository/clients/go"
-git -C "$repository" init --quiet
+git -C "$repository" init --quiet --initial-branch=main
 git -C "$repository" add .
 git -C "$repository" -c user.name=check -c user.email=check@troupe.invalid -c commit.gpgsign=false \
   commit --quiet --message='The Go SDK'
@@ -36,12 +35,20 @@ awk '/^```go$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md
 awk -v stem="$target/user/tally/tally" '/^package tally$/ { file = stem (++files == 1 ? ".go" : "_test.go") }
   /^```$/ { file = "" } file { print >file }' README.md
 cd "$target/user"
-export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$repository.insteadOf"
-export GIT_CONFIG_VALUE_0=https://troupe.invalid/troupe GOPRIVATE=troupe.invalid GOWORK=off
-go mod init user
+export GOWORK=off
 cp "$sdk/go.sum" .
-go mod edit -require="$module@$(git -C "$repository" rev-parse HEAD)"
-go mod tidy
+# Prints the commands in the guide's shell block number $1, except the one that needs a node.
+guide() {
+  awk -v n="$1" '/^```/ { inside = $0 == "```sh" && ++block == n; next } inside && !/go run/' "$sdk/README.md"
+}
+# shellcheck disable=SC2016  # the inner shell expands it
+guide 1 | sed 's|/path/to/troupe|"$repository"|' | repository=$repository bash -eu
+go vet ./example
+# The local repository stands in for the guide's server.
+export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$repository.insteadOf"
+export GIT_CONFIG_VALUE_0=https://git.example.com/troupe
+guide 2 | bash -eu
+grep -q '=> git.example.com/troupe.git/clients/go v' go.mod
 go build -o "$target/" ./driver ./example
 test -s tally/tally_test.go
 go test ./tally

@@ -13,11 +13,11 @@ mkdir "$out/generated"
 diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/dev/null ||
   { echo "the protobuf modules are out of date: run $here/generate.sh" >&2; exit 1; }
 
-# pip builds in the source directory, so it gets a copy.
-cp -r "$here" "$out/source"
+"$here/pack.sh" "$out"
+wheel=("$out"/troupe_client-*.whl)
 python3 -m venv "$out/venv"
 "$bin/pip" install --quiet --disable-pip-version-check --no-compile \
-  "$out/source[testing]" pytest -r "$here/../../tools/lint_requirements.txt"
+  "${wheel[0]}[testing]" pytest -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"
 orders=../examples/orders/python

@@ -15,9 +15,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")"
 sdk=$PWD
 export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false npm_config_prefer_offline=true
 
-npm ci --ignore-scripts
-rm -rf dist
-npm pack --loglevel=warn --pack-destination "$target" # generates and compiles first
+./pack.sh "$target"
 npm run lint
 npm test
 

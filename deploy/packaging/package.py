@@ -15,9 +15,11 @@ import time
 from pathlib import Path
 
 import host
+import symbol_versions
 from headers import installed_headers
 from host import DebianPackage, output_of
 from node_manual import node_manual
+from runtime import bundle_libraries
 from tree import Tree
 
 CHECKOUT = Path(__file__).resolve().parents[2]
@@ -25,6 +27,8 @@ DEBIAN = CHECKOUT / "deploy/debian"
 BUILT = CHECKOUT / "bazel-bin"
 CLI = BUILT / "apps/troupe"
 MAINTAINER = "Troupe maintainers <maintainers@troupe.invalid>"
+# Debian 12. The libraries of later releases need a newer glibc than the tarball may.
+RELEASE_CODENAME = "bookworm"
 # Their code is compiled into the programs and the library.
 SOURCE_ONLY_PACKAGES = ["libtomlplusplus-dev", "nlohmann-json3-dev"]
 
@@ -64,6 +68,7 @@ class Packager:
         self.node = node
         self.scratch = scratch
         self.timestamp = timestamp
+        self.codename = platform.freedesktop_os_release().get("VERSION_CODENAME", "unstable")
         self.version = output_of(node, "--version").split()[-1]
         # A tilde sorts before the release, whereas a hyphen would start a Debian revision.
         self.debian_version = self.version.replace("-", "~")
@@ -92,7 +97,7 @@ class Packager:
         tree.copy(f"usr/share/doc/{name}/NEWS.md.gz", CHECKOUT / "CHANGELOG.md")
         tree.write(
             f"usr/share/doc/{name}/changelog.gz",
-            f"troupe ({self.debian_version}) bookworm; urgency=medium\n\n  * See NEWS.md.gz.\n\n"
+            f"troupe ({self.debian_version}) {self.codename}; urgency=medium\n\n  * See NEWS.md.gz.\n\n"
             f" -- {MAINTAINER}  {email.utils.formatdate(self.timestamp).replace('-0000', '+0000')}\n",
         )
         return tree.build_deb(self.scratch, {
@@ -166,13 +171,16 @@ class Packager:
 
     def tarball(self) -> Path:
         tree = Tree(self.scratch / f"troupe-{self.version}-linux-{platform.machine()}")
-        for program in self.add_programs(tree, "", "site-functions"):
-            # Unlike DT_RUNPATH, DT_RPATH also applies to what the bundled libraries load.
-            output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/troupe", program)
-        libraries = host.shared_libraries([CLI, self.node])
-        for library in libraries:
-            tree.copy(f"lib/troupe/{library.name}", library)
-        notices = copyright_file(self.in_programs + host.owners(library.resolve() for library in libraries))
+        for_release = self.codename == RELEASE_CODENAME
+        bundled = bundle_libraries(tree, self.add_programs(tree, "", "site-functions"), for_release)
+        needed = symbol_versions.requirements(tree.root)
+        needs = f"needs glibc {symbol_versions.newest_glibc(needed)} or later, and libgcc_s"
+        if for_release:
+            symbol_versions.check_baseline(needed)
+        else:
+            print(f"note: this tarball {needs}; for glibc 2.34, build it on Debian 12", file=sys.stderr)
+        tree.write("README", f"Troupe {self.version} {needs}.\nKeep bin/ and lib/ together.\n")
+        notices = copyright_file(self.in_programs + bundled)
         tree.write("share/doc/troupe/copyright", notices.replace("/usr/share/common-licenses", "common-licenses"))
         for licence in Path("/usr/share/common-licenses").iterdir():
             tree.copy(f"share/doc/troupe/common-licenses/{licence.name}", licence)
@@ -181,7 +189,7 @@ class Packager:
         return tree.build_tarball(self.scratch, self.timestamp)
 
 
-def main(node: Path) -> None:
+def main(node: Path, sdks: list[Path]) -> None:
     os.umask(0o022)
     # dpkg-deb reads this variable too.
     timestamp = int(os.environ.setdefault("SOURCE_DATE_EPOCH", str(int(time.time()))))
@@ -189,9 +197,9 @@ def main(node: Path) -> None:
     dist.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="troupe-package.") as scratch:
         packager = Packager(Path(scratch), timestamp, node)
-        files = [packager.programs_deb(), packager.library_deb(), packager.tarball()]
+        files = [packager.programs_deb(), packager.library_deb(), packager.tarball(), *sdks]
         # Patterns such as dist/troupe_*.deb must not match an earlier version.
-        for pattern in ("troupe_*.deb", "libtroupe-dev_*.deb", "troupe-*.tar.gz"):
+        for pattern in ("troupe_*.deb", "libtroupe-dev_*.deb", "troupe-*.tar.gz", "troupe_*.whl", "troupe-*.tgz"):
             for earlier in dist.glob(pattern):
                 earlier.unlink()
         sums = "".join(f"{hashlib.sha256(file.read_bytes()).hexdigest()}  {file.name}\n" for file in files)
@@ -202,9 +210,9 @@ def main(node: Path) -> None:
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 2:
-        sys.exit("usage: package.py NODE")
+    if len(sys.argv) < 2:
+        sys.exit("usage: package.py NODE [SDK_PACKAGE...]")
     try:
-        main(Path(sys.argv[1]).absolute())
-    except (OSError, subprocess.CalledProcessError) as error:
+        main(Path(sys.argv[1]).absolute(), [Path(each) for each in sys.argv[2:]])
+    except (OSError, ValueError, subprocess.CalledProcessError) as error:
         sys.exit(f"error: {error}")

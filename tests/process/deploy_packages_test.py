@@ -96,20 +96,21 @@ class PackagesTest(sandbox.SandboxTest):
             self.assertEqual(process.wait(node.DEADLINE), 0)
 
     def test_the_checksums_cover_all_packages(self):
-        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK"), 3)
+        self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK"), 5)
 
     def test_the_deb_runs_a_cluster(self):
         ROOTS["deb"].run("install", "-d", "-o", "troupe", "/srv/troupe")
         self.check_three_nodes(ROOTS["deb"], "/usr", "troupe:troupe", "/srv/troupe")
 
-    def test_the_tarball_runs_a_cluster_and_loads_only_glibc_from_the_system(self):
+    def test_the_tarball_runs_a_cluster_and_loads_only_glibc_and_libgcc_from_the_system(self):
         root = ROOTS["tarball"]
         root.run("sh", "-c", "mkdir /opt/t && tar -xzf /dist/troupe-*.tar.gz --strip-components=1 -C /opt/t")
         # Even a minimal Debian has libstdc++ and GnuTLS, so running is not proof enough.
         loaded = re.findall(r"=> (/\S+|not found)", root.run("ldd", "/opt/t/bin/troupe", "/opt/t/bin/troupe-node"))
         from_system = {Path(path).name for path in loaded if not path.startswith("/opt/t/")}
         self.assertIn("libc.so.6", from_system)
-        self.assertLessEqual(from_system, {Path(path).name for path in root.run("dpkg", "-L", "libc6").split()})
+        glibc = {Path(path).name for path in root.run("dpkg", "-L", "libc6").split()}
+        self.assertLessEqual(from_system, {*glibc, "libgcc_s.so.1"})
         self.check_three_nodes(root, "/opt/t", NOBODY, "/tmp")
 
     def test_the_service_notifies_and_needs_only_the_system_calls_that_its_unit_allows(self):

@@ -1,0 +1,39 @@
+"""The shared libraries in the tarball. docs/internals/releasing.md explains the choice."""
+
+import re
+from pathlib import Path
+
+import host
+from host import DebianPackage, output_of
+from tree import Tree
+
+
+def link_libstdcxx(target: Path) -> list[Path]:
+    """Links Debian's libstdc++ again, with arc4random from libbsd instead of glibc 2.36. Returns what that loads."""
+    archive, script = host.library_file("libstdc++.a"), host.library_file("libstdc++_pic.map")
+    if archive is None or script is None:
+        raise ValueError("the tarball needs the packages libstdc++-12-dev and libstdc++-12-pic; use ./run package")
+    output_of("gcc", "-shared", "-shared-libgcc", "-s", "-o", target, f"-Wl,-soname,{target.name},-z,defs,-z,relro",
+              f"-Wl,--version-script={script}", "-Wl,--whole-archive", archive, "-Wl,--no-whole-archive",
+              "-lbsd", "-lm")
+    target.chmod(0o644)
+    return host.shared_libraries([target])
+
+
+def bundle_libraries(tree: Tree, programs: list[Path], for_release: bool) -> list[DebianPackage]:
+    """Adds all that the programs in the tree load, except glibc and libgcc_s. Returns the packages that it is from."""
+    libraries = {library.name: library for library in host.shared_libraries(programs)}
+    relinked = tree.path("lib/troupe/libstdc++.so.6")
+    if for_release:
+        libraries |= {library.name: library for library in link_libstdcxx(relinked)}
+    del libraries["libgcc_s.so.1"]
+    for name, library in libraries.items():
+        if not relinked.with_name(name).exists():
+            tree.copy(f"lib/troupe/{name}", library)
+    for program in programs:
+        # Unlike DT_RUNPATH, DT_RPATH also applies to what the bundled libraries load.
+        output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/troupe", program)
+    # The archive lacks some symbols that the shared libstdc++ keeps for programs from old compilers.
+    if missing := re.findall(r"^undefined symbol: .*", output_of("ldd", "--function-relocs", *programs), re.MULTILINE):
+        raise ValueError("the tarball's libraries are incomplete:\n  " + "\n  ".join(missing))
+    return host.owners(library.resolve() for library in libraries.values())

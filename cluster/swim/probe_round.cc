@@ -20,7 +20,8 @@ void ProbeRound::Remove(const std::string& name) {
 const std::string* ProbeRound::Next(Random& random) {
   if (names_.empty()) return nullptr;
   if (next_ >= names_.size()) {
-    names_ = PickRandom(std::move(names_), names_.size(), random);
+    const size_t count = names_.size();
+    names_ = PickRandom(std::move(names_), count, random);
     next_ = 0;
   }
   return &names_[next_++];

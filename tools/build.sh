@@ -26,9 +26,10 @@ run_bazel() {
   return "$status"
 }
 
+# Builds the targets "$@", with --config=opt unless the caller sets build_config.
 build() {
   begin build
-  if ! run_bazel .troupe/build.log build --config=opt "$@"; then
+  if ! run_bazel .troupe/build.log build --config="${build_config:-opt}" "$@"; then
     finish FAILED "$*"
     tail -n 40 .troupe/build.log >&2
     fail 'the build failed; the whole log is .troupe/build.log'

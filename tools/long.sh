@@ -4,7 +4,7 @@
 
 long_slices=(
   raft seeds sim timed disk power damage snapshots crash failover exactly-once overload sessions catchup soak fuzz
-  debian13
+  debian13 arm64
 )
 long_about() {
   cat <<'LIST'
@@ -25,6 +25,7 @@ catchup  one of three nodes is down under full load, then comes back; --minutes=
 soak    good clients beside bad ones of every kind; --minutes=60
 fuzz    libFuzzer on the gRPC server and the peer protocols, one target after the other; --minutes=60
 debian13  builds and tests in a Debian 13 root, and resumes; --only=demo,data,test,package,release or --fresh
+arm64   cross-compiles, and runs the actor, Raft and storage tests and clusters under QEMU; no flags
 LIST
 }
 
@@ -85,6 +86,7 @@ long() {
     sessions) long_tests "$slice" "--test_arg=--rounds=${long_rounds:-10000}" ;;
     fuzz) packages "${for_build[@]}" "${for_fuzz[@]}"; fuzz $((${long_minutes:-60} * 60)) ;;
     debian13) long_debian13 ;;
+    arm64) long_arm64 ;;
     soak) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-60} * 60))" ;;
   esac
   printf '%d passed, %d failed, after %s\n' "$passed" "$failed" "$(span "$SECONDS")"

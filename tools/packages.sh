@@ -24,6 +24,7 @@ for_package=(ca-certificates dpkg-dev patchelf python3 python3-venv)
 command -v npm >/dev/null || for_package+=(npm)
 # For deploy/packaging/runtime.py.
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || for_package+=(libstdc++-12-pic)
+for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
 

@@ -11,7 +11,7 @@ mkdir -p "$house"/{actor,apps,bench,clients/cpp,cluster,durable,include,kvstore,
 mkdir -p "$house"/{bin,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cp "$tools"/{arguments,bench,build,build_cache,count,debian13,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
-cp -r "$tools/h2spec" "$house/tools/"
+cp -r "$tools"/{arm64,h2spec} "$house/tools/"
 cp -r "$tools/../tests/porcupine" "$house/tests/"
 cp "$tools/../run" "$house/run"
 cp -r "$tools"/../bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/bench/"
@@ -130,6 +130,20 @@ stand_in bazel-bin/tests/raft/check-raft <<<'echo "violated: x: y"; echo "  ./ru
 call ./run long raft --minutes=1 </dev/null
 expect 'a violation fails' test "$status/$(tail -n 1 out | cut -d, -f1,2)" = '1/0 passed, 1 failed'
 expect 'a violation is told with the command that repeats it' says out '  ./run check-raft --seed=4711'
+
+if [[ $HOSTTYPE == x86_64 ]]; then
+  stand_in tools/arm64/sysroot.sh <<<'echo "${*:2}" >sysroot.calls; echo /sysroot; exit "${SYSROOT_EXIT:-0}"'
+  rm bazel.calls
+  SYSROOT_EXIT=1 call ./run long arm64 </dev/null
+  expect 'without arm64 libraries, the cause is named' says err "apt's sources must offer arm64"
+  expect 'without arm64 libraries, nothing is built' test "$status" = 1 -a ! -e bazel.calls
+  call ./run long arm64 </dev/null
+  expect 'the sysroot has the libraries of the build' says sysroot.calls ' librocksdb-dev '
+  expect 'the sysroot has no compiler' test "$(grep -c ' g++' sysroot.calls)" = 0
+  expect 'Bazel is told where the sysroot is' says .troupe/arm64.bazelrc '--copt=--sysroot=/sysroot '
+  expect 'the arm64 check builds, then runs two kinds of tests' test "$(cut -d' ' -f1,2 bazel.calls | tr '\n' ' ')" = \
+    'build --config=arm64 test --config=arm64-programs test --config=arm64 '
+fi
 
 call ./run long debian13 --only=demo,tets
 expect 'an unknown part is told the nearest' test "$status/$(cat err)" = '2/error: --only=tets: no such step; nearest: test'

@@ -24,8 +24,10 @@ import unittest
 import ports
 
 RUNFILES = os.getcwd()
-NODE = os.path.join(RUNFILES, "apps/troupe-node")
-CLI = os.path.join(RUNFILES, "apps/troupe")
+# ./run long arm64 substitutes scripts that start an emulator.
+PROGRAMS = os.environ.get("PROGRAMS_UNDER_TEST", os.path.join(RUNFILES, "apps"))
+NODE = os.path.join(PROGRAMS, "troupe-node")
+CLI = os.path.join(PROGRAMS, "troupe")
 HOLD_SYNCS = os.path.join(RUNFILES, "tests/process/libhold_syncs.so")
 sys.path.insert(0, os.path.join(RUNFILES, "tests/process/stubs"))
 

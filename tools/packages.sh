@@ -22,8 +22,6 @@ for_partitions=(iproute2)
 for_package=(ca-certificates dpkg-dev patchelf python3 python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
 command -v npm >/dev/null || for_package+=(npm)
-# For deploy/packaging/runtime.py.
-! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || for_package+=(libstdc++-12-pic)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
@@ -35,6 +33,8 @@ case $debian_release in
   # Only earlier commits need grpc-proto; ./run bench --beside and tests/process/mixed_cluster.sh build those.
   *) for_build+=(grpc-proto) for_lint+=(clang-format-14) ;;
 esac
+# For deploy/packaging/runtime.py.
+[[ $debian_release != bookworm ]] || for_package+=(libstdc++-12-pic)
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {

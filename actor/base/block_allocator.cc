@@ -1,10 +1,13 @@
 #include "actor/base/block_allocator.h"
 
 #include <glog/logging.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <bit>
+#include <memory>
 #include <utility>
 
 #include "actor/base/mutex.h"
@@ -13,6 +16,14 @@ namespace troupe::internal {
 namespace {
 
 constexpr size_t kSizeClasses = kLargestBlock / kBlockGrain + 1;
+
+// An arena is a set of slabs and depots. Arena 0 is for threads that are not pinned to a NUMA node. On a machine with
+// more nodes than kNumaArenas, some share an arena.
+constexpr size_t kNumaArenas = 16;
+constexpr size_t kArenas = 1 + kNumaArenas;
+constinit thread_local size_t own_arena = 0;
+// Set before the first block of a NUMA arena is handed out, so a thread that holds such a block sees it.
+constinit std::atomic<bool> numa_arenas_in_use{false};
 
 // The header of a piece of memory whose rest is blocks of one size. The piece is aligned to its size, so that a block's
 // address leads to the header. The blocks begin at a cache line, so that a block of 64 bytes does not straddle two.
@@ -40,21 +51,33 @@ struct alignas(64) Slab {
   uint64_t free[kBytes / kBlockGrain / 64] = {};  // a bit for each address, set if a free block begins there
   uint64_t words_with_free = 0;                   // a bit for each word of `free`, set unless that is 0
   Slab* next = nullptr;                           // the next slab with free blocks
+  const size_t arena = own_arena;
 };
 
 // Slabs are cut from larger pieces, since the heap may waste as much as a slab to align one.
+constexpr size_t kPieceBytes = 16 * Slab::kBytes;
+
+void* NewPiece() {
+  if (own_arena == 0) return ::operator new(kPieceBytes, std::align_val_t(Slab::kBytes));
+  // Linux puts a page on the node of the thread that touches it first. The heap's pages may have been touched already.
+  size_t bytes = kPieceBytes + Slab::kBytes;
+  void* memory = mmap(nullptr, bytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+  if (memory == MAP_FAILED) throw std::bad_alloc();
+  return std::align(Slab::kBytes, kPieceBytes, memory, bytes);
+}
+
 char* SlabMemory() {
-  constexpr size_t kPieceBytes = 16 * Slab::kBytes;
+  struct Piece {
+    char* memory = nullptr;
+    size_t left = 0;
+  };
   static constinit Mutex mutex;
-  static constinit char* piece = nullptr;
-  static constinit size_t used = kPieceBytes;
+  static constinit Piece pieces[kArenas];
   MutexLock lock(mutex);
-  if (used == kPieceBytes) {
-    void* const memory = ::operator new(kPieceBytes, std::align_val_t(Slab::kBytes));
-    piece = static_cast<char*>(CheckBlockAddresses(memory, kPieceBytes));
-    used = 0;
-  }
-  return piece + std::exchange(used, used + Slab::kBytes);
+  Piece& piece = pieces[own_arena];
+  if (piece.left == 0) piece = {static_cast<char*>(CheckBlockAddresses(NewPiece(), kPieceBytes)), kPieceBytes};
+  piece.left -= Slab::kBytes;
+  return std::exchange(piece.memory, piece.memory + Slab::kBytes);
 }
 
 Slab* NewSlab(size_t block_bytes) {
@@ -64,7 +87,7 @@ Slab* NewSlab(size_t block_bytes) {
   return slab;
 }
 
-// The blocks of one size that no thread holds.
+// The blocks of one size and one arena that no thread holds.
 class Depot {
  public:
   // Returns a full magazine. `bytes` is the size of the blocks.
@@ -108,7 +131,23 @@ class Depot {
 };
 
 // These have no destructor, so threads may end after the static objects are gone.
-constinit Depot depots[kSizeClasses];
+constinit Depot depots[kArenas][kSizeClasses];
+
+// Gives each block of the list to the depot of its arena.
+void GiveToDepots(size_t size_class, Block* blocks, bool full) {
+  if (!numa_arenas_in_use.load(std::memory_order_relaxed)) return depots[0][size_class].Give(blocks, full);
+  std::array<Block*, kArenas> lists = {};
+  std::array<uint32_t, kArenas> counts = {};
+  while (blocks != nullptr) {
+    Block* const block = std::exchange(blocks, blocks->next);
+    const size_t arena = Slab::Of(block).arena;
+    block->next = std::exchange(lists[arena], block);
+    ++counts[arena];
+  }
+  for (size_t arena = 0; arena < kArenas; ++arena) {
+    if (counts[arena] > 0) depots[arena][size_class].Give(lists[arena], full && counts[arena] == kMagazine);
+  }
+}
 
 // Hands the blocks that a thread holds over to the depot when the thread ends.
 struct AtThreadExit {
@@ -116,7 +155,7 @@ struct AtThreadExit {
     for (size_t size_class = 0; size_class < kSizeClasses; ++size_class) {
       BlockShelf& shelf = block_shelves[size_class];
       for (Block* blocks : {std::exchange(shelf.current, nullptr), std::exchange(shelf.full, nullptr)}) {
-        if (blocks != nullptr) depots[size_class].Give(blocks, /*full=*/false);
+        if (blocks != nullptr) GiveToDepots(size_class, blocks, /*full=*/false);
       }
       shelf.count = 0;
     }
@@ -132,13 +171,18 @@ void HandOverAtThreadExit() {
 
 constinit thread_local BlockShelf block_shelves[kSizeClasses];
 
+void UseBlocksOfNumaNode(int node) {
+  numa_arenas_in_use.store(true, std::memory_order_relaxed);
+  own_arena = 1 + static_cast<size_t>(node) % kNumaArenas;
+}
+
 void* RefillAndAllocate(size_t size_class) {
   BlockShelf& shelf = block_shelves[size_class];
   shelf.current = std::exchange(shelf.full, nullptr);
   shelf.count = kMagazine;
   if (shelf.current == nullptr) {
     HandOverAtThreadExit();
-    shelf.current = depots[size_class].Take(std::max<size_t>(size_class, 1) * kBlockGrain);
+    shelf.current = depots[own_arena][size_class].Take(std::max<size_t>(size_class, 1) * kBlockGrain);
   }
   Block* block = shelf.current;
   shelf.current = block->next;
@@ -149,7 +193,7 @@ void* RefillAndAllocate(size_t size_class) {
 void PutAwayAndFree(void* memory, size_t size_class) {
   BlockShelf& shelf = block_shelves[size_class];
   if (shelf.full != nullptr) {
-    depots[size_class].Give(shelf.full, /*full=*/true);
+    GiveToDepots(size_class, shelf.full, /*full=*/true);
   } else {
     HandOverAtThreadExit();
   }

@@ -4,6 +4,10 @@
 // and a mailbox whose messages lie all over the memory is several times slower. So magazines are taken apart now and
 // then, and their blocks go back to their slabs.
 //
+// Each NUMA node has slabs and depots of its own, for the threads that are pinned there. A thread reuses the last two
+// magazines that it has freed, wherever their blocks came from, since they are in its cache. Further blocks go back to
+// their own node's depot.
+//
 //   Threads:  any thread may allocate, and any other may free. Blocks move between threads in magazines of 64 through a
 //             central depot (Bonwick and Adams, Magazines and Vmem, USENIX 2001, section 3), so a lock is taken at most
 //             once in 64 times.
@@ -48,6 +52,9 @@ struct BlockShelf {
 inline constexpr uint32_t kMagazine = 64;
 
 extern constinit thread_local BlockShelf block_shelves[kLargestBlock / kBlockGrain + 1];
+
+// From now on this thread, which must be pinned to that node, gets its magazines from there.
+void UseBlocksOfNumaNode(int node);
 
 void* RefillAndAllocate(size_t size_class);
 void PutAwayAndFree(void* memory, size_t size_class);
@@ -101,6 +108,19 @@ class InBlocks {
  public:
   [[gnu::always_inline]] static void* operator new(size_t bytes) { return AllocateBlock(bytes); }
   [[gnu::always_inline]] static void operator delete(void* memory, size_t bytes) { FreeBlock(memory, bytes); }
+};
+
+// Like InBlocks, but each object has its cache lines to itself. This is for objects that move to another thread and
+// are freed there: both threads then reuse their blocks again and again, and would slow each other down as neighbours.
+class InCacheLines {
+ public:
+  [[gnu::always_inline]] static void* operator new(size_t bytes) { return AllocateBlock(WholeLines(bytes)); }
+  [[gnu::always_inline]] static void operator delete(void* memory, size_t bytes) {
+    FreeBlock(memory, WholeLines(bytes));
+  }
+
+ private:
+  static constexpr size_t WholeLines(size_t bytes) { return (bytes + 63) / 64 * 64; }
 };
 
 // An allocator for std::allocate_shared.

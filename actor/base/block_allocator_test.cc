@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <random>
 #include <set>
 #include <thread>
@@ -63,6 +64,47 @@ TEST(BlockAllocatorTest, BlocksInUseComeToLieTogetherAgainAfterManyWereFreedInAn
   for (void* block : blocks) pages.insert(reinterpret_cast<uintptr_t>(block) / kPage);
   EXPECT_LT(pages.size(), kInUse / 10);
   for (void* block : blocks) FreeBlock(block, kBytes);
+}
+
+TEST(BlockAllocatorTest, ObjectsInCacheLinesShareNoLine) {
+  struct Small : InCacheLines {
+    char bytes[48];
+  };
+  std::vector<std::unique_ptr<Small>> objects(3 * kMagazine);
+  for (std::unique_ptr<Small>& object : objects) {
+    object = std::make_unique<Small>();
+    EXPECT_EQ(reinterpret_cast<uintptr_t>(object.get()) % 64, 0u);
+  }
+}
+
+TEST(BlockAllocatorTest, BlocksGoBackToTheirNumaNodeWhicheverThreadFreesThem) {
+  constexpr size_t kBytes = 1008, kCount = 20 * kMagazine;
+  // Frees `to_free` on a thread of this node, and then allocates.
+  const auto on_node = [](int node, const std::vector<void*>& to_free, size_t count) {
+    std::vector<void*> blocks(count);
+    std::thread([&] {
+      UseBlocksOfNumaNode(node);
+      for (void* block : to_free) FreeBlock(block, kBytes);
+      for (void*& block : blocks) block = AllocateBlock(kBytes);
+    }).join();
+    return blocks;
+  };
+  const auto count_among = [](const std::vector<void*>& blocks, const std::vector<void*>& among) {
+    return static_cast<size_t>(std::ranges::count_if(blocks, [&](void* b) { return std::ranges::count(among, b); }));
+  };
+  const std::vector<void*> of_first = on_node(0, {}, kCount);
+  std::vector<void*> mixed = on_node(1, {}, kCount);
+  mixed.insert(mixed.end(), of_first.begin(), of_first.end());
+  std::shuffle(mixed.begin(), mixed.begin() + kCount * 3 / 2, std::mt19937(1));
+
+  // Only the two magazines at hand are reused where they were freed.
+  const std::vector<void*> on_second = on_node(1, mixed, 2 * kCount);
+  EXPECT_EQ(count_among(on_second, of_first), 2 * kMagazine);
+  const std::vector<void*> on_first = on_node(0, {}, 2 * kCount);
+  EXPECT_EQ(count_among(on_first, of_first), kCount - 2 * kMagazine);
+  EXPECT_EQ(count_among(on_first, mixed), kCount - 2 * kMagazine);
+  on_node(0, on_second, 0);
+  on_node(1, on_first, 0);
 }
 #endif
 

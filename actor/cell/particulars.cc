@@ -76,6 +76,8 @@ void Particulars::CountDeadLetter(DeadLetterReason reason, ActorKind& type) {
 }
 
 void Particulars::RecordHandling(Duration took, ActorKind& type) {
+  // Actors on other workers share the lock, and one that never had a name does not need it.
+  if (Get() == nullptr) return type.RecordHandling(took);
   SpinLockHeld lock(mutex());
   KindOr(type).RecordHandling(took);
 }

@@ -13,7 +13,7 @@ enum class MailboxQueue : uint8_t { kUser, kSystem };
 
 // Something that can wait in a mailbox. It must be the first base of what is allocated: its address goes into the
 // mailbox's word, and must be aligned as blocks are.
-class MailboxItem : public internal::InBlocks {
+class MailboxItem : public internal::InCacheLines {
  public:
   virtual ~MailboxItem() = default;
 

@@ -21,8 +21,11 @@ namespace troupe::internal {
 // Any thread may call any function.
 class ActorKind {
  public:
-  explicit ActorKind(std::string name) : name_(std::move(name)) {}
-  ~ActorKind() { delete times_.load(); }
+  // `many_actors` says that several workers may record times at once.
+  explicit ActorKind(std::string name, bool many_actors = false) : name_(std::move(name)), many_actors_(many_actors) {}
+  ~ActorKind() {
+    for (const auto& times : times_) delete times.load();
+  }
 
   const std::string& name() const { return name_; }
 
@@ -47,11 +50,13 @@ class ActorKind {
   AtomicHistogram& times();
 
   const std::string name_;
+  const bool many_actors_;
   std::array<Shard, 4> ended_;
   std::atomic<uint64_t> restarts_{0};
   std::atomic<uint32_t> mailbox_high_mark_{0};
   std::array<std::atomic<uint64_t>, kDeadLetterReasons> dead_letters_{};
-  std::atomic<AtomicHistogram*> times_{nullptr};  // null until the first sample
+  // Sharded by thread if there are many actors. Each is null until its first sample.
+  std::array<std::atomic<AtomicHistogram*>, 16> times_{};
 };
 
 size_t NextTypeSlot();

@@ -71,10 +71,11 @@ size_t NextTypeSlot() {
 }
 
 AtomicHistogram& ActorKind::times() {
-  if (AtomicHistogram* times = times_.load(std::memory_order_acquire)) return *times;
+  std::atomic<AtomicHistogram*>& shard = times_[many_actors_ ? ShardOfThread(times_.size()) : 0];
+  if (AtomicHistogram* times = shard.load(std::memory_order_acquire)) return *times;
   auto mine = std::make_unique<AtomicHistogram>();
   AtomicHistogram* theirs = nullptr;
-  if (times_.compare_exchange_strong(theirs, mine.get(), std::memory_order_acq_rel)) return *mine.release();
+  if (shard.compare_exchange_strong(theirs, mine.get(), std::memory_order_acq_rel)) return *mine.release();
   return *theirs;
 }
 
@@ -95,7 +96,9 @@ void ActorKind::Absorb(const ActorKind& apart) {
   for (size_t i = 0; i < dead_letters_.size(); ++i) {
     dead_letters_[i].fetch_add(apart.dead_letters_[i].load(std::memory_order_relaxed), std::memory_order_relaxed);
   }
-  if (const AtomicHistogram* theirs = apart.times_.load(std::memory_order_acquire)) times().Add(*theirs);
+  for (const auto& shard : apart.times_) {
+    if (const AtomicHistogram* theirs = shard.load(std::memory_order_acquire)) times().Add(*theirs);
+  }
 }
 
 void ActorKind::AddTo(ActorMetrics& metrics) const {
@@ -106,13 +109,15 @@ void ActorKind::AddTo(ActorMetrics& metrics) const {
   for (size_t i = 0; i < dead_letters_.size(); ++i) {
     metrics.dead_letters[i] += dead_letters_[i].load(std::memory_order_relaxed);
   }
-  if (const AtomicHistogram* times = times_.load(std::memory_order_acquire)) times->AddTo(metrics.handling_nanos);
+  for (const auto& shard : times_) {
+    if (const AtomicHistogram* times = shard.load(std::memory_order_acquire)) times->AddTo(metrics.handling_nanos);
+  }
 }
 
 ActorKind& ActorKinds::Add(size_t type_slot, const std::type_info& type) {
   MutexLock lock(mutex_);
   std::unique_ptr<ActorKind>& kind = kinds_[type_slot];
-  if (kind == nullptr) kind = std::make_unique<ActorKind>(TypeName(type));
+  if (kind == nullptr) kind = std::make_unique<ActorKind>(TypeName(type), /*many_actors=*/true);
   if (type_slot < kDirect) direct_[type_slot].store(kind.get(), std::memory_order_release);
   return *kind;
 }

@@ -26,7 +26,7 @@ declare -Ar uses=(
 # other room includes from it, and it includes from none. A file of the folder itself on which rooms stand has a place
 # under its own name. Tests may include from anywhere in their folder.
 # shellcheck disable=SC2034  # read by name, in rank_of_room
-readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing compat)
+readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing topology compat)
 # shellcheck disable=SC2034
 readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
 # shellcheck disable=SC2034
@@ -68,6 +68,7 @@ objection() {
         tests/*|bench/*|server/*.cc|clients/cpp/*) ;;
         *) reject 'gRPC stays in .cc files of server/ and in clients/cpp/' ;;
       esac ;;
+    hwloc.h|hwloc/*) [[ $file == actor/topology/* ]] || reject 'hwloc stays in actor/topology/' ;;
     nghttp2/*) [[ $file == server/rpc/* ]] || reject 'HTTP/2 stays in server/rpc/' ;;
     wslay/*) [[ $file == server/websocket/* ]] || reject 'WebSocket framing stays in server/websocket/' ;;
     google/protobuf/*) [[ $layer != actor ]] || reject 'actor/ knows no proto' ;;
@@ -206,6 +207,8 @@ bad|actor/a.cc|#include "troupe/kv/v1/kv.pb.h"
 bad|actor/a.cc|#include <google/protobuf/message.h>
 bad|actor/a.cc|  #  include "kvstore/storage.h"
 bad|actor/a.h|#include "mailbox.h"
+bad|actor/executor/a.cc|#include <hwloc.h>
+bad|actor/a.h|#include "actor/topology/topology.h"
 bad|actor/a.h|#include "../cluster/cluster.h"
 clean|cluster/cluster.cc|#include "troupe/internal/v1/peer.pb.h"
 bad|cluster/a.cc|#include "kvstore/storage.h"

@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "absl/strings/str_cat.h"
+#include "actor/executor/affinity.h"
 #include "actor/executor/turn.h"
 
 namespace troupe {
@@ -18,6 +19,7 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   ~Thread() override { Join(); }
 
   void Begin(PinnedThreads& threads, std::string_view name) {
+    const UnpinnedScope unpinned;
     thread_ = std::thread([this, &threads, name = std::string(name.substr(0, 15))] {
       pthread_setname_np(pthread_self(), name.c_str());
       threads.Run(*this);
@@ -57,7 +59,8 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   static constexpr uint32_t kEnd = 2;
 
   void Set(uint32_t bit) {
-    word_.fetch_or(bit, std::memory_order_acq_rel);
+    // seq_cst, so that notify_one's load of libstdc++'s waiter count cannot pass this store.
+    word_.fetch_or(bit, std::memory_order_seq_cst);
     word_.notify_one();
   }
 
@@ -67,8 +70,8 @@ class PinnedThreads::Thread final : public PlacedExecutor {
   std::thread thread_;
 };
 
-PinnedThreads::PinnedThreads(Executor& home, int limit, int messages_per_turn)
-    : home_(home), limit_(limit), messages_per_turn_(messages_per_turn) {}
+PinnedThreads::PinnedThreads(Executor& home, int limit, int messages_per_turn, std::vector<int> cpus)
+    : home_(home), limit_(limit), messages_per_turn_(messages_per_turn), cpus_(std::move(cpus)) {}
 
 PinnedThreads::~PinnedThreads() {
   StopTurns();
@@ -93,6 +96,7 @@ absl::StatusOr<Executor*> PinnedThreads::Start(std::string_view name) {
 }
 
 void PinnedThreads::Run(Thread& thread) {
+  internal::RestrictThisThread(cpus_);
   internal::AllowWaiting();
   thread.Run(messages_per_turn_);
   std::unique_ptr<Thread> joined;  // destroyed, and so joined, outside the lock

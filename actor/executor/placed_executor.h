@@ -12,6 +12,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "actor/executor/executor.h"
+#include "actor/executor/thread_executor_options.h"
 #include "actor/executor/workers.h"
 
 namespace troupe {
@@ -42,8 +43,11 @@ class PlacedExecutor : public Executor {
 // A dispatcher: a set of workers beside the shared ones, for actors that ask for it by name.
 class DispatcherExecutor final : public PlacedExecutor {
  public:
-  DispatcherExecutor(Executor& home, std::string name, int workers, int messages_per_turn)
-      : PlacedExecutor(home), name_(std::move(name)), workers_(*this, workers, messages_per_turn, name_) {}
+  DispatcherExecutor(Executor& home, const ThreadExecutorOptions::Dispatcher& options,
+                     const Workers::Affinity& affinity)
+      : PlacedExecutor(home),
+        name_(options.name),
+        workers_(*this, options.workers, options.messages_per_turn, name_, affinity) {}
 
   const std::string& name() const { return name_; }
   void Schedule(Runnable& runnable) override { workers_.Schedule(runnable); }
@@ -62,7 +66,8 @@ class DispatcherExecutor final : public PlacedExecutor {
 //             it is retired, and at the longest until this object is destroyed.
 class PinnedThreads {
  public:
-  PinnedThreads(Executor& home, int limit, int messages_per_turn);
+  // The threads run on `cpus`, unless that is empty.
+  PinnedThreads(Executor& home, int limit, int messages_per_turn, std::vector<int> cpus = {});
   ~PinnedThreads();
 
   // Starts a thread for the one Runnable that will be scheduled there. Fails with kResourceExhausted at the limit, with
@@ -82,6 +87,7 @@ class PinnedThreads {
   Executor& home_;
   const int limit_;
   const int messages_per_turn_;
+  const std::vector<int> cpus_;
 
   Mutex mutex_;
   bool stopped_ TROUPE_GUARDED_BY(mutex_) = false;

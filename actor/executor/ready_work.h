@@ -6,6 +6,13 @@
 // Whatever other threads schedule goes to one common queue. parking.h says how workers without work sleep, and which of
 // them look after the queues meanwhile.
 //
+// With short turns nothing waits that long, even if two groups of actors that never talk to each other share a worker
+// while another is idle. So a worker that has had a choice of actors for kShortestCrowd without a break marks its queue
+// as crowded, and an idle worker steals from it once. If the actors do belong together, they soon meet again. Thefts
+// that follow each other therefore need twice as long a crowd each time, up to kLongestCrowd.
+//
+// A thief tries the workers of its own NUMA node before the others.
+//
 // Actors that have come apart may lose more by messages between cores than they gain by a second one. So a worker whose
 // actors send a message to those of another one more often than every kCrossing offers them to that worker, and waits
 // for kPatience. The other worker takes them all after its turn, and no searcher steals from it for kTogether. Until
@@ -16,7 +23,7 @@
 // alone can take the work that waits behind those handlers. So if there is no observer, it reads the clock now and
 // then, and once in a watch period it looks around.
 //
-//   Threads:  any thread may call Schedule; only the worker itself calls Next and Await.
+//   Threads:  any thread may call Schedule; only the worker itself calls Next, Await and Poll.
 //   Limits:   a worker's own queue holds kCapacity actors; when it is full, the newer half goes to the common queue.
 //             A worker whose own queue is more than half full steals one actor at a time.
 //   Ordering: the actors of one queue take turns in the order in which they were scheduled.
@@ -60,6 +67,13 @@ class BasicReadyWork {
     bool common_is_next_ = false;  // whether the common queue had the last of the turns that either could have
     std::vector<uint32_t> marks_;  // the tails of all queues at the last Mark
     typename Platform::Nanos marked_{0};
+    std::vector<uint32_t> victims_;  // the other workers, in the order in which this one steals from them
+    // The turns since the worker last had no choice of actors, and the time at which it first counted kCrowdTurns.
+    uint64_t crowd_turns_ = 0;
+    typename Platform::Nanos crowd_began_{0};
+    typename Platform::Nanos crowd_limit_{ParkingTimes::kShortestCrowd};
+    typename Platform::Nanos crowd_marked_{0};
+    typename Platform::template Atomic<bool> crowded_{false};  // cleared by the thief, or when the crowd ends
     // While busy: one in this many turns begins with a look at the clock. The time of the last look.
     uint32_t turns_per_look_ = kFewestTurnsPerLook;
     internal::Crossings crossings_;
@@ -80,7 +94,11 @@ class BasicReadyWork {
       workers_.push_back(std::make_unique<Worker>());
       workers_.back()->marks_.resize(workers);
     }
+    SetNumaNodes(std::vector<int>(workers));
   }
+
+  // Takes the node of each worker. To be called before the workers start.
+  void SetNumaNodes(const std::vector<int>& nodes);
 
   Worker& worker(size_t i) { return *workers_[i]; }
 
@@ -96,6 +114,8 @@ class BasicReadyWork {
   // Searches and sleeps until there is something to run, or until Stop. To be called after Next has returned null. If
   // the result is null too, the worker must call Next again.
   Runnable* Await(Worker& self);
+  // Like Await, but never sleeps. All workers must use the same one of the two.
+  Runnable* Poll(Worker& self);
 
   // Drops the actors that wait, and wakes all workers, which then find stopped() true.
   void Stop();
@@ -111,6 +131,8 @@ class BasicReadyWork {
   // worker's actor, so that some turns must be left to the worker's own.
   static constexpr uint32_t kFewestTurnsPerLook = 4;
   static constexpr uint32_t kMostTurnsPerLook = 64;
+  // A crowded worker reads the clock once in this many turns.
+  static constexpr uint32_t kCrowdTurns = 256;
 
   // The functions that are not inlined are rarely needed, and would make each turn save registers for them.
 
@@ -136,6 +158,14 @@ class BasicReadyWork {
   // Returns whether something still waits in another worker's queue that waited there at the last Mark.
   bool HasWaited(const Worker& self, size_t victim) const {
     return static_cast<int32_t>(self.marks_[victim] - workers_[victim]->queue_.head()) > 0;
+  }
+  static bool IsCrowded(const Worker& victim) {
+    return victim.crowded_.load(std::memory_order_relaxed) && OwnWaits(victim);
+  }
+  // Keeps count of how long the worker has had a choice of actors, and marks its queue as crowded.
+  static void NoteCrowd(Worker& self);
+  static void EndCrowd(Worker& self) {
+    if (std::exchange(self.crowd_turns_, 0) >= kCrowdTurns) self.crowded_.store(false, std::memory_order_relaxed);
   }
   // Returns whether something has waited since the last Mark. If not, marks anew.
   bool SomethingWaits(Worker& self);
@@ -167,7 +197,21 @@ class BasicReadyWork {
   std::deque<Runnable*> common_ TROUPE_GUARDED_BY(common_mutex_);
   bool has_ended_ TROUPE_GUARDED_BY(common_mutex_) = false;
   typename Platform::template Atomic<size_t> common_size_{0};  // the size of common_, for looks without the lock
+  CacheLineGap after_common_;                                  // each turn loads common_size_
 };
+
+template <typename Platform, typename Rules>
+void BasicReadyWork<Platform, Rules>::SetNumaNodes(const std::vector<int>& nodes) {
+  for (size_t thief = 0; thief < workers_.size(); ++thief) {
+    std::vector<uint32_t>& victims = workers_[thief]->victims_;
+    victims.clear();
+    for (const bool same_node : {true, false}) {
+      for (size_t i = 0; i < workers_.size(); ++i) {
+        if (i != thief && (nodes[i] == nodes[thief]) == same_node) victims.push_back(static_cast<uint32_t>(i));
+      }
+    }
+  }
+}
 
 template <typename Platform, typename Rules>
 void BasicReadyWork<Platform, Rules>::ScheduleCommon(std::span<Runnable* const> runnables, Worker* full) {
@@ -231,6 +275,7 @@ Runnable* BasicReadyWork<Platform, Rules>::TakeShare(Worker& self, bool has_sear
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
   using Awake = typename BasicParking<Platform, Rules>::Awake;
+  EndCrowd(self);
   for (bool searches = parking_.BeginSearch();; searches = true) {
     if (searches) {
       Runnable* found = Search(self);
@@ -247,6 +292,21 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
     if (lasted < ParkingTimes::kSearch) SearchLonger(self);
     if (!parking_.kWokenSearches && awake == Awake::kWoken) return nullptr;
   }
+}
+
+template <typename Platform, typename Rules>
+Runnable* BasicReadyWork<Platform, Rules>::Poll(Worker& self) {
+  constexpr uint32_t kPollsPerYield = 1024;
+  EndCrowd(self);
+  // No worker sleeps, so none has to be woken, and parking_ need not know of this search.
+  for (uint32_t polls = 1; !stopped(); ++polls) {
+    if (Runnable* found = TakeCommon(self, /*has_searched=*/true)) return found;
+    if (Runnable* found = self.victims_.empty() ? nullptr : StealWhatWaits(self, Platform::Now())) return found;
+    Platform::Pause();
+    // Other threads may need this CPU after all, for example when the cpuset has shrunk.
+    if (polls % kPollsPerYield == 0) Platform::Yield();
+  }
+  return nullptr;
 }
 
 template <typename Platform, typename Rules>
@@ -278,7 +338,7 @@ void BasicReadyWork<Platform, Rules>::Mark(Worker& self, Nanos now) {
 template <typename Platform, typename Rules>
 bool BasicReadyWork<Platform, Rules>::SomethingWaits(Worker& self) {
   for (size_t i = 0; i < workers_.size(); ++i) {
-    if (HasWaited(self, i)) return true;
+    if (HasWaited(self, i) || IsCrowded(*workers_[i])) return true;
   }
   Mark(self, Platform::Now());
   return false;
@@ -287,13 +347,32 @@ bool BasicReadyWork<Platform, Rules>::SomethingWaits(Worker& self) {
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::StealWhatWaits(Worker& self, Nanos now) {
   if (now - self.marked_ < ParkingTimes::kPatience) return nullptr;
-  for (size_t i = 0; i < workers_.size(); ++i) {
-    if (workers_[i].get() == &self || !HasWaited(self, i)) continue;
-    if (now.count() < workers_[i]->spared_until_.load(std::memory_order_relaxed)) continue;
-    if (Runnable* first = StealHalf(self, *workers_[i])) return first;
+  for (const uint32_t i : self.victims_) {
+    Worker& victim = *workers_[i];
+    const bool crowded = IsCrowded(victim);
+    if (!crowded && !HasWaited(self, i)) continue;
+    if (now.count() < victim.spared_until_.load(std::memory_order_relaxed)) continue;
+    Runnable* const first = StealHalf(self, victim);
+    if (first == nullptr) continue;
+    if (crowded) victim.crowded_.store(false, std::memory_order_relaxed);
+    return first;
   }
   Mark(self, now);
   return nullptr;
+}
+
+template <typename Platform, typename Rules>
+void BasicReadyWork<Platform, Rules>::NoteCrowd(Worker& self) {
+  if (self.queue_.size() < 2) return EndCrowd(self);
+  const uint64_t before = std::exchange(self.crowd_turns_, self.crowd_turns_ + self.turns_per_look_);
+  if (before / kCrowdTurns == self.crowd_turns_ / kCrowdTurns) return;
+  const Nanos now = Platform::Now();
+  if (before < kCrowdTurns || self.crowded_.load(std::memory_order_relaxed)) self.crowd_began_ = now;
+  if (now - self.crowd_marked_ > 4 * ParkingTimes::kLongestCrowd) self.crowd_limit_ = ParkingTimes::kShortestCrowd;
+  if (now - self.crowd_began_ < self.crowd_limit_) return;
+  self.crowd_began_ = self.crowd_marked_ = now;
+  self.crowd_limit_ = std::min<Nanos>(2 * self.crowd_limit_, ParkingTimes::kLongestCrowd);
+  self.crowded_.store(true, std::memory_order_relaxed);  // a hint: the queue's lock orders the theft
 }
 
 template <typename Platform, typename Rules>
@@ -305,8 +384,8 @@ Runnable* BasicReadyWork<Platform, Rules>::LookWhileBusy(Worker& self) {
   for (; since > ParkingTimes::kWatchPeriod && self.turns_per_look_ > kFewestTurnsPerLook; since /= 2)
     self.turns_per_look_ /= 2;
   if (now - self.marked_ < ParkingTimes::kWatchPeriod) return nullptr;
-  for (size_t i = 0; i < workers_.size(); ++i) {
-    if (workers_[i].get() == &self || !HasWaited(self, i)) continue;
+  for (const uint32_t i : self.victims_) {
+    if (!HasWaited(self, i)) continue;
     Runnable* first = StealHalf(self, *workers_[i]);
     if (first == nullptr) continue;
     if (OwnWaits(self)) parking_.OwnWorkCame();
@@ -319,6 +398,7 @@ Runnable* BasicReadyWork<Platform, Rules>::LookWhileBusy(Worker& self) {
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::LookAround(Worker& self) {
   if (Worker* partner = Partner(self)) GiveWay(self, *partner);
+  NoteCrowd(self);
   Runnable* const found = Rules::kBusyWorkerLooks && parking_.nobody_observes() ? LookWhileBusy(self) : nullptr;
   self.crossings_.turns_until_look = self.turns_per_look_;
   return found;

@@ -48,7 +48,8 @@ void ThreadExecutor::Queue<T>::Close() {
 
 namespace {
 
-int WorkersFor(const ThreadExecutorOptions& options) {
+int WorkersFor(const ThreadExecutorOptions& options, const ThreadPlacement& placement) {
+  if (!placement.workers.empty()) return static_cast<int>(placement.workers.size());
   return options.workers > 0 ? options.workers : AvailableProcessors();
 }
 
@@ -58,26 +59,39 @@ Instant ReadClock(clockid_t clock) {
   return Instant::FromNanos(int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec);
 }
 
-ThreadExecutorOptions WithPoolsAsDispatchers(ThreadExecutorOptions options) {
-  options.dispatchers.insert(options.dispatchers.end(), options.pools.begin(), options.pools.end());
-  return options;
+ThreadPlacement PlaceThreadsOrDie(const ThreadExecutorOptions& options) {
+  absl::StatusOr<ThreadPlacement> placement = PlaceThreads(options, AllowedCpus(), AvailableProcessors());
+  CHECK(placement.ok()) << placement.status().message();
+  return *std::move(placement);
 }
 
 }  // namespace
 
-ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options)
-    : options_(WithPoolsAsDispatchers(std::move(options))),
-      workers_(*this, WorkersFor(options_), options_.messages_per_turn),
-      pinned_(*this, options_.pinned_limit, options_.messages_per_turn),
+absl::StatusOr<std::unique_ptr<ThreadExecutor>> ThreadExecutor::Create(const ThreadExecutorOptions& options) {
+  const absl::StatusOr<ThreadPlacement> placement = PlaceThreads(options, AllowedCpus(), AvailableProcessors());
+  if (!placement.ok()) return placement.status();
+  return std::make_unique<ThreadExecutor>(options, *placement);
+}
+
+// NOLINTNEXTLINE(performance-unnecessary-value-param): the signature is released
+ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options) : ThreadExecutor(options, PlaceThreadsOrDie(options)) {}
+
+ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacement& placement)
+    : options_(std::move(options)),
+      workers_(*this, WorkersFor(options_, placement), options_.messages_per_turn, "worker",
+               {.workers = placement.workers, .other_cpus = placement.other_cpus}),
+      pinned_(*this, options_.pinned_limit, options_.messages_per_turn, placement.other_cpus),
       stall_detector_(options_.stall_limit),
       timers_(Now()) {
-  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options_.dispatchers) {
-    CHECK(dispatcher.workers > 0) << "the dispatcher " << dispatcher.name << " needs a worker";
-    dispatchers_.push_back(
-        std::make_unique<DispatcherExecutor>(*this, dispatcher.name, dispatcher.workers, dispatcher.messages_per_turn));
+  for (const ThreadExecutorOptions::Dispatcher& dispatcher : options_.AllDispatchers()) {
+    Workers::Affinity affinity{.other_cpus = placement.other_cpus, .busy_wait = dispatcher.busy_wait};
+    if (!placement.dispatchers.empty()) affinity.workers = placement.dispatchers.at(dispatchers_.size());
+    dispatchers_.push_back(std::make_unique<DispatcherExecutor>(*this, dispatcher, affinity));
   }
+  const UnpinnedScope unpinned;
   for (int i = 0; i < options_.blocking_threads; ++i) {
-    threads_.emplace_back([this] {
+    threads_.emplace_back([this, cpus = placement.other_cpus] {
+      internal::RestrictThisThread(cpus);
       // On Linux a thread has a niceness of its own, and 0 means the calling thread.
       setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + options_.blocking_nice);
       absl::AnyInvocable<void()> work;
@@ -87,7 +101,8 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options)
       }
     });
   }
-  threads_.emplace_back([this] {
+  threads_.emplace_back([this, cpus = placement.other_cpus] {
+    internal::RestrictThisThread(cpus);
     internal::ForbidWaiting();
     timers_.Run([this] { return Now(); });
   });

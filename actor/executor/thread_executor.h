@@ -1,57 +1,39 @@
 // The executor of production: worker threads for turns, a few threads for work that blocks, one thread for timers. An
-// idle executor uses no CPU: all threads sleep until there is something to do or a timer is due. workers.h says how
-// actors get their turns.
+// idle executor uses no CPU: all threads sleep until there is something to do or a timer is due, unless a dispatcher
+// busy-waits. workers.h says how actors get their turns, and thread_placement.h on which CPUs.
 #ifndef TROUPE_ACTOR_EXECUTOR_THREAD_EXECUTOR_H_
 #define TROUPE_ACTOR_EXECUTOR_THREAD_EXECUTOR_H_
 
 #include <cstddef>
 #include <deque>
+#include <memory>
 #include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "actor/base/callback_guard.h"
 #include "actor/base/mutex.h"
+#include "actor/executor/affinity.h"
 #include "actor/executor/executor.h"
 #include "actor/executor/placed_executor.h"
 #include "actor/executor/stall_detector.h"
+#include "actor/executor/thread_executor_options.h"
+#include "actor/executor/thread_placement.h"
 #include "actor/executor/workers.h"
 #include "actor/timers/timer_service.h"
 
 namespace troupe {
 
-struct ThreadExecutorOptions {
-  // The number of shared workers; 0 means one for each processor that the process may use (processors.h).
-  int workers = 0;
-  // The number of blocking threads. Their work waits for the disk and not for a core; a few suffice, since writes are
-  // gathered before they come here.
-  int blocking_threads = 4;
-  // What is added to the niceness (nice(1)) of the blocking threads, so that workers get a busy core before them.
-  int blocking_nice = 10;
-  // The number of pieces of blocking work that may wait for a thread.
-  size_t blocking_queue_limit = 4096;
-  // The number of messages that an actor handles before its worker turns to the next actor.
-  int messages_per_turn = 64;
-  // A handler that holds a worker for longer than this is reported (stall_detector.h). Infinite: no handler is.
-  Duration stall_limit = absl::Milliseconds(100);
-  // Sets of workers beside the shared ones, for actors that ask for them by name (dispatch.h).
-  struct Dispatcher {
-    std::string name;
-    int workers = 1;
-    int messages_per_turn = 64;
-  };
-  std::vector<Dispatcher> dispatchers = {};
-  // The names of Dispatcher and `dispatchers` in release 0.1. The executor starts the entries of both lists.
-  using Pool = Dispatcher;
-  std::vector<Pool> pools = {};
-  // The number of actors that may have a thread of their own at the same time.
-  int pinned_limit = 64;
-};
-
 class ThreadExecutor final : public Executor {
  public:
+  // Fails as PlaceThreads does, for example if a list of CPUs is malformed or not allowed.
+  static absl::StatusOr<std::unique_ptr<ThreadExecutor>> Create(const ThreadExecutorOptions& options);
+  // Ends the process where Create would fail.
   explicit ThreadExecutor(ThreadExecutorOptions options);
+  // `placement` is what PlaceThreads has returned for these options, or the default.
+  ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacement& placement);
   ~ThreadExecutor() override;
 
   Instant Now() const override;

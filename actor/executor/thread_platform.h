@@ -9,6 +9,7 @@
 #include <cstdint>
 
 #include "actor/base/mutex.h"
+#include "actor/base/spin_pause.h"
 
 namespace troupe {
 
@@ -35,9 +36,7 @@ struct ThreadPlatform {
   static void Yield();
   // Spends a short moment, so that a loop reads memory less often.
   static void Pause() {
-#ifdef __x86_64__
-    for (int i = 0; i < 8; ++i) __builtin_ia32_pause();
-#endif
+    for (int i = 0; i < 8; ++i) internal::SpinPause();
   }
 };
 

@@ -6,6 +6,8 @@
 #include <string>
 #include <utility>
 
+#include "actor/base/block_allocator.h"
+#include "actor/executor/affinity.h"
 #include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
 
@@ -13,16 +15,28 @@ namespace troupe {
 
 thread_local constinit Workers::Worker* Workers::current_ = nullptr;
 
-Workers::Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name)
+Workers::Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name,
+                 const Affinity& affinity)
     : messages_per_turn_(messages_per_turn),
+      busy_wait_(affinity.busy_wait),
       work_owner_(std::make_shared<Work>(static_cast<size_t>(workers))),
       work_(*work_owner_) {
-  for (size_t i = 0; i < static_cast<size_t>(workers); ++i) {
+  std::vector<WorkerPlacement> placements = affinity.workers;
+  placements.resize(workers);
+  std::vector<int> numa_nodes;
+  for (size_t i = 0; i < placements.size(); ++i) {
     workers_.push_back(std::make_unique<Worker>(work_, work_.worker(i)));
+    numa_nodes.push_back(placements[i].numa_node.value_or(0));
   }
+  work_.SetNumaNodes(numa_nodes);
   marks_.resize(workers_.size());
+  const UnpinnedScope unpinned;
   for (size_t i = 0; i < workers_.size(); ++i) {
-    workers_[i]->thread = std::thread([this, i, &executor, name = std::string(name.substr(0, 15))] {
+    workers_[i]->thread = std::thread([this, i, &executor, name = std::string(name.substr(0, 15)),
+                                       placement = placements[i], other_cpus = affinity.other_cpus] {
+      internal::RestrictThisThread(other_cpus);
+      internal::PinThisThread(placement.cpus);
+      if (placement.numa_node.has_value()) internal::UseBlocksOfNumaNode(*placement.numa_node);
       Work::Worker& work = workers_[i]->work;
       internal::this_worker = {&work.lock(), &executor, &work.crossings()};
       pthread_setname_np(pthread_self(), name.c_str());
@@ -98,7 +112,7 @@ Runnable* Workers::AfterAllWork(Worker& self) {
     // The hooks may have told actors something.
     return work_.Next(self.work);
   }
-  Runnable* const runnable = work_.Await(self.work);
+  Runnable* const runnable = busy_wait_ ? work_.Poll(self.work) : work_.Await(self.work);
   if (runnable != nullptr && !active_.load()) BeginActive();
   return runnable;
 }

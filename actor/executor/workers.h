@@ -24,14 +24,23 @@
 #include "actor/executor/executor.h"
 #include "actor/executor/ready_work.h"
 #include "actor/executor/stall_detector.h"
+#include "actor/executor/thread_placement.h"
 #include "actor/executor/thread_platform.h"
 
 namespace troupe {
 
 class Workers {
  public:
+  // The part of a ThreadPlacement that is for these workers.
+  struct Affinity {
+    std::vector<WorkerPlacement> workers;  // one for each worker, or none
+    std::vector<int> other_cpus;
+    bool busy_wait;
+  };
+
   // `executor` is the one whose Schedule leads here. `name` (its first 15 bytes) is what debuggers call the threads.
-  Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name = "worker");
+  Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name = "worker",
+          const Affinity& affinity = {});
   ~Workers();
 
   void Schedule(Runnable& runnable) {
@@ -60,7 +69,8 @@ class Workers {
  private:
   using Work = BasicReadyWork<ThreadPlatform>;
 
-  struct Worker {
+  // Each turn reads it, so it shares no cache line.
+  struct alignas(64) Worker {
     Worker(Work& its_shared, Work::Worker& its_work) : shared(its_shared), work(its_work) {}
 
     Work& shared;
@@ -79,6 +89,7 @@ class Workers {
   void ShowTurnMark(size_t worker, const internal::TurnMark* mark);
 
   const int messages_per_turn_;
+  const bool busy_wait_;
   const std::shared_ptr<Work> work_owner_;  // an OutsideBatch may keep it for longer
   Work& work_;
   std::vector<std::unique_ptr<Worker>> workers_;

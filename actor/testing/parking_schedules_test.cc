@@ -392,6 +392,63 @@ TEST_F(GivingWayTest, ActorsThatWorkForEachMessageKeepBothWorkers) {
   testing::RunSeeds(200, [](uint64_t seed) { ASSERT_EQ(WorkersLeftIdle(microseconds(40), seed % 2 == 0, seed), 0); });
 }
 
+class SharingTest : public ::testing::Test {
+ protected:
+  // Stands for a group of actors that pass one message around, so that one of them is always ready.
+  struct Chain final : Runnable {
+    void RunTurn(int) override {}
+    uint64_t trace_id() const override { return 0; }
+  };
+  using Work = BasicReadyWork<ModelPlatform>;
+
+  // Starts the chains on the first of two workers. Returns how many turns the second takes within 10 ms, up to 100.
+  static int TurnsOfSecondWorker(size_t chain_count, bool busy_wait, uint64_t seed) {
+    static ScheduleExplorer explorer;
+    Work work(2);
+    std::vector<Chain> chains(chain_count);
+    int turns[2] = {};
+    const auto run = [&](size_t i) {
+      Work::Worker& worker = work.worker(i);
+      if (i == 0) {
+        for (Chain& chain : chains) work.Schedule(chain, &worker);
+      }
+      while (!work.stopped()) {
+        Runnable* next = work.Next(worker);
+        if (next == nullptr) next = busy_wait ? work.Poll(worker) : work.Await(worker);
+        if (next == nullptr) continue;
+        ScheduleExplorer::Sleep(microseconds(1));
+        work.Schedule(*next, &worker);
+        ++turns[i];
+        if (turns[1] == 100 || ScheduleExplorer::Now() > milliseconds(10)) work.Stop();
+      }
+    };
+    explorer.RunSeed(seed, {[&] { run(0); }, [&] { run(1); }});
+    return turns[1];
+  }
+};
+
+TEST_F(SharingTest, IndependentActorsWithShortTurnsSpreadOverIdleWorkers) {
+  testing::RunSeeds(20, [](uint64_t seed) { ASSERT_EQ(TurnsOfSecondWorker(2, seed % 2 == 0, seed), 100); });
+}
+
+TEST_F(SharingTest, ASingleChainOfActorsStaysOnItsWorker) {
+  testing::RunSeeds(4, [](uint64_t seed) { ASSERT_EQ(TurnsOfSecondWorker(1, /*busy_wait=*/false, seed), 0); });
+}
+
+TEST_F(SharingTest, AThiefEmptiesTheQueuesOfItsOwnNumaNodeFirst) {
+  ScheduleExplorer explorer;
+  Work work(5);
+  work.SetNumaNodes({0, 1, 0, 1, 1});
+  Chain chains[4];
+  std::vector<ptrdiff_t> victims;
+  const auto steal_all = [&] {
+    for (size_t i = 0; i < 4; ++i) work.Schedule(chains[i], &work.worker(i));
+    while (victims.size() < 4) victims.push_back(static_cast<Chain*>(work.Poll(work.worker(4))) - chains);
+  };
+  explorer.RunSeed(1, {steal_all});
+  EXPECT_EQ(victims, (std::vector<ptrdiff_t>{1, 3, 0, 2}));
+}
+
 // Each of these breaks one rule.
 struct NoWakeForOwnWork : ParkingRules {
   static constexpr bool kOwnWorkWakesAnObserver = false;

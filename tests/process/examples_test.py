@@ -27,6 +27,13 @@ class PrintingTest(unittest.TestCase):
         done = run_example("greeter")
         self.assertEqual((done.returncode, done.stdout), (0, "Hello, Cinema!\n"), done.stderr)
 
+    @unittest.skipIf(len(os.sched_getaffinity(0)) < 2, "needs two CPUs")
+    def test_the_quoter_runs_on_its_own_cpu(self):
+        cpu = max(os.sched_getaffinity(0))
+        done = run_example("pinned_workers", str(cpu))
+        self.assertEqual((done.returncode, done.stdout), (0, f"the quoter runs on CPU {cpu}\n"), done.stderr)
+        self.assertIn("CPU 8191 is not allowed", run_example("pinned_workers", "8191").stderr)
+
     def test_the_worker_is_restarted_after_a_backoff_and_given_up_at_the_third_crash(self):
         started = time.monotonic()
         done = run_example("supervised_worker")

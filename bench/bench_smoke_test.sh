@@ -56,8 +56,13 @@ both = ["idle.bytes", "ping_pong.ns", "ring.ns", "counting_1.per_s", "counting_8
         "publish_to_new_topic.ns", "ask_under_load.p999_us"]
 alone = ["speedup.ratio", "speedup_half_us.ratio", "speedup_50us.ratio", "ping_pong_across.ns"]
 may_be_zero = ["idle_cpu.percent", "idle_cpu.percent.w1", "noise.cpu_percent"]
-names = ["machine"] + ["actors." + figure for figure in both + [f + ".w1" for f in both] + alone + may_be_zero]
 lines = [json.loads(line) for line in open(sys.argv[1])]
+# The largest number of workers depends on the machine.
+most = max(int(line["name"].split(".")[3][1:]) for line in lines if line["name"].startswith("actors.pairs.pinned.w"))
+scaling = ["speedup"] + [f"w{n}.per_s" for n in {most, *(1 << bit for bit in range(most.bit_length()))}]
+alone += [f"pairs.{kind}.{figure}" for kind in ("pinned", "unpinned") for figure in scaling]
+alone += [f"ask_dispatcher.{kind}.p99_us" for kind in ("busy_wait", "sleeping") if most > 1]
+names = ["machine"] + ["actors." + figure for figure in both + [f + ".w1" for f in both] + alone + may_be_zero]
 assert sorted(line["name"] for line in lines) == sorted(names), lines
 for line in lines[1:]:
     assert line["unit"], line

@@ -108,8 +108,8 @@ absl::Status RunActorsBenchmark(const BenchRun& run) {
   const absl::Cleanup clear_progress = [] { ShowProgress(""); };
   std::vector<Program> own_process, in_process;
   std::vector<std::string> names;
-  for (const auto& programs :
-       {bench::FigurePrograms(), bench::SavinaPrograms(), bench::ServicePrograms(), bench::PayloadPrograms()}) {
+  for (const auto& programs : {bench::FigurePrograms(), bench::SavinaPrograms(), bench::ServicePrograms(),
+                               bench::PayloadPrograms(), bench::PlacementPrograms()}) {
     for (const Program& program : programs) {
       names.push_back(program.name);
       if (config.Wants(program.name)) (program.own_process ? own_process : in_process).push_back(program);

@@ -30,7 +30,7 @@ struct Program {
   std::string name;  // such as "actors.ping_pong.ns"
   std::string unit;
   // Returns the figure in the unit that its name ends with, or an error if a message was lost or a result is wrong.
-  absl::StatusOr<double> (*run)(const BenchSetting&);
+  std::function<absl::StatusOr<double>(const BenchSetting&)> run;
   bool less_is_better = true;
   // Whether the program makes sense with a single worker.
   bool one_worker = true;
@@ -46,10 +46,11 @@ struct Program {
 absl::StatusOr<double> RunProgram(const Program& program, const BenchSetting& setting);
 
 // The programs, in the order in which they run.
-std::vector<Program> FigurePrograms();   // figures with a value to reach
-std::vector<Program> SavinaPrograms();   // the Savina suite (Imam and Sarkar, AGERE 2014), and skynet
-std::vector<Program> ServicePrograms();  // the runtime's other services: timers, topics, full mailboxes, loads
-std::vector<Program> PayloadPrograms();  // a shared buffer of 1 kB and of 1 GiB
+std::vector<Program> FigurePrograms();     // figures with a value to reach
+std::vector<Program> SavinaPrograms();     // the Savina suite (Imam and Sarkar, AGERE 2014), and skynet
+std::vector<Program> ServicePrograms();    // the runtime's other services: timers, topics, full mailboxes, loads
+std::vector<Program> PlacementPrograms();  // scaling over workers, pinning and busy-waiting
+std::vector<Program> PayloadPrograms();    // a shared buffer of 1 kB and of 1 GiB
 
 // Reads a system's metrics at once, and then every second.
 class MetricsReader {

@@ -77,6 +77,7 @@ const std::vector<SettingInfo>& Settings() {
       {"trace-sample-ratio", "TROUPE_TRACE_SAMPLE_RATIO", "0.01", &NodeConfig::trace_sample_ratio},
       {"gossip-period", "TROUPE_GOSSIP_PERIOD", "500ms", &NodeConfig::gossip_period},
       {"suspect-timeout", "TROUPE_SUSPECT_TIMEOUT", "2s", &NodeConfig::suspect_timeout},
+      {"pin-threads", "TROUPE_PIN_THREADS", "0-3,8", &NodeConfig::pin_threads},
   };
   return *settings;
 }
@@ -158,6 +159,8 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
       value = arg.substr(equals + 1);
     } else if (i + 1 < args.size() && !absl::StartsWith(args[i + 1], "-")) {
       value = args[++i];
+    } else if (flag == "--pin-threads") {
+      value = "on";
     }
     if (value.empty()) return Invalid(absl::StrCat(flag, ": needs a value: ", flag, "=", example));
     const auto [given, first] = flags.settings.emplace(flag.substr(2), GivenSetting{value, "flag " + flag, flag});

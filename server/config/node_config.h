@@ -95,6 +95,8 @@ struct NodeConfig {
   // How long a node that misses a probe has to answer before it is declared dead, from two periods to 10m. Empty stands
   // for four periods.
   std::string suspect_timeout;
+  // "on" binds each worker to one of the allowed CPUs, and a list such as 0-3,8 to one of those.
+  std::string pin_threads = "off";
 };
 
 // A setting as it is in force, with its origin.

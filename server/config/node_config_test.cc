@@ -80,12 +80,12 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
                   Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
                   Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
                   Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
-                  Pair("replace-after", "default"), Pair("replicas", "default"), Pair("shards", "default"),
-                  Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"), Pair("storage", "default"),
-                  Pair("suspect-timeout", "default"), Pair("threads", "default"), Pair("tls-ca", "default"),
-                  Pair("tls-cert", "default"), Pair("tls-key", "default"), Pair("tls-mode", "default"),
-                  Pair("trace-sample-ratio", "default"), Pair("websocket-origins", "default"),
-                  Pair("zone", "default")));
+                  Pair("pin-threads", "default"), Pair("replace-after", "default"), Pair("replicas", "default"),
+                  Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
+                  Pair("storage", "default"), Pair("suspect-timeout", "default"), Pair("threads", "default"),
+                  Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
+                  Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
+                  Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -163,7 +163,8 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "otlp-headers-file = \"\"      # default\n"
             "trace-sample-ratio = \"0\"    # default\n"
             "gossip-period = \"500ms\"     # default\n"
-            "suspect-timeout = \"\"        # default\n");
+            "suspect-timeout = \"\"        # default\n"
+            "pin-threads = \"off\"         # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -288,6 +289,18 @@ TEST(NodeConfigTest, ThreadsMemoryAndModeAreChecked) {
   }
 }
 
+TEST(NodeConfigTest, PinThreadsIsASwitchOrAListOfCpus) {
+  Machine machine{{}, {{"a", "pin-threads = true"}}};
+  EXPECT_EQ(machine.Parse({"--config=a"}).value().config.pin_threads, "on");
+  EXPECT_EQ(machine.Parse({"--config=a", "--pin-threads=OFF"}).value().config.pin_threads, "off");
+  EXPECT_EQ(machine.Parse({"--pin-threads", "--threads=2"}).value().config.pin_threads, "on");
+  EXPECT_EQ(machine.Parse({"--pin-threads", "0-3,8"}).value().config.pin_threads, "0-3,8");
+  EXPECT_THAT(machine.Error({"--pin-threads="}), HasSubstr("needs a value"));
+  EXPECT_THAT(machine.Error({"--pin-threads=0,7-4"}), HasSubstr("\"7-4\" ends before it begins"));
+  EXPECT_EQ((Machine{{{"TROUPE_PIN_THREADS", "1"}}, {}}.Error({})),
+            "TROUPE_PIN_THREADS: \"1\" is ambiguous: write on or off, or 1-1 for that one CPU");
+}
+
 TEST(NodeConfigTest, PemTextInPlaceOfAPathIsNotShown) {
   const std::string body = "M" + std::string(63, 'S');
   const std::string pem = "-----BEGIN ANYTHING-----\n" + body + "\n-----END ANYTHING-----\n";
@@ -337,7 +350,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout");
+            "suspect-timeout, pin-threads");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

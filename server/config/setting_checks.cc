@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
+#include "actor/executor/cpu_list.h"
 #include "server/config/host_port.h"
 #include "support/nearest.h"
 #include "support/text.h"
@@ -158,8 +159,19 @@ absl::Status CheckGossipCombination(const NodeConfig& config, const GivenSetting
                                                  absl::FormatDuration(2 * *period), ", or a shorter period"));
 }
 
+std::optional<std::string> PinThreadsError(const std::string& value) {
+  if (value == "on" || value == "off") return std::nullopt;
+  if (value == "0" || value == "1") {
+    return absl::StrCat("is ambiguous: write on or off, or ", value, "-", value, " for that one CPU");
+  }
+  const absl::Status listed = ParseCpuList(value).status();
+  if (listed.ok()) return std::nullopt;
+  return absl::StrCat("is not on, off or a list of CPUs such as 0-3,8: ", listed.message());
+}
+
 // Returns what is wrong with the value of an optional setting for TLS, metrics or resources, or nothing.
 std::optional<std::string> ProductionSettingError(const std::string& name, const std::string& value) {
+  if (name == "pin-threads") return PinThreadsError(value);
   if (value.empty()) return std::nullopt;
   if (name == "tls-mode" && value != "required" && value != "transitional") {
     return "is neither required nor transitional; for a node without TLS, set none of the tls settings";

@@ -63,7 +63,8 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   if (setting == "otlp-endpoint") return lower.size() > 1 ? std::string(absl::StripSuffix(lower, "/")) : lower;
   if (setting == "websocket-origins") return lower;
   if (setting == "log-format" || setting == "tls-mode" || (setting == "http" && lower == "off")) return lower;
-  if (setting == "storage") return lower == "true" ? "on" : lower == "false" ? "off" : lower;
+  if (setting == "storage" || setting == "pin-threads")
+    return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.
   if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));
   if (setting == "stop-timeout" || setting == "replace-after" || setting == "gossip-period" ||

@@ -95,6 +95,7 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   DurableTopics::AddActorType(hosted);
   StatePools::AddActorType(hosted);
   absl::Status status = hosted.Validate();
+  if (status.ok()) status = thread_placement_.status();
   if (status.ok()) status = LoadTls();
   if (status.ok()) status = tracing_.Configure(options_.config);
   if (status.ok()) status = Listen();
@@ -219,6 +220,7 @@ absl::Status NodeRuntime::CheckJoinTimeout(const absl::Status& waiting) const {
 
 void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   LogResources(resources_, detected_);
+  LogPinning(*thread_placement_);
   const NodeConfig& config = options_.config;
   DataDir& directory = *files_.directory;
   const std::string advertised = AdvertisedAddress(config, address(), MachineName());

@@ -27,6 +27,7 @@
 #include "server/runtime/node_files.h"
 #include "server/runtime/node_options.h"
 #include "server/runtime/node_tracing.h"
+#include "server/runtime/pinning.h"
 #include "server/runtime/resources.h"
 #include "server/runtime/tls_monitor.h"
 #include "server/websocket/websocket_server.h"
@@ -36,7 +37,10 @@ namespace troupe {
 class NodeRuntime {
  public:
   // `options.config` must have been checked.
-  NodeRuntime(NodeOptions options, const App& app) : options_(std::move(options)), executor_(ExecutorOptionsFor(app)) {}
+  NodeRuntime(NodeOptions options, const App& app)
+      : options_(std::move(options)),
+        thread_placement_(PlaceNodeThreads(ExecutorOptionsFor(app), options_.config)),
+        executor_(ExecutorOptionsFor(app), thread_placement_.value_or(ThreadPlacement())) {}
   // Allowed after Open has failed or both steps of the stop have succeeded.
   ~NodeRuntime() = default;
 
@@ -94,6 +98,7 @@ class NodeRuntime {
   const Resources resources_ = WithOverrides(detected_, options_.config);
   const ThreadCounts threads_ = ThreadCountsFor(resources_.processors);
   const MemoryBudgets budgets_ = MemoryBudgetsFor(resources_.memory_bytes);
+  const absl::StatusOr<ThreadPlacement> thread_placement_;  // Open returns its error
   mutable Mutex mutex_;
   absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;

@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "actor/executor/cgroup.h"
+#include "actor/executor/cpu_list.h"
 #include "actor/executor/processors.h"
 #include "server/config/setting_values.h"
 #include "server/runtime/budgets.h"
@@ -19,6 +21,9 @@ Resources DetectResources() {
 }
 
 Resources WithOverrides(Resources detected, const NodeConfig& config) {
+  if (const absl::StatusOr<std::vector<int>> listed = ParseCpuList(config.pin_threads); listed.ok()) {
+    detected.processors = std::min(detected.processors, static_cast<int>(listed->size()));
+  }
   return {.processors = static_cast<int>(ParseCount(config.threads).value_or(detected.processors)),
           .memory_bytes = ParseSize(config.memory).value_or(detected.memory_bytes)};
 }

@@ -18,7 +18,8 @@ struct Resources {
 // What the machine, the CPU affinity and the cgroup allow this process.
 Resources DetectResources();
 
-// `detected`, with the settings `threads` and `memory` in place of its values where they are set.
+// `detected`, with the settings `threads` and `memory` in place of its values where they are set. A list in
+// `pin_threads` limits the detected processors.
 Resources WithOverrides(Resources detected, const NodeConfig& config);
 
 // Logs what the node plans for, and warns if that is more memory than it has, or too little.

@@ -93,6 +93,7 @@ class FlagTest(ProcessTest):
             ("trace-sample-ratio", "0", "default"),
             ("gossip-period", "500ms", "default"),
             ("suspect-timeout", "", "default"),
+            ("pin-threads", "off", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

@@ -5,7 +5,11 @@
 //   absl::Time next = schedule->Next(now, absl::UTCTimeZone());
 //
 // A field is a list, with commas, of `*`, numbers, and ranges `a-b`; a star or a range may have a step: `*/15`,
-// `8-18/2`. Months and days of the week have English names of three letters, in any case. Sunday is 0 and 7.
+// `8-18/2`. `N/S` steps from N to the end of the field, which for days of the week is Saturday; it does not count as
+// beginning with `*`. Months and days of the week have English names of three letters, in any case. Sunday is 0 and 7.
+//
+// In place of the fields, a schedule may be a nickname, in any case: @yearly, @annually, @monthly, @weekly (on Sunday),
+// @daily, @midnight or @hourly.
 //
 // Days follow the rule of Vixie's cron: if both day fields are restricted, a day needs to match only one of them (`0 0
 // 13 * FRI` is every 13th and every Friday). A field that begins with `*` counts as not restricted; a day must then

@@ -41,7 +41,7 @@ size_t TurnRows::WrittenBytes() const {
   return bytes;
 }
 
-size_t TurnRows::Room(size_t state_bytes) const {
+size_t TurnRows::RemainingRows(size_t state_bytes) const {
   const size_t bytes_left = kMaxBytes - std::min(kMaxBytes, WrittenBytes() + state_bytes);
   return std::min(kMaxRows - std::min(kMaxRows, written()), bytes_left / BytesPerRow());
 }

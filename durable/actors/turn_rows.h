@@ -44,7 +44,7 @@ class TurnRows {
 
   size_t written() const { return effects_.rows().written().size(); }
   // How many more rows the turn may delete.
-  size_t Room(size_t state_bytes) const;
+  size_t RemainingRows(size_t state_bytes) const;
   // kOutOfRange if the turn has written too much. A handler must check this if it can happen.
   absl::Status CheckLimits(size_t state_bytes) const;
 

@@ -177,7 +177,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     }
     if (JsonBytesOf(pool) < bytes_before) rows.MarkFreesSpace();
     if (backlog >= PoolBacklog::kLarge) {
-      PurgePoolGarbage(pool, std::min(2 * rows.written(), rows.Room(kMaxStateBytes)), rows);
+      PurgePoolGarbage(pool, std::min(2 * rows.written(), rows.RemainingRows(kMaxStateBytes)), rows);
     }
     // Setting the reminder again would put it off.
     if (backlog == PoolBacklog::kNone) SchedulePurge(context);

@@ -36,6 +36,12 @@ bool TypeCatalog::RunsInWorkers(std::string_view type) const {
   return declaration != nullptr && declaration->in_workers();
 }
 
+std::optional<pb::TypeDeclaration> TypeCatalog::Get(std::string_view type) const {
+  MutexLock lock(mutex_);
+  const pb::TypeDeclaration* const declaration = Find(type);
+  return declaration == nullptr ? std::nullopt : std::optional(*declaration);
+}
+
 size_t TypeCatalog::size() const {
   MutexLock lock(mutex_);
   size_t size = stored_.size();

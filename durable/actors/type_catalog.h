@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -42,6 +43,7 @@ class TypeCatalog {
   // These include this node's unsaved declarations.
   bool Contains(std::string_view type) const;
   bool RunsInWorkers(std::string_view type) const;
+  std::optional<pb::TypeDeclaration> Get(std::string_view type) const;
   size_t size() const;
   Declarations All() const;
   // Whether the rows have been read since the node started.

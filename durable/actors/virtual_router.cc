@@ -73,13 +73,10 @@ absl::Status CheckCallers(const pb::OwnerCall& ask) {
 absl::Status CheckDeclaredMethod(const HostDirectory& hosts, const pb::OwnerCall& tell) {
   const actor::v1::Call& call = tell.call();
   const std::string_view type = TypeOfActor(call.actor());
-  if (!tell.sender().empty() || !hosts.catalog().RunsInWorkers(type) || !hosts.NodesOf(type).empty()) {
-    return absl::OkStatus();
-  }
-  const TypeCatalog::Declarations declarations = hosts.catalog().All();
-  const auto declared = declarations.find(type);
-  if (declared == declarations.end()) return absl::OkStatus();
-  const auto& methods = declared->second.messages();
+  if (!tell.sender().empty() || !hosts.NodesOf(type).empty()) return absl::OkStatus();
+  const std::optional<pb::TypeDeclaration> declared = hosts.catalog().Get(type);
+  if (!declared.has_value() || !declared->in_workers()) return absl::OkStatus();
+  const auto& methods = declared->messages();
   if (std::ranges::count(methods, call.message(), &actor::v1::MessageType::name) > 0) return absl::OkStatus();
   const auto name = [](std::string* out, const auto& method) { out->append(QuotedExcerpt(method.name())); };
   return Undelivered(CallError::UNKNOWN_MESSAGE,

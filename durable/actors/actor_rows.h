@@ -12,6 +12,8 @@
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
 //   SystemKind::kActorDue  TIME{NAME}            empty: the actor has work at that time
+//
+// A row that release 0.3 would misread must be known to durable/messaging/row_versions.h.
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 

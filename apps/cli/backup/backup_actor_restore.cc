@@ -10,6 +10,7 @@
 #include "apps/cli/backup/backup_actors.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_system_rows.h"
+#include "durable/messaging/row_versions.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
@@ -40,7 +41,8 @@ absl::Status ActorRestore::VerifyFiles() {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
-    has_version_11_rows_ |= std::ranges::any_of(*rows, IsVersion11Row);
+    has_version_11_rows_ |= std::ranges::any_of(
+        *rows, [](const BackupApi::SystemRow& row) { return IsVersion11Row(row.kind, row.key, row.value); });
     names += file.file();
     ++files_;
   }

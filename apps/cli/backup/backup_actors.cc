@@ -1,15 +1,11 @@
 #include "apps/cli/backup/backup_actors.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "clients/cpp/backup_wire.h"
-#include "durable/actors/schedule_forms.h"
+#include "durable/messaging/row_versions.h"
 #include "kvstore/keyspace/system_kind.h"
-#include "troupe/internal/v1/actor_rows.pb.h"
-#include "troupe/internal/v1/messaging_actors.pb.h"
 #include "troupe/kv/v1/backup.pb.h"
-#include "troupe/messaging/v1/durable_topics.pb.h"
 
 namespace troupe {
 namespace {
@@ -28,33 +24,7 @@ ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
   return row.key.starts_with('t') ? ActorRestoreStage::kExpiring : ActorRestoreStage::kQueues;
 }
 
-// Only topics and pools do. Release 0.3 keeps a whole document of at most 512 KiB in the state.
-bool MayGetDataRows(const actor::v1::StoredState& state) {
-  if (messaging::v1::TopicInfo topic; state.type() == topic.GetTypeName()) {
-    return topic.ParseFromString(state.protobuf()) && topic.has_index();
-  }
-  internal::v1::StoredPool pool;
-  return state.type() == pool.GetTypeName() && pool.ParseFromString(state.protobuf()) &&
-         (pool.quota_bytes() > 512 << 10 || pool.last_id() != 0);
-}
-
 }  // namespace
-
-bool IsVersion11Row(const BackupApi::SystemRow& row) {
-  if (row.kind != static_cast<uint32_t>(SystemKind::kActor)) return false;
-  if (row.key.starts_with('d')) return true;
-  // durable/actors/journal_rows.h has the value.
-  if (row.key.starts_with('e')) return row.value.starts_with('\0');
-  if (row.key.starts_with('h')) {
-    internal::v1::ActorHead head;
-    if (!head.ParseFromString(row.value)) return false;
-    if (std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) return true;
-    return head.deleting() || head.journal().purged() < head.journal().deleted() || MayGetDataRows(head.state());
-  }
-  internal::v1::QueuedMessage message;
-  return row.key.starts_with('q') && message.ParseFromString(row.value) && message.has_tag() &&
-         !message.call().has_protobuf();
-}
 
 absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
   kv::v1::RestoreSystemRowsRequest one;
@@ -69,7 +39,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
       progress_.Add(1);
     }
     if (row.key.starts_with('q')) ++actors_.queued_messages;
-    actors_.has_version_11_rows |= IsVersion11Row(row);
+    actors_.has_version_11_rows |= IsVersion11Row(row.kind, row.key, row.value);
     one.Clear();
     AddSystemRows({&row, 1}, one);
     one.AppendToString(&pending_);

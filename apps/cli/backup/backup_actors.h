@@ -34,10 +34,6 @@ struct ShardActors {
   bool has_version_11_rows = false;
 };
 
-// Whether a cluster before kSharedEventRowsVersion would misread the row: it is or may lead to a data row, or holds
-// several messages of a topic, a request in JSON or a new form of schedule.
-bool IsVersion11Row(const BackupApi::SystemRow& row);
-
 class ActorBackup {
  public:
   // `files` counts those of all shards.

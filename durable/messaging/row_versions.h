@@ -1,0 +1,18 @@
+// Which cluster version the stored rows of durable actors, topics and state pools need. durable/actors/actor_rows.h has
+// their keys. This links no part of a node, because backups use it.
+#ifndef TROUPE_DURABLE_MESSAGING_ROW_VERSIONS_H_
+#define TROUPE_DURABLE_MESSAGING_ROW_VERSIONS_H_
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace troupe {
+
+// Whether a cluster before version 11 would misread the row: it is or may lead to a data row, or holds several messages
+// of a topic, a request in JSON, a new form of schedule or an unfinished deletion. `kind` is a SystemKind.
+bool IsVersion11Row(uint32_t kind, std::string_view key, const std::string& value);
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_MESSAGING_ROW_VERSIONS_H_

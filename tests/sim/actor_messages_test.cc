@@ -11,6 +11,7 @@
 #include "actor/base/random.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/patterns/saga.h"
+#include "durable/actors/tell_sender.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/worker_fixture.h"
@@ -186,6 +187,25 @@ TEST_F(ActorMessagesTest, ATellThatNoActorAcceptsIsCountedAndFailsNoTurn) {
             "1");
   EXPECT_TRUE(cluster_.Eventually([&] { return DroppedTells() == 3; })) << DroppedTells();
   EXPECT_EQ(CountRows("q"), 0U);
+}
+
+TEST_F(ActorMessagesTest, TellsBeyondTheLimitsInFlightAreDroppedUntilOthersHaveEnded) {
+  durable::TellSender sender(cluster_.node("n1")->virtual_actors().router());
+  // A tell to an unknown type is in flight until the node has read the catalog again.
+  const actor::v1::Call small = MethodCall("nobody:a", "note");
+  const actor::v1::Call large = MethodCall("nobody:a", "note", std::string(500'000, '1'));
+  constexpr size_t kBytes = 32 << 20;
+  const size_t large_ones = kBytes / large.ByteSizeLong();
+  const size_t small_ones = kBytes % large.ByteSizeLong() / (kBytes / 16'384);
+  durable::TypeStats stats;
+  for (const char* when : {"at first", "after those have ended"}) {
+    stats.dropped_tells = 0;
+    for (size_t i = 0; i < large_ones + small_ones; ++i) sender.Send("probe:a", i < large_ones ? large : small, stats);
+    EXPECT_EQ(stats.dropped_tells, 0U) << when;
+    sender.Send("probe:a", small, stats);
+    EXPECT_EQ(stats.dropped_tells, 1U) << when;
+    ASSERT_TRUE(cluster_.Eventually([&] { return stats.dropped_tells == large_ones + small_ones + 1; }));
+  }
 }
 
 TEST_F(ActorMessagesTest, ATurnThatIsNeverCommittedSendsNoTell) {

@@ -10,9 +10,12 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "actor/base/random.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/system_rows.h"
 #include "tests/sim/messaging_fixture.h"
+#include "troupe/internal/v1/messaging_actors.pb.h"
 
 namespace troupe::sim::durable_messaging {
 namespace {
@@ -39,6 +42,15 @@ class LargePoolTest : public MessagingFixture {
   }
   std::string SetQuota(uint64_t bytes) {
     return Call(&StatePools::SetStatePoolQuota, absl::StrCat("pool: 'p' quota_bytes: ", bytes));
+  }
+  std::string ReadRow(const std::string& key) {
+    SystemRows rows(cluster_.AnyNode().kv().router());
+    return cluster_.Await(rows.Read(SystemKind::kActor, key, kMessagingTimeout)).value().value().value;
+  }
+  // The owner learns of it only when it finds that the head has another version.
+  void WriteRow(const std::string& key, const std::string& value) {
+    SystemRows rows(cluster_.AnyNode().kv().router());
+    ASSERT_TRUE(cluster_.Await(rows.Write(SystemKind::kActor, {{key, value}}, kMessagingTimeout)).value());
   }
   uint64_t Commits() {
     uint64_t commits = 0;
@@ -121,6 +133,43 @@ TEST_F(LargePoolTest, ThePurgeOfADeletedPoolOutlastsItsOwnerAndSparesANewPool) {
   EXPECT_TRUE(cluster_.Eventually([&] { return ActorRows() == 2; }));
   EXPECT_EQ(Json("path: 'text'"), "\"" + text + "\"");
   EXPECT_EQ(TurnsIn(absl::Seconds(5)), 0);
+}
+
+TEST_F(LargePoolTest, APoolWithTooMuchToPurgeRefusesOnlyChangesThatAddToIt) {
+  CreatePool();
+  Update(Set("'text'", std::string(3000, 't')));
+  // What the removal of a text of more than 128 MiB would leave, without the reminder that purges it.
+  durable::pb::ActorHead head = cluster_.HeadOf(kPoolActor)->head;
+  internal::v1::StoredPool pool;
+  ASSERT_TRUE(pool.ParseFromString(head.state().protobuf()));
+  pool.set_last_id(pool.last_id() + 1);
+  internal::v1::PoolNode& garbage = *pool.add_garbage() = pool.root().members(0);
+  garbage.set_id(pool.last_id());
+  garbage.set_rows(5000);
+  garbage.set_bytes((128 << 20) + 1);
+  head.mutable_state()->set_protobuf(pool.SerializeAsString());
+  WriteRow(durable::ActorKeys(kPoolActor).Head(), head.SerializeAsString());
+
+  EXPECT_EQ(Update("operations {path: 'text' remove: true}"), "RESOURCE_EXHAUSTED");
+  EXPECT_EQ(Json("path: 'text'").size(), 3002U);
+  EXPECT_THAT(Update(Set("'flag'", true)), StartsWith("version"));
+  EXPECT_EQ(Call(&StatePools::DeleteStatePool, "pool: 'p'"), "deleted: true");
+  EXPECT_EQ(CreatePool(), "RESOURCE_EXHAUSTED");
+  EXPECT_TRUE(cluster_.Eventually([&] { return CreatePool() == "created: true"; }));
+}
+
+TEST_F(LargePoolTest, ACachedReadIsNotUsedAfterAReloadOfTheSameVersion) {
+  CreatePool();
+  const std::string before(3000, 't'), after(3000, 'u');
+  Update(Set("'text'", before));
+  ASSERT_EQ(Json("path: 'text'"), "\"" + before + "\"");
+  const std::vector<std::string> keys = cluster_.Keys(SystemKind::kActor).value();
+  const std::string head = durable::ActorKeys(kPoolActor).Head();
+  ASSERT_THAT(keys, ElementsAre(StartsWith("d{"), head));
+  WriteRow(keys[0], absl::StrReplaceAll(ReadRow(keys[0]), {{before, after}}));
+  ASSERT_EQ(Json("path: 'text'"), "\"" + before + "\"") << "it is cached";
+  WriteRow(head, ReadRow(head));
+  EXPECT_EQ(Json("path: 'text'"), "\"" + after + "\"");
 }
 
 TEST_F(LargePoolTest, AReadOrWatchGivesAtMostTwoMebibytesAndTheQuotaIsExact) {

@@ -240,6 +240,20 @@ TEST_F(SystemRowsTest, AResumedSnapshotReplacesTheRowsOfTheEarlierAttempt) {
   EXPECT_TRUE(Eventually([&] { return ReplicasAreEqual(); })) << DifferenceOfCopies(cluster_.disks());
 }
 
+TEST_F(SystemRowsTest, SnapshotsAndVerificationCoverTheActorTypesThatBackupsLeaveOut) {
+  constexpr SystemKind kType = SystemKind::kActorType;
+  Start({"n1"});
+  ASSERT_TRUE(Await(RouterOn("n1").Write(OneWrite({.key = "{t}a", .value = "right", .kind = kType}), kTimeout)).ok());
+  FillLog();
+  StartThree();
+  ASSERT_TRUE(Eventually([&] { return ReplicasAreEqual(); }));
+  EXPECT_THAT(Suspects("n1"), IsEmpty());
+  const MemoryDisk& disk = *cluster_.disks_by_node().at("n3");
+  const StateId state = MemoryLogStore(disk.logs).Copies().at(RowShard()).state;
+  disk.states->Do({.state = state, .change = {.writes = {{.key = "{t}a", .revision = 1, .kind = kType}}}});
+  EXPECT_THAT(Suspects("n1"), ElementsAre("n3")) << "it had the row from a snapshot, and has lost it";
+}
+
 TEST_F(SystemRowsTest, ADifferingRowIsFoundAndRepaired) {
   StartThree();
   WriteRange(0, 3, "right");

@@ -172,6 +172,14 @@ groups:
         annotations:
           summary: "{{ $value }} messages wait for actors of type {{ $labels.type }}, which has no worker."
           description: "Start a worker or node that hosts the type. Run troupe actor list to watch the backlog drain."
+      - alert: TroupeInboxesBlocked
+        expr: sum by (type) (troupe_virtual_blocked_inboxes) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} actors of type {{ $labels.type }} have a blocked inbox."
+          description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
       - alert: TroupeActorsSuspended
         expr: >
           sum by (type) (troupe_virtual_suspended_actors) > 0

@@ -52,7 +52,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
   }
   if (!shortage.total) outbox_.Advance(now, output.deliveries);
   if (!record_.commits().full() && !HostIsMissing()) FireReminders(record_, inbox_, now);
-  calls_.Admit(inbox_, deletion_, now);
+  calls_.Admit(inbox_, turns_, deletion_, now);
   output.drops_instance = deletion_.TakeBegun();
   if (woken_by_.has_value()) turns_.CheckSuspension();
   if (!deletion_.blocks_calls()) output.turns = turns_.NextBatch(now);

@@ -28,7 +28,7 @@ absl::Status CallUserCode(F code) {
 
 absl::Status CheckTurnLimit(const std::string& actor, const char* what, size_t amount, size_t limit) {
   if (amount <= limit) return absl::OkStatus();
-  return Undelivered(CallError::TOO_LARGE,
+  return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
                      absl::StrCat("the turn of ", actor, " was undone after its handler had run: it has ", amount, " ",
                                   what, ", and the limit is ", limit));
 }
@@ -170,9 +170,6 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   absl::Status status = encoded.status();
   // The turn is undone, so no actor in the cycle needs a receipt.
   if (durable_ && durable::ErrorOfCall(reply_error).reason() == CallError::CALL_CYCLE) status = reply_error;
-  if (durable_ && durable::ErrorOfCall(status).reason() == CallError::TOO_LARGE) {
-    status = durable::WithDelivery(status, CallError::NOT_DELIVERED);
-  }
   if (status.ok() && !context.error().ok()) {
     // Only a durable turn can be undone.
     status = durable_ ? context.error() : durable::WithDelivery(context.error(), CallError::DELIVERED);

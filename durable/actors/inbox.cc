@@ -20,6 +20,8 @@ constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
 // Two actors whose queues are all full would wait for each other forever, so a stall ends after ten minutes.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
+// Fewer are usual while an application starts, or in a burst of messages.
+constexpr uint32_t kStallsOfBlockedInbox = 3;
 
 // Whether the handler has decided, or the message or its turn is invalid, so that another attempt is pointless.
 bool IsFinalError(const absl::Status& error) {
@@ -125,8 +127,36 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
   if (queue_.status().error().starts_with(DeadLettersFullText())) {
     queue_.mutable_status().clear_error();
     queue_.mutable_status().clear_retry_ms();
+    queue_.mutable_status().clear_blocked();
   }
   return actor::v1::Reply();
+}
+
+std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
+  const ActorRecord::Row* const letter = record_.Fetch(record_.keys().DeadLetter(sequence));
+  if (letter == nullptr) return std::nullopt;
+  actor::v1::Reply is_dead_letter;
+  is_dead_letter.set_json("true");
+  if (letter->has_value()) return is_dead_letter;  // a retry
+  const auto refusal = [&](absl::StatusCode code, const std::string& why) {
+    return ApplicationFailure({code, absl::StrCat("message ", sequence, " of ", record_.name(), " ", why)});
+  };
+  if (queue_.empty() || queue_.front().sequence() != sequence) {
+    return refusal(absl::StatusCode::kNotFound, "is not the first in its inbox; it may have been handled or skipped");
+  }
+  if (!failing()) {
+    return refusal(absl::StatusCode::kFailedPrecondition,
+                   "has not failed, so it is not skipped; it may be waiting for a host that can run the actor");
+  }
+  if (queue_.front().has_tag()) {
+    is_dead_letter.set_json("false");
+  } else if (record_.head().dead_letters() >= kMaxDeadLetters) {
+    return refusal(absl::StatusCode::kFailedPrecondition,
+                   absl::StrCat("cannot become a dead letter: replay or discard some of the ", kMaxDeadLetters));
+  }
+  if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
+  GiveUp(absl::AbortedError("skipped by an operator: " + queue_.status().error()), now);
+  return is_dead_letter;
 }
 
 bool Inbox::HasTick(const std::string& reminder) const {
@@ -167,6 +197,7 @@ void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
 void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
+  status.clear_blocked();
   if (turn.retry_after_ms() != 0) {
     status.set_deferrals(status.deferrals() + 1);
     status.clear_failing_since_ms();
@@ -185,6 +216,7 @@ void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
   status.set_stalls(status.stalls() + 1);
+  status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
   status.stalls() >= kMaxStalls ? GiveUp(error, now) : Pause(error, kStallPause, now);
 }
 
@@ -213,6 +245,7 @@ bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorT
   }
   OnHostFailed(error);
   if (!failing()) queue_.mutable_status().set_deferrals(1);
+  if (!queue_.status().blocked()) queue_.mutable_status().set_blocked(true);
   if (waited < kMaxWaitForHandler) return true;
   GiveUp(error, now);
   return false;
@@ -234,6 +267,7 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
     if (record_.head().dead_letters() >= kMaxDeadLetters) {
       // Asks pass an inbox only while it is failing.
       queue_.mutable_status().set_failures(std::max(queue_.status().failures(), kMaxTurnAttempts));
+      queue_.mutable_status().set_blocked(true);
       return Pause(absl::ResourceExhaustedError(DeadLettersFullText() + CauseOf(error)), kDeadLettersFullPause, now);
     }
     pb::QueuedMessage letter = queue_.front();

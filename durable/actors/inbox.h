@@ -26,6 +26,8 @@ class Inbox {
 
   // Carries out a TELL, DELIVER, REPLAY or DISCARD. Gives nothing while it waits for a row.
   std::optional<CallResult> Accept(const pb::OwnerCall& call, const ActorTime& now);
+  // Carries out a SKIP, while no host has the first message. Gives nothing while it waits for a row.
+  std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
   void AddTick(pb::QueuedMessage tick) { queue_.Push(std::move(tick)); }
   bool HasTick(const std::string& reminder) const;
   void RemoveTicks(const std::string& reminder);

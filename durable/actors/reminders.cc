@@ -65,7 +65,7 @@ absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const
   size_t bytes = 0;
   for (const pb::ActorReminder& reminder : after) bytes += reminder.ByteSizeLong();
   if (std::cmp_less_equal(after.size(), kMaxReminders) && bytes <= kMaxReminderBytes) return absl::OkStatus();
-  return Undelivered(CallError::TOO_LARGE,
+  return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
                      absl::StrCat(record.name(), " would have ", after.size(), " reminders with ", bytes,
                                   " bytes, and the limits are ", kMaxReminders, " and ", kMaxReminderBytes));
 }

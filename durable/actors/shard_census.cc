@@ -11,7 +11,7 @@
 namespace troupe::durable {
 namespace {
 
-constexpr size_t kMaxActorsWithOverdueReminders = 20'000;
+constexpr size_t kMaxWaitingActors = 20'000;
 
 template <typename Value>
 Value& EntryOfType(std::map<std::string, Value, std::less<>>& by_type, std::string_view type) {
@@ -47,24 +47,26 @@ bool ShardCensus::OnRowWritten(const KeyWrite& write) {
   return (doubtful || state_.rows.capped) && !std::exchange(state_.inexact, true);
 }
 
-bool ShardCensus::SetOverdueReminders(const std::string& actor, uint32_t count) {
+bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   const uint64_t hash = XXH3_64bits(actor.data(), actor.size());
   MutexLock lock(mutex_);
-  Overdue& type = EntryOfType(overdue_, TypeOfActor(actor));
+  WaitingOfType& type = EntryOfType(waiting_, TypeOfActor(actor));
   if (const auto before = type.by_actor.extract(hash)) {
-    type.sum -= before.mapped();
-    --overdue_actors_;
+    type.overdue_reminders -= before.mapped().overdue_reminders;
+    type.blocked -= before.mapped().blocked ? 1 : 0;
+    --waiting_actors_;
   }
-  if (count > 0 && overdue_actors_ == kMaxActorsWithOverdueReminders) {
-    overdue_capped_ = true;
-  } else if (count > 0) {
-    type.by_actor.emplace(hash, count);
-    type.sum += count;
-    ++overdue_actors_;
+  if (waiting.any() && waiting_actors_ == kMaxWaitingActors) {
+    waiting_capped_ = true;
+  } else if (waiting.any()) {
+    type.by_actor.emplace(hash, waiting);
+    type.overdue_reminders += waiting.overdue_reminders;
+    type.blocked += waiting.blocked ? 1 : 0;
+    ++waiting_actors_;
   }
-  if (overdue_actors_ > 0) return true;
-  overdue_.clear();
-  overdue_capped_ = false;
+  if (waiting_actors_ > 0) return true;
+  waiting_.clear();
+  waiting_capped_ = false;
   return false;
 }
 
@@ -96,14 +98,18 @@ pb::ShardCounts ShardCensus::Report() const {
   report.set_term(term_);
   {
     MutexLock lock(mutex_);
-    report.set_complete(state_.counted && !state_.rows.capped && !overdue_capped_);
+    report.set_complete(state_.counted && !state_.rows.capped && !waiting_capped_);
     for (const auto& [type, rows] : state_.rows.by_type) {
       pb::TypeCounts& counts = types[type];
       counts.set_backlog(NotNegative(rows.inbox));
       counts.set_dead_letters(NotNegative(rows.dead_letters));
       counts.set_suspended(NotNegative(rows.suspended));
     }
-    for (const auto& [type, overdue] : overdue_) types[type].set_backlog(types[type].backlog() + overdue.sum);
+    for (const auto& [type, waiting] : waiting_) {
+      pb::TypeCounts& counts = types[type];
+      counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
+      counts.set_blocked(waiting.blocked);
+    }
   }
   for (auto& [type, counts] : types) {
     if (IsReservedActorType(type) || counts.backlog() + counts.dead_letters() + counts.suspended() == 0) continue;
@@ -119,6 +125,7 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     sum.set_backlog(sum.backlog() + part.backlog());
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
+    sum.set_blocked(sum.blocked() + part.blocked());
   }
 }
 

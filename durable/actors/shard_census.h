@@ -1,4 +1,4 @@
-// Counts the backlog, the dead letters and the suspended actors of one shard by type, for one term of its leader.
+// Counts one shard's backlog, dead letters, and suspended and blocked actors by type, for one term of its leader.
 //
 // A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
 // shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
@@ -44,14 +44,22 @@ class ShardCensus {
     bool inexact = false;
   };
 
+  // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
+  struct Waiting {
+    uint32_t overdue_reminders = 0;
+    bool blocked = false;
+
+    bool any() const { return overdue_reminders > 0 || blocked; }
+  };
+
   ShardCensus(ShardId shard, uint64_t term) : shard_(shard), term_(term) {}
 
   // Whether rows of SystemKind::kActor with such a key are counted.
   static bool Counts(std::string_view key);
   // For such a row. Returns true if that has made the counts inexact.
   bool OnRowWritten(const KeyWrite& write);
-  // Overdue reminders have no rows, so the owner reports them. Returns whether any actor has some.
-  bool SetOverdueReminders(const std::string& actor, uint32_t count);
+  // For the owner. Returns whether any actor is waiting.
+  bool SetWaiting(const std::string& actor, Waiting waiting);
 
   State state() const;
   // `before` is from state(), just before the scans that have found `scanned`.
@@ -61,9 +69,10 @@ class ShardCensus {
   pb::ShardCounts Report() const;
 
  private:
-  struct Overdue {
-    std::unordered_map<uint64_t, uint32_t> by_actor;  // by the hash of its name
-    uint64_t sum = 0;
+  struct WaitingOfType {
+    std::unordered_map<uint64_t, Waiting> by_actor;  // by the hash of its name
+    uint64_t overdue_reminders = 0;
+    uint64_t blocked = 0;
   };
 
   const ShardId shard_;
@@ -71,9 +80,9 @@ class ShardCensus {
   mutable Mutex mutex_;
   State state_ TROUPE_GUARDED_BY(mutex_);
   uint64_t scanned_revision_ TROUPE_GUARDED_BY(mutex_) = 0;
-  std::map<std::string, Overdue, std::less<>> overdue_ TROUPE_GUARDED_BY(mutex_);
-  size_t overdue_actors_ TROUPE_GUARDED_BY(mutex_) = 0;
-  bool overdue_capped_ TROUPE_GUARDED_BY(mutex_) = false;
+  std::map<std::string, WaitingOfType, std::less<>> waiting_ TROUPE_GUARDED_BY(mutex_);
+  size_t waiting_actors_ TROUPE_GUARDED_BY(mutex_) = 0;
+  bool waiting_capped_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
 // Adds the shard's counts to those of its types.

@@ -176,9 +176,9 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   SetSlow(*actor, resumes || (actor->slow && actor->activation.has_turns_at_host()));
   if (resumes) ReleaseHeldWakes(context);
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
-  const uint32_t overdue = CountOverdueReminders(actor->activation.record().head(), now.wall_ms);
-  if (overdue > 0 || has_overdue_reminders_)
-    has_overdue_reminders_ = census_->SetOverdueReminders(actor->name(), overdue);
+  const pb::ActorHead& head = actor->activation.record().head();
+  const ShardCensus::Waiting waiting{CountOverdueReminders(head, now.wall_ms), head.inbox().blocked()};
+  if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,

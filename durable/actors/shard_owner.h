@@ -114,7 +114,7 @@ class ShardOwner : public Actor<ShardOwner> {
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;
   bool ticking_ = false;
-  bool has_overdue_reminders_ = false;
+  bool has_waiting_actors_ = false;
   bool has_run_turns_ = false;
 };
 

@@ -283,6 +283,18 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
   return WithDelivery(ApplicationFailure(absl::AbortedError(text)), CallError::NOT_DELIVERED);
 }
 
+std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& now) {
+  // What the host then says would be taken to be about the next message. The caller's router retries this error.
+  if (busy_ && InboxIsFirst()) {
+    return Undelivered(CallError::HOST_UNAVAILABLE,
+                       absl::StrCat("a host is at work on the first message of ", record_.name()));
+  }
+  const size_t before = inbox_.queue().items().size();
+  std::optional<CallResult> result = inbox_.Skip(sequence, now);
+  if (inbox_.queue().items().size() < before) backoff_.Reset();
+  return result;
+}
+
 void TurnRunner::Reset() {
   const bool awaits_host = busy_ && !results_.has_value() && !unfinished_.has_value();
   EndBatch();
@@ -322,6 +334,10 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
 bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   const auto ask = calls_.asks().begin();
   if (!owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(ask->call.call()));
+  // Hosts of release 0.3, and the checks of single messages, report a turn above a limit as not delivered.
+  if (turn.outcome().failure().error().reason() == CallError::TOO_LARGE) {
+    turn.mutable_outcome()->mutable_failure()->mutable_error()->set_delivery(CallError::DELIVERED);
+  }
   if (durable_ && !turn.read_only()) {
     // Its caller has been told that it had no effect.
     if (ask->failed_in_cycle) return false;

@@ -60,6 +60,8 @@ class TurnRunner {
   void CheckSuspension() {
     if (!busy_) checks_suspension_ = record_.head().has_suspension();
   }
+  // Carries out a SKIP. Gives nothing while it waits for a row.
+  std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
   // The actor is being deleted. The results of a batch in flight are ignored.
   void Reset();
 

@@ -9,6 +9,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/deletion.h"
 #include "durable/actors/receipts.h"
+#include "durable/actors/turn_runner.h"
 
 namespace troupe::durable {
 namespace {
@@ -36,7 +37,11 @@ void WaitingCalls::Add(WaitingCall call) {
   asks_.push_back(std::move(call));
 }
 
-void WaitingCalls::Admit(Inbox& inbox, Deletion& deletion, const ActorTime& now) {
+void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now) {
+  const auto carry_out = [&](const pb::OwnerCall& call) {
+    if (call.kind() == pb::OwnerCall::SKIP) return turns.Skip(call.number(), now);
+    return call.kind() == pb::OwnerCall::DELETE ? deletion.Accept(call, now) : inbox.Accept(call, now);
+  };
   // The rows of all new calls are read at once, so that each does not wait for a read of its own.
   const auto first_new = std::prev(arrivals_.end(), static_cast<ptrdiff_t>(std::exchange(unprepared_, 0)));
   for (auto next = first_new; next != arrivals_.end(); ++next) {
@@ -53,9 +58,7 @@ void WaitingCalls::Admit(Inbox& inbox, Deletion& deletion, const ActorTime& now)
     } else if (next->call.kind() == pb::OwnerCall::ASK) {
       next->after_inbox = inbox.queue().status().last();
       asks_.splice(asks_.end(), arrivals_, next);
-    } else if (std::optional<CallResult> result = next->call.kind() == pb::OwnerCall::DELETE
-                                                      ? deletion.Accept(next->call, now)
-                                                      : inbox.Accept(next->call, now)) {
+    } else if (std::optional<CallResult> result = carry_out(next->call)) {
       Finish(arrivals_, next, *std::move(result));
     } else {
       return;

@@ -19,6 +19,7 @@
 namespace troupe::durable {
 
 class Deletion;
+class TurnRunner;
 
 struct WaitingCall {
   pb::OwnerCall call;
@@ -45,7 +46,7 @@ class WaitingCalls {
   // Rejects the call if too many wait.
   void Add(WaitingCall call);
   // Passes asks on to asks(), and carries out all other calls, while the open batch has space.
-  void Admit(Inbox& inbox, Deletion& deletion, const ActorTime& now);
+  void Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now);
 
   // Those that need a turn, including those that have begun it.
   List& asks() { return asks_; }

@@ -259,7 +259,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {
     return CallFailure(
-        CallError::TOO_LARGE, type.durable() ? CallError::NOT_DELIVERED : CallError::DELIVERED,
+        CallError::TOO_LARGE, CallError::DELIVERED,
         absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes));
   }
   if (batch.turns(index).request()) {

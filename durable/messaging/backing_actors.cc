@@ -93,7 +93,8 @@ void BackingActors::Route(VirtualRuntime& runtime, const std::string& type, cons
   // Only a call with a sender may carry an internal message.
   ask.set_sender(type);
   runtime.router().Route(std::move(ask), timeout, [done = std::move(done)](durable::CallResult reply) mutable {
-    const bool from_handler = durable::ErrorOfCall(reply.status()).reason() == CallError::APPLICATION;
+    const CallError::Reason reason = durable::ErrorOfCall(reply.status()).reason();
+    const bool from_handler = reason == CallError::APPLICATION || reason == CallError::TOO_LARGE;
     done(from_handler ? durable::CallResult(WithoutDeliveryText(reply.status())) : std::move(reply));
   });
 }

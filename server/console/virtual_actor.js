@@ -45,6 +45,15 @@ function queues({inbox, outbox}) {
   return table(['Queue', '#Messages', '#Oldest', '#Failures', 'Last error'], [row('Inbox', inbox), row('Outbox', outbox)]);
 }
 
+// A refresh reuses the button, so it carries the message's number in an attribute.
+function heldUp(inbox, admin) {
+  if (!inbox?.blocked && !(inbox?.failures > 0)) return false;
+  return h('p', {class: 'notice', id: 'held-up'},
+    h('span', null, h('strong', null, inbox.blocked ? 'The inbox is blocked by ' : 'The inbox is retrying ', shortName(inbox.first_message), ': '),
+      inbox.last_error),
+    admin && button('Skip message…', {class: 'danger', 'data-skip': inbox.first_number}));
+}
+
 function reminders(actor) {
   const repeats = ({cron, zone, interval_ms: ms}) => {
     if (cron) return `${cron} (${zone})`;
@@ -82,6 +91,7 @@ export function virtualActor(place, user, name) {
   const type = name.split(':')[0];
   const top = h('div', null, quiet('Loading…'));
   const deleted = statusLine('deleted');
+  const skipped = statusLine('skipped');
   const replayed = statusLine('replayed');
   const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true});
   const parts = {state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
@@ -89,7 +99,7 @@ export function virtualActor(place, user, name) {
 
   let eventsFrom = null;
   const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters}) => {
-    show(top, summary(actor));
+    show(top, [summary(actor), heldUp(actor.inbox, admin)]);
     remove.hidden = !admin || Number(actor.version) === 0;
     parts.state.draw(state(actor));
     parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, admin, false),
@@ -103,13 +113,23 @@ export function virtualActor(place, user, name) {
   const refreshMessages = poll(place, STORED_PACE, () => readType(type, user), (found) => form.offer(found?.messages ?? []));
   const title = heading(h('a', {href: '#virtual'}, 'Actors'), link('type', type), name);
   title.append(remove);
-  place.append(h('section', {id: 'summary'}, title, top, deleted), parts.letters.element,
+  place.append(h('section', {id: 'summary'}, title, top, deleted, skipped), parts.letters.element,
     h('div', {class: 'columns'}, parts.state.element, form.element), parts.reminders.element, parts.queues.element, parts.journal.element);
 
   deadLetterActions(parts.letters.element, {actor: name}, replayed, refresh);
   parts.journal.element.addEventListener('click', ({target: {dataset}}) => {
     if (!dataset.events) return;
     eventsFrom = dataset.events === 'newest' ? null : dataset.events;
+    refresh();
+  });
+  top.addEventListener('click', async ({target: {dataset: {skip}}}) => {
+    if (!skip || !(await confirmed('Skip', `message ${skip}, the first in the inbox of `, h('code', null, name)))) return;
+    try {
+      const {count} = await api('virtual/replay', {actor: name, skip}, {method: 'POST'});
+      tell(skipped, count > 0 ? `Message ${skip} is now a dead letter.` : `Message ${skip} was a request, and its sender gets ABORTED.`, 'good');
+    } catch (error) {
+      tell(skipped, error.message, 'bad');
+    }
     refresh();
   });
   remove.addEventListener('click', async () => {

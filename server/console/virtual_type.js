@@ -38,7 +38,8 @@ function actorListing(type) {
   };
   const row = (each) => [link('actor', each.actor), alarming(each.backlog, 'warn'), alarming(each.dead_letters, 'bad'),
     alarming(each.reminders, ''), Number(each.written_ms) > 0 && dateTime(each.written_ms),
-    (each.suspended || each.last_error) && h('span', {class: 'bad'}, each.suspended && h('strong', null, 'Suspended. '), each.last_error)];
+    (each.suspended || each.last_error) && h('span', {class: 'bad'}, each.suspended && h('strong', null, 'Suspended. '),
+      each.blocked && h('strong', null, 'Blocked. '), each.last_error)];
   const actors = listing('names', 'Actors', STORED_PACE, async (limit) => {
     const filter = {id_prefix: prefix.value, needing_attention: attention.checked};
     const {items, more} = await readPages('virtual/actors', 'summaries', limit, {type, sorted: true, page_size: ROWS, ...filter});

@@ -29,7 +29,8 @@ std::pair<std::string_view, std::string_view> SplitCallPath(const HttpRequest& r
 
 // A handler's own code is not mapped: clients and proxies would take its 401 or 503 for the node's.
 int HttpCodeOfCall(const CallError& error) {
-  if (error.reason() == CallError::APPLICATION && error.delivery() == CallError::DELIVERED) return 422;
+  const bool turn_failed = error.reason() == CallError::APPLICATION || error.reason() == CallError::TOO_LARGE;
+  if (turn_failed && error.delivery() == CallError::DELIVERED) return 422;
   if (error.delivery() != CallError::NOT_DELIVERED) return error.reason() == CallError::TIMEOUT ? 504 : 502;
   switch (error.reason()) {
     case CallError::MALFORMED:

@@ -117,6 +117,9 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
     page.Gauge("troupe_virtual_suspended_actors",
                "Actors whose state no host can read, in the shards that this node leads.", labels,
                static_cast<double>(sum.suspended()));
+    page.Gauge("troupe_virtual_blocked_inboxes",
+               "Actors whose first queued message cannot proceed, in the shards that this node leads.", labels,
+               static_cast<double>(sum.blocked()));
   }
 }
 

@@ -11,6 +11,7 @@ import actor_backups
 import claims
 import grpc
 import node
+import python_worker
 from actor_backups import BANK, SNAPSHOTS, ask, backup_service, balance
 from fencing_test import Relay, shards
 
@@ -20,6 +21,13 @@ from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, sta
 Code = grpc.StatusCode
 NAMES = [f"a{i}" for i in range(12)]
 OPENING_BALANCE = 10**9
+NOTE = """
+@worker.actor("note", state=0, schema_version=%d)
+class Note:
+    def add(self, ctx, n):
+        ctx.state += n
+        return ctx.state
+"""
 
 
 def random_transfer():
@@ -83,6 +91,28 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         self.assertEqual([message.data for message in fetched.messages], [b"b", b"a", b"b"])
         value = next(pools.WatchState(state_pools_pb2.GetStateRequest(pool="p"), timeout=node.DEADLINE))
         self.assertEqual((value.version, value.json), (1, '{"n":1}'))
+
+    def test_a_suspended_actor_is_restored_with_its_inbox_and_resumes_with_a_worker_that_can_read_it(self):
+        def note_type(at):
+            types = [json.loads(line) for line in self.troupe(at, "-o", "json", "actor", "list").splitlines()]
+            return [(each["suspended"], each["backlog"]) for each in types if each["name"] == "note"]
+
+        source = self.start_node("--shards=2")
+        worker = python_worker.start(self, source, NOTE % 2)
+        self.troupe(source, "ask", "note:a", "add", "1")
+        worker.kill()
+        python_worker.start(self, source, NOTE % 1)
+        self.troupe(source, "tell", "note:a", "add", "2")
+        node.wait_until("it is suspended", lambda: note_type(source) == [("1", "1")])
+        self.troupe(source, "backup", self.backup)
+
+        target = self.start_node("--shards=3", name="target")
+        self.troupe(target, "restore", self.backup)
+        node.wait_until("it is counted without a worker", lambda: note_type(target) == [("1", "1")])
+        self.assertIn("schema version", self.summary(target, "actor", "describe", "note:a")["suspended"])
+        python_worker.start(self, target, NOTE % 2)
+        node.wait_until("it has resumed", lambda: note_type(target) == [("0", "0")])
+        self.assertEqual(self.troupe(target, "ask", "note:a", "add", "4"), "7\n")
 
     def test_a_large_quota_or_a_retention_limit_marks_a_backup_before_it_has_rows(self):
         for name in ("pool", "topic"):

@@ -11,9 +11,25 @@ import threading
 import claims
 import grpc
 import node
+import python_worker
 from troupe.actor.v1 import host_pb2, host_pb2_grpc
 
 MAX_INT64 = 2**63 - 1
+PROBE_NODE = os.path.join(node.RUNFILES, "tests/sim/probe-node")
+BOOK = """
+@worker.actor("book", state=[])
+class Book:
+    def add(self, ctx, entry):
+        ctx.state.append(entry)
+        return len(ctx.state)
+
+    def send(self, ctx, message):
+        ctx.send(*message)
+
+    @troupe.read_only
+    def get(self, ctx):
+        return ctx.state
+"""
 
 
 class CounterCliTest(node.NodeTest):
@@ -119,7 +135,7 @@ class OneNodeTest(CounterCliTest):
         names = ["counter:a", "counter:b:c", "counter:{x}%7B", "counter:$(id) é", "counter:" + 256 * "x"]
         for name in names:
             self.assertEqual(self.add(name, 7), 7)
-        self.assertRegex(self.output("actor", "list"), r"^counter\tyes\t5\tn1\t(Add|Get|Reset|,)+\t0\t0\t0\t0\n$")
+        self.assertRegex(self.output("actor", "list"), r"^counter\tyes\t5\tn1\t(Add|Get|Reset|,)+\t0\t0\t0\t0\t0\n$")
         self.assertCountEqual([each["actor"] for each in self.objects("actor", "list", "counter")], names)
         first = self.cli("actor", "list", "counter", "--limit=2")
         token = re.fullmatch(r"2 shown, more: (--after=[\w.:=-]+)\n", first.stderr)[1]
@@ -255,6 +271,53 @@ class OperationsTest(CounterCliTest):
         self.assertEqual(self.output("actor", "forget", "cart"), "OK  cart is forgotten\n")
         self.assertEqual([each["name"] for each in self.objects("actor", "list")], ["counter"])
         self.assertEqual(self.objects("status", "--wait=healthy")[0]["warnings"], [])
+
+
+class PythonActorsTest(CounterCliTest):
+    def await_entries(self, actor, entries):
+        node.wait_until(f"{actor} has {entries}", lambda: self.objects("ask", actor, "get") == [entries])
+
+    def test_a_misspelled_method_or_type_is_reported_and_skipped(self):
+        n1 = self.start_node("--shards=2")
+        python_worker.start(self, n1, BOOK)
+        self.output("ask", "book:sender", "send", '["book:method", "ad", 1]')
+        self.output("ask", "book:sender", "send", '["book:method", "add", 2]')
+        self.output("tell", "book:type", "send", '["bok:a", "add", 1]')
+        self.output("tell", "book:type", "add", "2")
+
+        def warnings():
+            return [each["summary"] for each in self.objects("status", "--wait=healthy")[0]["warnings"]]
+
+        node.wait_until("status warns", lambda: warnings() == ["the actor type book has 2 blocked inboxes"])
+        self.assertIn(b'troupe_virtual_blocked_inboxes{type="book"} 2\n', n1.http("/metrics")[2])
+        self.assertEqual(n1.http("/readyz")[0], 200)
+        listed = self.objects("actor", "list", "book", "--attention")
+        for actor, cause, summary in zip(("book:method", "book:type"), ('"ad"', '"bok"'), listed, strict=True):
+            self.assertEqual((summary["actor"], summary["blocked"]), (actor, True))
+            number = int(self.describe(actor)["inbox"]["first_number"])
+            self.assertEqual(
+                self.objects("actor", "skip", actor), [{"actor": actor, "skipped": number, "dead_letter": True}]
+            )
+            self.await_entries(actor, [2])
+            self.assertIn(cause, self.objects("actor", "dead-letters", actor)[0]["error"])
+            self.assertEqual(self.cli("actor", "skip", actor).returncode, 1)
+        self.assertEqual(warnings(), ["the actor type book has 2 dead letters"])
+
+    def test_a_cpp_actor_sends_requests_tells_and_asks(self):
+        python_worker.start(self, self.start_node("--shards=2", program=PROBE_NODE), BOOK)
+        add = {"actor": "book:a", "method": "add"}
+        sends = [
+            {**add, "json": '"sent"'},
+            {**add, "json": '"requested"', "tag": 7},
+            {**add, "json": '"told"', "tell": True, "actor": "book:b"},
+        ]
+        self.output("ask", "probe:a", "Act", json.dumps({"sends": sends}))
+        self.await_entries("book:a", ["sent", "requested"])
+        self.await_entries("book:b", ["told"])
+        entries = node.wait_until("the reply arrives", lambda: self.objects("ask", "probe:a", "Read")[0].get("entries"))
+        self.assertEqual(entries, ["response 7 OK 0 2"])
+        [reply] = self.objects("ask", "probe:a", "Relay", '{"actor": "book:b", "method": "get"}')
+        self.assertEqual(reply["entries"], ['["told"]'])
 
 
 class FailoverTest(CounterCliTest):

@@ -15,6 +15,7 @@ import urllib.parse
 import claims
 import grpc
 import node
+import python_worker
 from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
@@ -25,6 +26,13 @@ TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 # The pages behind the keys 1 to 9.
 SHORTCUTS = ["overview", "virtual", "keys", "messaging", "locks", "traces", "events", "members", "actors"]
 IN_THE_MANUAL = ["overview", "type", "actor", "keys", "trace", "shards"]
+TYPO = """
+@worker.actor("typo", state=0)
+class Typo:
+    def run(self, ctx):
+        ctx.send("stock:book", "restok", 1)
+        ctx.send("stock:book", "restock", 5)
+"""
 
 
 class OrderServiceCase(BrowserCase):
@@ -118,6 +126,23 @@ class OperationTest(OrderServiceCase):
         self.open("overview")
         self.await_order_type("1", "0", "0")
         self.find("#health", "Healthy")
+        self.assert_no_complaints()
+
+    def test_a_message_that_blocks_an_inbox_is_skipped_from_the_page(self):
+        python_worker.start(self, self.n1, TYPO)
+        self.call("typo:a", "run")
+        self.open("overview")
+        self.find("#status-warnings", "1 blocked inbox")
+        self.find("#status-warnings a", "stock").click()
+        self.find("#names", "Blocked.")
+        self.find("#names a", "stock:book").click()
+        self.find("#held-up", "blocked by restok")
+        self.keep_picture("blocked", "actor")
+        self.find("#held-up button").click()
+        self.find("#skip-now").click()
+        self.find("#skipped", "is now a dead letter")
+        self.find("#state", '"available": 15')
+        self.find("#dead-letters tr", "skipped by an operator")
         self.assert_no_complaints()
 
     def test_the_dead_letters_of_a_type_are_discarded_after_a_question(self):

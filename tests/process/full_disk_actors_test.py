@@ -2,25 +2,21 @@
 
 import json
 import os
-import subprocess
-import sys
 import time
 
 import claims
 import grpc
 import node
+import python_worker
 from full_disk_test import FULL, SmallDisk
 from node import DEADLINE, actor_pb2, cluster_pb2, kv_pb2
+from troupe.actor.v1 import virtual_pb2, virtual_pb2_grpc
 from troupe.messaging.v1 import durable_topics_pb2 as topics_pb2
 from troupe.messaging.v1 import durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
 MIB = 1 << 20
 
-WORKER = """
-import troupe
-
-worker = troupe.Worker()
-
+CLOCK = """
 @worker.actor("clock", state=0)
 class Clock:
     def start(self, ctx, zone):
@@ -36,8 +32,6 @@ class Clock:
 
     def forget(self, ctx):
         ctx.delete_state()
-
-troupe.Client().host(worker).wait()
 """
 
 
@@ -66,14 +60,8 @@ class FullDiskActorsTest(node.NodeTest):
         return self.n1.actors.Ask(actor_pb2.Call(actor="clock:a", message=method, json=argument), timeout=DEADLINE).json
 
     def start_clock(self):
-        environment = node.clean_environment(
-            TROUPE_ENDPOINT=self.n1.address, PYTHONPATH=os.path.join(node.RUNFILES, "clients/python")
-        )
-        worker = subprocess.Popen([sys.executable, "-c", WORKER], env=environment)
-        self.addCleanup(worker.wait)
-        self.addCleanup(worker.kill)
-        start = actor_pb2.Call(actor="clock:a", message="start", json='"UTC"')
-        node.wait_until("the worker runs", lambda: succeeds(self.n1.actors.Ask, start))
+        python_worker.start(self, self.n1, CLOCK)
+        self.ask("start", '"UTC"')
         node.wait_until("it ticks", lambda: int(self.ask("get")) > 0)
 
     def test_a_topic_that_filled_the_disk_is_counted_and_can_be_deleted(self):
@@ -143,6 +131,25 @@ class FullDiskActorsTest(node.NodeTest):
 
         self.disk.make_room()
         node.wait_until("it ticks again", lambda: int(self.ask("get")) > before + 2)
+
+    def test_an_operator_deletes_an_actor_until_the_reserve_is_used_up(self):
+        service = virtual_pb2_grpc.VirtualActorServiceStub(self.n1.channel)
+        self.start_clock()
+        self.n1.actors.Ask(actor_pb2.Call(actor="counter:a", message="Add", json='{"n":1}'), timeout=DEADLINE)
+        self.fill(leave=100 * MIB)
+        self.assertTrue(service.DeleteActor(virtual_pb2.DeleteActorRequest(actor="clock:a"), timeout=DEADLINE).deleted)
+        described = service.DescribeActor(virtual_pb2.DescribeActorRequest(actor="clock:a"), timeout=DEADLINE)
+        self.assertEqual((described.HasField("state"), len(described.reminders), described.inbox.size), (False, 0, 0))
+
+        self.disk.make_room()
+        self.fill(leave=16 * MIB)
+        node.wait_until(
+            "no write is taken", lambda: not succeeds(self.n1.kv.Delete, kv_pb2.DeleteRequest(key=b"probe"))
+        )
+        deletion = virtual_pb2.DeleteActorRequest(actor="counter:a")
+        self.assert_refused(grpc.StatusCode.RESOURCE_EXHAUSTED, service.DeleteActor, deletion, says=FULL)
+        get = actor_pb2.Call(actor="counter:a", message="Get")
+        self.assertEqual(self.n1.actors.Ask(get, timeout=DEADLINE).json, '{"value":"1"}')
 
     def test_a_time_zone_is_never_opened_as_a_path(self):
         self.start_clock()

@@ -1,11 +1,14 @@
 """POST /v1/actors, and the routes that change virtual actors, through Python's HTTP client and curl."""
 
 import concurrent.futures
+import http.client
 import json
+import os
 import subprocess
 
 import claims
 import node
+import python_worker
 from https_client import HttpsCase
 from troupe.actor.v1 import actor_pb2, actor_pb2_grpc
 
@@ -13,6 +16,23 @@ LARGEST = 2**63 - 1
 TRACE = "4bf92f3577b34da6a3ce929d0e0e4736"
 ADD = "/v1/actors/counter:a/Add"
 ONE = '{"n": 1}'
+WORKER = """
+import os
+
+class Methods:
+    def text(self, ctx, size):
+        return "x" * size
+
+    def hold(self, ctx, path):
+        open(path, "w").close()
+        ctx.wait_cancelled(60)
+
+    def crash(self, ctx):
+        os._exit(1)
+
+worker.actor("box", state=0)(Methods)
+worker.actor("cell")(Methods)
+"""
 
 
 class CallTest(node.NodeTest):
@@ -81,6 +101,34 @@ class CallTest(node.NodeTest):
         self.post(ADD, f'{{"n": {LARGEST}}}')
         error = self.assert_error((422, "APPLICATION", "DELIVERED"), ADD, ONE)
         self.assertEqual(error["code"], "OUT_OF_RANGE")
+
+    def test_a_reply_above_any_limit_was_delivered(self):
+        python_worker.start(self, self.n1, WORKER)
+        for actor, size in (("box:a", 900_000), ("box:a", 1_200_000), ("box:a", 2_000_000), ("cell:a", 1_200_000)):
+            status, error = self.post(f"/v1/actors/{actor}/text", str(size))
+            self.assertEqual((status, error["code"], error["delivery"]), (422, "OUT_OF_RANGE", "DELIVERED"), error)
+            self.assertNotIn("not delivered", error["error"])
+
+    def test_a_call_that_waits_while_its_actor_is_deleted_is_a_conflict(self):
+        python_worker.start(self, self.n1, WORKER)
+        begun = os.path.join(self.directory, "begun")
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            running = pool.submit(self.post, "/v1/actors/box:a/hold?timeout=28s", json.dumps(begun))
+            node.wait_until("the handler runs", lambda: os.path.exists(begun))
+            # The node routes calls in order, so it has the ask once it has acknowledged the tell.
+            waiting = http.client.HTTPConnection(self.n1.http_address, timeout=node.DEADLINE)
+            self.addCleanup(waiting.close)
+            waiting.request("POST", "/v1/actors/box:a/text?timeout=28s", "1")
+            self.assertEqual(self.post("/v1/actors/box:a/text?tell=true", "1")[0], 202)
+            self.assertEqual(self.post("/api/v1/virtual/delete?actor=box:a"), (200, {"deleted": True}))
+            self.assertEqual((running.result()[0], running.result()[1]["code"]), (422, "ABORTED"))
+        response = waiting.getresponse()
+        error = json.load(response)
+        self.assertEqual((response.status, error["code"], error["delivery"]), (409, "ABORTED", "NOT_DELIVERED"))
+
+    def test_a_call_whose_worker_is_lost_has_an_unknown_outcome(self):
+        python_worker.start(self, self.n1, WORKER)
+        self.assert_error((502, "CONNECTION_LOST", "MAYBE_DELIVERED"), "/v1/actors/cell:a/crash")
 
     def test_after_a_timeout_the_outcome_is_unknown_and_a_retry_with_the_key_is_safe(self):
         self.value()

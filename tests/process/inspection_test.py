@@ -142,6 +142,10 @@ class InspectionAccessTest(HttpsCase):
                         (code, status),
                         (grpc.StatusCode.OK, 200) if name in allowed else (grpc.StatusCode.PERMISSION_DENIED, 403),
                     )
+        skip = virtual_pb2.ReplayDeadLettersRequest(actor="counter:acme/1", skip=1)
+        for name, service in services.items():
+            expected = grpc.StatusCode.NOT_FOUND if name == "boss" else grpc.StatusCode.PERMISSION_DENIED
+            self.assertEqual(service.ReplayDeadLetters.future(skip, timeout=node.DEADLINE).code(), expected, name)
         # The name that is checked must be the one that is read.
         both = route("describe", actor="counter:other/1") + "&actor=counter:acme/1"
         self.assertEqual(self.https(both, token=tokens["tenant"])[0], 400)

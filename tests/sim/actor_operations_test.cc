@@ -107,6 +107,26 @@ class ActorOperationsTest : public WorkerFixture {
     } while (!request.page_token().empty());
     return sum;
   }
+  api::QueueInfo InboxOf(const std::string& actor) {
+    api::DescribeActorRequest request;
+    request.set_actor(actor);
+    return Inspect(&ActorInspector::DescribeActor, request).value().inbox();
+  }
+  bool AwaitBlocked(const std::string& type, uint64_t actors) {
+    return cluster_.Eventually([&] { return Type(type).blocked() == actors; }, Seconds(60));
+  }
+  static api::ReplayDeadLettersRequest SkipOf(const std::string& actor, uint64_t number) {
+    api::ReplayDeadLettersRequest request;
+    request.set_actor(actor);
+    request.set_skip(number);
+    return request;
+  }
+  // The number of dead letters that it has made, or the error's code. 0 stands for the first message.
+  std::string Skip(const std::string& actor, uint64_t number = 0) {
+    const auto skipped = Inspect(&ActorInspector::ReplayDeadLetters,
+                                 SkipOf(actor, number == 0 ? InboxOf(actor).first_number() : number));
+    return skipped.ok() ? StrCat(skipped->count()) : absl::StatusCodeToString(skipped.status().code());
+  }
   std::vector<std::string> List(api::ListVirtualActorsRequest request) {
     std::vector<std::string> names;
     do {
@@ -370,11 +390,101 @@ TEST_F(ActorOperationsTest, AnInboxThatDeadLettersHaveBlockedResumesWithTheirRep
   world_.broken = true;
   SendFragile("probe:a", kMaxDeadLetters + 3);
   ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").inbox().error().starts_with("1024 dead letters"); }));
+  EXPECT_TRUE(AwaitBlocked("probe", 1));
+  EXPECT_EQ(Skip("probe:a"), "FAILED_PRECONDITION");
   world_.broken = false;
   const uint64_t number = cluster_.DeadLettersOf("probe:a").value().front().sequence();
   ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, "probe:a", number).ok());
   cluster_.RunFor(Seconds(1));
   EXPECT_EQ(Stored("probe:a"), "x,x,x,x");
+  EXPECT_EQ(Type("probe").blocked(), 0U);
+}
+
+TEST_F(ActorOperationsTest, AMisspelledMethodBlocksAnInboxWithAWarningUntilItIsSkipped) {
+  const std::string actor = FindActor("tally", [&](const std::string& name) { return cluster_.OwnerOf(name) == "n3"; });
+  const auto send = [&](const char* method, const char* rest) {
+    return StrCat("sends { actor: '", actor, "' method: '", method, "' ", rest, " }");
+  };
+  Connect("n1");
+  Act("probe:a", send("ad", "json: '1'") + send("add", "json: '5'") + send("add", "json: '2' tag: 7"));
+  ASSERT_TRUE(AwaitBlocked("tally", 1));
+  EXPECT_THAT(Warnings(), ElementsAre("the actor type tally has 1 blocked inbox"));
+  EXPECT_EQ(Status().health(), cluster::v1::HEALTH_OK);
+  const uint64_t revisions = RevisionsAndReads().first;
+  cluster_.RunFor(Seconds(60));
+  EXPECT_EQ(RevisionsAndReads().first, revisions);
+  cluster_.Kill("n3");
+  cluster_.RunFor(Seconds(10));
+  ASSERT_TRUE(AwaitBlocked("tally", 1)) << "after a failover";
+
+  const api::QueueInfo inbox = InboxOf(actor);
+  EXPECT_TRUE(inbox.blocked());
+  EXPECT_EQ(inbox.first_message(), "ad");
+  EXPECT_EQ(Skip(actor, inbox.first_number() + 1), "NOT_FOUND");
+  for (const char* when : {"at first", "in a retry"}) EXPECT_EQ(Skip(actor, inbox.first_number()), "1") << when;
+  cluster_.RunFor(Seconds(1));
+  EXPECT_EQ(Stored("probe:a"), "response 7 OK 0 7");
+  EXPECT_THAT(Warnings(), ElementsAre("the actor type tally has 1 dead letter"));
+  EXPECT_THAT(cluster_.DeadLettersOf(actor).value().at(0).error(), HasSubstr("has no message \"ad\""));
+
+  ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, actor, inbox.first_number()).ok());
+  ASSERT_TRUE(AwaitBlocked("tally", 1));
+  Connect("n2", R"(types { name: "tally" durable: true methods { name: "ad" } })");
+  EXPECT_TRUE(AwaitBlocked("tally", 0));
+  EXPECT_EQ(Head(actor).state().protobuf(), "8");
+}
+
+TEST_F(ActorOperationsTest, ASendToAMisspelledTypeBlocksItsSendersInboxAndASkippedRequestFails) {
+  const std::string typo = "append: 'lost' sends { actor: 'prob:b' }";
+  Act("probe:asker", StrCat("sends { actor: 'probe:a' tag: 1 act {", typo, "} } sends { actor: 'probe:a' act {", typo,
+                            "} } sends { actor: 'probe:a' act { append: 'kept' } }"));
+  ASSERT_TRUE(AwaitBlocked("probe", 1));
+  EXPECT_THAT(InboxOf("probe:a").last_error(), HasSubstr("no node hosts the actor type \"prob\""));
+  EXPECT_EQ(Skip("probe:a"), "0");
+  EXPECT_EQ(AwaitStored("probe:asker", "response 1 ABORTED 0"), "response 1 ABORTED 0");
+  EXPECT_EQ(Skip("probe:a"), "1");
+  EXPECT_EQ(AwaitStored("probe:a", "kept"), "kept");
+  EXPECT_EQ(AwaitCounts("probe", "0 1 0"), "0 1 0");
+  EXPECT_EQ(Type("probe").blocked(), 0U);
+}
+
+TEST_F(ActorOperationsTest, AMessageThatHasNotFailedOrIsRunningIsNotSkipped) {
+  KillWorker(Connect("n1"));
+  ASSERT_EQ(Tell(MethodCall("tally:a", "add", "1")), "accepted");
+  EXPECT_EQ(Skip("tally:a"), "FAILED_PRECONDITION");
+  Connect("n1").delay = Seconds(5);
+  cluster_.RunFor(Seconds(2));
+  EXPECT_EQ(Skip("tally:a"), "NOT_FOUND") << "it waits for the turn";
+  EXPECT_EQ(Head("tally:a").state().protobuf(), "1");
+  EXPECT_EQ(CountRows(durable::kDeadLetterRows), 0U);
+}
+
+TEST_F(ActorOperationsTest, EachSkipTakesOneMessageAndKeepsTheOrderWhileNodesFail) {
+  constexpr int kRounds = 8;
+  Random random(52);
+  via_ = "n1";
+  for (int round = 0; round < kRounds; ++round) {
+    const std::string actor =
+        FindActor("probe", [&](const std::string& name) { return cluster_.OwnerOf(name) != "n1"; });
+    const std::string victim = cluster_.OwnerOf(actor);
+    const std::string before = Stored(actor);
+    const auto send = [&](const std::string& act) { return StrCat("sends { actor: '", actor, "' act {", act, "} }"); };
+    const std::string typo = send("append: 'lost' sends { actor: 'prob:b' }");
+    Act("probe:sender", typo + send("append: 'a'") + typo + send("append: 'b'"));
+    ASSERT_TRUE(cluster_.Eventually([&] { return InboxOf(actor).blocked(); }));
+    const auto skipped = BeginInspect(&ActorInspector::ReplayDeadLetters, SkipOf(actor, InboxOf(actor).first_number()),
+                                      *cluster_.node("n1"));
+    cluster_.RunFor(absl::Microseconds(random.Next() % 5000));
+    cluster_.Kill(victim);
+    ASSERT_EQ(cluster_.Await(skipped).value().count(), 1U);
+    cluster_.Start(victim);
+    cluster_.RunFor(Seconds(30));
+    const std::string expected = StrCat(before, before.empty() ? "" : ",", "a");
+    ASSERT_EQ(Stored(actor), expected);
+    ASSERT_EQ(Skip(actor), "1");
+    ASSERT_EQ(AwaitStored(actor, expected + ",b"), expected + ",b");
+  }
+  EXPECT_EQ(CountRows(durable::kDeadLetterRows), 2U * kRounds);
 }
 
 TEST_F(ActorOperationsTest, ASortedListingSpansTheShardsAndFindsWhatNeedsAttention) {
@@ -549,6 +659,13 @@ TEST_F(ActorOperationsTest, BadRequestsChangeNothing) {
   replay.set_all(true);
   replay.set_page_token("AAAA");
   EXPECT_EQ(Inspect(&ActorInspector::ReplayDeadLetters, replay).status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(Skip("probe", 1), "INVALID_ARGUMENT");
+  EXPECT_EQ(Skip("nobody:a", 1), "NOT_FOUND");
+  EXPECT_EQ(Skip("probe:a", 1), "NOT_FOUND");
+  EXPECT_EQ(Skip("volatile:a", 1), "FAILED_PRECONDITION");
+  replay = SkipOf("probe:a", 1);
+  replay.set_discard(true);
+  EXPECT_EQ(Inspect(&ActorInspector::ReplayDeadLetters, replay).status().code(), StatusCode::kInvalidArgument);
   api::ListDeadLettersRequest both;
   both.set_type("probe");
   both.set_actor("probe:a");
@@ -568,6 +685,8 @@ TEST_F(ActorOperationsUpgradeTest, ADeclarationIsStoredOnceTheUpgradeIsFinalized
   EXPECT_EQ(AwaitCounts("tally", "1 0 0"), "1 0 0");
   EXPECT_THAT(std::string(Delete("tally:a").status().message()), HasSubstr("upgrade finalize"));
   EXPECT_THAT(std::string(Forget("tally").status().message()), HasSubstr("upgrade finalize"));
+  EXPECT_THAT(Inspect(&ActorInspector::ReplayDeadLetters, SkipOf("tally:a", 1)).status().ToString(),
+              HasSubstr("upgrade finalize"));
   EXPECT_THAT(cluster_.Keys(SystemKind::kActorType).value(), IsEmpty());
 
   ASSERT_TRUE(cluster_.Eventually([&] {

@@ -224,8 +224,9 @@ TEST_F(TurnTest, ATurnBeyondALimitCommitsNothing) {
   const std::string large_send =
       StrCat("sends { actor: 'probe:b' act { append: '", std::string(kMaxQueuedPayloadBytes, 'x'), "' } }");
   for (const std::string& ending : {StrCat("state_padding: ", kMaxStateBytes), StrCat("reply_padding: ", kMaxTurnBytes),
+                                    StrCat("reply_padding: ", 3 * kMaxTurnBytes),
                                     Repeated("sends { actor: 'probe:b' }", kMaxTurnRows), many_reminders, large_send}) {
-    EXPECT_EQ(ActWithEffects(ending), "TOO_LARGE NOT_DELIVERED") << ending.substr(0, 40);
+    EXPECT_EQ(ActWithEffects(ending), "TOO_LARGE DELIVERED") << ending.substr(0, 40);
     ExpectNoEffects();
   }
 }

@@ -45,9 +45,8 @@ TEST_F(WorkerHostingTest, ARejectedTurnChangesNothingForTheTurnsBatchedAfterIt) 
       {MethodCall("tally:a", "script", "state_json: '70' reminders { name: 'r' method: 'add' every_ms: 1 }"),
        "MALFORMED NOT_DELIVERED"},
       {MethodCall("tally:a", "script", StrCat("state_json: '", std::string(kMaxStateBytes, '0'), "8'")),
-       "TOO_LARGE NOT_DELIVERED"},
-      {MethodCall("tally:a", "script", Repeated("reminders { name: 'r' }", kMaxTurnRows + 1)),
-       "TOO_LARGE NOT_DELIVERED"},
+       "TOO_LARGE DELIVERED"},
+      {MethodCall("tally:a", "script", Repeated("reminders { name: 'r' }", kMaxTurnRows + 1)), "TOO_LARGE DELIVERED"},
       {MethodCall("tally:a", "add", "1"), "3"}};
   const std::string owner = cluster_.OwnerOf("tally:a");
   std::vector<Pending<actor::v1::Reply>> pending;

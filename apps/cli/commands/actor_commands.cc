@@ -60,9 +60,10 @@ std::vector<Command> ActorCommands() {
                   "actor events TYPE:ID             print the journal of an event-sourced actor\n"
                   "actor dead-letters TYPE[:ID]     print the failed messages of a type, or of one actor\n"
                   "actor replay TYPE[:ID] [NUMBER]  move them all, or one, to the end of their inboxes\n"
+                  "actor skip TYPE:ID [NUMBER]      make a dead letter of the message that holds up its inbox\n"
                   "actor delete TYPE:ID             remove its state, journal, reminders, inbox and dead letters\n"
                   "actor forget TYPE                remove a type that has no host and no actors from the list\n"
-                  "A deletion cannot be undone. Exits with 1 if the type, actor or dead letter does not exist.\n"
+                  "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist.\n"
                   "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
        .examples = "actor describe counter:a\nactor replay counter:a 3 --discard"},
   };

@@ -103,6 +103,10 @@ void PrintActorDescription(Printer& print, const actor::v1::DescribeActorRespons
     line("Schema", absl::StrCat(actor.state().type(), ", version ", actor.state().schema_version()));
   if (actor.has_journal()) line("Journal", JournalText(actor.journal()));
   line("Inbox", QueueText(actor.inbox()));
+  if (actor.inbox().blocked()) {
+    line("Blocked", absl::StrCat("by message ", actor.inbox().first_number(), " (", actor.inbox().first_message(),
+                                 "); troupe actor skip gives it up"));
+  }
   line("Outbox", QueueText(actor.outbox()));
   line("Dead", Counted(actor.dead_letters(), "dead letter", "dead letters"));
   for (const actor::v1::ReminderInfo& reminder : actor.reminders()) line("Reminder", ReminderText(reminder));
@@ -116,6 +120,7 @@ Table ActorTypeTable() {
                 {"BACKLOG", true},
                 {"DEAD", true},
                 {"SUSPENDED", true},
+                {"BLOCKED", true},
                 {"HOSTS"},
                 {"MESSAGES"}});
 }
@@ -131,7 +136,8 @@ void PrintActorItem(Printer& print, Table& table, const actor::v1::VirtualTypeIn
     return PrintActorRow(
         print, table, type,
         {type.name(), durable, absl::StrCat(type.active()), hosts, messages, absl::StrCat(type.workers_size()),
-         absl::StrCat(type.backlog()), absl::StrCat(type.dead_letters()), absl::StrCat(type.suspended())});
+         absl::StrCat(type.backlog()), absl::StrCat(type.dead_letters()), absl::StrCat(type.suspended()),
+         absl::StrCat(type.blocked())});
   }
   const auto count = [&](uint64_t number) {
     return type.durable() ? Grouped(number) + (type.incomplete() ? "+" : "") : "";
@@ -139,7 +145,8 @@ void PrintActorItem(Printer& print, Table& table, const actor::v1::VirtualTypeIn
   const bool built_in = type.workers().empty() && !type.hosts().empty();
   PrintActorRow(print, table, type,
                 {type.name(), durable, built_in ? "" : absl::StrCat(type.workers_size()), Grouped(type.active()),
-                 count(type.backlog()), count(type.dead_letters()), count(type.suspended()), hosts, messages});
+                 count(type.backlog()), count(type.dead_letters()), count(type.suspended()), count(type.blocked()),
+                 hosts, messages});
 }
 
 Table ActorNameTable() { return Table({{"ACTOR"}}); }
@@ -154,12 +161,14 @@ void PrintActorItem(Printer& print, Table& table, const std::string& name) {
   }
 }
 
-Table ActorSummaryTable() { return Table({{"ACTOR"}, {"BACKLOG", true}, {"DEAD", true}, {"SUSPENDED"}, {"ERROR"}}); }
+Table ActorSummaryTable() {
+  return Table({{"ACTOR"}, {"BACKLOG", true}, {"DEAD", true}, {"SUSPENDED"}, {"BLOCKED"}, {"ERROR"}});
+}
 
 void PrintActorItem(Printer& print, Table& table, const actor::v1::ListVirtualActorsResponse::Summary& summary) {
   PrintActorRow(print, table, summary,
                 {summary.actor(), absl::StrCat(summary.backlog()), absl::StrCat(summary.dead_letters()),
-                 summary.suspended() ? "yes" : "no", summary.last_error()});
+                 summary.suspended() ? "yes" : "no", summary.blocked() ? "yes" : "no", summary.last_error()});
 }
 
 Table ActorEventTable() { return Table({{"SEQUENCE", true}, {"TIME"}, {"EVENT"}, {"DATA"}}); }

@@ -172,11 +172,11 @@ std::string ActorUsageProblem(const Invocation& invocation) {
   const std::vector<Word>& words = invocation.arguments;
   const std::string& action = words[0].text;
   const std::string name = words.size() > 1 ? words[1].text : "";
-  const bool takes_actor = action == "describe" || action == "events" || action == "delete";
+  const bool takes_actor = action == "describe" || action == "events" || action == "skip" || action == "delete";
   const bool takes_either = action == "dead-letters" || action == "replay";
   if (action != "list" && action != "forget" && !takes_actor && !takes_either) {
     return Quoted(action, kMaxShownValueBytes) +
-           " is not list, describe, events, dead-letters, replay, delete or forget";
+           " is not list, describe, events, dead-letters, replay, skip, delete or forget";
   }
   const bool lists_actors = action == "list" && words.size() > 1;
   const bool lists_type = lists_actors || (action == "dead-letters" && NamesType(name));
@@ -186,7 +186,7 @@ std::string ActorUsageProblem(const Invocation& invocation) {
   if ((lists_actors || action == "forget") && !NamesType(name)) {
     return action + " takes a TYPE without an ID, such as counter";
   }
-  if (action != "replay" && words.size() > 2) return "only replay takes a NUMBER";
+  if (action != "replay" && action != "skip" && words.size() > 2) return "only replay and skip take a NUMBER";
   if (words.size() > 2 && !ActorApi::IsVirtual(name))
     return "a NUMBER needs TYPE:ID, since each actor has its own numbers";
   if (invocation.Has("--discard") && action != "replay") return "--discard is only for replay";
@@ -209,6 +209,7 @@ ExitCode RunActor(CommandCall call) {
   if (action == "list") return ListActorsOfType(call, name);
   if (action == "describe") return DescribeVirtualActor(call, name);
   if (action == "replay") return RunActorReplay(call, name);
+  if (action == "skip") return RunActorSkip(call, name);
   if (action == "delete") return RunActorDelete(call, name);
   if (action == "forget") return RunActorForget(call, TypePartOf(name));
   if (action == "dead-letters" && NamesType(name)) return ListDeadLettersOfType(call, name);

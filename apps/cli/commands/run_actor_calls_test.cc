@@ -175,7 +175,11 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
       {"actor events counter", "events needs TYPE:ID"},
       {"actor list counter:a", "list takes a TYPE without an ID"},
       {"actor list ''", "list takes a TYPE without an ID"},
-      {"actor events counter:a 3", "only replay takes a NUMBER"},
+      {"actor events counter:a 3", "only replay and skip take a NUMBER"},
+      {"actor skip counter", "skip needs TYPE:ID"},
+      {"actor skip counter:a 0", "numbered from 1"},
+      {"actor skip counter:a --discard", "--discard is only for replay"},
+      {"actor skip counter:a --watch", "--watch cannot repeat a removal"},
       {"actor replay counter:a 0", "numbered from 1"},
       {"actor replay counter:a x", "is not a whole number"},
       {"actor replay counter:a --watch", "--watch cannot repeat a replay"},
@@ -198,15 +202,16 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
 
 TEST_F(ActorCommandsTest, ListsTheTypesInEveryFormat) {
   EXPECT_EQ(Do("actor list"),
-            "TYPE     DURABLE  WORKERS  ACTIVE  BACKLOG  DEAD  SUSPENDED  HOSTS   MESSAGES\n"
-            "cart     no             -       0        -     -          -  n2      -\n"
-            "counter  yes            -   1,200        0     0          0  n1, n2  Add, Get\n||0");
+            "TYPE     DURABLE  WORKERS  ACTIVE  BACKLOG  DEAD  SUSPENDED  BLOCKED  HOSTS   MESSAGES\n"
+            "cart     no             -       0        -     -          -        -  n2      -\n"
+            "counter  yes            -   1,200        0     0          0        0  n1, n2  Add, Get\n||0");
   EXPECT_EQ(Do("actor list -o plain"),
-            "cart\tno\t0\tn2\t-\t0\t0\t0\t0\ncounter\tyes\t1200\tn1,n2\tAdd,Get\t0\t0\t0\t0\n||0");
+            "cart\tno\t0\tn2\t-\t0\t0\t0\t0\t0\ncounter\tyes\t1200\tn1,n2\tAdd,Get\t0\t0\t0\t0\t0\n||0");
   EXPECT_THAT(Do("actor list -o json"), HasSubstr("}\n{\"name\":\"counter\",\"durable\":true,"));
   virtual_.types = std::string(
       R"(types { name: "cart" durable: true backlog: 1500 dead_letters: 2 incomplete: true } counted: true)");
-  EXPECT_THAT(Do("actor list"), EndsWith("cart  yes            0       0   1,500+    2+         0+  -      -\n||0"));
+  EXPECT_THAT(Do("actor list"),
+              EndsWith("cart  yes            0       0   1,500+    2+         0+       0+  -      -\n||0"));
   virtual_.types = std::string(R"(types { name: "cart" durable: true })");
   EXPECT_THAT(Do("actor list"), testing::AllOf(HasSubstr("0+"), HasSubstr("release 0.3")));
   virtual_.types = std::string(R"(unreachable_nodes: "n3")");
@@ -286,6 +291,25 @@ TEST_F(ActorCommandsTest, ReplaysOrDiscardsOneDeadLetterOrAll) {
   EXPECT_THAT(Do("actor replay counter:a"), EndsWith("the command is safe to repeat\n|4"));
 }
 
+TEST_F(ActorCommandsTest, SkipsAMessageByItsNumber) {
+  const std::string blocked = R"(durable: true inbox { size: 2 first_number: 7 first_message: "ad" blocked: true })";
+  virtual_.answers = {blocked,
+                      blocked,
+                      std::string("count: 1"),
+                      std::string(),
+                      blocked,
+                      absl::DeadlineExceededError("late"),
+                      std::string(),
+                      std::string("inbox { size: 1 }")};
+  EXPECT_THAT(Do("actor describe counter:a"), HasSubstr("\nBlocked    by message 7 (ad); troupe actor skip"));
+  EXPECT_EQ(Do("actor skip counter:a"), "OK  message 7 is now a dead letter\n||0");
+  EXPECT_EQ(virtual_.requests.back(), R"(actor: "counter:a" skip: 7)");
+  EXPECT_EQ(Do("actor skip counter:a 8 -o json"), "{\"actor\":\"counter:a\",\"skipped\":8,\"dead_letter\":false}\n||0");
+  EXPECT_THAT(Do("actor skip counter:a"), EndsWith("safe to repeat with NUMBER 7\n|4"));
+  EXPECT_EQ(Do("actor skip counter:a"), "|error: the inbox of counter:a is empty\n|1");
+  EXPECT_THAT(Do("actor skip counter:a"), testing::AllOf(HasSubstr("release 0.3"), EndsWith("|5")));
+}
+
 TEST_F(ActorCommandsTest, ListsTheDeadLettersOfATypeWithTheirActors) {
   virtual_.answers = {std::string(R"(next_page_token: "p1")"),
                       std::string(R"(dead_letters { actor: "counter:a" number: 3 message { type: "Get" } }
@@ -312,7 +336,7 @@ TEST_F(ActorCommandsTest, ListsTheActorsThatNeedAttention) {
   virtual_.answers = {
       std::string(R"(actors: "counter:a" summaries { actor: "counter:a" backlog: 2 suspended: true last_error: "e" })"),
       std::string(R"(actors: "counter:a")")};
-  EXPECT_EQ(Do("actor list counter --attention -o plain"), "counter:a\t2\t0\tyes\te\n||0");
+  EXPECT_EQ(Do("actor list counter --attention -o plain"), "counter:a\t2\t0\tyes\tno\te\n||0");
   EXPECT_THAT(Do("actor list counter --attention"), testing::AllOf(HasSubstr("release 0.3"), EndsWith("|5")));
 }
 

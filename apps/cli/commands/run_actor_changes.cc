@@ -115,6 +115,48 @@ ExitCode RunActorReplay(CommandCall call, const std::string& name) {
   return ActorApi::IsVirtual(name) ? ReplayActorDeadLetters(call, name) : ReplayTypeDeadLetters(call, name);
 }
 
+// The request names the message, so that a retry cannot skip the next one.
+ExitCode RunActorSkip(CommandCall call, const std::string& name) {
+  const std::vector<Word>& words = call.invocation.arguments;
+  uint64_t number = 0;
+  if (words.size() <= 2) {
+    actor::v1::DescribeActorRequest describe;
+    describe.set_actor(name);
+    const auto described = call.virtual_actors->DescribeActor(describe, call.invocation.settings.timeout);
+    if (!described.ok()) return ActorRequestFailed(call, described.status(), name);
+    if (described->inbox().size() == 0) {
+      return call.print.Error(absl::StrCat("the inbox of ", Harmless(name), " is empty"), ExitCode::kNo);
+    }
+    number = described->inbox().first_number();
+    if (number == 0) {
+      return call.print.Error("the inbox has just been emptied, or the node runs release 0.3 and needs an upgrade",
+                              ExitCode::kRefused);
+    }
+  } else if (!absl::SimpleAtoi(words[2].text, &number) || number == 0) {
+    return UsageError(call, "messages are numbered from 1; omit NUMBER for the first in the inbox");
+  }
+  actor::v1::ReplayDeadLettersRequest request;
+  request.set_actor(name);
+  request.set_skip(number);
+  const auto skipped = call.virtual_actors->ReplayDeadLetters(request, call.invocation.settings.timeout);
+  if (!skipped.ok()) {
+    const ExitCode code = ActorRequestFailed(call, skipped.status(), name);
+    if (OutcomeUnknown(skipped.status())) {
+      call.print.Note(absl::StrCat("  it may have been skipped; the command is safe to repeat with NUMBER ", number));
+    }
+    return code;
+  }
+  const bool is_dead_letter = skipped->count() > 0;
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(
+        JsonObject().Text("actor", name).Number("skipped", number).Bool("dead_letter", is_dead_letter).ToString());
+  } else {
+    call.print.Ok(absl::StrCat(
+        "message ", number, is_dead_letter ? " is now a dead letter" : " was a request, and its sender gets ABORTED"));
+  }
+  return ExitCode::kDone;
+}
+
 ExitCode RunActorDelete(CommandCall call, const std::string& name) {
   actor::v1::DeleteActorRequest request;
   request.set_actor(name);

@@ -10,6 +10,7 @@ namespace troupe {
 
 // `name` is TYPE:ID, or a TYPE without a colon. So an unset shell variable in place of an ID cannot select all actors.
 ExitCode RunActorReplay(CommandCall call, const std::string& name);
+ExitCode RunActorSkip(CommandCall call, const std::string& name);
 ExitCode RunActorDelete(CommandCall call, const std::string& name);
 ExitCode RunActorForget(CommandCall call, const std::string& type);
 

@@ -349,7 +349,9 @@ class Parser {
     if (command.id == CommandId::kActor && invocation_.Has("--watch")) {
       const std::string& action = invocation_.arguments[0].text;
       if (action == "replay") return Wrong("actor: --watch cannot repeat a replay");
-      if (action == "delete" || action == "forget") return Wrong("actor: --watch cannot repeat a removal");
+      if (action == "skip" || action == "delete" || action == "forget") {
+        return Wrong("actor: --watch cannot repeat a removal");
+      }
     }
     absl::Status status = CheckConditions();
     if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));

@@ -172,7 +172,7 @@ std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kTopic) return HelpTopics(control);
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
   if (kind == Argument::Kind::kActorAction)
-    return {"dead-letters", "delete", "describe", "events", "forget", "list", "replay"};
+    return {"dead-letters", "delete", "describe", "events", "forget", "list", "replay", "skip"};
   if (kind == Argument::Kind::kLeaseAction) return {"grant", "keepalive", "list", "revoke", "show"};
   if (kind == Argument::Kind::kTopicAction) return {"append", "create", "delete", "describe", "list", "read", "update"};
   if (kind == Argument::Kind::kPoolAction) return {"get", "quota", "states", "workers"};

@@ -32,6 +32,17 @@ api::StoredPayload StoredPayloadOf(const Stored& stored) {
   return payload;
 }
 
+// Fails if the actor has nothing stored and its type is unknown.
+Task<StoredHead> ReadHeadOfKnownType(Inspection inspection, std::string name) {
+  absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  if (!stored.ok()) co_return stored.status();
+  if (stored->version == 0) {
+    const absl::Status known = co_await CheckTypeKnown(inspection, name);
+    if (!known.ok()) co_return known;
+  }
+  co_return *std::move(stored);
+}
+
 void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& response) {
   response.set_written_ms(head.written().wall_ms());
   if (head.has_state()) *response.mutable_state() = StoredPayloadOf(head.state());
@@ -59,12 +70,16 @@ Task<api::QueueInfo> DescribeQueue(Inspection inspection, pb::ActorQueue queue, 
   info.set_size(queue.size());
   info.set_failures(queue.failures());
   info.set_last_error(queue.error());
+  info.set_blocked(queue.blocked());
   if (queue.size() == 0) co_return info;
   const absl::StatusOr<std::vector<pb::QueuedMessage>> first =
       co_await ReadQueue(inspection.router, prefix, /*from=*/0, /*limit=*/1, inspection.deadline);
   if (!first.ok()) co_return first.status();
-  const int64_t now_ms = inspection.WallMillis();
-  if (!first->empty()) info.set_oldest_age_ms(std::max<int64_t>(0, now_ms - first->front().sent_ms()));
+  if (first->empty()) co_return info;
+  const pb::QueuedMessage& message = first->front();
+  info.set_oldest_age_ms(std::max<int64_t>(0, inspection.WallMillis() - message.sent_ms()));
+  info.set_first_number(message.sequence());
+  info.set_first_message(message.call().message());
   co_return info;
 }
 
@@ -91,12 +106,8 @@ Task<api::DescribeActorResponse> Inspect(Inspection inspection, api::DescribeAct
   const std::string& name = request.actor();
   if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
   // Also for a type that is not durable, since the read tells this node who leads the shard.
-  const absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
   if (!stored.ok()) co_return stored.status();
-  if (stored->version == 0) {
-    const absl::Status known = co_await CheckTypeKnown(inspection, name);
-    if (!known.ok()) co_return known;
-  }
 
   api::DescribeActorResponse response;
   response.set_actor(name);
@@ -151,15 +162,11 @@ Task<api::DeleteActorResponse> Inspect(Inspection inspection, api::DeleteActorRe
   absl::Status valid = inspection.CheckActor(name);
   valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "deleting an actor"));
   if (!valid.ok()) co_return valid;
-  const absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
   if (!stored.ok()) co_return stored.status();
-  if (stored->version == 0) {
-    const absl::Status known = co_await CheckTypeKnown(inspection, name);
-    if (!known.ok()) co_return known;
-    if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
-      co_return absl::FailedPreconditionError(
-          absl::StrCat(QuotedExcerpt(name), " is not durable, so it has nothing to delete"));
-    }
+  if (stored->version == 0 && !inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
+    co_return absl::FailedPreconditionError(
+        absl::StrCat(QuotedExcerpt(name), " is not durable, so it has nothing to delete"));
   }
   pb::OwnerCall call;
   call.set_kind(pb::OwnerCall::DELETE);

@@ -1,4 +1,4 @@
-// Lists and replays the dead letters of one actor, or of all actors of a type.
+// Lists and replays the dead letters of one actor, or of all actors of a type, and makes one of a blocking message.
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -14,6 +14,7 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 
@@ -267,6 +268,29 @@ Task<api::ReplayDeadLettersResponse> ReplayLettersOfType(Inspection inspection, 
   co_return response;
 }
 
+Task<api::ReplayDeadLettersResponse> SkipFirstMessage(Inspection inspection, api::ReplayDeadLettersRequest request) {
+  if (request.all() || request.number() != 0 || request.discard() || !request.type().empty()) {
+    co_return absl::InvalidArgumentError("give `skip` with `actor` alone");
+  }
+  absl::Status valid = inspection.CheckActor(request.actor());
+  valid.Update(inspection.router.CheckClusterVersion(kActorOperationsVersion, "skipping a message"));
+  if (!valid.ok()) co_return valid;
+  const absl::Status known = co_await CheckTypeKnown(inspection, request.actor());
+  if (!known.ok()) co_return known;
+  if (!inspection.runtime.hosts().IsDurable(TypeOfActor(request.actor())).value_or(true)) {
+    co_return absl::FailedPreconditionError(QuotedExcerpt(request.actor()) + " is not durable, so it has no inbox");
+  }
+  pb::OwnerCall call;
+  call.set_kind(pb::OwnerCall::SKIP);
+  call.mutable_call()->set_actor(request.actor());
+  call.set_number(request.skip());
+  const CallResult skipped = co_await CallOwner(inspection, std::move(call));
+  if (!skipped.ok()) co_return ReplayFailure(skipped.status(), /*done=*/0);
+  api::ReplayDeadLettersResponse response;
+  response.set_count(skipped->json() == "true" ? 1 : 0);
+  co_return response;
+}
+
 template <typename Request>
 absl::Status CheckActorOrType(const Request& request) {
   if (request.type().empty() ? request.page_token().empty() : request.actor().empty()) return absl::OkStatus();
@@ -298,6 +322,7 @@ Task<api::ListDeadLettersResponse> Inspect(Inspection inspection, api::ListDeadL
 
 Task<api::ReplayDeadLettersResponse> Inspect(Inspection inspection, api::ReplayDeadLettersRequest request) {
   if (absl::Status valid = CheckActorOrType(request); !valid.ok()) co_return valid;
+  if (request.skip() != 0) co_return co_await SkipFirstMessage(inspection, request);
   if (request.type().empty()) co_return co_await ReplayLettersOfActor(inspection, request);
   co_return co_await ReplayLettersOfType(inspection, request);
 }

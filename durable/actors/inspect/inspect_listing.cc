@@ -101,6 +101,7 @@ Task<api::ListVirtualActorsResponse::Summary> Summarize(Inspection inspection, s
   summary.set_reminders(static_cast<uint32_t>(head.reminders_size()));
   summary.set_written_ms(head.written().wall_ms());
   summary.set_suspended(head.has_suspension());
+  summary.set_blocked(head.inbox().blocked());
   summary.set_last_error(head.has_suspension() ? head.suspension().error() : head.inbox().error());
   co_return summary;
 }

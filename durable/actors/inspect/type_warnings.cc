@@ -27,7 +27,7 @@ void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Pr
 }
 
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
-  std::vector<Problem> waiting, suspended, failed;
+  std::vector<Problem> waiting, suspended, blocked, failed;
   for (const auto& [type, sum] : counts.by_type) {
     const std::string subject = "the actor type " + type;
     if (sum.backlog() > 0 && hosts.FindLocal(type) == nullptr && hosts.NodesOf(type).empty()) {
@@ -43,6 +43,12 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
            .remedy =
                absl::StrCat("deploy a program that can; troupe actor list ", type, " --attention has the errors")});
     }
+    if (sum.blocked() > 0) {
+      blocked.push_back(
+          {.summary = absl::StrCat(subject, " has ", Counted(sum.blocked(), "blocked inbox", "blocked inboxes")),
+           .remedy = absl::StrCat("fix the errors that troupe actor list ", type,
+                                  " --attention shows, or run troupe actor skip ", type, ":ID")});
+    }
     if (sum.dead_letters() > 0) {
       failed.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.dead_letters(), "dead letter", "dead letters")),
@@ -53,6 +59,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
   std::vector<Problem> warnings;
   AddWarnings(std::move(waiting), "a backlog and no worker", warnings);
   AddWarnings(std::move(suspended), "suspended actors", warnings);
+  AddWarnings(std::move(blocked), "blocked inboxes", warnings);
   AddWarnings(std::move(failed), "dead letters", warnings);
   return warnings;
 }

@@ -43,7 +43,9 @@ type VirtualTypeInfo struct {
 	// The actors whose state no host could read at the last attempt. They are counted from cluster version 11 on.
 	Suspended uint64 `protobuf:"varint,9,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	// The counts are lower bounds: a shard has not reported, or has too much to count.
-	Incomplete    bool `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	Incomplete bool `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
+	// The actors whose inbox is blocked; see QueueInfo.
+	Blocked       uint64 `protobuf:"varint,11,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -146,6 +148,13 @@ func (x *VirtualTypeInfo) GetIncomplete() bool {
 		return x.Incomplete
 	}
 	return false
+}
+
+func (x *VirtualTypeInfo) GetBlocked() uint64 {
+	if x != nil {
+		return x.Blocked
+	}
+	return 0
 }
 
 type ListTypesRequest struct {
@@ -489,8 +498,14 @@ type QueueInfo struct {
 	// The time since the first of them was sent; 0 if there is none.
 	OldestAgeMs int64 `protobuf:"varint,2,opt,name=oldest_age_ms,json=oldestAgeMs,proto3" json:"oldest_age_ms,omitempty"`
 	// Consecutive failures, of the inbox's first message or of the outbox's deliveries, and the error of the last one.
-	Failures      uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
-	LastError     string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	Failures  uint32 `protobuf:"varint,3,opt,name=failures,proto3" json:"failures,omitempty"`
+	LastError string `protobuf:"bytes,4,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	// The number of the first message, and its name; 0 and empty if there is none, and from a node of release 0.3.
+	FirstNumber  uint64 `protobuf:"varint,5,opt,name=first_number,json=firstNumber,proto3" json:"first_number,omitempty"`
+	FirstMessage string `protobuf:"bytes,6,opt,name=first_message,json=firstMessage,proto3" json:"first_message,omitempty"`
+	// The inbox's first message waits for something that its retry policy does not cover: no host has its handler, its
+	// turn sends to an unknown type or a full outbox, or the dead letters are at their limit.
+	Blocked       bool `protobuf:"varint,7,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -551,6 +566,27 @@ func (x *QueueInfo) GetLastError() string {
 		return x.LastError
 	}
 	return ""
+}
+
+func (x *QueueInfo) GetFirstNumber() uint64 {
+	if x != nil {
+		return x.FirstNumber
+	}
+	return 0
+}
+
+func (x *QueueInfo) GetFirstMessage() string {
+	if x != nil {
+		return x.FirstMessage
+	}
+	return ""
+}
+
+func (x *QueueInfo) GetBlocked() bool {
+	if x != nil {
+		return x.Blocked
+	}
+	return false
 }
 
 type ReminderInfo struct {
@@ -1304,8 +1340,12 @@ type ReplayDeadLettersRequest struct {
 	// Deletes them instead.
 	Discard bool `protobuf:"varint,4,opt,name=discard,proto3" json:"discard,omitempty"`
 	// In place of `actor`, with `all`: all actors of this type. Repeat the call with each next_page_token.
-	Type          string `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
-	PageToken     string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	Type      string `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"`
+	PageToken string `protobuf:"bytes,6,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// With `actor` alone: the inbox's QueueInfo.first_number. That message becomes the dead letter of this number, and the
+	// inbox continues. If it is a request, its sender gets ABORTED instead. NOT_FOUND if it is not the first message any
+	// more; FAILED_PRECONDITION if it is neither blocked nor failing. Needs cluster version 11.
+	Skip          uint64 `protobuf:"varint,7,opt,name=skip,proto3" json:"skip,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1382,9 +1422,16 @@ func (x *ReplayDeadLettersRequest) GetPageToken() string {
 	return ""
 }
 
+func (x *ReplayDeadLettersRequest) GetSkip() uint64 {
+	if x != nil {
+		return x.Skip
+	}
+	return 0
+}
+
 type ReplayDeadLettersResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The number of dead letters that were replayed or discarded.
+	// The number of dead letters that were replayed or discarded, or that `skip` has made: 0 for a request.
 	Count uint32 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
 	// With `type`: empty once all actors were visited. A message that fails again meanwhile is not replayed twice.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
@@ -1770,8 +1817,10 @@ type ListVirtualActorsResponse_Summary struct {
 	Reminders   uint32                 `protobuf:"varint,4,opt,name=reminders,proto3" json:"reminders,omitempty"`
 	WrittenMs   int64                  `protobuf:"varint,5,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
 	// Why the first message in the inbox has failed, or cannot run.
-	LastError     string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
-	Suspended     bool   `protobuf:"varint,7,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	LastError string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	Suspended bool   `protobuf:"varint,7,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	// As in QueueInfo.
+	Blocked       bool `protobuf:"varint,8,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1855,6 +1904,13 @@ func (x *ListVirtualActorsResponse_Summary) GetSuspended() bool {
 	return false
 }
 
+func (x *ListVirtualActorsResponse_Summary) GetBlocked() bool {
+	if x != nil {
+		return x.Blocked
+	}
+	return false
+}
+
 type ReadEventsResponse_Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -1919,7 +1975,7 @@ var File_troupe_actor_v1_virtual_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
-	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xe3\x04\n" +
+	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xfd\x04\n" +
 	"\x0fVirtualTypeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12;\n" +
@@ -1933,7 +1989,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
 	"incomplete\x18\n" +
 	" \x01(\bR\n" +
-	"incomplete\x1aU\n" +
+	"incomplete\x12\x18\n" +
+	"\ablocked\x18\v \x01(\x04R\ablocked\x1aU\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\x04R\x06active\x12!\n" +
@@ -1955,11 +2012,11 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x16\n" +
 	"\x06sorted\x18\x04 \x01(\bR\x06sorted\x12\x1b\n" +
 	"\tid_prefix\x18\x05 \x01(\tR\bidPrefix\x12+\n" +
-	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\x86\x03\n" +
+	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\xa0\x03\n" +
 	"\x19ListVirtualActorsResponse\x12\x16\n" +
 	"\x06actors\x18\x01 \x03(\tR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12P\n" +
-	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xd6\x01\n" +
+	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xf0\x01\n" +
 	"\aSummary\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\rR\abacklog\x12!\n" +
@@ -1969,20 +2026,24 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"written_ms\x18\x05 \x01(\x03R\twrittenMs\x12\x1d\n" +
 	"\n" +
 	"last_error\x18\x06 \x01(\tR\tlastError\x12\x1c\n" +
-	"\tsuspended\x18\a \x01(\bR\tsuspended\"\x99\x01\n" +
+	"\tsuspended\x18\a \x01(\bR\tsuspended\x12\x18\n" +
+	"\ablocked\x18\b \x01(\bR\ablocked\"\x99\x01\n" +
 	"\rStoredPayload\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12%\n" +
 	"\x0eschema_version\x18\x02 \x01(\rR\rschemaVersion\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x03 \x01(\rR\tsizeBytes\x12\x1a\n" +
 	"\bprotobuf\x18\x04 \x01(\fR\bprotobuf\x12\x12\n" +
-	"\x04json\x18\x05 \x01(\tR\x04json\"~\n" +
+	"\x04json\x18\x05 \x01(\tR\x04json\"\xe0\x01\n" +
 	"\tQueueInfo\x12\x12\n" +
 	"\x04size\x18\x01 \x01(\rR\x04size\x12\"\n" +
 	"\roldest_age_ms\x18\x02 \x01(\x03R\voldestAgeMs\x12\x1a\n" +
 	"\bfailures\x18\x03 \x01(\rR\bfailures\x12\x1d\n" +
 	"\n" +
-	"last_error\x18\x04 \x01(\tR\tlastError\"\x9c\x01\n" +
+	"last_error\x18\x04 \x01(\tR\tlastError\x12!\n" +
+	"\ffirst_number\x18\x05 \x01(\x04R\vfirstNumber\x12#\n" +
+	"\rfirst_message\x18\x06 \x01(\tR\ffirstMessage\x12\x18\n" +
+	"\ablocked\x18\a \x01(\bR\ablocked\"\x9c\x01\n" +
 	"\fReminderInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x15\n" +
@@ -2049,7 +2110,7 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x17ListDeadLettersResponse\x12B\n" +
 	"\fdead_letters\x18\x01 \x03(\v2\x1f.troupe.actor.v1.DeadLetterInfoR\vdeadLetters\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xa7\x01\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\xbb\x01\n" +
 	"\x18ReplayDeadLettersRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06number\x18\x02 \x01(\x04R\x06number\x12\x10\n" +
@@ -2057,7 +2118,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\adiscard\x18\x04 \x01(\bR\adiscard\x12\x12\n" +
 	"\x04type\x18\x05 \x01(\tR\x04type\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x06 \x01(\tR\tpageToken\"s\n" +
+	"page_token\x18\x06 \x01(\tR\tpageToken\x12\x12\n" +
+	"\x04skip\x18\a \x01(\x04R\x04skip\"s\n" +
 	"\x19ReplayDeadLettersResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\rR\x05count\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +

@@ -53,7 +53,7 @@ type VirtualActorServiceClient interface {
 	// Lists the messages that an actor has failed to handle, ascending by their numbers.
 	ListDeadLetters(ctx context.Context, in *ListDeadLettersRequest, opts ...grpc.CallOption) (*ListDeadLettersResponse, error)
 	// Moves dead letters to the end of the actor's inbox, in order, or deletes them. After an error, some may have been
-	// moved. A retry is safe.
+	// moved. A retry is safe. With `skip`, it makes a dead letter of the message that holds up an inbox instead.
 	ReplayDeadLetters(ctx context.Context, in *ReplayDeadLettersRequest, opts ...grpc.CallOption) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
 	// requests get ABORTED. What it has sent is still delivered, and what it has received is still recognized as a
@@ -173,7 +173,7 @@ type VirtualActorServiceServer interface {
 	// Lists the messages that an actor has failed to handle, ascending by their numbers.
 	ListDeadLetters(context.Context, *ListDeadLettersRequest) (*ListDeadLettersResponse, error)
 	// Moves dead letters to the end of the actor's inbox, in order, or deletes them. After an error, some may have been
-	// moved. A retry is safe.
+	// moved. A retry is safe. With `skip`, it makes a dead letter of the message that holds up an inbox instead.
 	ReplayDeadLetters(context.Context, *ReplayDeadLettersRequest) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
 	// requests get ABORTED. What it has sent is still delivered, and what it has received is still recognized as a

@@ -161,9 +161,10 @@ class ListVirtualActorsRequest(_message.Message):
 class ListVirtualActorsResponse(_message.Message):
     __slots__ = ["actors", "next_page_token", "summaries"]
     class Summary(_message.Message):
-        __slots__ = ["actor", "backlog", "dead_letters", "last_error", "reminders", "suspended", "written_ms"]
+        __slots__ = ["actor", "backlog", "blocked", "dead_letters", "last_error", "reminders", "suspended", "written_ms"]
         ACTOR_FIELD_NUMBER: _ClassVar[int]
         BACKLOG_FIELD_NUMBER: _ClassVar[int]
+        BLOCKED_FIELD_NUMBER: _ClassVar[int]
         DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
         LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
@@ -171,12 +172,13 @@ class ListVirtualActorsResponse(_message.Message):
         WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
         actor: str
         backlog: int
+        blocked: bool
         dead_letters: int
         last_error: str
         reminders: int
         suspended: bool
         written_ms: int
-        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., suspended: bool = ...) -> None: ...
+        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., suspended: bool = ..., blocked: bool = ...) -> None: ...
     ACTORS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SUMMARIES_FIELD_NUMBER: _ClassVar[int]
@@ -186,16 +188,22 @@ class ListVirtualActorsResponse(_message.Message):
     def __init__(self, actors: _Optional[_Iterable[str]] = ..., next_page_token: _Optional[str] = ..., summaries: _Optional[_Iterable[_Union[ListVirtualActorsResponse.Summary, _Mapping]]] = ...) -> None: ...
 
 class QueueInfo(_message.Message):
-    __slots__ = ["failures", "last_error", "oldest_age_ms", "size"]
+    __slots__ = ["blocked", "failures", "first_message", "first_number", "last_error", "oldest_age_ms", "size"]
+    BLOCKED_FIELD_NUMBER: _ClassVar[int]
     FAILURES_FIELD_NUMBER: _ClassVar[int]
+    FIRST_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    FIRST_NUMBER_FIELD_NUMBER: _ClassVar[int]
     LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
     OLDEST_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     SIZE_FIELD_NUMBER: _ClassVar[int]
+    blocked: bool
     failures: int
+    first_message: str
+    first_number: int
     last_error: str
     oldest_age_ms: int
     size: int
-    def __init__(self, size: _Optional[int] = ..., oldest_age_ms: _Optional[int] = ..., failures: _Optional[int] = ..., last_error: _Optional[str] = ...) -> None: ...
+    def __init__(self, size: _Optional[int] = ..., oldest_age_ms: _Optional[int] = ..., failures: _Optional[int] = ..., last_error: _Optional[str] = ..., first_number: _Optional[int] = ..., first_message: _Optional[str] = ..., blocked: bool = ...) -> None: ...
 
 class ReadEventsRequest(_message.Message):
     __slots__ = ["actor", "page_size"]
@@ -244,20 +252,22 @@ class ReminderInfo(_message.Message):
     def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., due_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
 
 class ReplayDeadLettersRequest(_message.Message):
-    __slots__ = ["actor", "all", "discard", "number", "page_token", "type"]
+    __slots__ = ["actor", "all", "discard", "number", "page_token", "skip", "type"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ALL_FIELD_NUMBER: _ClassVar[int]
     DISCARD_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SKIP_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     actor: str
     all: bool
     discard: bool
     number: int
     page_token: str
+    skip: int
     type: str
-    def __init__(self, actor: _Optional[str] = ..., number: _Optional[int] = ..., all: bool = ..., discard: bool = ..., type: _Optional[str] = ..., page_token: _Optional[str] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., number: _Optional[int] = ..., all: bool = ..., discard: bool = ..., type: _Optional[str] = ..., page_token: _Optional[str] = ..., skip: _Optional[int] = ...) -> None: ...
 
 class ReplayDeadLettersResponse(_message.Message):
     __slots__ = ["count", "next_page_token", "skipped"]
@@ -284,7 +294,7 @@ class StoredPayload(_message.Message):
     def __init__(self, type: _Optional[str] = ..., schema_version: _Optional[int] = ..., size_bytes: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class VirtualTypeInfo(_message.Message):
-    __slots__ = ["active", "backlog", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "workers"]
+    __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "workers"]
     class Host(_message.Message):
         __slots__ = ["active", "active_bytes", "node"]
         ACTIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -307,6 +317,7 @@ class VirtualTypeInfo(_message.Message):
         def __init__(self, node: _Optional[str] = ..., client: _Optional[str] = ..., schema_version: _Optional[int] = ..., connected_ms: _Optional[int] = ...) -> None: ...
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     BACKLOG_FIELD_NUMBER: _ClassVar[int]
+    BLOCKED_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
     HOSTS_FIELD_NUMBER: _ClassVar[int]
@@ -317,6 +328,7 @@ class VirtualTypeInfo(_message.Message):
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     active: int
     backlog: int
+    blocked: int
     dead_letters: int
     durable: bool
     hosts: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Host]
@@ -325,4 +337,4 @@ class VirtualTypeInfo(_message.Message):
     name: str
     suspended: int
     workers: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Worker]
-    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ..., blocked: _Optional[int] = ...) -> None: ...

@@ -1,6 +1,6 @@
 # From the top of the checkout:
 #   docker build -f deploy/Dockerfile -t troupe .                           the image
-#   docker build -f deploy/Dockerfile --target=packages --output=dist .     the .deb files and the tarball
+#   docker build -f deploy/Dockerfile --target=packages --output=dist .     all packages
 # Nothing here names an architecture, so the result is for the builder's own, or for --platform.
 
 FROM debian:12 AS build

@@ -74,3 +74,24 @@ class LargePoolTest(Scenario):
                          "OUT_OF_RANGE")
         self.assert_fails(self.sdk.send("state_get", pool=self.name, path=[]), "OUT_OF_RANGE")
         self.assertTrue(self.sdk.call("state_get", pool=self.name, path=["parts", "8"])["value"] == part)
+
+    def test_the_quota_can_change_to_any_that_holds_the_document(self) -> None:
+        def set_quota(quota: int) -> Command:
+            return self.sdk.send("state_quota", pool=self.name, quota_bytes=quota)
+
+        def grow() -> Command:
+            operation = {"op": "set", "path": ["a"], "value": "x" * 200}
+            return self.sdk.send("state_update", pool=self.name, operations=[operation])
+
+        self.assert_fails(set_quota(100), "NOT_FOUND")
+        self.sdk.call("state_create", pool=self.name, initial={}, quota_bytes=100)
+        self.assert_fails(grow(), "OUT_OF_RANGE")
+        self.assertEqual(set_quota(64 * MIB).result()["quota_bytes"], 64 * MIB)
+        self.assert_fails(set_quota(64 * MIB + 1), "INVALID_ARGUMENT", "OUT_OF_RANGE")
+        grow().result()
+        self.assert_fails(set_quota(100), "OUT_OF_RANGE")
+        self.assertEqual(set_quota(0).result()["quota_bytes"], MIB // 2)
+
+    def test_an_older_cluster_is_not_asked_to_change_a_quota(self) -> None:
+        _, driver = self.scripted([kv_pb2.GetLimitsResponse(cluster_version=10)])
+        self.assert_node_too_old(driver.send("state_quota", pool=self.name, quota_bytes=100))

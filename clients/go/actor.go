@@ -4,7 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"strings"
+
+	"google.golang.org/grpc/codes"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
@@ -24,6 +27,9 @@ func WithIdempotencyKey(key string) CallOption {
 // ErrApplication, and has its code. In a handler, prefer Turn.Ask, or else pass the handler's context: a cycle of asks
 // then fails at once.
 func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, options ...CallOption) error {
+	if target := reflect.ValueOf(reply); reply != nil && (target.Kind() != reflect.Pointer || target.IsNil()) {
+		return Errorf(codes.InvalidArgument, "reply is a %T that cannot be filled; pass a variable's address, or nil", reply)
+	}
 	var answer *actorv1.Reply
 	err := c.callActor(ctx, actor, method, arg, options,
 		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {

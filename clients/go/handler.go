@@ -68,7 +68,7 @@ func (s codeSite) logger(base *slog.Logger) *slog.Logger {
 
 // protect runs the application's code, and calls report however that ends, with nil for success. After runtime.Goexit,
 // protect does not return, so whatever else must happen has to be deferred.
-func protect(logger *slog.Logger, site codeSite, run func() error, report func(*handlerFailure)) {
+func protect(ctx context.Context, logger *slog.Logger, site codeSite, run func() error, report func(*handlerFailure)) {
 	var failure *handlerFailure
 	returned := false
 	defer func() {
@@ -84,7 +84,8 @@ func protect(logger *slog.Logger, site codeSite, run func() error, report func(*
 	}()
 	// An error's methods are the application's code too, and often panic for a nil pointer.
 	err := run()
-	if failure = failureOf(err); failure.unexpected() && !errors.Is(err, context.Canceled) {
+	abandoned := ctx.Err() != nil && errors.Is(err, context.Canceled)
+	if failure = failureOf(err); failure.unexpected() && !abandoned {
 		site.logger(logger).Error("troupe: the handler failed", "error", err)
 	}
 	returned = true

@@ -75,7 +75,7 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 		return nil, handlerBug(err)
 	}
 	result := turn.result
-	if result.ReplyJson, err = handler(ctx, turn, message.Json); err != nil {
+	if result.ReplyJson, err = turn.run(ctx, handler, message.Json); err != nil {
 		return nil, err
 	}
 	if turn.err != nil {
@@ -90,7 +90,10 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 	if err := t.checkResult(message.Method, result); err != nil {
 		return nil, err
 	}
-	i.state, i.encoded = state, encoded
+	// The passivation hook must not see a durable state that the node has given up.
+	if !t.Durable || ctx.Err() == nil {
+		i.state, i.encoded = state, encoded
+	}
 	return result, nil
 }
 

@@ -59,7 +59,7 @@ func (r *invocationRun) run(ctx context.Context, target instance) {
 	}
 	r.started = time.Now()
 	load := func() error { return target.load(r.invocation) }
-	protect(r.logger, codeSite{name: r.invocation.Actor}, load, func(f *handlerFailure) {
+	protect(ctx, r.logger, codeSite{name: r.invocation.Actor}, load, func(f *handlerFailure) {
 		if f != nil {
 			r.stateError = "cannot decode the state: " + f.message
 		}
@@ -95,7 +95,7 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 			r.bytes < resultBudgetBytes && time.Since(r.started) < resultBudgetTime
 		r.unsent, r.over = append(r.unsent, result), !proceed
 	}()
-	protect(r.logger, codeSite{r.invocation.Actor, message.Method}, func() (err error) {
+	protect(ctx, r.logger, codeSite{r.invocation.Actor, message.Method}, func() (err error) {
 		result, err = target.runTurn(context.WithValue(ctx, turnScopeKey{}, scope), r.invocation, message)
 		return err
 	}, func(f *handlerFailure) {

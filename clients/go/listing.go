@@ -70,13 +70,21 @@ func (c *Client) Scan(ctx context.Context, prefix string, options ScanOptions) i
 			Range:            keyRange(options.From, options.To, options.Reverse),
 			MessageTimeoutMs: millis32(min(c.timeout, maxScanMessageTimeout)),
 		}}
+		// A response can have thousands of entries.
+		untilDone := func(entry Entry, _ error) bool {
+			if ctx.Err() != nil {
+				yield(Entry{}, c.giveUp(ctx, nil, false))
+				return false
+			}
+			return yield(entry, nil)
+		}
 		for {
 			entries, err := s.next(ctx)
 			if err != nil {
 				yield(Entry{}, err)
 				return
 			}
-			if len(entries) == 0 || !yieldEntries(entries, yield) {
+			if len(entries) == 0 || !yieldEntries(entries, untilDone) {
 				return
 			}
 			s.request.After = entries[len(entries)-1].Key

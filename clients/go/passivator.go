@@ -48,7 +48,7 @@ func (p *passivator) start(actor string, hook func(context.Context) error) {
 			site.logger(p.logger).Warn("troupe: the hook is skipped, because too many others are running")
 			return
 		}
-		protect(p.logger, site, func() error {
+		protect(ctx, p.logger, site, func() error {
 			if err := hook(ctx); err != nil {
 				site.logger(p.logger).Error("troupe: the hook failed", "error", err)
 			}

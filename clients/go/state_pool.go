@@ -71,6 +71,21 @@ func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (
 	return response.GetCreated(), err
 }
 
+// SetQuota returns the new quota, for which 0 means 512 KiB. One below the document's size is ErrOutOfRange. It needs
+// cluster version 11.
+func (p StatePool) SetQuota(ctx context.Context, quotaBytes uint64) (uint64, error) {
+	ctx, cancel := context.WithDeadline(ctx, p.client.deadline(ctx))
+	defer cancel()
+	if err := p.client.requireClusterVersion(ctx, 11, "changing a pool's quota"); err != nil {
+		return 0, err
+	}
+	id := p.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.SetStatePoolQuota,
+		&messagingv1.SetStatePoolQuotaRequest{Pool: p.name, QuotaBytes: quotaBytes, RequestId: id.forActor()})
+	return response.GetQuotaBytes(), err
+}
+
 // Delete reports whether the pool existed.
 func (p StatePool) Delete(ctx context.Context) (bool, error) {
 	id := p.client.ids.take()

@@ -3,8 +3,10 @@ package troupe
 import (
 	"cmp"
 	"context"
+	"runtime/debug"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 	"unicode/utf8"
 
@@ -15,7 +17,7 @@ import (
 
 // Turn is the handling of one message. It is valid until the handler returns. Its effects happen only if the
 // handler succeeds, and are committed together with the state. Actors that are not durable have only Ask, Tell and
-// Passivate.
+// Passivate. Its methods may be called from several goroutines, but State has no lock.
 type Turn[S any] struct {
 	State *S
 	// Actor is the whole name, such as "counter:42", and ID the part after the colon.
@@ -40,7 +42,10 @@ type Turn[S any] struct {
 	scope *turnScope
 	// The turn is durable, or a durable one has caused it.
 	mayRunAgain bool
-	result      *turnResult
+
+	mutex    sync.Mutex
+	returned bool
+	result   *turnResult
 	// The error of the first invalid effect. It fails the turn.
 	err error
 }
@@ -67,27 +72,54 @@ func (t *Turn[S]) encode(what string, value any, names ...string) string {
 	return text
 }
 
+// effect adds to the result under the lock, unless the handler has returned.
+func (t *Turn[S]) effect(name string, add func()) {
+	t.mutex.Lock()
+	defer t.mutex.Unlock()
+	if t.returned {
+		t.scope.logger().Error("troupe: "+name+" was called too late, and has no effect; a handler must wait for its work",
+			"stack", string(debug.Stack()))
+		return
+	}
+	add()
+}
+
+// run calls the handler. From then on, nothing that it has left running changes result or err.
+func (t *Turn[S]) run(ctx context.Context, handler func(context.Context, *Turn[S], string) (string, error),
+	argument string) (string, error) {
+	defer func() {
+		t.mutex.Lock()
+		defer t.mutex.Unlock()
+		t.returned = true
+	}()
+	return handler(ctx, t, argument)
+}
+
 // Send delivers a message to a durable actor, exactly once.
 func (t *Turn[S]) Send(actor, method string, arg any) {
-	t.result.Sends = append(t.result.Sends, t.message(actor, method, arg))
+	t.effect("Send", func() { t.result.Sends = append(t.result.Sends, t.message(actor, method, arg)) })
 }
 
 // Request is a Send whose reply or error comes back, exactly once, to this actor's replyMethod. That takes an Outcome,
 // which also has the context: any value of up to 4 KiB. A request never becomes a dead letter.
 func (t *Turn[S]) Request(actor, method string, arg any, replyMethod string, context any) {
-	t.err = cmp.Or(t.err, t.scope.checkNode("Request"))
-	if replyMethod == "" {
-		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
-	}
-	request := t.message(actor, method, arg)
-	request.ReplyMethod, request.ContextJson = replyMethod, t.encode("context", context, replyMethod)
-	t.result.Sends = append(t.result.Sends, request)
+	t.effect("Request", func() {
+		t.err = cmp.Or(t.err, t.scope.checkNode("Request"))
+		if replyMethod == "" {
+			t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
+		}
+		request := t.message(actor, method, arg)
+		request.ReplyMethod, request.ContextJson = replyMethod, t.encode("context", context, replyMethod)
+		t.result.Sends = append(t.result.Sends, request)
+	})
 }
 
 // Tell sends a message to any virtual actor, at most once and in no particular order.
 func (t *Turn[S]) Tell(actor, method string, arg any) {
-	t.err = cmp.Or(t.err, t.scope.checkNode("Turn.Tell"))
-	t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
+	t.effect("Tell", func() {
+		t.err = cmp.Or(t.err, t.scope.checkNode("Turn.Tell"))
+		t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
+	})
 }
 
 func (t *Turn[S]) message(actor, method string, arg any) *actorv1.InvocationResult_Send {
@@ -109,31 +141,41 @@ func (t *Turn[S]) Ask(ctx context.Context, actor, method string, arg, reply any,
 
 // Passivate drops the actor's instance after this turn. The next message activates it again.
 func (t *Turn[S]) Passivate() {
-	t.err = cmp.Or(t.err, t.scope.checkNode("Passivate"))
-	t.result.Passivate = true
+	t.effect("Passivate", func() {
+		t.err = cmp.Or(t.err, t.scope.checkNode("Passivate"))
+		t.result.Passivate = true
+	})
 }
 
 // DeleteState removes the stored state, whatever the turn does to State.
-func (t *Turn[S]) DeleteState() { t.result.DeletesState = true }
+func (t *Turn[S]) DeleteState() { t.effect("DeleteState", func() { t.result.DeletesState = true }) }
 
 // RemindAt sends the actor a message once. Like the other reminders, it replaces one of the same name.
 func (t *Turn[S]) RemindAt(name string, at time.Time, method string, arg any) {
-	t.remind(name, method, arg, "").Schedule = &actorv1.InvocationResult_Reminder_AtMs{AtMs: at.UnixMilli()}
+	t.effect("RemindAt", func() {
+		t.remind(name, method, arg, "").Schedule = &actorv1.InvocationResult_Reminder_AtMs{AtMs: at.UnixMilli()}
+	})
 }
 
 // RemindEvery sends the actor a message periodically.
 func (t *Turn[S]) RemindEvery(name string, period time.Duration, method string, arg any) {
-	t.remind(name, method, arg, "").Schedule = &actorv1.InvocationResult_Reminder_EveryMs{EveryMs: int64(millis(period))}
+	t.effect("RemindEvery", func() {
+		t.remind(name, method, arg, "").Schedule = &actorv1.InvocationResult_Reminder_EveryMs{EveryMs: int64(millis(period))}
+	})
 }
 
 // RemindCron sends the actor a message on a cron schedule. An empty zone means UTC.
 func (t *Turn[S]) RemindCron(name, cron, zone, method string, arg any) {
-	t.encode("", nil, cron)
-	t.remind(name, method, arg, zone).Schedule = &actorv1.InvocationResult_Reminder_Cron{Cron: cron}
+	t.effect("RemindCron", func() {
+		t.encode("", nil, cron)
+		t.remind(name, method, arg, zone).Schedule = &actorv1.InvocationResult_Reminder_Cron{Cron: cron}
+	})
 }
 
 // CancelReminder removes a reminder, if it exists.
-func (t *Turn[S]) CancelReminder(name string) { t.remind(name, "", nil, "") }
+func (t *Turn[S]) CancelReminder(name string) {
+	t.effect("CancelReminder", func() { t.remind(name, "", nil, "") })
+}
 
 func (t *Turn[S]) remind(name, method string, arg any, zone string) *actorv1.InvocationResult_Reminder {
 	reminder := &actorv1.InvocationResult_Reminder{

@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync/atomic"
 
@@ -34,6 +35,13 @@ func (s *turnScope) callers() []string {
 		return nil
 	}
 	return append(slices.Clip(s.message.Callers), s.run.invocation.Actor)
+}
+
+func (s *turnScope) logger() *slog.Logger {
+	if s == nil {
+		return slog.Default()
+	}
+	return codeSite{s.run.invocation.Actor, s.message.Method}.logger(s.run.logger)
 }
 
 // checkNode refuses a feature whose fields a node of the cluster would ignore.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -102,5 +104,84 @@ func TestOnlyUnexpectedErrorsAreLogged(t *testing.T) {
 	}
 	if line := next(t, log); !strings.Contains(line, `in=a:1 method=break error="bad row"`) {
 		t.Error(line)
+	}
+}
+
+func TestFailuresThatOnlyLookIntendedAreLogged(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	log, s := captureLog(c), newStepper(t)
+	s.add("cancel", func(context.Context) error { return context.Canceled })
+	Handle(s.ActorType, "replied", func(context.Context, *Turn[int], Outcome[None, int]) (None, error) { return None{}, nil })
+	must(c.Host(t.Context(), s))
+	h := next(t, streams)
+	for method, want := range map[string]string{"cancel": "context canceled", "replied": "does not fit"} {
+		h.invoke(1, 1, &actorv1.Invocation_Turn{Method: method, Json: `{"reply":"text"}`})
+		next(t, h.results)
+		if line := next(t, log); !strings.Contains(line, "method="+method) || !strings.Contains(line, want) {
+			t.Error(line)
+		}
+	}
+}
+
+func TestEffectsOfGoroutinesCountUntilTheHandlerReturns(t *testing.T) {
+	const goroutines, sendsOfEach = 8, 500
+	c, streams := fakeHost(t, true)
+	log, actorType, turns := captureLog(c), &ActorType[int]{Name: "a", Durable: true}, make(chan *Turn[int], 1)
+	Handle(actorType, "m", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
+		var group sync.WaitGroup
+		for range goroutines {
+			group.Go(func() {
+				for range sendsOfEach {
+					turn.Send("a:2", "m", nil)
+				}
+			})
+		}
+		group.Wait()
+		turns <- turn
+		return None{}, nil
+	})
+	must(c.Host(t.Context(), actorType))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("m"))
+	if got := len(next(t, h.results).Turns[0].Sends); got != goroutines*sendsOfEach {
+		t.Error(got)
+	}
+	turn := next(t, turns)
+	for name, effect := range map[string]func(){
+		"Send":           func() { turn.Send("a:2", "m", nil) },
+		"Request":        func() { turn.Request("a:2", "m", nil, "m", nil) },
+		"Tell":           func() { turn.Tell("a:2", "m", nil) },
+		"RemindAt":       func() { turn.RemindAt("r", turn.Now, "m", nil) },
+		"RemindEvery":    func() { turn.RemindEvery("r", time.Second, "m", nil) },
+		"RemindCron":     func() { turn.RemindCron("r", "@daily", "", "m", nil) },
+		"CancelReminder": func() { turn.CancelReminder("r") },
+		"DeleteState":    turn.DeleteState,
+		"Passivate":      turn.Passivate,
+	} {
+		effect()
+		if line := next(t, log); !strings.Contains(line, name+" was called too late") || !strings.Contains(line, "in=a:1") {
+			t.Error(line)
+		}
+	}
+}
+
+func TestPassivationDoesNotGetTheStateOfAnAbandonedTurn(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	started, passivated := make(chan None, 1), make(chan int, 1)
+	actorType := &ActorType[int]{Name: "a", Durable: true}
+	actorType.OnPassivate = func(_ context.Context, _ string, state *int) error { passivated <- *state; return nil }
+	Handle(actorType, "m", func(ctx context.Context, turn *Turn[int], _ None) (None, error) {
+		started <- None{}
+		<-ctx.Done()
+		*turn.State++
+		return None{}, nil
+	})
+	must(c.Host(t.Context(), actorType))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("m"))
+	next(t, started)
+	h.stream.SendMsg(&actorv1.HostResponse{Passivated: []uint64{1}})
+	if state := next(t, passivated); state != 0 {
+		t.Error(state)
 	}
 }

@@ -105,7 +105,7 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 func (c *Client) runTask(ctx context.Context, pool string, handler TaskHandler, task *messagingv1.PoolTask,
 	send func(*messagingv1.WorkRequest)) {
 	var data []byte
-	protect(c.logger, codeSite{name: pool}, func() (err error) {
+	protect(ctx, c.logger, codeSite{name: pool}, func() (err error) {
 		given := Task{task.Id, task.Data, int(task.Attempt), task.Traceparent, task.Tracestate}
 		if data, err = handler(WithTraceparent(ctx, task.Traceparent), given); err == nil && len(data) > maxDataBytes {
 			return Errorf(codes.OutOfRange, "the result has %d bytes, and the limit is %d", len(data), maxDataBytes)

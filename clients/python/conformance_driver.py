@@ -531,6 +531,9 @@ class Driver:
         create = self.client.state_pool(c["pool"]).create
         return {"created": await self.call(c, create, c["initial"], quota_bytes=c["quota_bytes"])}
 
+    async def do_state_quota(self, c: Command) -> Json:
+        return {"quota_bytes": await self.call(c, self.client.state_pool(c["pool"]).set_quota, c["quota_bytes"])}
+
     async def do_state_delete(self, c: Command) -> Json:
         return {"deleted": await self.call(c, self.client.state_pool(c["pool"]).delete)}
 

@@ -242,6 +242,8 @@ Future<Json> run(Command c) async {
       return {
         'created': await state.create(initial: c.get('initial'), quotaBytes: c.get('quota_bytes'), options: options),
       };
+    case 'state_quota':
+      return {'quota_bytes': await state.setQuota(c.get('quota_bytes'), options: options)};
     case 'state_delete':
       return {'deleted': await state.delete(options: options)};
     case 'state_get':

@@ -81,7 +81,7 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return submit(ctx, client, c)
 	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit":
 		return callTopic(ctx, client.DurableTopic(c.Topic), c)
-	case "state_create", "state_delete", "state_get", "state_update":
+	case "state_create", "state_quota", "state_delete", "state_get", "state_update":
 		return callState(ctx, client.StatePool(c.Pool), c)
 	case "watch", "subscribe", "state_watch", "consume", "observe", "host", "work":
 		return nil, d.openStream(client, c)
@@ -321,6 +321,9 @@ func callState(ctx context.Context, pool troupe.StatePool, c command) (object, e
 	case "state_create":
 		created, err := pool.Create(ctx, optional(c.Initial), c.QuotaBytes)
 		return object{"created": created}, err
+	case "state_quota":
+		quota, err := pool.SetQuota(ctx, c.QuotaBytes)
+		return object{"quota_bytes": quota}, err
 	case "state_delete":
 		deleted, err := pool.Delete(ctx)
 		return object{"deleted": deleted}, err

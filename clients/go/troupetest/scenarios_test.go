@@ -389,6 +389,31 @@ func TestDeployment(t *testing.T) {
 	})
 }
 
+func TestWithoutAWorkerAClientCanTellOnlyWhatTheLastOneAccepted(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.equal(f.Host(newType("account", nil), newType("cache", nil)).Drain(f.Context()), nil)
+		for _, method := range []string{"missing", "credit"} {
+			failure := errorOf(f.Client().Tell(f.Context(), "account:a", method, 1))
+			f.equal([]any{failure.Code, failure.Reason}, []any{codes.Unimplemented, "UNKNOWN_MESSAGE"})
+		}
+		f.equal(accounts.add.Tell(f.Context(), f.Client(), "a", 1), nil)
+		f.equal(codeOf(caches.add.Tell(f.Context(), f.Client(), "a", 1)), codes.NotFound)
+		f.expectError(codes.NotFound, "UNKNOWN_ACTOR", "cache:a", "get", nil)
+		f.hostBoth(nil)
+		f.equal(f.state("a").Balance, 1)
+	})
+}
+
+func TestAskWithAReplyThatCannotBeFilledIsNotSent(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.hostBoth(nil)
+		for _, reply := range []any{0, (*int)(nil), map[string]any{}} {
+			f.equal(codeOf(f.Client().Ask(f.Context(), "account:a", "add", 1, reply)), codes.InvalidArgument)
+		}
+		f.expect(0, "account:a", "get", nil)
+	})
+}
+
 func TestBuiltInTypesAreRefused(t *testing.T) {
 	atBothLevels(t, func(f fixture) {
 		f.hostBoth(scripts{"topic": effect(func(turn *turn) { turn.Tell("troupe.topic:t", "add", 1) })})

@@ -1,6 +1,7 @@
 """One set of scenarios for both levels of troupe.testing. The second needs TROUPE_NODE."""
 
 import asyncio
+import contextlib
 import dataclasses
 import datetime
 import importlib.util
@@ -141,6 +142,51 @@ class Scenarios:
         with self.assertRaisesRegex(UnhandledMessageError, "^[^\n]*box:c sends 'add' to none:d, .* type$"):
             self.kit.tell("box:c", "do", self.turn(lambda ctx: ctx.send("none:d", "add", 1)))
         self.assertEqual(self.kit.ask("box:b", "add", 1), 1)
+
+    def test_without_a_worker_a_client_can_tell_only_what_the_last_one_accepted(self):
+        self.kit.host()
+        for method in ("subtract", "note"):
+            self.assert_fails("UNIMPLEMENTED", "UNKNOWN_MESSAGE", self.kit.tell, "box:a", method, 1)
+        self.kit.tell("box:a", "add", 1)
+        for call in (self.kit.ask, self.kit.tell):
+            self.assert_fails("NOT_FOUND", "UNKNOWN_ACTOR", call, "cell:a", "add", 1)
+        self.kit.host(self.worker())
+        self.assertEqual(self.kit.state("box:a"), {"n": 1})
+
+    def test_an_effect_after_the_method_has_returned_is_logged(self):
+        contexts = []
+        self.do(contexts.append)
+        with self.assertLogs("troupe", logging.ERROR) as logs:
+            for call, arguments, options in (
+                ("send", ("box:b", "add", 1), {}),
+                ("request", ("box:b", "add", 1), {"reply_to": "replied"}),
+                ("tell", ("box:b", "add", 1), {}),
+                ("remind", ("r", "add", 1), {"after": 1}),
+                ("cancel_reminder", ("r",), {}),
+                ("delete_state", (), {}),
+                ("passivate", (), {}),
+            ):
+                getattr(contexts[0], call)(*arguments, **options)
+                self.assertRegex(logs.output[-1], f"(?s)'do' of 'box:a' called ctx.{call} too late.*kit_test")
+
+    def test_the_passivation_hook_does_not_get_the_state_of_an_abandoned_turn(self):
+        states, worker = [], troupe.Worker()
+
+        @worker.actor("box", state={"n": 0}, turn_timeout=0.5)
+        class Stubborn:
+            async def run(self, ctx):
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.Event().wait()
+                ctx.state["n"] += 1
+
+            @troupe.on_passivate
+            def leave(self, ctx):
+                states.append(ctx.state["n"])
+
+        self.kit.host(worker)
+        self.assert_fails("DEADLINE_EXCEEDED", "APPLICATION", self.kit.ask, "box:a", "run")
+        self.kit.advance_until(lambda: states)
+        self.assertEqual(states, [0])
 
     def test_a_built_in_type_cannot_be_declared(self):
         worker = troupe.Worker()

@@ -11,6 +11,7 @@ from ._asks import Asks
 from ._encoding import to_millis, to_text
 from ._proto import host_pb2
 from ._shapes import Shape, to_argument
+from ._streams import log
 from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, error_for
 
 if TYPE_CHECKING:
@@ -80,6 +81,7 @@ class Context(Generic[S]):
         self._asks = asks
         self._effects = host_pb2.InvocationResult.Turn()
         self._cancelled = cancelled
+        self._returned = False
 
     @property
     def cancelled(self) -> bool:
@@ -93,11 +95,11 @@ class Context(Generic[S]):
     def delete_state(self) -> None:
         """Deletes the stored state. `state` has its initial value again."""
         self.state = self._type.decode_state(self._type.initial_state)
-        self._effects.deletes_state = True
+        self._effects_for("delete_state").deletes_state = True
 
     def send(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
-        self._effects.sends.add(actor=actor, method=method, json=to_argument(argument))
+        self._effects_for("send").sends.add(actor=actor, method=method, json=to_argument(argument))
 
     def request(
         self, actor: str, method: str, argument: Any = ..., *, reply_to: str | Callable[..., Any], context: Any = ...
@@ -110,11 +112,12 @@ class Context(Generic[S]):
         if name not in self._type.methods or not self._type.methods[name].takes_outcome:
             raise InvalidArgumentError(f"reply_to must be a method that is marked @troupe.on_reply, not {name!r:.130}")
         payload, context_json = to_argument(argument), to_argument(context, "context")
-        self._effects.sends.add(actor=actor, method=method, json=payload, reply_method=name, context_json=context_json)
+        sends = self._effects_for("request").sends
+        sends.add(actor=actor, method=method, json=payload, reply_method=name, context_json=context_json)
 
     def tell(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to any virtual actor at most once, if this turn succeeds."""
-        self._effects.tells.add(actor=actor, method=method, json=to_argument(argument))
+        self._effects_for("tell").tells.add(actor=actor, method=method, json=to_argument(argument))
 
     def ask(
         self,
@@ -140,7 +143,7 @@ class Context(Generic[S]):
 
     def passivate(self) -> None:
         """Drops this object after the turn, if that succeeds. The stored state stays."""
-        self._effects.passivate = True
+        self._effects_for("passivate").passivate = True
 
     def remind(
         self,
@@ -159,7 +162,7 @@ class Context(Generic[S]):
             raise InvalidArgumentError("a reminder needs exactly one of after, at, every and cron")
         if after is not None:
             at = self.time + datetime.timedelta(seconds=after)
-        self._effects.reminders.add(
+        self._effects_for("remind").reminders.add(
             name=name,
             method=method,
             json=to_argument(argument),
@@ -170,4 +173,12 @@ class Context(Generic[S]):
         )
 
     def cancel_reminder(self, name: str) -> None:
-        self._effects.reminders.add(name=name)
+        self._effects_for("cancel_reminder").reminders.add(name=name)
+
+    def _effects_for(self, call: str) -> host_pb2.InvocationResult.Turn:
+        """Once the method has returned, this gives effects that are discarded."""
+        if not self._returned:
+            return self._effects
+        text = "the method %r of %r called ctx.%s too late, so that has no effect: it must wait for its work"
+        log.error(text, self._turn.method, self.actor, call, stack_info=True)
+        return host_pb2.InvocationResult.Turn()

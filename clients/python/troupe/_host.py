@@ -119,7 +119,9 @@ class _Invocation:
                 outcome = await self._outcome(turn, state)
                 self._result.turns.append(outcome)
                 state = self._type.initial_state if outcome.deletes_state else outcome.state_json or state
-                self._instance.remember(self._wire, state)
+                # The passivation hook must not see the state of a turn that the node has given up.
+                if not self._job.cancelled.is_set():
+                    self._instance.remember(self._wire, state)
                 size += outcome.ByteSize()
                 overdue = self._overdue or time.monotonic() >= overdue_at
                 if overdue or size >= _ENOUGH_RESULT_BYTES or outcome.passivate or (outcome.code and turn.message_id):
@@ -169,7 +171,11 @@ class _Invocation:
             if self._instance.object is None:
                 await self._activate(turn, state)
             handler = getattr(self._instance.object, turn.method)
-            reply = await self._job.call(handler, context, *(arguments if method.takes_argument else ()))
+            try:
+                reply = await self._job.call(handler, context, *(arguments if method.takes_argument else ()))
+            finally:
+                # The thread of an abandoned method may still be running it.
+                context._returned = not context.cancelled
 
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state

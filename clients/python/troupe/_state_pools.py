@@ -13,6 +13,7 @@ from ._streams import AsyncFeed, Stream, start
 
 _SERVICE = "/troupe.messaging.v1.StatePoolService/"
 _CREATE = Rpc(_SERVICE + "CreateStatePool", pb.CreateStatePoolResponse, Retry.WRITE)
+_SET_QUOTA = Rpc(_SERVICE + "SetStatePoolQuota", pb.SetStatePoolQuotaResponse, Retry.WRITE)
 _DELETE = Rpc(_SERVICE + "DeleteStatePool", pb.DeleteStatePoolResponse, Retry.WRITE)
 _GET = Rpc(_SERVICE + "GetState", pb.StateValue)
 _UPDATE = Rpc(_SERVICE + "UpdateState", pb.UpdateStateResponse, Retry.WRITE)
@@ -90,6 +91,12 @@ class AsyncStatePool:
         if quota_bytes > _DEFAULT_QUOTA_BYTES:
             timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "a quota above 512 KiB", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
+
+    async def set_quota(self, quota_bytes: int, *, timeout: float | None = None) -> int:
+        """Returns the new quota, for which 0 means 512 KiB. Raises OutOfRangeError if the document is larger."""
+        request = pb.SetStatePoolQuotaRequest(pool=self._name, quota_bytes=quota_bytes)
+        timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "changing a pool's quota", timeout)
+        return (await self._connection.write(_SET_QUOTA, request, timeout)).quota_bytes
 
     async def delete(self, *, timeout: float | None = None) -> bool:
         return (await self._connection.write(_DELETE, pb.DeleteStatePoolRequest(pool=self._name), timeout)).deleted

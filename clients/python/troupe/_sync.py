@@ -221,6 +221,7 @@ class StatePool(_Facade[AsyncStatePool]):
     """See AsyncStatePool."""
 
     create = _blocking(AsyncStatePool.create)
+    set_quota = _blocking(AsyncStatePool.set_quota)
     delete = _blocking(AsyncStatePool.delete)
     get = _blocking(AsyncStatePool.get)
     update = _blocking(AsyncStatePool.update)

@@ -1,7 +1,7 @@
 import type { ActorCallOptions } from "./actor-ref.js";
 import type { TroupeError } from "./errors.js";
 import type { HandlerContext } from "./handler-context.js";
-import type { ActorApi, ActorName, ArgumentOf, KnownName, MethodOf, OwnMethod } from "./typed-calls.js";
+import type { ActorApi, ActorName, ArgumentOf, DurableApi, KnownName, MethodOf, OwnMethod } from "./typed-calls.js";
 import type { PublicMethodOf, ReceivedOrNull, ReplyOf, UntypedName, WithArgument } from "./typed-calls.js";
 
 /** What `onActivate` and `onPassivate` get. */
@@ -80,7 +80,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
   readonly missedTicks: bigint;
 
   /** Sends a message to a durable actor, which handles it once. */
-  send<Api extends ActorApi, Method extends MethodOf<Api>>(
+  send<Api extends DurableApi, Method extends MethodOf<Api>>(
     actor: ActorName<Api>,
     method: Method,
     ...rest: WithArgument<ArgumentOf<Api, Method>>
@@ -88,7 +88,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
   send(actor: UntypedName, method: string, argument?: unknown): void;
 
   /** Like `send`, but the reply or error comes back once, in a later turn. It never becomes a dead letter. */
-  request<Api extends ActorApi, Method extends MethodOf<Api>, Given extends string, Context = undefined>(
+  request<Api extends DurableApi, Method extends MethodOf<Api>, Given extends string, Context = undefined>(
     actor: ActorName<Api>,
     method: Method,
     argument: ArgumentOf<Api, Method>,

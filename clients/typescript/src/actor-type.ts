@@ -78,6 +78,7 @@ export function durableActor<
   state: NoInfer<State>;
   methods: NoInfer<Methods>;
   internal: NoInfer<Internal>;
+  durable: true;
 }> {
   return { ...definition, durable: true } as ActorType;
 }
@@ -96,6 +97,7 @@ export function virtualActor<
   state: NoInfer<State>;
   methods: NoInfer<Methods>;
   internal: NoInfer<Internal>;
+  durable: false;
 }> {
   return { ...definition, durable: false } as ActorType;
 }

@@ -129,7 +129,8 @@ export class Run {
         instance.active = true;
         const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
         size += sizeOf(result);
-        if (result.stateJson || result.deletesState) this.stateJson = result.stateJson ?? "";
+        // The passivation hook must not see the state of a turn that the node has given up.
+        if (!this.abandoned && (result.stateJson || result.deletesState)) this.stateJson = result.stateJson ?? "";
         turns.push(result);
         if (result.passivate) break;
       } catch (error) {

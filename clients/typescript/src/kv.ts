@@ -5,7 +5,7 @@ import { deletePrefix, type DeletePrefixOptions } from "./batches.js";
 import type { Caller, CallOptions } from "./caller.js";
 import { nodeTooOld } from "./cluster-version.js";
 import { type Condition, encodeCondition, encodeKeys, type Entry, entryOf } from "./entry.js";
-import { hasCode } from "./errors.js";
+import { hasCode, TroupeError } from "./errors.js";
 import { type KeyRange, KeyRangeSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { scanBatches } from "./scan.js";
 import { encodeTxn, type Txn, type TxnResult } from "./txn.js";
@@ -141,7 +141,12 @@ export class Kv {
       if (snapshot && !response.snapshot) nodeTooOld("snapshot scans");
       checkRange(request.range, response.range);
     });
-    for await (const batch of batches) yield* batch.map((entry) => entryOf(entry.key, entry));
+    for await (const batch of batches) {
+      for (const entry of batch) {
+        if (options.signal?.aborted) throw new TroupeError("CANCELLED", "the scan was cancelled");
+        yield entryOf(entry.key, entry);
+      }
+    }
   }
 
   /** Runs atomically, and takes any keys. */

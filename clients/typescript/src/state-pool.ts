@@ -10,7 +10,7 @@ import {
 } from "./gen/troupe/messaging/v1/state_pools_pb.js";
 import { fromJson, toJson } from "./json.js";
 import { ResumingStream } from "./resuming-stream.js";
-import { uint64 } from "./values.js";
+import { kindOf, uint64 } from "./values.js";
 
 /** Object keys, from the outside in. The empty path is the whole document. */
 export type Path = readonly string[];
@@ -77,6 +77,16 @@ export class StatePool {
       options = await requireVersion(this.caller, LARGE_POOLS_VERSION, "a quota above 512 KiB", options);
     }
     return (await this.caller.write(rpc.createStatePool, (requestId) => ({ ...request, requestId }), options)).created;
+  }
+
+  /** Returns the new quota, for which 0 means 512 KiB. Throws OUT_OF_RANGE if the document is larger. */
+  async setQuota(quotaBytes: number, options: CallOptions = {}): Promise<number> {
+    // Undefined would count as 0.
+    if (typeof quotaBytes !== "number") invalid(`quotaBytes must be a number, but its type is ${kindOf(quotaBytes)}`);
+    const request = { pool: this.name, quotaBytes: uint64("quotaBytes", quotaBytes) };
+    options = await requireVersion(this.caller, LARGE_POOLS_VERSION, "changing a pool's quota", options);
+    const set = await this.caller.write(rpc.setStatePoolQuota, (requestId) => ({ ...request, requestId }), options);
+    return Number(set.quotaBytes);
   }
 
   /** Returns whether the pool existed. */

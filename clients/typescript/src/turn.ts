@@ -16,6 +16,7 @@ import type {
 import { fromJson, toJson } from "./json.js";
 import type { OwnMethod } from "./typed-calls.js";
 import { uint64 } from "./values.js";
+import { WatchedPromise } from "./watched-promise.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
 type Send = MessageInitShape<typeof InvocationResult_SendSchema>;
@@ -64,6 +65,7 @@ export class Turn implements DurableContext<unknown> {
   passivates = false;
   private readonly chain: CallChain;
   private returned = false;
+  private readonly afterReturn: (() => void)[] = [];
 
   constructor(
     private readonly type: ActorType,
@@ -116,14 +118,17 @@ export class Turn implements DurableContext<unknown> {
     } finally {
       this.returned = true;
       this.chain.actors = [];
+      for (const step of this.afterReturn) step();
     }
   }
 
   send(actor: string, method: string, argument?: unknown): void {
+    if (this.isLate("send")) return;
     this.sends.push({ actor, method, json: toJson(argument, "argument") });
   }
 
   request(actor: string, method: string, argument: unknown, options?: RequestOptions<string | OwnMethod<never>>): void {
+    if (this.isLate("request")) return;
     const { name, durable, replies = [] } = this.type;
     if (!durable) throw new TroupeError("FAILED_PRECONDITION", `${name} is not durable, so use ask instead of request`);
     if (!options?.replyTo) invalid("a request needs the option replyTo; use send if no reply is needed");
@@ -134,10 +139,23 @@ export class Turn implements DurableContext<unknown> {
   }
 
   tell(actor: string, method: string, argument?: unknown): void {
+    if (this.isLate("tell")) return;
     this.tells.push({ actor, method, json: toJson(argument, "argument") });
   }
 
-  async ask<Reply>(actor: string, method: string, argument?: unknown, given: AskOptions = {}): Promise<Reply> {
+  // A handler that starts several asks awaits them one by one, or not at all once the first has failed.
+  ask<Reply>(actor: string, method: string, argument?: unknown, options: AskOptions = {}): Promise<Reply> {
+    const reply = WatchedPromise.of(this.startAsk<Reply>(actor, method, argument, options), (error) => {
+      const report = () => {
+        if (!reply.watched) this.host.log(`${this.site} has not awaited an ask that failed`, error);
+      };
+      if (this.returned) report();
+      else this.afterReturn.push(report);
+    });
+    return reply;
+  }
+
+  private async startAsk<Reply>(actor: string, method: string, argument: unknown, given: AskOptions): Promise<Reply> {
     if (this.returned) {
       throw new TroupeError("FAILED_PRECONDITION", "the handler has returned, so its context cannot ask; use a client");
     }
@@ -150,24 +168,40 @@ export class Turn implements DurableContext<unknown> {
   }
 
   passivate(): void {
+    if (this.isLate("passivate")) return;
     this.passivates = true;
   }
 
   remind(name: string, schedule: Schedule, method: string | OwnMethod<never>, argument?: unknown): void {
+    if (this.isLate("remind")) return;
     const zone = "zone" in schedule ? schedule.zone : undefined;
     const json = toJson(argument, "argument");
     this.reminders.push({ name, method: nameOf(method), json, schedule: this.encodeSchedule(schedule), zone });
   }
 
   cancelReminder(name: string): void {
+    if (this.isLate("cancelReminder")) return;
     this.reminders.push({ name });
   }
 
   deleteState(): void {
+    if (this.isLate("deleteState")) return;
     this.state = this.type.state();
     if (!this.type.durable) return;
     this.resetTo = toJson(this.state, "state", "state");
     this.state = fromJson(this.resetTo, "state");
+  }
+
+  private get site(): string {
+    return `${this.message.method} of ${this.actor}`;
+  }
+
+  /** It only logs, because an exception in a callback that nothing awaits would end the process. */
+  private isLate(effect: string): boolean {
+    if (!this.returned) return false;
+    const error = new TroupeError("FAILED_PRECONDITION", "the handler has returned; make it await its work");
+    this.host.log(`${this.site} called ${effect} too late, so that has no effect`, error);
+    return true;
   }
 
   private encodeSchedule(schedule: Schedule): Reminder["schedule"] {

@@ -11,7 +11,10 @@ export interface ActorApi {
   methods: unknown;
   /** The methods that clients cannot call, or `string` if none is known. */
   internal: string;
+  durable: boolean;
 }
+
+export type DurableApi = ActorApi & { durable: true };
 
 /** What `durableActor` and `virtualActor` return. No member uses `Api`, so that all types fit into one variable. */
 // eslint-disable-next-line @typescript-eslint/no-empty-object-type, @typescript-eslint/no-unused-vars
@@ -44,9 +47,14 @@ type Handler<Api extends ActorApi, Method> = Api["methods"][Method & keyof Api["
 /** A handler whose argument has no annotation takes anything. */
 type Annotated<Argument> = [Argument] extends [never] ? unknown : Argument;
 
+/** Nothing fits a handler that expects what JSON does not keep, such as a `Date`, or a `bigint` that may be small. */
+type Sendable<Argument> = [Received<Argument>] extends [Argument]
+  ? Argument
+  : { "after JSON, the handler would get": Received<Argument> };
+
 export type ArgumentOf<Api extends ActorApi, Method> =
   Handler<Api, Method> extends (context: never, ...rest: infer Rest extends unknown[]) => unknown
-    ? Annotated<Rest extends [] ? undefined : Rest[0]>
+    ? Sendable<Annotated<Rest extends [] ? undefined : Rest[0]>>
     : unknown;
 
 /** An argument, which may be left out if the handler needs none, and the optional parameters after it. */

@@ -111,3 +111,12 @@ test("an empty batch makes no call, and neither does one with an invalid part, w
   await assert.rejects(kv.batchWrite(puts), /writes\[1\].value/);
   assert.deepEqual(calls, []);
 });
+
+test("a cancelled scan yields no further entry", async (t) => {
+  const { client } = scripted(t, { entries: [{ key: btoa("a") }, { key: btoa("b") }] });
+  const controller = new AbortController();
+  const scan = client.kv.scan("", { signal: controller.signal });
+  assert.equal((await scan.next()).done, false);
+  controller.abort();
+  await assert.rejects(scan.next(), { code: "CANCELLED" });
+});

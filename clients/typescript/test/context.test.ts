@@ -130,6 +130,58 @@ test("a context cannot ask after its handler has returned or thrown", async (t) 
   for (const ask of asks) await assert.rejects(ask, { code: "FAILED_PRECONDITION", message: /has returned/ });
 });
 
+test("an effect after the handler has returned is logged", async (t) => {
+  const contexts: DurableContext<unknown>[] = [];
+  const { invoke, logged } = await start(t, { methods: { m: (context) => void contexts.push(context) } });
+  await invoke(1, "m");
+  for (const context of contexts) {
+    context.send("a:2", "m");
+    context.request("a:2", "m", 1, { replyTo: "m" });
+    context.tell("a:2", "m");
+    context.remind("r", { afterMs: 1 }, "m");
+    context.cancelReminder("r");
+    context.deleteState();
+    context.passivate();
+  }
+  assert.deepEqual(
+    logged.map((line) => /m of a:1 called (\w+) too late[^]*context\.test/.exec(line)?.[1]),
+    ["send", "request", "tell", "remind", "cancelReminder", "deleteState", "passivate"],
+  );
+});
+
+test("a failed ask is no unhandled rejection, and is logged unless it is awaited", async (t) => {
+  const { invoke, logged, turns } = await start(t, {
+    methods: {
+      async m(context) {
+        const awaitedLater = context.ask("a:2", "m", NaN);
+        void context.ask("a:2", "m", Infinity);
+        await settle();
+        await assert.rejects(awaitedLater, /NaN/);
+        void context.ask("a:2", "m", 1, { timeoutMs: 1 });
+      },
+    },
+  });
+  await invoke(1, "m");
+  await until(() => logged.length >= 2);
+  assert.deepEqual(turns(), [{}]);
+  assert.deepEqual(
+    logged.map((line) => /m of a:1 has not awaited an ask that failed [^]*?(Infinity|DEADLINE_EXCEEDED)/.exec(line)?.[1]),
+    ["Infinity", "DEADLINE_EXCEEDED"],
+  );
+});
+
+test("the passivation hook does not get the state of an abandoned turn", async (t) => {
+  const states: number[] = [];
+  const { invoke, reply } = await start(t, {
+    onPassivate: ({ state }) => states.push(state.n),
+    methods: { m: ({ state, signal }) => new Promise((resolve) => (signal.onabort = () => resolve(++state.n))) },
+  });
+  await invoke(1, "m");
+  await reply({ passivated: [1] });
+  await until(() => states.length > 0);
+  assert.deepEqual(states, [0]);
+});
+
 test("a mock with only some members of a context type-checks with an assertion", () => {
   const sent: string[] = [];
   const handler = (context: DurableContext<{ n: number }>) => context.send("a:2", "m", context.state.n);

@@ -317,6 +317,27 @@ scenario("messages wait for a worker, and a new version migrates the state", asy
   await assert.rejects(ask("d:1", "get"), { reason: "SUSPENDED" });
 });
 
+scenario("without a worker, a client can tell only what the last one accepted", async ({ kit, ask, d }) => {
+  await kit.deploy([]);
+  for (const method of ["missing", "hidden"]) {
+    await assert.rejects(kit.client.actor("d:1").tell(method), { code: "UNIMPLEMENTED", reason: "UNKNOWN_MESSAGE" });
+  }
+  await kit.client.actor("d:1").tell("add", 1);
+  await assert.rejects(kit.client.actor("v:1").tell("add", 1), { code: "NOT_FOUND", reason: "UNKNOWN_ACTOR" });
+  await assert.rejects(ask("v:1", "get"), { code: "NOT_FOUND", reason: "UNKNOWN_ACTOR" });
+  await kit.deploy([d]);
+  assert.deepEqual(await kit.state("d:1"), { n: 1 });
+});
+
+scenario("an actor's tell waits for a worker that has its method", async ({ kit, ask, d, definition }) => {
+  await kit.deploy([durableActor({ ...definition, name: "e" })]);
+  await ask("e:1", "tell", { to: "d:1", method: "added" });
+  await kit.settle();
+  const added = (context: DurableContext<State>) => ++context.state.n;
+  await kit.deploy([durableActor({ name: d.name, state: definition.state, methods: { added } })]);
+  assert.deepEqual(await kit.state("d:1"), { n: 1 });
+});
+
 scenario("a message that no worker can handle is reported once", async ({ kit, ask }) => {
   await ask("d:1", "send", { to: "d:2", method: "missing" });
   await assert.rejects(kit.settle(), { code: "UNIMPLEMENTED", message: /d:1 sends "missing" to d:2, .* method$/ });

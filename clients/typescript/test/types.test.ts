@@ -60,6 +60,10 @@ const order = durableActor({
       context.send(tea, "restock");
       // @ts-expect-error The argument is wrong.
       context.tell(actorName(room, "1"), "join", 1);
+      // @ts-expect-error Only a durable actor has an inbox.
+      context.send(actorName(room, "1"), "join", "ann");
+      // @ts-expect-error Only a durable actor has an inbox.
+      context.request(actorName(room, "1"), "join", "ann", { replyTo: "reserved" });
     },
     requests(context) {
       const tea = actorName(stock, "tea");
@@ -128,6 +132,29 @@ export async function typedClient(client: troupe.Client): Promise<void> {
   client.actor<typeof stock>("order:1");
   // @ts-expect-error There is no such method.
   durableActor({ name: "t", state: () => 0, methods: { m: () => 0 }, internal: ["n"] });
+}
+
+interface Tree {
+  name?: string;
+  children: Tree[];
+}
+
+export async function argumentsAfterJson(client: troupe.Client): Promise<void> {
+  const methods = {
+    exact: (_context: unknown, amount: bigint) => amount + 1n,
+    dated: (_context: unknown, { at }: { at: Date }) => at.getTime(),
+    either: (_context: unknown, amount: number | bigint) => BigInt(amount) + 1n,
+    tree: (_context: unknown, tree: Tree) => tree.name,
+    open: (_context: unknown, fields: Record<string, unknown>) => fields,
+  };
+  const actor = client.actor(virtualActor({ name: "t", state: () => 0, methods }), "1");
+  // @ts-expect-error The handler would get a number.
+  await actor.ask("exact", 5n);
+  // @ts-expect-error The handler would get a string.
+  await actor.ask("dated", { at: new Date() });
+  await actor.ask("either", 5n);
+  await actor.ask("tree", { children: [{ name: "a", children: [] }] });
+  await actor.ask("open", { a: 1 });
 }
 
 export async function withoutTypes(client: troupe.Client, method: string): Promise<void> {

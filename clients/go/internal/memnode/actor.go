@@ -131,19 +131,23 @@ func (n *Node) find(name string) (*actor, *failure) {
 	if f := checkName(name); f != nil && isVirtual {
 		return nil, f
 	}
-	durable, known := n.durable[typeName]
+	declared := n.types[typeName]
 	if !isVirtual {
 		return nil, refusal(unknownActor, "there is no actor %.100q: name it TYPE:ID", name)
 	}
-	if !known {
-		return nil, refusal(unknownActor, "no node hosts the actor type %q: pass it to Host", typeName)
+	if declared == nil {
+		return nil, unknownType(typeName)
 	}
 	a := &actor{
-		name: name, typeName: typeName, durable: durable,
+		name: name, typeName: typeName, durable: declared.Durable,
 		receipts: map[string]receipt{}, unreadable: map[*worker]string{},
 	}
 	n.actors[name] = a
 	return a, nil
+}
+
+func unknownType(name string) *failure {
+	return refusal(unknownActor, "no node hosts the actor type %q: pass it to Host", name)
 }
 
 func (a *actor) dueTimes() []time.Time {

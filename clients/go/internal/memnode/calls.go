@@ -56,6 +56,8 @@ func (n *Node) targetOf(call *actorv1.Call) (*actor, *failure) {
 	a, f := n.find(call.Actor)
 	switch {
 	case f != nil:
+	case !a.durable && !n.isHosted(a): // A node forgets such a type when its last worker leaves.
+		f = unknownType(a.typeName)
 	case call.Message == "":
 		f = refusal(malformed, "the call must name one of the actor's methods")
 	case len(call.GetJson()) > maxPayloadBytes:
@@ -117,9 +119,13 @@ func (n *Node) admitTell(a *actor, m *message) *failure {
 			return f
 		}
 	}
-	// With no worker to ask, a durable actor's message is queued unchecked.
 	if _, f := n.selectWorker(a, m); f != nil && (f.reason == unknownMessage || !a.durable) {
 		return f
+	} else if f != nil && m.sender == "" {
+		// With no worker to ask, only a client's tell is checked, against the methods of the last one.
+		if f := checkMethod(n.types[a.typeName], a, m); f != nil {
+			return f
+		}
 	}
 	if r, found := a.receiptFor(m, n.now); found {
 		return r.failure

@@ -27,8 +27,8 @@ type Node struct {
 	logger *slog.Logger
 	mutex  sync.Mutex
 	now    time.Time
-	// Whether each type is durable. A type stays when its workers leave.
-	durable map[string]bool
+	// The latest declaration of each type. It stays when the type's workers leave.
+	types   map[string]*actorv1.HostRequest_Type
 	workers []*worker
 	actors  map[string]*actor
 	// The actors that may have something to run.
@@ -55,7 +55,7 @@ type Sent struct {
 func New(now time.Time, logger *slog.Logger) *Node {
 	return &Node{
 		now: now, logger: logger,
-		durable: map[string]bool{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
+		types: map[string]*actorv1.HostRequest_Type{}, actors: map[string]*actor{}, nested: map[*message]struct{}{},
 	}
 }
 

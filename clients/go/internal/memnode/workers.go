@@ -76,7 +76,7 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 	}
 	for _, t := range types {
 		badName := func(m *actorv1.HostRequest_Method) bool { return m.Name == "" || len(m.Name) > maxMethodName }
-		switch durable, known := n.durable[t.Name]; {
+		switch known := n.types[t.Name]; {
 		case !typeNameFormat.MatchString(t.Name):
 			return status.Errorf(codes.InvalidArgument,
 				"invalid actor name %q: use 1 to 100 characters from A-Z a-z 0-9 _ . -", t.Name)
@@ -88,13 +88,13 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 				"the actor type %s is built into the node: choose another name", t.Name)
 		case w.types[t.Name] != nil:
 			return status.Errorf(codes.InvalidArgument, "the actor type %s is declared twice", t.Name)
-		case known && durable != t.Durable:
+		case known != nil && known.Durable != t.Durable:
 			return status.Errorf(codes.FailedPrecondition, "the actor type %s is known with another durability", t.Name)
 		}
 		w.types[t.Name] = t
 	}
 	for _, t := range types {
-		n.durable[t.Name] = t.Durable
+		n.types[t.Name] = t
 	}
 	w.send(&actorv1.HostResponse{Opened: true, AcceptsPartialResults: true, AcceptsRequests: true})
 	n.workers = append(n.workers, w)
@@ -152,6 +152,10 @@ func findMethod(t *actorv1.HostRequest_Type, name string) *actorv1.HostRequest_M
 	return nil
 }
 
+func (n *Node) isHosted(a *actor) bool {
+	return slices.ContainsFunc(n.workers, func(w *worker) bool { return w.types[a.typeName] != nil })
+}
+
 // selectWorker prefers the one where the actor is active.
 func (n *Node) selectWorker(a *actor, m *message) (*worker, *failure) {
 	f := refusal(hostUnavailable, "no worker hosts %s: pass its type to Host", a.name)
@@ -171,6 +175,10 @@ func (w *worker) checkCapable(a *actor, m *message) *failure {
 		return refusal(suspended, "%s is suspended until a program runs that can read its data, which is kept: %s",
 			a.name, cmp.Or(a.unreadable[w], "its schema version is above the worker's"))
 	}
+	return checkMethod(t, a, m)
+}
+
+func checkMethod(t *actorv1.HostRequest_Type, a *actor, m *message) *failure {
 	if method := findMethod(t, m.method); method != nil && (!method.Internal || m.sender != "" || m.reminder != "") {
 		return nil
 	}

@@ -52,7 +52,8 @@ class _LocalRuntime:
         self._numbers = itertools.count(1)
         # All types that were ever hosted, and those that are now.
         self._durable: dict[str, bool] = {}
-        self._hosted: dict[str, tuple[pb.HostRequest.Type, Link]] = {}
+        self._declared: dict[str, pb.HostRequest.Type] = {}
+        self._hosted: dict[str, Link] = {}
         self._links: list[Link] = []
         self._actors: dict[str, StoredActor] = {}
         # The actors whose inbox may have a message, in the order in which they are served.
@@ -76,7 +77,8 @@ class _LocalRuntime:
         for worker in workers:
             self._links.append(Link(Host(worker, self._asker)))
             for name, each in worker._types.items():
-                self._hosted[name], self._durable[name] = (each.declaration, self._links[-1]), each.declaration.durable
+                self._durable[name], self._declared[name] = each.declaration.durable, each.declaration
+                self._hosted[name] = self._links[-1]
         for actor in self._actors.values():
             actor.instance, actor.idle_at = 0, math.inf
             if actor.inbox and actor.inbox[0].waits_for_worker:
@@ -165,6 +167,13 @@ class _LocalRuntime:
             self._actors[name] = StoredActor(name, _rules.is_durable(name, self._durable))
         return self._actors[name]
 
+    def _reachable(self, name: str) -> StoredActor:
+        """A node forgets a type that is not durable when its last worker leaves."""
+        actor = self._actor(name)
+        if not actor.durable and type_of(name) not in self._hosted:
+            raise _rules.unknown_type(name)
+        return actor
+
     def _start(self, work: Coroutine[Any, Any, R]) -> asyncio.Task[R]:
         task = asyncio.create_task(work)
         self._turns.add(task)
@@ -174,7 +183,7 @@ class _LocalRuntime:
     def _admit(self, call: actor_pb2.Call, max_bytes: int) -> StoredActor:
         if ":" not in call.actor:
             raise refusal("UNKNOWN_ACTOR", f"there is no actor {call.actor!r}; a virtual actor is named TYPE:ID")
-        actor = self._actor(call.actor)
+        actor = self._reachable(call.actor)
         limit = max_bytes if actor.durable else _rules.MAX_CALL_BYTES
         _rules.check_limit(f"bytes of the message for {call.actor}", _rules.size(call.json), limit)
         if call.idempotency_key and not actor.durable:
@@ -202,7 +211,10 @@ class _LocalRuntime:
     def _method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
         if type_of(actor.name) not in self._hosted:
             raise refusal("HOST_UNAVAILABLE", f"no worker hosts {actor.name} at the moment")
-        methods: list[pb.HostRequest.Method] = list(self._hosted[type_of(actor.name)][0].methods)
+        return self._declared_method(actor, turn)
+
+    def _declared_method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
+        methods: list[pb.HostRequest.Method] = list(self._declared[type_of(actor.name)].methods)
         for method in methods:
             if method.name == turn.method and (turn.sender or turn.reminder or not method.internal):
                 return method
@@ -233,8 +245,9 @@ class _LocalRuntime:
             return result
 
     def _accept_tell(self, actor: StoredActor, turn: pb.Invocation.Turn) -> None:
-        if type_of(actor.name) in self._hosted or not actor.durable:
-            self._method(actor, turn)
+        # Without a worker, only a client's tell is checked, against the methods of the last one.
+        if type_of(actor.name) in self._hosted or not turn.sender:
+            self._declared_method(actor, turn)
         if len(actor.inbox) >= _MAX_INBOX_MESSAGES:
             raise refusal("MAILBOX_FULL", f"the inbox of {actor.name} is full, with {len(actor.inbox)} messages")
         self._enqueue(actor, turn)
@@ -286,8 +299,7 @@ class _LocalRuntime:
         elif result.error.reason == "UNKNOWN_ACTOR" and result.sends:
             send = next(each for each in result.sends if type_of(each.actor) not in self._durable)
             message.unhandled = Unhandled.of(actor.name, actor.name, send.actor, send.method)
-        hosted = self._hosted.get(type_of(actor.name))
-        if message.on_failure(result, hosted[0].retry if hosted else pb.RetryPolicy(), self._now):
+        if message.on_failure(result, self._declared[type_of(actor.name)].retry, self._now):
             return True
         return not message.request and not actor.give_up(message, result.error, self._now)
 
@@ -295,7 +307,7 @@ class _LocalRuntime:
         effects = pb.InvocationResult.Turn()
         try:
             self._method(actor, turn)
-            declared, link = self._hosted[type_of(actor.name)]
+            declared, link = self._declared[type_of(actor.name)], self._hosted[type_of(actor.name)]
             effects = await self._invoke(actor, turn, declared, link)
             if effects.code:
                 return Result("", error_for(effects.code, effects.error, "APPLICATION"), effects.retry_after_ms)
@@ -346,11 +358,11 @@ class _LocalRuntime:
         for tell in effects.tells:
             turn = pb.Invocation.Turn(method=tell.method, json=tell.json, sender=sender.name)
             try:
-                self._accept_tell(self._actor(tell.actor), turn)
+                self._accept_tell(self._reachable(tell.actor), turn)
             except TroupeError as error:
                 log.warning("a tell from %r is dropped: %s", sender.name, error)
         self._fire_reminders(sender)
 
     def _passivate(self, actor: StoredActor) -> None:
-        self._hosted[type_of(actor.name)][1].passivate(actor.instance)
+        self._hosted[type_of(actor.name)].passivate(actor.instance)
         actor.instance, actor.idle_at = 0, math.inf

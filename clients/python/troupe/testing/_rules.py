@@ -81,11 +81,15 @@ def check_name(actor: str) -> None:
         )
 
 
+def unknown_type(actor: str) -> TroupeError:
+    return refusal("UNKNOWN_ACTOR", f"no worker hosts the actor type {type_of(actor)!r}; give the kit one that does")
+
+
 def is_durable(actor: str, durable: Mapping[str, bool]) -> bool:
     """`durable` has all known types."""
     check_name(actor)
     if type_of(actor) not in durable:
-        raise refusal("UNKNOWN_ACTOR", f"no worker hosts the actor type {type_of(actor)!r}; give the kit one that does")
+        raise unknown_type(actor)
     return durable[type_of(actor)]
 
 

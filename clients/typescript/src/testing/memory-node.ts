@@ -15,7 +15,7 @@ import { CallFailure } from "./call-failure.js";
 import { type Answer, type Ask, MemoryActor, type Surroundings } from "./memory-actor.js";
 import type { Message } from "./memory-inbox.js";
 import { MemoryWorker } from "./memory-worker.js";
-import { bytesOf, checkDeclarations, checkLimit, LIMITS, methodOf, typeOf } from "./node-rules.js";
+import { bytesOf, checkDeclarations, checkLimit, LIMITS, methodOf, typeOf, unknownType } from "./node-rules.js";
 import { SendLog } from "./unhandled.js";
 
 type Route = (request: Uint8Array, options: UnaryOptions) => Promise<Uint8Array>;
@@ -146,7 +146,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     if (committed) this.sent.push(...sentBy(actor.name, committed));
     for (const { actor: target, method, json } of committed?.tells ?? []) {
       try {
-        this.enqueueTell(this.actor(target), { method, json, sender: actor.name });
+        this.enqueueTell(this.reachable(target), { method, json, sender: actor.name });
       } catch (error) {
         // A tell is sent at most once.
         if (!(error instanceof CallFailure)) throw error;
@@ -172,12 +172,19 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     return actor;
   }
 
+  /** A node forgets a type that is not durable when its last worker leaves. */
+  private reachable(name: string): MemoryActor {
+    const actor = this.actor(name);
+    if (!actor.type.durable && !this.workerOf(actor.type.name)) throw unknownType(name);
+    return actor;
+  }
+
   private targetOf(call: Call): MemoryActor {
     const { actor: name, idempotencyKey } = call;
     if (!name.includes(":")) throw new CallFailure("UNKNOWN_ACTOR", `no exposed actor is named "${name}"`);
     if (call.message === "") throw new CallFailure("MALFORMED", "the call must name one of the actor's methods");
     checkLimit("the payload", bytesOf(jsonOf(call)), "bytes", LIMITS.payloadBytes);
-    const actor = this.actor(name);
+    const actor = this.reachable(name);
     if (idempotencyKey !== "" && !actor.type.durable) {
       throw new CallFailure("MALFORMED", `${name} is not durable, so it accepts no idempotency key`);
     }
@@ -194,7 +201,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
   }
 
   private enqueueTell(actor: MemoryActor, message: Message): void {
-    methodOf(actor.name, actor.type, message.method, message.sender !== undefined);
+    const fromActor = message.sender !== undefined;
+    // Without a worker, only a client's tell is checked, against the methods of the last one.
+    if (!fromActor || this.workerOf(actor.type.name)) methodOf(actor.name, actor.type, message.method, fromActor);
     this.enqueue(actor, message);
   }
 

@@ -69,11 +69,11 @@ export function typeOf(actor: string, declarations: Declarations): HostRequest_T
   checkName(actor);
   const type = declarations.get(typeNameOf(actor));
   if (type) return type;
-  throw new CallFailure(
-    "UNKNOWN_ACTOR",
-    `no node hosts the actor type "${typeNameOf(actor)}": give it to the test kit`,
-  );
+  throw unknownType(actor);
 }
+
+export const unknownType = (actor: string) =>
+  new CallFailure("UNKNOWN_ACTOR", `no node hosts the actor type "${typeNameOf(actor)}": give it to the test kit`);
 
 /** Only reminders and actors are `trusted`. */
 export function methodOf(actor: string, type: HostRequest_Type, name: string, trusted: boolean): HostRequest_Method {

@@ -32,6 +32,7 @@ build_commit() {
   mkdir -p "$tree/.troupe"
   git archive "$1" | tar -x -C "$tree"
   [[ ! -e .troupe/cache.bazelrc ]] || cp .troupe/cache.bazelrc "$tree/.troupe/"
+  [[ ! -e .troupe/compiler.bazelrc ]] || cp .troupe/compiler.bazelrc "$tree/.troupe/"
   # No Bazel server stays, since it would take memory from what is measured.
   local flags=(--output_base="$home/bazel" --max_idle_secs=5)
   if ! (cd "$tree" && run_bazel "$log" "${flags[@]}" build --config=opt //apps:troupe-bench); then

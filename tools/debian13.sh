@@ -31,9 +31,9 @@ debian13_prepare() {
   unwatch
   ((status != 3)) || fail "./run long debian13 cannot run here: $debian13_root" 2
   ((status == 0)) || { tail -n 10 "$log" >&2; fail "debootstrap failed; the whole log is $log"; }
-  # Other checkouts share the root. The lock lasts until ./run ends, so no Bazel server may inherit it.
+  # Other checkouts share the root. The lock lasts until ./run and its watcher end, so no Bazel server may inherit it.
   exec 8>"$debian13_root.lock"
-  flock --nonblock 8 || fail "another ./run long debian13 is using $debian13_root; wait until it ends"
+  flock --wait 3 8 || fail "another ./run long debian13 is using $debian13_root; wait until it ends"
 
   commit=$(git rev-parse HEAD) tree=$(tree_id)
   if [[ $tree != "$(git rev-parse 'HEAD^{tree}')" ]]; then

@@ -1,4 +1,4 @@
-# shellcheck shell=bash disable=SC2154  # what it misses is in ./run, which reads this file
+# shellcheck shell=bash disable=SC2034,SC2154  # what it misses is in ./run, which reads this file
 # Decides which steps of the gate run, and runs them. It skips the steps that have passed on the same source tree, those
 # that look at actor/ alone if that does not differ from an earlier commit, and with --minutes those that would end too
 # late.

@@ -18,7 +18,7 @@ done
 authorities=${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}
 if [[ -f $authorities ]]; then
   cp "$authorities" "$root/etc/host-ca.crt"
-  environment+=({SSL_CERT_FILE,PIP_CERT,NODE_EXTRA_CA_CERTS}=/etc/host-ca.crt)
+  environment+=({SSL_CERT_FILE,PIP_CERT,NODE_EXTRA_CA_CERTS}"=/etc/host-ca.crt")
 fi
 
 mount --bind "$root" "$root"

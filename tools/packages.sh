@@ -56,7 +56,13 @@ packages() {
   mapfile -t missing < <(missing_packages "$@")
   if ((${#missing[@]} > 0)); then install_packages "${missing[@]}"; fi
   finish ok "$# present"
+  select_compiler
   select_cache
+}
+
+select_compiler() {
+  local rc=.troupe/compiler.bazelrc
+  if [[ $debian_release/$HOSTTYPE == trixie/x86_64 ]]; then echo 'build --config=gcc14_x86' >"$rc"; else rm -f "$rc"; fi
 }
 
 # Sets cache_root and build_cache, and points Bazel at the latter. Without a usable cache, Bazel gets none, and the

@@ -6,6 +6,11 @@
 #include <rocksdb/db.h>
 #include <rocksdb/listener.h>
 
+// RocksDB 8 moved the definition of Cache there.
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>
+#endif
+
 #include <algorithm>
 #include <bit>
 #include <cstdint>

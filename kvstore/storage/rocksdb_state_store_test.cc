@@ -5,6 +5,11 @@
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/stackable_db.h>
 
+// RocksDB 8 moved the definition of Cache there.
+#if __has_include(<rocksdb/advanced_cache.h>)
+#include <rocksdb/advanced_cache.h>
+#endif
+
 #include <atomic>
 #include <functional>
 #include <future>

@@ -75,9 +75,9 @@ class PinningTest(node.NodeTest):
         data = Path(self.directory, "data")
         for cpus, code, cause in (("3-1", 2, '"3-1" ends before it begins'), ("0,x", 2, '"x" is neither'),
                                   (f"{FIRST},{LAST}", 1, f"CPU {LAST} is not allowed")):
-            done = subprocess.run(
-                ["taskset", "-c", str(FIRST), node.NODE, "--listen=127.0.0.1:0", f"--data-dir={data}",
-                 f"--pin-threads={cpus}"], env=node.clean_environment(), capture_output=True, text=True, timeout=DEADLINE)
+            flags = ["--listen=127.0.0.1:0", f"--data-dir={data}", f"--pin-threads={cpus}"]
+            done = subprocess.run(["taskset", "-c", str(FIRST), node.NODE, *flags], env=node.clean_environment(),
+                                  capture_output=True, text=True, timeout=DEADLINE)
             self.assertEqual(done.returncode, code, done.stderr)
             self.assertIn("error: --pin-threads: ", done.stderr)
             self.assertIn(cause, done.stderr)

@@ -111,7 +111,9 @@ func TestFailuresThatOnlyLookIntendedAreLogged(t *testing.T) {
 	c, streams := fakeHost(t, true)
 	log, s := captureLog(c), newStepper(t)
 	s.add("cancel", func(context.Context) error { return context.Canceled })
-	Handle(s.ActorType, "replied", func(context.Context, *Turn[int], Outcome[None, int]) (None, error) { return None{}, nil })
+	Handle(s.ActorType, "replied", func(context.Context, *Turn[int], Outcome[None, int]) (None, error) {
+		return None{}, nil
+	})
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
 	for method, want := range map[string]string{"cancel": "context canceled", "replied": "does not fit"} {

@@ -392,15 +392,30 @@ func TestDeployment(t *testing.T) {
 func TestWithoutAWorkerAClientCanTellOnlyWhatTheLastOneAccepted(t *testing.T) {
 	atBothLevels(t, func(f fixture) {
 		f.equal(f.Host(newType("account", nil), newType("cache", nil)).Drain(f.Context()), nil)
+		// A node withdraws the types just after the drain.
+		f.advanceUntil(func() bool { return codeOf(caches.add.Tell(f.Context(), f.Client(), "a", 1)) == codes.NotFound })
 		for _, method := range []string{"missing", "credit"} {
 			failure := errorOf(f.Client().Tell(f.Context(), "account:a", method, 1))
 			f.equal([]any{failure.Code, failure.Reason}, []any{codes.Unimplemented, "UNKNOWN_MESSAGE"})
 		}
 		f.equal(accounts.add.Tell(f.Context(), f.Client(), "a", 1), nil)
-		f.equal(codeOf(caches.add.Tell(f.Context(), f.Client(), "a", 1)), codes.NotFound)
 		f.expectError(codes.NotFound, "UNKNOWN_ACTOR", "cache:a", "get", nil)
 		f.hostBoth(nil)
 		f.equal(f.state("a").Balance, 1)
+	})
+}
+
+func TestIdempotencyKeyKeepsTheErrorOfAnOversizeTurn(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		var runs atomic.Int32
+		f.hostBoth(scripts{"large": effect(func(turn *turn) {
+			runs.Add(1)
+			turn.State.Notes = []string{strings.Repeat("x", 1<<20)}
+		})})
+		for range 2 {
+			f.expectError(codes.OutOfRange, "TOO_LARGE", "account:a", "run", "large", troupe.WithIdempotencyKey("k"))
+		}
+		f.equal(runs.Load(), int32(1))
 	})
 }
 

@@ -144,14 +144,27 @@ class Scenarios:
         self.assertEqual(self.kit.ask("box:b", "add", 1), 1)
 
     def test_without_a_worker_a_client_can_tell_only_what_the_last_one_accepted(self):
+        def withdrawn():
+            try:
+                self.kit.tell("cell:a", "add", 1)
+            except troupe.TroupeError as error:
+                return error.reason == "UNKNOWN_ACTOR"
+
         self.kit.host()
+        # A node withdraws the types just after the drain.
+        self.kit.advance_until(withdrawn)
         for method in ("subtract", "note"):
             self.assert_fails("UNIMPLEMENTED", "UNKNOWN_MESSAGE", self.kit.tell, "box:a", method, 1)
         self.kit.tell("box:a", "add", 1)
-        for call in (self.kit.ask, self.kit.tell):
-            self.assert_fails("NOT_FOUND", "UNKNOWN_ACTOR", call, "cell:a", "add", 1)
+        self.assert_fails("NOT_FOUND", "UNKNOWN_ACTOR", self.kit.ask, "cell:a", "add", 1)
         self.kit.host(self.worker())
         self.assertEqual(self.kit.state("box:a"), {"n": 1})
+
+    def test_an_idempotency_key_keeps_the_error_of_an_oversize_turn(self):
+        large = self.turn(lambda ctx: self.events.append("run") or "x" * (1 << 20))
+        for _ in range(2):
+            self.assert_fails("OUT_OF_RANGE", "TOO_LARGE", self.kit.ask, "box:a", "do", large, idempotency_key="k")
+        self.assertEqual(self.events, ["run"])
 
     def test_an_effect_after_the_method_has_returned_is_logged(self):
         contexts = []

@@ -353,7 +353,7 @@ const handlers: Record<string, Handler> = {
     created: await client.statePool(c.pool).create(c.initial as object, { ...options, quotaBytes: c.quota_bytes }),
   }),
   state_quota: async (c, options) => ({
-    quota_bytes: await client.statePool(c.pool).setQuota(Number(c.quota_bytes), options),
+    quota_bytes: await client.statePool(c.pool).setQuota(c.quota_bytes, options),
   }),
   state_delete: async (c, options) => ({ deleted: await client.statePool(c.pool).delete(options) }),
   state_get: async (c, options) => stateOf(await client.statePool(c.pool).get(c.path, options)),

@@ -129,8 +129,7 @@ export class Run {
         instance.active = true;
         const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
         size += sizeOf(result);
-        // The passivation hook must not see the state of a turn that the node has given up.
-        if (!this.abandoned && (result.stateJson || result.deletesState)) this.stateJson = result.stateJson ?? "";
+        this.keepState(result);
         turns.push(result);
         if (result.passivate) break;
       } catch (error) {
@@ -144,6 +143,11 @@ export class Run {
     cancelTimer?.();
     if (type.durable && type.onPassivate) instance.stateJson = this.stateJson;
     return { id, turns };
+  }
+
+  private keepState({ stateJson = "", deletesState }: TurnResult): void {
+    // The passivation hook must not see the state of a turn that the node has given up.
+    if (!this.abandoned && (stateJson || deletesState)) this.stateJson = stateJson;
   }
 
   private failureOf({ method }: Invocation_Turn, error: unknown): TurnResult {

@@ -165,7 +165,7 @@ test("a failed ask is no unhandled rejection, and is logged unless it is awaited
   await until(() => logged.length >= 2);
   assert.deepEqual(turns(), [{}]);
   assert.deepEqual(
-    logged.map((line) => /m of a:1 has not awaited an ask that failed [^]*?(Infinity|DEADLINE_EXCEEDED)/.exec(line)?.[1]),
+    logged.map((line) => /m of a:1 has not awaited an ask [^]*?(Infinity|DEADLINE_EXCEEDED)/.exec(line)?.[1]),
     ["Infinity", "DEADLINE_EXCEEDED"],
   );
 });

@@ -317,13 +317,19 @@ scenario("messages wait for a worker, and a new version migrates the state", asy
   await assert.rejects(ask("d:1", "get"), { reason: "SUSPENDED" });
 });
 
-scenario("without a worker, a client can tell only what the last one accepted", async ({ kit, ask, d }) => {
+scenario("without a worker, a client can tell only what the last one accepted", async ({ kit, ask, d, until }) => {
   await kit.deploy([]);
+  // A node withdraws the types just after the drain.
+  const failureOfTell = () =>
+    kit.client
+      .actor("v:1")
+      .tell("add", 1)
+      .catch((error: unknown) => (error as TroupeError).code);
+  await until(async () => (await failureOfTell()) === "NOT_FOUND");
   for (const method of ["missing", "hidden"]) {
     await assert.rejects(kit.client.actor("d:1").tell(method), { code: "UNIMPLEMENTED", reason: "UNKNOWN_MESSAGE" });
   }
   await kit.client.actor("d:1").tell("add", 1);
-  await assert.rejects(kit.client.actor("v:1").tell("add", 1), { code: "NOT_FOUND", reason: "UNKNOWN_ACTOR" });
   await assert.rejects(ask("v:1", "get"), { code: "NOT_FOUND", reason: "UNKNOWN_ACTOR" });
   await kit.deploy([d]);
   assert.deepEqual(await kit.state("d:1"), { n: 1 });
@@ -336,6 +342,15 @@ scenario("an actor's tell waits for a worker that has its method", async ({ kit,
   const added = (context: DurableContext<State>) => ++context.state.n;
   await kit.deploy([durableActor({ name: d.name, state: definition.state, methods: { added } })]);
   assert.deepEqual(await kit.state("d:1"), { n: 1 });
+});
+
+scenario("an idempotency key keeps the error of an oversize turn", async ({ kit, ask, seen }) => {
+  const large = () => seen.push("run") && "x".repeat(1 << 20);
+  await kit.deploy([durableActor({ name: "d", state: () => 0, methods: { large } })]);
+  for (let i = 0; i < 2; i++) {
+    await assert.rejects(ask("d:1", "large", null, { idempotencyKey: "k" }), { reason: "TOO_LARGE" });
+  }
+  assert.deepEqual(seen, ["run"]);
 });
 
 scenario("a message that no worker can handle is reported once", async ({ kit, ask }) => {

@@ -43,10 +43,13 @@ type failure struct {
 	text     string
 	reason   actorv1.CallError_Reason
 	delivery actorv1.CallError_Delivery
+	// It depends on what the actor has stored, so an idempotency key does not keep it.
+	situational bool
 }
 
 func refusal(reason actorv1.CallError_Reason, format string, args ...any) *failure {
-	return &failure{codeOfReason[reason], bounded(fmt.Sprintf(format, args...)), reason, actorv1.CallError_NOT_DELIVERED}
+	text := bounded(fmt.Sprintf(format, args...))
+	return &failure{code: codeOfReason[reason], text: text, reason: reason, delivery: actorv1.CallError_NOT_DELIVERED}
 }
 
 func handlerFailure(code codes.Code, text string) *failure {
@@ -55,7 +58,7 @@ func handlerFailure(code codes.Code, text string) *failure {
 	}
 	text = strings.TrimSuffix(text, deliveryText[actorv1.CallError_DELIVERED])
 	text = strings.TrimSuffix(text, deliveryText[actorv1.CallError_NOT_DELIVERED])
-	return &failure{code, bounded(text), application, actorv1.CallError_DELIVERED}
+	return &failure{code: code, text: bounded(text), reason: application, delivery: actorv1.CallError_DELIVERED}
 }
 
 func bounded(text string) string {

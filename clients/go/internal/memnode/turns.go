@@ -121,8 +121,8 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 	}
 	reminders, f := n.checkEffects(t, outcome)
 	if f != nil {
-		if !a.durable {
-			f.delivery = actorv1.CallError_DELIVERED // Only a durable turn can be undone.
+		if !a.durable || f.reason == tooLarge {
+			f.delivery = actorv1.CallError_DELIVERED
 		}
 		n.fail(t, f, 0)
 		return
@@ -244,7 +244,8 @@ func (n *Node) finishFront(a *actor, r result) {
 // finishCall also stores the result under the call's idempotency key, unless another attempt may do better.
 func (n *Node) finishCall(t *turn, r result) {
 	f := r.failure
-	if !t.method.ReadOnly && (f == nil || (f.delivery != actorv1.CallError_NOT_DELIVERED && !f.transient())) {
+	final := f == nil || (f.delivery != actorv1.CallError_NOT_DELIVERED && !f.transient() && !f.situational)
+	if final && !t.method.ReadOnly {
 		t.actor.storeReceipt(t.message, r, n.now)
 	}
 	n.answer(t.actor, t.message, r)

@@ -11,7 +11,7 @@ namespace {
 
 constexpr char kV2Mount[] = "30 23 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate";
 
-class CgroupTest : public testing::Test {
+class CgroupTest : public ::testing::Test {
  protected:
   ~CgroupTest() override { std::filesystem::remove_all(root_); }
 
@@ -24,7 +24,8 @@ class CgroupTest : public testing::Test {
     Write("/proc/self/mountinfo", "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n" + mounts);
   }
 
-  const std::string root_ = testing::TempDir() + "/" + testing::UnitTest::GetInstance()->current_test_info()->name();
+  const std::string root_ =
+      ::testing::TempDir() + "/" + ::testing::UnitTest::GetInstance()->current_test_info()->name();
 };
 
 TEST_F(CgroupTest, WithoutCgroupsThereIsNoLimit) {

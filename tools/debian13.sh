@@ -16,7 +16,7 @@ long_debian13() {
 
 # Calls the function $1 for each part, with the arguments of gate_step.
 debian13_each_part() {
-  "$1" demo 15 1 debian13_run demo tests/readme_test.py README.md
+  "$1" demo 15 1 debian13_run demo sh -c './run demo --yes && tests/readme_test.py README.md'
   "$1" data 3 2 debian13_data
   "$1" test 45 1 debian13_run test ./run test --yes
   "$1" package 3 1 debian13_run package tests/built_packages_test.sh --quick
@@ -71,8 +71,8 @@ debian13_run() {
 # Checks that each build reads what the other wrote. The root's programs run here, with the root's libraries.
 debian13_data() {
   local failed_before=$failed programs=$PWD/.troupe/debian13 libraries program
-  # bazel-bin is an absolute link, which resolves only inside the root.
-  debian13_run data sh -c './run build --yes && cp -f bazel-bin/apps/troupe bazel-bin/apps/troupe-node .troupe/'
+  # The demo builds only the two programs. bazel-bin is an absolute link, which resolves only inside the root.
+  debian13_run data sh -c './run demo --yes && cp -f bazel-bin/apps/troupe bazel-bin/apps/troupe-node .troupe/'
   ((failed == failed_before)) || return 0
   libraries=$debian13_root/usr/lib/$(gcc -dumpmachine)
   mkdir -p "$programs"

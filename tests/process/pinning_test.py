@@ -39,7 +39,7 @@ class PinningTest(node.NodeTest):
     def test_by_default_no_thread_is_pinned(self) -> None:
         self.assert_pinned(self.start_node(), [])
 
-    def test_only_the_workers_are_pinned_also_after_writes_and_snapshot_transfers(self) -> None:
+    def test_only_the_workers_are_pinned_in_a_cluster_that_has_grown(self) -> None:
         flags = (f"--pin-threads={FIRST},{LAST}", "--threads=2", "--shards=2")
         n1 = self.start_node(*flags)
         for i in range(20):

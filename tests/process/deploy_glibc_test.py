@@ -14,7 +14,8 @@ from sandbox import CHECKOUT, DIST, run
 NOBODY = 65534
 ADDRESSES = {"db1": "db1:7101", "db2": "db2:7102", "db3": "db3:7103"}
 CERTIFICATE = ["--tls-cert=tls/admin.crt", "--tls-key=tls/admin.key"]
-HOSTS = "127.0.0.1 localhost db1 db2 db3 db4 other\n"
+# Without an IPv6 address in the file, gRPC would ask a name server for one, and give up only after 3 s.
+HOSTS = "".join(f"{address} localhost db1 db2 db3 db4 other\n" for address in ("127.0.0.1", "::1"))
 
 # The programs throw only from users' actors. This throws inside the tarball's libstdc++, and uses its arc4random.
 PROBE = """

@@ -338,6 +338,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   if (turn.outcome().failure().error().reason() == CallError::TOO_LARGE) {
     turn.mutable_outcome()->mutable_failure()->mutable_error()->set_delivery(CallError::DELIVERED);
   }
+  bool undone = false;
   if (durable_ && !turn.read_only()) {
     // Its caller has been told that it had no effect.
     if (ask->failed_in_cycle) return false;
@@ -345,6 +346,9 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
     absl::Status allowed = CheckOutbox(turn, /*responds=*/false);
     allowed.Update(CheckReminders(record_, inbox_, turn));
+    // Like any other error that counts as delivered, this one needs a receipt.
+    undone = ErrorOfCall(allowed).reason() == CallError::TOO_LARGE;
+    if (undone) turn = FailedTurn(std::exchange(allowed, absl::OkStatus()));
     if (allowed.ok()) allowed = record_.AdmitChange(AddsData(ask->call.call(), turn, /*queued=*/false));
     if (!allowed.ok()) {
       calls_.Finish(ask, std::move(allowed));
@@ -355,7 +359,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   }
   if (!durable_) std::ranges::move(*turn.mutable_tells(), std::back_inserter(tells_));
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));
-  return true;
+  return !undone;
 }
 
 bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now) {

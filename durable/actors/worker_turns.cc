@@ -258,9 +258,10 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     return result;
   }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {
-    return CallFailure(
+    *result.mutable_outcome() = OutcomeOf(CallFailure(
         CallError::TOO_LARGE, CallError::DELIVERED,
-        absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes));
+        absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes)));
+    return result;
   }
   if (batch.turns(index).request()) {
     if (absl::Status valid = CheckJson("the reply", turn.reply_json()); !valid.ok()) return valid;

@@ -231,6 +231,21 @@ TEST_F(TurnTest, ATurnBeyondALimitCommitsNothing) {
   }
 }
 
+TEST_F(TurnTest, ARetryOfATurnWithTooManyRemindersFailsEvenIfTheyWouldFitNow) {
+  const auto reminders = [](const char* prefix, size_t count, int after_ms) {
+    std::string act;
+    for (size_t i = 0; i < count; ++i) act += StrCat("reminders { name: '", prefix, i, "' after_ms: ", after_ms, " } ");
+    return act;
+  };
+  EXPECT_EQ(Act("probe:a", "append: 'a' " + reminders("old", 1, 10'000)), "a");
+  const actor::v1::Call call = WithId(ActCall("probe:a", "append: 'b' " + reminders("new", kMaxReminders, 60'000)), 1);
+  EXPECT_EQ(Ask(call), "TOO_LARGE DELIVERED");
+  EXPECT_EQ(Read("probe:a"), "a");
+  cluster_.RunFor(Seconds(15));
+  ASSERT_EQ(Head("probe:a").reminders_size(), 0);
+  EXPECT_EQ(Ask(call), "TOO_LARGE DELIVERED");
+}
+
 TEST_F(TurnTest, TheLargestTurnCommits) {
   const std::string act =
       StrCat("append: 'a' state_padding: ", kMaxStateBytes - 100, " reply_padding: ", kMaxTurnBytes - 20'000, " ",

@@ -161,10 +161,24 @@ class Scenarios:
         self.assertEqual(self.kit.state("box:a"), {"n": 1})
 
     def test_an_idempotency_key_keeps_the_error_of_an_oversize_turn(self):
-        large = self.turn(lambda ctx: self.events.append("run") or "x" * (1 << 20))
-        for _ in range(2):
-            self.assert_fails("OUT_OF_RANGE", "TOO_LARGE", self.kit.ask, "box:a", "do", large, idempotency_key="k")
-        self.assertEqual(self.events, ["run"])
+        reply = self.turn(lambda ctx: self.events.append("reply") or "x" * (1 << 20))
+        reminder = self.turn(lambda ctx: self.events.append("reminder") or ctx.remind("r", "add", "x" * 40000, after=9))
+        for key, large in 2 * [("k1", reply), ("k2", reminder)]:
+            self.assert_fails("OUT_OF_RANGE", "TOO_LARGE", self.kit.ask, "box:a", "do", large, idempotency_key=key)
+        self.assertEqual(self.events, ["reply", "reminder"])
+
+    def test_an_idempotency_key_does_not_keep_the_error_of_an_oversize_read(self):
+        sizes, worker = [1 << 20, 1], troupe.Worker()
+
+        @worker.actor("page", state={})
+        class Page:
+            @troupe.read_only
+            def get(self, ctx):
+                return "x" * sizes.pop(0)
+
+        self.kit.host(worker)
+        self.assert_fails("OUT_OF_RANGE", "TOO_LARGE", self.kit.ask, "page:a", "get", idempotency_key="k")
+        self.assertEqual(self.kit.ask("page:a", "get", idempotency_key="k"), "x")
 
     def test_an_effect_after_the_method_has_returned_is_logged(self):
         contexts = []

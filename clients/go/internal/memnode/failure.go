@@ -43,8 +43,6 @@ type failure struct {
 	text     string
 	reason   actorv1.CallError_Reason
 	delivery actorv1.CallError_Delivery
-	// It depends on what the actor has stored, so an idempotency key does not keep it.
-	situational bool
 }
 
 func refusal(reason actorv1.CallError_Reason, format string, args ...any) *failure {

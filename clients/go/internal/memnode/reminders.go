@@ -47,10 +47,8 @@ func (n *Node) remindersAfter(t *turn, changes []*actorv1.InvocationResult_Remin
 		bytes += proto.Size(r.InvocationResult_Reminder)
 	}
 	if len(reminders) > maxReminders || bytes > maxReminderBytes {
-		f := refusal(tooLarge, "%s would have %d reminders with %d bytes, and the limits are %d and %d",
+		return nil, refusal(tooLarge, "%s would have %d reminders with %d bytes, and the limits are %d and %d",
 			t.actor.name, len(reminders), bytes, maxReminders, maxReminderBytes)
-		f.situational = true
-		return nil, f
 	}
 	return reminders, nil
 }

@@ -244,7 +244,7 @@ func (n *Node) finishFront(a *actor, r result) {
 // finishCall also stores the result under the call's idempotency key, unless another attempt may do better.
 func (n *Node) finishCall(t *turn, r result) {
 	f := r.failure
-	final := f == nil || (f.delivery != actorv1.CallError_NOT_DELIVERED && !f.transient() && !f.situational)
+	final := f == nil || (f.delivery != actorv1.CallError_NOT_DELIVERED && !f.transient())
 	if final && !t.method.ReadOnly {
 		t.actor.storeReceipt(t.message, r, n.now)
 	}

@@ -241,7 +241,7 @@ class _LocalRuntime:
             result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
             failure = result.error
             final = not failure or (failure.reason in ("APPLICATION", "TOO_LARGE") and not _rules.is_transient(failure))
-            if final and not reads and not result.committing:
+            if final and not reads:
                 self._store_receipt(actor, call, "ask", result)
             return result
 
@@ -305,7 +305,7 @@ class _LocalRuntime:
         return not message.request and not actor.give_up(message, result.error, self._now)
 
     async def _run(self, actor: StoredActor, turn: pb.Invocation.Turn, reply_is_stored: bool) -> Result:
-        effects, committing = pb.InvocationResult.Turn(), False
+        effects = pb.InvocationResult.Turn()
         try:
             self._method(actor, turn)
             declared, link = self._declared[type_of(actor.name)], self._hosted[type_of(actor.name)]
@@ -315,10 +315,9 @@ class _LocalRuntime:
             _rules.check_turn(declared, effects, self._durable)
             _rules.check_turn_size(effects, reply_is_stored)
             if actor.durable and reply_is_stored:
-                committing = True
                 actor.commit(effects, max(declared.schema_version, 1), self._now)
         except TroupeError as error:
-            return Result(error=error, sends=effects.sends, committing=committing)
+            return Result(error=error, sends=effects.sends)
         self._deliver(actor, effects)
         if effects.passivate:
             self._passivate(actor)

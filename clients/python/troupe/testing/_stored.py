@@ -29,8 +29,6 @@ class Result:
     retry_after: int = 0
     # What a turn that was undone would have sent.
     sends: Sequence[pb.InvocationResult.Send] = ()
-    # Its error depends on what the actor has stored, so an idempotency key does not keep it.
-    committing: bool = False
 
 
 @dataclasses.dataclass

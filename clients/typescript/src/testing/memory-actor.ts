@@ -29,13 +29,7 @@ export interface Ask extends Message {
 
 /** A reply as JSON, or an error. */
 export type Answer = string | CallFailure;
-type Attempt = {
-  answer: Answer;
-  retryAfterMs?: number;
-  turn?: InvocationResult_Turn;
-  /** Its failure depends on what the actor has stored, so an idempotency key does not keep it. */
-  committing?: boolean;
-};
+type Attempt = { answer: Answer; retryAfterMs?: number; turn?: InvocationResult_Turn };
 
 const DEFAULT_IDLE_MS = 120_000;
 const DEFAULT_TURN_MS = 30_000;
@@ -119,8 +113,8 @@ export class MemoryActor {
     }
     const attempt = await this.attempt(worker, ask);
     if (!attempt) return;
-    const { answer, turn, committing } = attempt;
-    const decided = typeof answer === "string" || (answer.delivery === "DELIVERED" && answer.final && !committing);
+    const { answer, turn } = attempt;
+    const decided = typeof answer === "string" || (answer.delivery === "DELIVERED" && answer.final);
     const readOnly = this.type.methods.some(({ name, readOnly }) => name === ask.method && readOnly);
     if (decided && !readOnly) this.storeReceipt(ask.idempotencyKey, call, answer);
     ask.answer(answer);
@@ -151,7 +145,6 @@ export class MemoryActor {
     const { name, type, node } = this;
     const { method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent } = message;
     let retryAfterMs;
-    let committing = false;
     try {
       const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
       if (readOnly && type.durable && !declared.readOnly) throw this.nestedChange(callers?.at(-1));
@@ -180,14 +173,13 @@ export class MemoryActor {
       node.sendLog.add(name, turn);
       const stored = !declared.readOnly || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
-      committing = true;
       if (type.durable && stored) this.commit(turn, Number(timeMs));
       if (turn.passivate) this.passivate();
       return { answer: turn.replyJson || "null", turn };
     } catch (error) {
       if (!(error instanceof CallFailure)) throw error;
       const answer = error.why === "TOO_LARGE" ? new CallFailure(error.why, error.text, "DELIVERED") : error;
-      return { answer, retryAfterMs, committing };
+      return { answer, retryAfterMs };
     }
   }
 

@@ -65,7 +65,7 @@ debian13_run() {
     echo "  the whole log is $log; run it again: ./run long debian13 --only=$1"
     echo "  for a shell there: tools/in_root.sh $debian13_root $debian13_clone bash"
   fi
-  finish "$(verdict "$status")" "${*:2}"
+  finish "$(verdict "$status")" "on Debian 13; the log is $log"
 }
 
 # Checks that each build reads what the other wrote. The root's programs run here, with the root's libraries.

@@ -50,7 +50,7 @@ class CpuPlanner {
     }
     if (const std::vector<int> forbidden = CpusWithout(*cpus, allowed_); !forbidden.empty()) {
       return absl::FailedPreconditionError(absl::StrCat(
-          CpusAre(forbidden), " not allowed: the machine, the CPU affinity and the cpuset leave this process ",
+          CpusAre(forbidden), " not allowed: the machine, the CPU affinity and the cpuset allow only the list ",
           FormatCpuList(allowed_), "; choose among those"));
     }
     if (const std::vector<int> taken = CpusWithout(*cpus, free_); !taken.empty()) {

@@ -100,8 +100,8 @@ TEST(ThreadPlacementTest, ListsThatCannotBeUsedAreRefusedWithTheCause) {
   const auto error = [](const ThreadExecutorOptions& options) { return Place(options, "0-3").status().ToString(); };
   EXPECT_EQ(error({.cpus = "3-1"}), R"(INVALID_ARGUMENT: "3-1" ends before it begins; list CPUs as in 0-3,8)");
   EXPECT_EQ(error({.cpus = "2-5"}),
-            "FAILED_PRECONDITION: CPUs 4-5 are not allowed: the machine, the CPU affinity and the cpuset leave this "
-            "process 0-3; choose among those");
+            "FAILED_PRECONDITION: CPUs 4-5 are not allowed: the machine, the CPU affinity and the cpuset allow only "
+            "the list 0-3; choose among those");
   EXPECT_THAT(error({.dispatchers = {{.name = "a", .cpus = "9"}}}), HasSubstr("dispatcher a: CPU 9 is not allowed"));
   EXPECT_THAT(error({.dispatchers = {{.name = "a", .cpus = "1"}, {.name = "b", .cpus = "1-2"}}}),
               HasSubstr("dispatcher b: CPU 1 is taken by a dispatcher"));

@@ -21,8 +21,7 @@ constexpr std::string_view kHelp =
 --log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
 --stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
 --disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
---threads=N --memory=SIZE   processors and memory to use, e.g. 4 and 2GiB (default: all available)
---pin-threads=CPUS     pin workers to CPUs such as 0-3,8; with no value, to all (default off)
+--threads=N --memory=SIZE --pin-threads=CPUS   e.g. 4, 2GiB and 0-3,8 (default: use all, unpinned)
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit; --version prints the version
 --help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect

@@ -65,7 +65,7 @@ std::vector<Command> ActorCommands() {
                   "actor forget TYPE                remove a type that has no host and no actors from the list\n"
                   "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist.\n"
                   "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
-       .examples = "actor describe counter:a\nactor replay counter:a 3 --discard"},
+       .examples = "actor replay counter:a 3 --discard"},
   };
 }
 

@@ -9,6 +9,7 @@ import math
 import os
 import pathlib
 import random
+import signal
 import sys
 import tempfile
 import threading
@@ -19,6 +20,7 @@ from unittest import mock
 
 import grpc
 import troupe
+from troupe import _loop
 from troupe._connection import Connection
 from troupe._proto import (
     actor_pb2,
@@ -288,6 +290,23 @@ class StatePoolQuotaTest(ScriptedNode):
         self.serve("GetLimits", kv_pb2.GetLimitsRequest, answer)
         with self.assertRaisesRegex(troupe.FailedPreconditionError, "troupe upgrade finalize"):
             await self.client.state_pool("p").create(quota_bytes=1 << 20)
+
+
+class BlockingCallTest(unittest.TestCase):
+    def test_a_timeout_error_from_a_signal_handler_ends_the_call(self):
+        def give_up(*_):
+            raise TimeoutError("alarm")
+
+        async def interrupt_the_caller():
+            caller = threading.main_thread().ident
+            while sys._current_frames()[caller].f_code.co_name != "wait":
+                await asyncio.sleep(0.001)
+            signal.pthread_kill(caller, signal.SIGUSR1)
+            await asyncio.sleep(30)
+
+        self.addCleanup(signal.signal, signal.SIGUSR1, signal.signal(signal.SIGUSR1, give_up))
+        with self.assertRaisesRegex(TimeoutError, "alarm"):
+            _loop.run(interrupt_the_caller())
 
 
 class SettingsTest(unittest.TestCase):

@@ -133,11 +133,8 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
 
 
 def _ends_within(future: concurrent.futures.Future[Any], timeout: float | None) -> bool:
-    try:
-        future.exception(timeout)
-    except TimeoutError:
-        return False
-    return True
+    # Waiting in Future.exception would confuse its TimeoutError with one from a signal handler.
+    return bool(concurrent.futures.wait([future], timeout).done)
 
 
 async def _discard(result: Any) -> None:

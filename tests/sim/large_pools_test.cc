@@ -137,7 +137,8 @@ TEST_F(LargePoolTest, ThePurgeOfADeletedPoolOutlastsItsOwnerAndSparesANewPool) {
 
 TEST_F(LargePoolTest, APoolWithTooMuchToPurgeRefusesOnlyChangesThatAddToIt) {
   CreatePool();
-  Update(Set("'text'", std::string(3000, 't')));
+  // A smaller value would be freed at once.
+  Update(Set("'text'", std::string(5000, 't')));
   // What the removal of a text of more than 128 MiB would leave, without the reminder that purges it.
   durable::pb::ActorHead head = cluster_.HeadOf(kPoolActor)->head;
   internal::v1::StoredPool pool;
@@ -151,7 +152,7 @@ TEST_F(LargePoolTest, APoolWithTooMuchToPurgeRefusesOnlyChangesThatAddToIt) {
   WriteRow(durable::ActorKeys(kPoolActor).Head(), head.SerializeAsString());
 
   EXPECT_EQ(Update("operations {path: 'text' remove: true}"), "RESOURCE_EXHAUSTED");
-  EXPECT_EQ(Json("path: 'text'").size(), 3002U);
+  EXPECT_EQ(Json("path: 'text'").size(), 5002U);
   EXPECT_THAT(Update(Set("'flag'", true)), StartsWith("version"));
   EXPECT_EQ(Call(&StatePools::DeleteStatePool, "pool: 'p'"), "deleted: true");
   EXPECT_EQ(CreatePool(), "RESOURCE_EXHAUSTED");

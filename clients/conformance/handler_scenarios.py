@@ -197,8 +197,15 @@ class NestedAskTest(HostingScenario):
             self.assertEqual(innermost["reason"], "CALL_CYCLE")
 
     def test_one_ask_fails_when_independent_turns_ask_each_other(self) -> None:
-        self.host(self.peer)
-        first, second = (self.send_run(pair[0], ms=1500, **self.chain(*pair)) for pair in ("ab", "ba"))
+        # There is a cycle only if both turns start before either asks. A failover can delay one of them.
+        for _ in range(5):
+            self.name += "x"
+            worker = self.host(self.peer)
+            first, second = (self.send_run(pair[0], ms=1500, **self.chain(*pair)) for pair in ("ab", "ba"))
+            if [worker.event()["step"] for _ in "ab"] == ["started", "started"]:
+                break
+        else:
+            self.fail("the two turns never ran at the same time")
         self.assertIn("call cycle", self.assert_fails(second, "FAILED_PRECONDITION")["message"])
         first.result()
         self.assertEqual([self.ask(actor_id, "get") for actor_id in "ab"], [1, 1])

@@ -3,12 +3,14 @@
 import os
 import random
 import subprocess
+import time
 
 import claims
 import node
 from coordination_client import DirectClient, increment
 from formats_test import add
 
+from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2
 
 ARM64 = os.path.join(os.environ["PROGRAMS_UNDER_TEST"], "troupe-node")
@@ -26,6 +28,14 @@ class Arm64Test(node.NodeTest):
 
     def start(self, member, program, *flags):
         return member.start(*flags, program=program, listen=member.address or node.lasting_address())
+
+    def await_copies(self, asked):
+        """Under emulation, snapshots can take minutes, and asking for the status without a pause would delay them."""
+        def replicated():
+            time.sleep(0.5)
+            return asked.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).nodes_may_fail == 1
+
+        node.wait_until("one node may fail", replicated, deadline=10 * node.DEADLINE)
 
     def write(self, member):
         """Writes a third of the keys, commits a transaction across shards, and calls a durable actor."""

@@ -14,6 +14,7 @@ from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2
 
 ARM64 = os.path.join(os.environ["PROGRAMS_UNDER_TEST"], "troupe-node")
+ARM64_CLI = os.path.join(os.environ["PROGRAMS_UNDER_TEST"], "troupe")
 AMD64 = os.path.join(node.RUNFILES, "apps/troupe-node")
 # Bytes from 0x80 on are negative as a char on amd64, and positive on arm64.
 KEYS = [b"key/" + bytes([byte]) * (1 + byte % 40) for byte in range(1, 256, 3)]
@@ -57,7 +58,7 @@ class Arm64Test(node.NodeTest):
         self.assertEqual(add(member, "Grüße", 0), self.rounds)
 
     def assert_replicas_agree(self, member):
-        done = subprocess.run([node.CLI, "--endpoint=" + member.address, "--timeout=60s", "verify", "--full"],
+        done = subprocess.run([ARM64_CLI, "--endpoint=" + member.address, "--timeout=60s", "verify", "--full"],
                               capture_output=True, text=True, env=node.clean_environment(), timeout=4 * node.DEADLINE,
                               check=False)
         self.assertEqual(done.returncode, 0, done)

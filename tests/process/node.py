@@ -24,10 +24,9 @@ import unittest
 import ports
 
 RUNFILES = os.getcwd()
-# ./run long arm64 substitutes scripts that start an emulator.
-PROGRAMS = os.environ.get("PROGRAMS_UNDER_TEST", os.path.join(RUNFILES, "apps"))
-NODE = os.path.join(PROGRAMS, "troupe-node")
-CLI = os.path.join(PROGRAMS, "troupe")
+# ./run long arm64 substitutes an emulated node. The CLI stays: `troupe lock` executes itself, which fails under QEMU.
+NODE = os.path.join(os.environ.get("PROGRAMS_UNDER_TEST", os.path.join(RUNFILES, "apps")), "troupe-node")
+CLI = os.path.join(RUNFILES, "apps/troupe")
 HOLD_SYNCS = os.path.join(RUNFILES, "tests/process/libhold_syncs.so")
 sys.path.insert(0, os.path.join(RUNFILES, "tests/process/stubs"))
 

@@ -132,6 +132,7 @@ expect 'a violation fails' test "$status/$(tail -n 1 out | cut -d, -f1,2)" = '1/
 expect 'a violation is told with the command that repeats it' says out '  ./run check-raft --seed=4711'
 
 if [[ $HOSTTYPE == x86_64 ]]; then
+  # shellcheck disable=SC2016  # the stand-in expands these
   stand_in tools/arm64/sysroot.sh <<<'echo "${*:2}" >sysroot.calls; echo /sysroot; exit "${SYSROOT_EXIT:-0}"'
   rm bazel.calls
   SYSROOT_EXIT=1 call ./run long arm64 </dev/null

@@ -470,7 +470,7 @@ TEST_F(ActorOperationsTest, EachSkipTakesOneMessageAndKeepsTheOrderWhileNodesFai
     const std::string before = Stored(actor);
     const auto send = [&](const std::string& act) { return StrCat("sends { actor: '", actor, "' act {", act, "} }"); };
     const std::string typo = send("append: 'lost' sends { actor: 'prob:b' }");
-    Act("probe:sender", typo + send("append: 'a'") + typo + send("append: 'b'"));
+    Act("probe:sender", StrCat(typo, send("append: 'a'"), typo, send("append: 'b'")));
     ASSERT_TRUE(cluster_.Eventually([&] { return InboxOf(actor).blocked(); }));
     const auto skipped = BeginInspect(&ActorInspector::ReplayDeadLetters, SkipOf(actor, InboxOf(actor).first_number()),
                                       *cluster_.node("n1"));

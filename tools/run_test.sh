@@ -10,7 +10,7 @@ trap 'rm -rf "$house"' EXIT
 mkdir -p "$house"/{actor,apps,bench,clients/cpp,cluster,durable,include,kvstore,proto,server,support,tests}
 mkdir -p "$house"/{bin,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{arguments,bench,build,build_cache,count,debian13,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
+cp "$tools"/{arguments,arm64,bench,build,build_cache,count,debian13,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
 cp -r "$tools"/{arm64,h2spec} "$house/tools/"
 cp -r "$tools/../tests/porcupine" "$house/tests/"
 cp "$tools/../run" "$house/run"

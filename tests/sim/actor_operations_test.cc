@@ -1,4 +1,4 @@
-// The catalog of durable types, their counts and warnings, dead letters across a type, and the deletion of actors.
+// The catalog of durable types, their counts and warnings, dead letters, blocked inboxes, and the deletion of actors.
 #include <algorithm>
 #include <cstdint>
 #include <set>

@@ -35,8 +35,6 @@ RC
 
 long_arm64() {
   local left_out=-gate,-bench,-mutants,-manual
-  # This case allows a millisecond of real time, which is too little for an emulator.
-  local too_quick=ParkingTest.AWorkerSearchesForAMomentOnlyAfterItsLastWork
   [[ $HOSTTYPE == x86_64 ]] || fail './run long arm64 cross-compiles on amd64; to test this machine, use ./run test' 2
   steps=5
   packages "${for_build[@]}" "${for_test[@]}" "${for_arm64[@]}"
@@ -45,5 +43,5 @@ long_arm64() {
   # These tests are built for amd64, because they also start an amd64 node.
   bazel_tests cluster arm64-programs "${arm64_process_tests[@]}"
   bazel_tests units arm64 --build_tests_only --test_lang_filters=cc,_gtest "--test_tag_filters=$left_out" \
-    "--test_filter=-$too_quick" "${arm64_unit_tests[@]}"
+    "${arm64_unit_tests[@]}"
 }

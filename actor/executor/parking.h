@@ -84,8 +84,6 @@ struct ParkingTimes {
   static constexpr std::chrono::milliseconds kLongSleep{5};
   static constexpr std::chrono::microseconds kJump{20};
   static constexpr std::chrono::milliseconds kWatchPeriod{1};
-  static constexpr std::chrono::milliseconds kShortestCrowd{1};
-  static constexpr std::chrono::milliseconds kLongestCrowd{32};
 };
 
 template <typename Platform, typename Rules = ParkingRules>

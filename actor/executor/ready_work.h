@@ -6,12 +6,8 @@
 // Whatever other threads schedule goes to one common queue. parking.h says how workers without work sleep, and which of
 // them look after the queues meanwhile.
 //
-// With short turns nothing waits that long, even if two groups of actors that never talk to each other share a worker
-// while another is idle. So a worker that has had a choice of actors for kShortestCrowd without a break marks its queue
-// as crowded, and an idle worker steals from it once. If the actors do belong together, they soon meet again. Thefts
-// that follow each other therefore need twice as long a crowd each time, up to kLongestCrowd.
-//
-// A thief tries the workers of its own NUMA node before the others.
+// An idle worker also steals from a queue that stays crowded (crowd.h). A thief tries the workers of its own NUMA node
+// before the others.
 //
 // Actors that have come apart may lose more by messages between cores than they gain by a second one. So a worker whose
 // actors send a message to those of another one more often than every kCrossing offers them to that worker, and waits
@@ -43,6 +39,7 @@
 
 #include "actor/base/cache_line.h"
 #include "actor/base/mutex.h"
+#include "actor/executor/crowd.h"
 #include "actor/executor/executor.h"
 #include "actor/executor/parking.h"
 #include "actor/executor/ready_queue.h"
@@ -54,7 +51,8 @@ template <typename Platform, typename Rules = ParkingRules>
 class BasicReadyWork {
  public:
   static constexpr uint32_t kCapacity = 1024;
-  // The data of one worker. Only its own thread touches them, except for the queue, the place and the atomics.
+  // The data of one worker. Only its own thread touches them, except for the queue, the place, the atomics and the
+  // crowd's mark.
   class Worker {
    public:
     // For this_worker.h.
@@ -68,12 +66,7 @@ class BasicReadyWork {
     std::vector<uint32_t> marks_;  // the tails of all queues at the last Mark
     typename Platform::Nanos marked_{0};
     std::vector<uint32_t> victims_;  // the other workers, in the order in which this one steals from them
-    // The turns since the worker last had no choice of actors, and the time at which it first counted kCrowdTurns.
-    uint64_t crowd_turns_ = 0;
-    typename Platform::Nanos crowd_began_{0};
-    typename Platform::Nanos crowd_limit_{ParkingTimes::kShortestCrowd};
-    typename Platform::Nanos crowd_marked_{0};
-    typename Platform::template Atomic<bool> crowded_{false};  // cleared by the thief, or when the crowd ends
+    BasicCrowd<Platform> crowd_;
     // While busy: one in this many turns begins with a look at the clock. The time of the last look.
     uint32_t turns_per_look_ = kFewestTurnsPerLook;
     internal::Crossings crossings_;
@@ -131,8 +124,6 @@ class BasicReadyWork {
   // worker's actor, so that some turns must be left to the worker's own.
   static constexpr uint32_t kFewestTurnsPerLook = 4;
   static constexpr uint32_t kMostTurnsPerLook = 64;
-  // A crowded worker reads the clock once in this many turns.
-  static constexpr uint32_t kCrowdTurns = 256;
 
   // The functions that are not inlined are rarely needed, and would make each turn save registers for them.
 
@@ -159,14 +150,7 @@ class BasicReadyWork {
   bool HasWaited(const Worker& self, size_t victim) const {
     return static_cast<int32_t>(self.marks_[victim] - workers_[victim]->queue_.head()) > 0;
   }
-  static bool IsCrowded(const Worker& victim) {
-    return victim.crowded_.load(std::memory_order_relaxed) && OwnWaits(victim);
-  }
-  // Keeps count of how long the worker has had a choice of actors, and marks its queue as crowded.
-  static void NoteCrowd(Worker& self);
-  static void EndCrowd(Worker& self) {
-    if (std::exchange(self.crowd_turns_, 0) >= kCrowdTurns) self.crowded_.store(false, std::memory_order_relaxed);
-  }
+  static bool IsCrowded(const Worker& victim) { return victim.crowd_.marked() && OwnWaits(victim); }
   // Returns whether something has waited since the last Mark. If not, marks anew.
   bool SomethingWaits(Worker& self);
   // Steals from a queue in which something has waited for long enough since the last Mark. If there is none, and
@@ -275,7 +259,7 @@ Runnable* BasicReadyWork<Platform, Rules>::TakeShare(Worker& self, bool has_sear
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
   using Awake = typename BasicParking<Platform, Rules>::Awake;
-  EndCrowd(self);
+  self.crowd_.End();
   for (bool searches = parking_.BeginSearch();; searches = true) {
     if (searches) {
       Runnable* found = Search(self);
@@ -297,7 +281,7 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Poll(Worker& self) {
   constexpr uint32_t kPollsPerYield = 1024;
-  EndCrowd(self);
+  self.crowd_.End();
   // No worker sleeps, so none has to be woken, and parking_ need not know of this search.
   for (uint32_t polls = 1; !stopped(); ++polls) {
     if (Runnable* found = TakeCommon(self, /*has_searched=*/true)) return found;
@@ -354,25 +338,11 @@ Runnable* BasicReadyWork<Platform, Rules>::StealWhatWaits(Worker& self, Nanos no
     if (now.count() < victim.spared_until_.load(std::memory_order_relaxed)) continue;
     Runnable* const first = StealHalf(self, victim);
     if (first == nullptr) continue;
-    if (crowded) victim.crowded_.store(false, std::memory_order_relaxed);
+    if (crowded) victim.crowd_.Unmark();
     return first;
   }
   Mark(self, now);
   return nullptr;
-}
-
-template <typename Platform, typename Rules>
-void BasicReadyWork<Platform, Rules>::NoteCrowd(Worker& self) {
-  if (self.queue_.size() < 2) return EndCrowd(self);
-  const uint64_t before = std::exchange(self.crowd_turns_, self.crowd_turns_ + self.turns_per_look_);
-  if (before / kCrowdTurns == self.crowd_turns_ / kCrowdTurns) return;
-  const Nanos now = Platform::Now();
-  if (before < kCrowdTurns || self.crowded_.load(std::memory_order_relaxed)) self.crowd_began_ = now;
-  if (now - self.crowd_marked_ > 4 * ParkingTimes::kLongestCrowd) self.crowd_limit_ = ParkingTimes::kShortestCrowd;
-  if (now - self.crowd_began_ < self.crowd_limit_) return;
-  self.crowd_began_ = self.crowd_marked_ = now;
-  self.crowd_limit_ = std::min<Nanos>(2 * self.crowd_limit_, ParkingTimes::kLongestCrowd);
-  self.crowded_.store(true, std::memory_order_relaxed);  // a hint: the queue's lock orders the theft
 }
 
 template <typename Platform, typename Rules>
@@ -398,7 +368,11 @@ Runnable* BasicReadyWork<Platform, Rules>::LookWhileBusy(Worker& self) {
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::LookAround(Worker& self) {
   if (Worker* partner = Partner(self)) GiveWay(self, *partner);
-  NoteCrowd(self);
+  if (self.queue_.size() < 2) {
+    self.crowd_.End();
+  } else {
+    self.crowd_.Continue(self.turns_per_look_);
+  }
   Runnable* const found = Rules::kBusyWorkerLooks && parking_.nobody_observes() ? LookWhileBusy(self) : nullptr;
   self.crossings_.turns_until_look = self.turns_per_look_;
   return found;

@@ -161,7 +161,6 @@ TEST(FairnessTest, WhatWaitsBehindAHandlerThatDoesNotEndMovesAlsoToAWorkerThatNe
 // The kernel's counts for all threads of this process that have one name.
 struct ThreadCounts {
   int threads = 0;
-  int asleep = 0;  // the number that sleep at this moment
   Duration cpu;
   int64_t sleeps = 0;  // times that one of them gave its processor away
 };
@@ -178,7 +177,6 @@ ThreadCounts CountsOf(const std::string& name) {
     int64_t sleeps = 0;
     for (std::ifstream status(task.path() / "status"); status >> word;) {
       if (word == "voluntary_ctxt_switches:" && status >> sleeps) counts.sleeps += sleeps;
-      if (word == "State:" && status >> word && word == "S") ++counts.asleep;
     }
   }
   return counts;
@@ -202,27 +200,6 @@ TEST(ParkingTest, NobodyPollsWhileNothingIsToDo) {
     EXPECT_EQ(after.sleeps, before.sleeps) << name << " was awake";
     EXPECT_EQ(after.cpu, before.cpu) << name;
   }
-}
-
-TEST(ParkingTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {
-#if defined(__SANITIZE_THREAD__)
-  const Duration limit = absl::Milliseconds(10);  // reading /proc takes longer there
-#else
-  const Duration limit = absl::Milliseconds(1);
-#endif
-  ThreadExecutor executor({.workers = 2});
-  ActorSystem system(executor);
-  Address<Neighbour> neighbour = system.Spawn<Neighbour>();
-  Duration shortest = absl::InfiniteDuration();
-  // The shortest of many attempts counts, since on a busy machine other processes may take the processor away.
-  for (const Instant give_up = executor.Now() + absl::Seconds(20); executor.Now() < give_up && shortest > limit;) {
-    ASSERT_TRUE(neighbour.Ask(Hello{}, absl::Minutes(1)).Wait().ok());
-    const Instant answered = executor.Now();
-    while (CountsOf("worker").asleep < 2) {
-    }
-    shortest = std::min(shortest, executor.Now() - answered);
-  }
-  EXPECT_LE(shortest, limit) << "200 microseconds, and the way to sleep and to see it";
 }
 
 // The stress test.

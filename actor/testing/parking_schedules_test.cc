@@ -348,6 +348,29 @@ TEST_P(ParkingSchedulesTest, WhileAWorkerIsFreeEveryActorRunsSoon) {
 
 INSTANTIATE_TEST_SUITE_P(Workers, ParkingSchedulesTest, ::testing::Values(3, 4));
 
+// No other process takes the core, which would end a search early.
+struct IdlePlatform : ModelPlatform {
+  static void Yield() { ScheduleExplorer::Sleep(microseconds(1)); }
+};
+
+TEST(SearchTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {
+  testing::RunSeeds(20, [](uint64_t seed) {
+    static ScheduleExplorer explorer;
+    BasicReadyWork<IdlePlatform> work(2);
+    size_t asleep_at_first = 0, asleep_later = 0;
+    const auto watch = [&] {
+      ScheduleExplorer::Sleep(microseconds(150));
+      asleep_at_first = work.asleep();
+      ScheduleExplorer::Sleep(microseconds(100));
+      asleep_later = work.asleep();
+      work.Stop();
+    };
+    explorer.RunSeed(seed, {[&] { work.Await(work.worker(0)); }, [&] { work.Await(work.worker(1)); }, watch});
+    ASSERT_EQ(asleep_at_first, 1U);
+    ASSERT_EQ(asleep_later, 2U);
+  });
+}
+
 // Two busy workers with three actors each. The actors of the first, or of both, send to those of the other.
 class GivingWayTest : public ::testing::Test {
  protected:

@@ -1,7 +1,5 @@
-// The catalog of durable types, their counts and warnings, dead letters, blocked inboxes, and the deletion of actors.
-#include <algorithm>
+// The catalog of durable types, their counts and warnings, listings, and the refusal of operators' bad requests.
 #include <cstdint>
-#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -10,12 +8,11 @@
 #include "actor/base/random.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/inspect/actor_inspector.h"
-#include "durable/actors/virtual_runtime.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/system_rows.h"
-#include "tests/sim/worker_fixture.h"
+#include "tests/sim/operations_fixture.h"
 
 namespace troupe::sim {
 namespace {
@@ -28,136 +25,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-class ActorOperationsTest : public WorkerFixture {
- protected:
-  ActorOperationsTest() { world_.options.retry.max_attempts = 1; }
-
-  template <typename Request, typename Response>
-  using Method = void (ActorInspector::*)(const Request&, Duration, Done<Response>);
-
-  template <typename Request, typename Response>
-  Pending<Response> BeginInspect(Method<Request, Response> method, const Request& request, TroupeNode& node) {
-    ActorInspector inspector(node.cluster(), node.kv().router(), node.virtual_actors());
-    Pending<Response> pending;
-    (inspector.*method)(request, Seconds(20), ActorCluster::Into(pending));
-    return pending;
-  }
-  template <typename Request, typename Response>
-  absl::StatusOr<Response> Inspect(Method<Request, Response> method, const Request& request) {
-    return cluster_.Await(BeginInspect(method, request, cluster_.AnyNode()));
-  }
-
-  // Without a name if it is not listed.
-  api::VirtualTypeInfo Type(const std::string& name) {
-    const api::ListTypesResponse listed = Inspect(&ActorInspector::ListTypes, api::ListTypesRequest()).value();
-    const auto found = std::ranges::find(listed.types(), name, &api::VirtualTypeInfo::name);
-    return found == listed.types().end() ? api::VirtualTypeInfo() : *found;
-  }
-  // Waits for "BACKLOG DEAD_LETTERS SUSPENDED", and gives the counts that the type has then.
-  std::string AwaitCounts(const std::string& name, const std::string& expected) {
-    std::string counts;
-    cluster_.Eventually([&] {
-      const api::VirtualTypeInfo type = Type(name);
-      counts = StrCat(type.backlog(), " ", type.dead_letters(), " ", type.suspended(), type.incomplete() ? "+" : "");
-      return counts == expected;
-    });
-    return counts;
-  }
-  cluster::v1::GetStatusResponse Status() {
-    Pending<cluster::v1::GetStatusResponse> status;
-    cluster_.AnyNode().cluster_service().GetStatus({}, ActorCluster::kTimeout, ActorCluster::Into(status));
-    return cluster_.Await(status).value();
-  }
-  std::vector<std::string> Warnings() {
-    const cluster::v1::GetStatusResponse status = Status();
-    std::vector<std::string> warnings;
-    for (const cluster::v1::Problem& warning : status.warnings()) warnings.push_back(warning.summary());
-    return warnings;
-  }
-
-  // A sequence number of 0 means no request ID.
-  static api::DeleteActorRequest DeletionOf(const std::string& actor, uint64_t sequence = 0) {
-    api::DeleteActorRequest request;
-    request.set_actor(actor);
-    if (sequence != 0) *request.mutable_request_id() = CallIdOf(/*client=*/9, sequence, /*first_unacked=*/1);
-    return request;
-  }
-  absl::StatusOr<bool> Delete(const std::string& actor, uint64_t sequence = 0) {
-    const auto response = Inspect(&ActorInspector::DeleteActor, DeletionOf(actor, sequence));
-    return response.ok() ? absl::StatusOr<bool>(response->deleted()) : response.status();
-  }
-  absl::StatusOr<bool> Forget(const std::string& type) {
-    api::ForgetTypeRequest request;
-    request.set_type(type);
-    const auto response = Inspect(&ActorInspector::ForgetType, request);
-    return response.ok() ? absl::StatusOr<bool>(response->forgotten()) : response.status();
-  }
-  // Gives the sums of all pages.
-  api::ReplayDeadLettersResponse ReplayProbes(bool discard = false) {
-    api::ReplayDeadLettersRequest request;
-    request.set_type("probe");
-    request.set_all(true);
-    request.set_discard(discard);
-    api::ReplayDeadLettersResponse sum;
-    do {
-      const api::ReplayDeadLettersResponse page = Inspect(&ActorInspector::ReplayDeadLetters, request).value();
-      sum.set_count(sum.count() + page.count());
-      sum.set_skipped(sum.skipped() + page.skipped());
-      request.set_page_token(page.next_page_token());
-    } while (!request.page_token().empty());
-    return sum;
-  }
-  api::QueueInfo InboxOf(const std::string& actor) {
-    api::DescribeActorRequest request;
-    request.set_actor(actor);
-    return Inspect(&ActorInspector::DescribeActor, request).value().inbox();
-  }
-  bool AwaitBlocked(const std::string& type, uint64_t actors) {
-    return cluster_.Eventually([&] { return Type(type).blocked() == actors; }, Seconds(60));
-  }
-  static api::ReplayDeadLettersRequest SkipOf(const std::string& actor, uint64_t number) {
-    api::ReplayDeadLettersRequest request;
-    request.set_actor(actor);
-    request.set_skip(number);
-    return request;
-  }
-  // The number of dead letters that it has made, or the error's code. 0 stands for the first message.
-  std::string Skip(const std::string& actor, uint64_t number = 0) {
-    const auto skipped = Inspect(&ActorInspector::ReplayDeadLetters,
-                                 SkipOf(actor, number == 0 ? InboxOf(actor).first_number() : number));
-    return skipped.ok() ? StrCat(skipped->count()) : absl::StatusCodeToString(skipped.status().code());
-  }
-  std::vector<std::string> List(api::ListVirtualActorsRequest request) {
-    std::vector<std::string> names;
-    do {
-      const api::ListVirtualActorsResponse page = Inspect(&ActorInspector::ListVirtualActors, request).value();
-      EXPECT_EQ(page.summaries_size(), request.sorted() ? page.actors_size() : 0);
-      names.insert(names.end(), page.actors().begin(), page.actors().end());
-      request.set_page_token(page.next_page_token());
-    } while (!request.page_token().empty());
-    return names;
-  }
-
-  // Sends messages from probe:sender, which fail while the world is broken.
-  void SendFragile(const std::string& actor, size_t count) {
-    for (size_t sent = 0; sent < count; sent += kMaxTurnRows) {
-      const std::string send = StrCat("sends { actor: '", actor, "' act { append: 'x' fragile: true } }");
-      ASSERT_EQ(Act("probe:sender", Repeated(send, std::min(count - sent, kMaxTurnRows))), "") << last_error_;
-      ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:sender").outbox().size() == 0; }));
-    }
-  }
-  void KillWorker(FakeWorker& worker) {
-    worker.Kill();
-    cluster_.RunFor(Seconds(2));
-  }
-  // Both grow with any work of the shards.
-  std::pair<uint64_t, uint64_t> RevisionsAndReads() {
-    const auto states = cluster_.Await(cluster_.AnyNode().kv().router().States(ActorCluster::kTimeout)).value();
-    std::pair<uint64_t, uint64_t> sums;
-    for (const auto& state : states) sums = {sums.first + state.value().revision, sums.second + state.value().reads};
-    return sums;
-  }
-};
+class ActorOperationsTest : public OperationsFixture {};
 
 TEST_F(ActorOperationsTest, ATypeWithoutAWorkerOutlivesARestartUntilItIsForgotten) {
   FakeWorker& worker = Connect("n2", StrCat("client: 'w1' ", kTally));
@@ -319,23 +187,6 @@ TEST_F(ActorOperationsTest, ARestoredSuspensionThatHasEndedIsRemoved) {
   EXPECT_EQ(CountRows(key), 0U);
 }
 
-TEST_F(ActorOperationsTest, DeletionEndsASuspensionForAJournalThatTheClassLacks) {
-  Act("probe:a", "append: 'a'");
-  EditRow(durable::ActorKeys("probe:a").Head(), [](std::string& row) {
-    durable::pb::ActorHead head;
-    ASSERT_TRUE(head.ParseFromString(row));
-    head.mutable_journal()->set_last(3);
-    head.mutable_journal()->set_snapshot(3);
-    row = head.SerializeAsString();
-  });
-  ASSERT_EQ(Act("probe:a", "append: 'b'"), "SUSPENDED NOT_DELIVERED");
-  EXPECT_TRUE(Delete("probe:a").value());
-  EXPECT_EQ(Act("probe:a", "append: 'new'"), "new");
-  RestartAll();
-  EXPECT_EQ(Read("probe:a"), "new");
-  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
-}
-
 TEST_F(ActorOperationsTest, AWorkerThatCannotDecodeAStateKeepsItSuspendedThroughAFailover) {
   const std::string actor = FindActor("tally", [&](const std::string& name) { return cluster_.OwnerOf(name) == "n3"; });
   FakeWorker& worker = Connect("n1");
@@ -348,143 +199,6 @@ TEST_F(ActorOperationsTest, AWorkerThatCannotDecodeAStateKeepsItSuspendedThrough
   EXPECT_EQ(AwaitCounts("tally", "0 0 1"), "0 0 1");
   Connect("n2");
   EXPECT_EQ(AwaitCounts("tally", "0 0 0"), "0 0 0");
-}
-
-TEST_F(ActorOperationsTest, DeadLettersOfATypeAreListedAndReplayedOnceEach) {
-  world_.broken = true;
-  SendFragile("probe:many", 1000);
-  for (int i = 0; i < 9; ++i) SendFragile(StrCat("probe:{", i), 2);
-  ASSERT_EQ(AwaitCounts("probe", "0 1018 0"), "0 1018 0");
-  api::ListDeadLettersRequest request;
-  request.set_type("probe");
-  request.set_page_size(77);
-  std::set<std::pair<std::string, uint64_t>> listed;
-  do {
-    const api::ListDeadLettersResponse page = Inspect(&ActorInspector::ListDeadLetters, request).value();
-    ASSERT_LE(page.dead_letters_size(), 77);
-    for (const api::DeadLetterInfo& letter : page.dead_letters()) {
-      ASSERT_TRUE(listed.emplace(letter.actor(), letter.number()).second);
-      ASSERT_THAT(letter.message().json(), HasSubstr("fragile"));
-    }
-    request.set_page_token(page.next_page_token());
-  } while (!request.page_token().empty());
-  EXPECT_EQ(listed.size(), 1018U);
-
-  EXPECT_EQ(ReplayProbes().count(), 1018U) << "they fail again at once";
-  ASSERT_EQ(AwaitCounts("probe", "0 1018 0"), "0 1018 0");
-  world_.broken = false;
-  EXPECT_EQ(ReplayProbes().count(), 1018U);
-  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
-  EXPECT_EQ(Stored("probe:{3"), "x,x");
-}
-
-TEST_F(ActorOperationsTest, AReplayOfATypeSkipsAnActorWhoseInboxIsFull) {
-  world_.broken = true;
-  for (const char* actor : {"probe:a", "probe:full"}) SendFragile(actor, 2);
-  ASSERT_EQ(Tell(ActCall("probe:full", "fragile: true retry_after_ms: 3600000")), "accepted");
-  SendFragile("probe:full", kMaxQueueMessages - 1);
-  EXPECT_EQ(ReplayProbes().ShortDebugString(), "count: 2 skipped: 2");
-}
-
-TEST_F(ActorOperationsTest, AnInboxThatDeadLettersHaveBlockedResumesWithTheirReplay) {
-  world_.broken = true;
-  SendFragile("probe:a", kMaxDeadLetters + 3);
-  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").inbox().error().starts_with("1024 dead letters"); }));
-  EXPECT_TRUE(AwaitBlocked("probe", 1));
-  EXPECT_EQ(Skip("probe:a"), "FAILED_PRECONDITION");
-  world_.broken = false;
-  const uint64_t number = cluster_.DeadLettersOf("probe:a").value().front().sequence();
-  ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, "probe:a", number).ok());
-  cluster_.RunFor(Seconds(1));
-  EXPECT_EQ(Stored("probe:a"), "x,x,x,x");
-  EXPECT_EQ(Type("probe").blocked(), 0U);
-}
-
-TEST_F(ActorOperationsTest, AMisspelledMethodBlocksAnInboxWithAWarningUntilItIsSkipped) {
-  const std::string actor = FindActor("tally", [&](const std::string& name) { return cluster_.OwnerOf(name) == "n3"; });
-  const auto send = [&](const char* method, const char* rest) {
-    return StrCat("sends { actor: '", actor, "' method: '", method, "' ", rest, " }");
-  };
-  Connect("n1");
-  Act("probe:a", send("ad", "json: '1'") + send("add", "json: '5'") + send("add", "json: '2' tag: 7"));
-  ASSERT_TRUE(AwaitBlocked("tally", 1));
-  EXPECT_THAT(Warnings(), ElementsAre("the actor type tally has 1 blocked inbox"));
-  EXPECT_EQ(Status().health(), cluster::v1::HEALTH_OK);
-  const uint64_t revisions = RevisionsAndReads().first;
-  cluster_.RunFor(Seconds(60));
-  EXPECT_EQ(RevisionsAndReads().first, revisions);
-  cluster_.Kill("n3");
-  cluster_.RunFor(Seconds(10));
-  ASSERT_TRUE(AwaitBlocked("tally", 1)) << "after a failover";
-
-  const api::QueueInfo inbox = InboxOf(actor);
-  EXPECT_TRUE(inbox.blocked());
-  EXPECT_EQ(inbox.first_message(), "ad");
-  EXPECT_EQ(Skip(actor, inbox.first_number() + 1), "NOT_FOUND");
-  for (const char* when : {"at first", "in a retry"}) EXPECT_EQ(Skip(actor, inbox.first_number()), "1") << when;
-  cluster_.RunFor(Seconds(1));
-  EXPECT_EQ(Stored("probe:a"), "response 7 OK 0 7");
-  EXPECT_THAT(Warnings(), ElementsAre("the actor type tally has 1 dead letter"));
-  EXPECT_THAT(cluster_.DeadLettersOf(actor).value().at(0).error(), HasSubstr("has no message \"ad\""));
-
-  ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, actor, inbox.first_number()).ok());
-  ASSERT_TRUE(AwaitBlocked("tally", 1));
-  Connect("n2", R"(types { name: "tally" durable: true methods { name: "ad" } })");
-  EXPECT_TRUE(AwaitBlocked("tally", 0));
-  EXPECT_EQ(Head(actor).state().protobuf(), "8");
-}
-
-TEST_F(ActorOperationsTest, ASendToAMisspelledTypeBlocksItsSendersInboxAndASkippedRequestFails) {
-  const std::string typo = "append: 'lost' sends { actor: 'prob:b' }";
-  Act("probe:asker", StrCat("sends { actor: 'probe:a' tag: 1 act {", typo, "} } sends { actor: 'probe:a' act {", typo,
-                            "} } sends { actor: 'probe:a' act { append: 'kept' } }"));
-  ASSERT_TRUE(AwaitBlocked("probe", 1));
-  EXPECT_THAT(InboxOf("probe:a").last_error(), HasSubstr("no node hosts the actor type \"prob\""));
-  EXPECT_EQ(Skip("probe:a"), "0");
-  EXPECT_EQ(AwaitStored("probe:asker", "response 1 ABORTED 0"), "response 1 ABORTED 0");
-  EXPECT_EQ(Skip("probe:a"), "1");
-  EXPECT_EQ(AwaitStored("probe:a", "kept"), "kept");
-  EXPECT_EQ(AwaitCounts("probe", "0 1 0"), "0 1 0");
-  EXPECT_EQ(Type("probe").blocked(), 0U);
-}
-
-TEST_F(ActorOperationsTest, AMessageThatHasNotFailedOrIsRunningIsNotSkipped) {
-  KillWorker(Connect("n1"));
-  ASSERT_EQ(Tell(MethodCall("tally:a", "add", "1")), "accepted");
-  EXPECT_EQ(Skip("tally:a"), "FAILED_PRECONDITION");
-  Connect("n1").delay = Seconds(5);
-  cluster_.RunFor(Seconds(2));
-  EXPECT_EQ(Skip("tally:a"), "NOT_FOUND") << "it waits for the turn";
-  EXPECT_EQ(Head("tally:a").state().protobuf(), "1");
-  EXPECT_EQ(CountRows(durable::kDeadLetterRows), 0U);
-}
-
-TEST_F(ActorOperationsTest, EachSkipTakesOneMessageAndKeepsTheOrderWhileNodesFail) {
-  constexpr int kRounds = 8;
-  Random random(52);
-  via_ = "n1";
-  for (int round = 0; round < kRounds; ++round) {
-    const std::string actor =
-        FindActor("probe", [&](const std::string& name) { return cluster_.OwnerOf(name) != "n1"; });
-    const std::string victim = cluster_.OwnerOf(actor);
-    const std::string before = Stored(actor);
-    const auto send = [&](const std::string& act) { return StrCat("sends { actor: '", actor, "' act {", act, "} }"); };
-    const std::string typo = send("append: 'lost' sends { actor: 'prob:b' }");
-    Act("probe:sender", StrCat(typo, send("append: 'a'"), typo, send("append: 'b'")));
-    ASSERT_TRUE(cluster_.Eventually([&] { return InboxOf(actor).blocked(); }));
-    const auto skipped = BeginInspect(&ActorInspector::ReplayDeadLetters, SkipOf(actor, InboxOf(actor).first_number()),
-                                      *cluster_.node("n1"));
-    cluster_.RunFor(absl::Microseconds(random.Next() % 5000));
-    cluster_.Kill(victim);
-    ASSERT_EQ(cluster_.Await(skipped).value().count(), 1U);
-    cluster_.Start(victim);
-    cluster_.RunFor(Seconds(30));
-    const std::string expected = StrCat(before, before.empty() ? "" : ",", "a");
-    ASSERT_EQ(Stored(actor), expected);
-    ASSERT_EQ(Skip(actor), "1");
-    ASSERT_EQ(AwaitStored(actor, expected + ",b"), expected + ",b");
-  }
-  EXPECT_EQ(CountRows(durable::kDeadLetterRows), 2U * kRounds);
 }
 
 TEST_F(ActorOperationsTest, ASortedListingSpansTheShardsAndFindsWhatNeedsAttention) {
@@ -515,130 +229,6 @@ TEST_F(ActorOperationsTest, AWorkersJsonIsShownWithoutAWorker) {
   api::DescribeActorRequest request;
   request.set_actor("tally:a");
   EXPECT_EQ(Inspect(&ActorInspector::DescribeActor, request).value().state().json(), "41");
-}
-
-TEST_F(ActorOperationsTest, DeletionRemovesAllDataAndKeepsWhatPreventsDuplicates) {
-  const api::Call keyed = WithKey(ActCall("probe:a", "append: 'keyed'"), "k");
-  const api::Call numbered = WithId(ActCall("probe:a", "append: 'numbered'"), 1);
-  Ask(keyed);
-  Ask(numbered);
-  Act("probe:a", "reminders { name: 'r' every_ms: 30000 act { append: 'tick' } }");
-  world_.broken = true;
-  SendFragile("probe:a", 2);
-  Tell(ActCall("probe:a", "fragile: true retry_after_ms: 3600000"));
-  Act("probe:asker", "sends { actor: 'probe:a' tag: 7 act { append: 'requested' } }");
-  ASSERT_EQ(AwaitCounts("probe", "2 2 0"), "2 2 0");
-
-  EXPECT_TRUE(Delete("probe:a", /*sequence=*/1).value());
-  EXPECT_EQ(world_.hooks.back(), "probe:a requested");
-  EXPECT_TRUE(cluster_.Eventually([&] { return !Stored("probe:asker").empty(); }));
-  EXPECT_THAT(Stored("probe:asker"), HasSubstr("ABORTED"));
-  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
-  EXPECT_THAT(List({}), ElementsAre("probe:asker"));
-  EXPECT_FALSE(Delete("probe:a").value());
-
-  EXPECT_EQ(Ask(keyed), "keyed");
-  EXPECT_EQ(Ask(numbered), "keyed,numbered");
-  durable::pb::OwnerCall repeated;
-  repeated.set_kind(durable::pb::OwnerCall::DELIVER);
-  repeated.mutable_call()->set_actor("probe:a");
-  repeated.set_sender("probe:sender");
-  repeated.add_messages()->set_sequence(Head("probe:sender").outbox().last());
-  *repeated.mutable_messages(0)->mutable_call() = ActCall("probe:a", "append: 'duplicate'");
-  ASSERT_TRUE(cluster_.Route(repeated).ok());
-  EXPECT_EQ(Act("probe:a", "append: 'new'"), "new");
-  EXPECT_TRUE(Delete("probe:a", /*sequence=*/1).value()) << "the first result";
-  cluster_.RunFor(Seconds(40));
-  EXPECT_EQ(Read("probe:a"), "new");
-
-  EXPECT_TRUE(Delete("probe:a").value());
-  cluster_.RunFor(kReceiptRetention + Seconds(30));
-  EXPECT_EQ(CountRows(durable::ActorKeys("probe:a").Head()), 0U);
-}
-
-TEST_F(ActorOperationsTest, WhatADeletedActorHasSentIsStillDelivered) {
-  world_.broken = true;
-  Tell(ActCall("probe:full", "fragile: true retry_after_ms: 5000"));
-  SendFragile("probe:full", kMaxQueueMessages - 1);
-  Act("probe:a", "append: 'a' sends { actor: 'probe:full' act { append: 'before' } }");
-  EXPECT_TRUE(Delete("probe:a").value());
-  Act("probe:a", "sends { actor: 'probe:full' act { append: 'after' } }");
-  ASSERT_EQ(Head("probe:a").outbox().size(), 2U);
-  world_.broken = false;
-  EXPECT_TRUE(cluster_.Eventually([&] { return Stored("probe:full").ends_with("x,before,after"); }));
-}
-
-TEST_F(ActorOperationsTest, ATurnInFlightDoesNotBringADeletedActorBack) {
-  const FakeWorker& worker = Connect("n2", R"(concurrency: 4 types { name: "tally" durable: true
-      methods { name: "add" } methods { name: "sleep" } methods { name: "get" read_only: true } })");
-  for (const char* millis : {"5", "20000"}) {
-    Call("tally:a", "add", "41");
-    const Pending<api::Reply> running = Begin(MethodCall("tally:a", "sleep", millis));
-    const int turns = worker.turns;
-    ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return worker.turns > turns; }, Seconds(1)));
-    EXPECT_TRUE(Delete("tally:a").value());
-    // The short one may have finished first.
-    EXPECT_THAT(Await(running), ::testing::AnyOf("42", "APPLICATION DELIVERED"));
-    EXPECT_EQ(Call("tally:a", "get"), "0");
-    cluster_.RunFor(Seconds(25));
-    EXPECT_FALSE(Head("tally:a").has_state());
-  }
-  EXPECT_EQ(last_error_.code(), StatusCode::kAborted);
-  EXPECT_GE(worker.cancelled, 1);
-
-  const Pending<api::Reply> first = Begin(MethodCall("tally:new", "sleep", "20000"));
-  cluster_.RunFor(Seconds(1));
-  EXPECT_TRUE(Delete("tally:new").value()) << "it has nothing stored, but a turn";
-  EXPECT_EQ(Await(first), "APPLICATION DELIVERED");
-}
-
-TEST_F(ActorOperationsTest, ALargeDeletionIsFinishedByTheNextOwner) {
-  const std::string actor = FindActor("probe", [&](const std::string& name) { return cluster_.OwnerOf(name) == "n3"; });
-  const durable::ActorKeys keys(actor);
-  world_.broken = true;
-  SendFragile(actor, kMaxDeadLetters);
-  ASSERT_TRUE(cluster_.Eventually([&] { return Head(actor).dead_letters() == kMaxDeadLetters; }));
-  Tell(ActCall(actor, "fragile: true retry_after_ms: 3600000"));
-  SendFragile(actor, 700);
-
-  // The caller's node fails too, so nobody retries.
-  BeginInspect(&ActorInspector::DeleteActor, DeletionOf(actor), *cluster_.node("n3"));
-  for (int i = 0; i < 1000 && !Head(actor).deleting(); ++i) cluster_.RunFor(absl::Microseconds(100));
-  cluster_.Kill("n3");
-  ASSERT_TRUE(Head(actor).deleting());
-  EXPECT_TRUE(cluster_.Eventually([&] { return !Head(actor).deleting(); }));
-  EXPECT_EQ(CountRows(keys.InboxPrefix()) + CountRows(keys.DeadLetterPrefix()), 0U);
-  EXPECT_EQ(AwaitCounts("probe", "0 0 0"), "0 0 0");
-  EXPECT_EQ(Act(actor, "append: 'new'"), "new");
-}
-
-TEST_F(ActorOperationsTest, EachRequestIsAnsweredOnceWhileItsTargetIsDeletedAndNodesFail) {
-  constexpr int kRounds = 10;
-  constexpr int kRequestsInRound = 20;
-  Random random(11);
-  via_ = "n1";
-  world_.broken = true;
-  for (int round = 0; round < kRounds; ++round) {
-    const std::string target = StrCat("probe:target", round % 3), victim = round % 2 == 0 ? "n2" : "n3";
-    // Every other round, the requests wait behind this.
-    if (round % 2 == 0) Tell(ActCall(target, "fragile: true retry_after_ms: 3600000"));
-    std::string sends;
-    for (int i = 1; i <= kRequestsInRound; ++i) {
-      absl::StrAppend(&sends, "sends { actor: '", target, "' tag: ", round * kRequestsInRound + i, " }");
-    }
-    Act("probe:asker", sends);
-    cluster_.RunFor(absl::Microseconds(random.Next() % 10'000));
-    const auto deleted = BeginInspect(&ActorInspector::DeleteActor, DeletionOf(target), *cluster_.node("n1"));
-    cluster_.RunFor(absl::Microseconds(random.Next() % 10'000));
-    cluster_.Kill(victim);
-    ASSERT_EQ(cluster_.Await(deleted).status(), absl::OkStatus());
-    cluster_.Start(victim);
-    cluster_.RunFor(Seconds(8));
-  }
-  test::probe::Log log;
-  ASSERT_TRUE(log.ParseFromString(Head("probe:asker").state().protobuf()));
-  EXPECT_EQ(log.entries_size(), kRounds * kRequestsInRound);
-  EXPECT_EQ(std::set(log.entries().begin(), log.entries().end()).size(), size_t{kRounds} * kRequestsInRound);
 }
 
 TEST_F(ActorOperationsTest, BadRequestsChangeNothing) {

@@ -61,6 +61,11 @@ class CpuPlanner {
 
   absl::StatusOr<std::vector<WorkerPlacement>> Reserve(const ThreadExecutorOptions::Dispatcher& dispatcher) {
     if (dispatcher.workers <= 0) return absl::InvalidArgumentError("it needs a worker");
+    if (dispatcher.messages_per_turn <= 0) return absl::InvalidArgumentError("messages_per_turn must be at least 1");
+    // Releases have accepted a repeated name, whose workers never get an actor.
+    if (!names_.insert(dispatcher.name).second && !dispatcher.cpus.empty()) {
+      return absl::InvalidArgumentError("an earlier one has this name, and would get its actors; rename one");
+    }
     if (dispatcher.cpus.empty()) {
       if (dispatcher.busy_wait) return absl::InvalidArgumentError("busy_wait needs CPUs of its own; set cpus");
       return std::vector<WorkerPlacement>();
@@ -102,12 +107,14 @@ class CpuPlanner {
   std::vector<int> free_;
   std::map<int, CpuLocation> locations_;  // by CPU
   bool several_nodes_ = false;
+  std::set<std::string> names_;  // of the dispatchers so far
 };
 
 }  // namespace
 
 absl::StatusOr<ThreadPlacement> PlaceThreads(const ThreadExecutorOptions& options, const std::vector<int>& allowed,
                                              int processors) {
+  if (options.messages_per_turn <= 0) return absl::InvalidArgumentError("messages_per_turn must be at least 1");
   CpuPlanner planner(options.topology, allowed);
   ThreadPlacement placement;
   for (const ThreadExecutorOptions::Dispatcher& dispatcher : options.AllDispatchers()) {

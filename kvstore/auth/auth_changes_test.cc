@@ -174,7 +174,7 @@ TEST_F(AuthChangesTest, TheSecretIsInNoRowReportOrError) {
                                   Remove(RevokeToken, token).message(), Remove(DeleteUser, token).message());
   for (const auto& [key, value] : stored_) absl::StrAppend(&seen, key, value);
   EXPECT_THAT(seen, Not(HasSubstr(secret)));
-  EXPECT_THAT(seen, Not(HasSubstr(absl::HexStringToBytes(secret))));
+  EXPECT_THAT(absl::BytesToHexString(seen), Not(HasSubstr(secret)));
   EXPECT_NE(SecureRandomBytes(16).value(), SecureRandomBytes(16).value());
 }
 

@@ -9,7 +9,6 @@
 #include <memory>
 #include <utility>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/rows.h"
 #include "server/rpc/rpc_server.h"
@@ -118,9 +117,16 @@ std::string Header(const std::string& name, const std::string& value) {
   return absl::StrCat("\x40", Number(name.size(), 1), name, Number(value.size(), 1), value);
 }
 
+// Abseil's versions have no HexStringToBytes in common that is not deprecated.
+std::string FromHex(const std::string& hex) {
+  std::string bytes;
+  for (size_t i = 0; i < hex.size(); i += 2) bytes += static_cast<char>(std::stoi(hex.substr(i, 2), nullptr, 16));
+  return bytes;
+}
+
 std::string RequestHeaders(const std::string& path) {
   // POST and http from the static table, and a Huffman-coded :authority from RFC 7541, C.4.1.
-  return absl::StrCat(absl::HexStringToBytes("8386418cf1e3c2e5f23a6ba0ab90f4ff"), Header(":path", path),
+  return absl::StrCat(FromHex("8386418cf1e3c2e5f23a6ba0ab90f4ff"), Header(":path", path),
                       Header("content-type", "application/grpc"), Header("te", "trailers"));
 }
 
@@ -132,10 +138,8 @@ std::vector<std::string> RpcSeeds() {
   const std::string start = "\x80" + Http2Frame(kSettings, 0, 0, Number(4, 2) + Number(8, 4));  // a window of 8 bytes
   const std::string end = Http2Frame(kWindow, 0, 1, Number(1000, 4)) + Http2Frame(kPing, 0, 0, "12345678");
   const std::string hello = GrpcMessage("hello");
-  const std::string gzip =
-      GrpcMessage(absl::HexStringToBytes("1f8b0800000000000203cb48cdc9c9070086a6103605000000"), true);
-  const std::string too_large =
-      GrpcMessage(absl::HexStringToBytes("1f8b08000000000002034b4c1c05c40200091997892c010000"), true);
+  const std::string gzip = GrpcMessage(FromHex("1f8b0800000000000203cb48cdc9c9070086a6103605000000"), true);
+  const std::string too_large = GrpcMessage(FromHex("1f8b08000000000002034b4c1c05c40200091997892c010000"), true);
   std::vector<std::string> seeds;
   for (const char* path : {"/t/Unary", "/t/Large", "/t/Watch", "/t/Each", "/t/Stream", "/t/Peer"}) {
     const std::string headers = RequestHeaders(path);
@@ -145,7 +149,7 @@ std::vector<std::string> RpcSeeds() {
     // The second call takes the headers of the first from the dynamic table.
     seeds.push_back(absl::StrCat(start, Http2Frame(kHeaders, kEndHeaders, 1, headers + Header("grpc-encoding", "gzip")),
                                  Http2Frame(kData, kEndStream, 1, gzip),
-                                 Http2Frame(kHeaders, kEndHeaders, 3, absl::HexStringToBytes("8386c2c1c0bfbe")),
+                                 Http2Frame(kHeaders, kEndHeaders, 3, FromHex("8386c2c1c0bfbe")),
                                  Http2Frame(kData, 0, 3, too_large), end));
   }
   const std::string headers = RequestHeaders("/t/Stream");

@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/migration/log_framing.h"
+#include "kvstore/storage/log_framing.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
 
@@ -137,13 +137,13 @@ absl::StatusOr<std::unique_ptr<LegacyStore>> OpenLegacyStore(const std::string& 
   options.track_and_verify_wals_in_manifest = true;
   // An iterator of RocksDB 7.8 may skip a damaged table and report OK, so all tables are opened and verified up front.
   options.max_open_files = -1;
-  rocksdb::DB* opened = nullptr;
-  rocksdb::Status status = rocksdb::DB::OpenForReadOnly(options, directory, &opened);
-  std::unique_ptr<rocksdb::DB> db(opened);
-  if (status.ok()) status = db->VerifyChecksum();
-  if (!status.ok()) return ToStatus(status, "read", directory);
+  absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory, OpenMode::kReadOnly);
+  if (!db.ok()) return db.status();
+  if (const rocksdb::Status verified = (*db)->VerifyChecksum(); !verified.ok()) {
+    return ToStatus(verified, "read", directory);
+  }
   if (absl::Status checked = CheckLogs(directory); !checked.ok()) return checked;
-  auto store = std::make_unique<RocksDbLegacyStore>(directory, std::move(db));
+  auto store = std::make_unique<RocksDbLegacyStore>(directory, *std::move(db));
   if (absl::Status checked = store->CheckLayout(); !checked.ok()) return checked;
   return store;
 }

@@ -273,6 +273,29 @@ TEST_F(SoleReplicaTest, AStartWithATruncatedManifestDeletesNothing) {
   }
 }
 
+TEST_F(SoleReplicaTest, ARecordWhoseTypeSaysThatItsFileIsRecycledIsReportedAsDamage) {
+  Append(2, "the last");
+  Close();
+  const auto intact = files_->Read("/");
+  int damaged = 0;
+  for (const auto& [path, content] : intact) {
+    if (!path.ends_with(".log") && path.find("MANIFEST") == std::string::npos) continue;
+    // A record is checksum(4) length(2) type(1) payload.
+    const auto byte = [&bytes = content](size_t at) { return static_cast<uint8_t>(bytes.at(at)); };
+    for (size_t record = 0; record < content.size(); record += 7 + byte(record + 4) + 256 * byte(record + 5)) {
+      files_->Edit(path, [&](std::string& file) { file.at(record + 6) ^= 4; });
+      const absl::Status opened =
+          path.starts_with("/log") ? Reopen() : RocksDbStateStore::Open("/state", env_.get()).status();
+      EXPECT_TRUE(absl::IsDataLoss(opened)) << path << " at " << record << ": " << opened;
+      Close();
+      files_->Replace("/", intact);
+      ++damaged;
+    }
+  }
+  EXPECT_GE(damaged, 8);
+  ExpectIntact();
+}
+
 TEST_F(SoleReplicaTest, IsStillServedAfterAnotherShardGaveUpTheStore) {
   ASSERT_TRUE(stores_.states->GiveUp().ok());
   ExpectIntact();

@@ -6,8 +6,10 @@
 
 #include <filesystem>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/log_framing.h"
 
 namespace troupe {
 namespace {
@@ -54,6 +56,25 @@ bool IsLocked(const rocksdb::Status& status) {
   std::string text = status.ToString();
   return status.IsIOError() &&
          (text.find("lock hold by current process") != text.npos || text.find("While lock file") != text.npos);
+}
+
+// Finds the damage in the write-ahead logs and the manifest with which RocksDB would never return from opening them.
+// RocksDB itself reports the files that cannot be read.
+rocksdb::Status CheckRecordTypes(rocksdb::Env& env, const std::string& directory) {
+  std::vector<std::string> names;
+  std::string current;
+  if (!env.GetChildren(directory, &names).ok()) return rocksdb::Status::OK();
+  if (!rocksdb::ReadFileToString(&env, directory + "/CURRENT", &current).ok()) return rocksdb::Status::OK();
+  std::string buffer(kLogBlockBytes, '\0');
+  for (const std::string& name : names) {
+    if (!name.ends_with(".log") && current != name + "\n") continue;
+    std::unique_ptr<rocksdb::SequentialFile> file;
+    if (!env.NewSequentialFile(absl::StrCat(directory, "/", name), &file, {}).ok()) continue;
+    for (rocksdb::Slice block; file->Read(buffer.size(), &block, buffer.data()).ok() && !block.empty();) {
+      if (HasRecycledRecord(block.ToStringView())) return rocksdb::Status::Corruption(name, "a record is damaged");
+    }
+  }
+  return rocksdb::Status::OK();
 }
 
 }  // namespace
@@ -176,7 +197,9 @@ absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options option
   }
   options.disable_auto_compactions = mode == OpenMode::kCompactionPaused;
   rocksdb::DB* db = nullptr;
-  rocksdb::Status status =
+  rocksdb::Status status = CheckRecordTypes(*options.env, directory);
+  if (!status.ok()) return ToStatus(status, "open", directory);
+  status =
       read_only ? rocksdb::DB::OpenForReadOnly(options, directory, &db) : rocksdb::DB::Open(options, directory, &db);
   std::unique_ptr<rocksdb::DB> owned(db);
   if (IsLocked(status)) {

@@ -1,4 +1,4 @@
-#include "kvstore/migration/log_framing.h"
+#include "kvstore/storage/log_framing.h"
 
 #include <bit>
 #include <cstdint>
@@ -10,13 +10,13 @@ namespace {
 
 // A file is a sequence of blocks, and no record crosses a block's end. A record is checksum(4) length(2) type(1)
 // payload, with little-endian numbers. The checksum covers type and payload.
-constexpr size_t kBlockBytes = 32 << 10;
 constexpr size_t kLengthOffset = 4;
 constexpr size_t kTypeOffset = 6;
 constexpr size_t kHeaderBytes = 7;
 // Full record, first, middle and last fragment. The other types need options that release 0.1 did not set.
 constexpr char kMinType = 1;
 constexpr char kMaxType = 4;
+constexpr std::string_view kRecycledTypes = "\x05\x06\x07\x08\x0b";
 
 uint32_t ReadLittleEndian(std::string_view bytes) {
   uint32_t number = 0;
@@ -42,12 +42,12 @@ bool ChecksumMatchesPrefix(std::string_view record) {
 
 LogFraming CheckBlock(std::string_view block) {
   // The end of a block is padding if no header fits into it.
-  for (size_t offset = 0; offset < block.size() && offset + kHeaderBytes <= kBlockBytes;) {
+  for (size_t offset = 0; offset < block.size() && offset + kHeaderBytes <= kLogBlockBytes;) {
     const std::string_view record = block.substr(offset);
     if (record.size() < kHeaderBytes || IsZeros(record)) return LogFraming::kTornTail;
     if (record[kTypeOffset] < kMinType || record[kTypeOffset] > kMaxType) return LogFraming::kDamaged;
     offset += kHeaderBytes + ReadLittleEndian(record.substr(kLengthOffset, 2));
-    if (offset > kBlockBytes) return LogFraming::kDamaged;
+    if (offset > kLogBlockBytes) return LogFraming::kDamaged;
     if (offset > block.size()) return ChecksumMatchesPrefix(record) ? LogFraming::kDamaged : LogFraming::kTornTail;
   }
   return LogFraming::kIntact;
@@ -55,10 +55,18 @@ LogFraming CheckBlock(std::string_view block) {
 
 }  // namespace
 
+bool HasRecycledRecord(std::string_view block) {
+  for (size_t offset = 0; offset + kHeaderBytes <= block.size();) {
+    if (kRecycledTypes.find(block[offset + kTypeOffset]) != std::string_view::npos) return true;
+    offset += kHeaderBytes + ReadLittleEndian(block.substr(offset + kLengthOffset, 2));
+  }
+  return false;
+}
+
 LogFraming CheckLogFraming(std::istream& file) {
   LogFraming framing = LogFraming::kIntact;
-  std::string buffer(kBlockBytes, '\0');
-  while (file.read(buffer.data(), kBlockBytes).gcount() > 0) {
+  std::string buffer(kLogBlockBytes, '\0');
+  while (file.read(buffer.data(), kLogBlockBytes).gcount() > 0) {
     const std::string_view block(buffer.data(), static_cast<size_t>(file.gcount()));
     if (framing == LogFraming::kIntact) {
       framing = CheckBlock(block);

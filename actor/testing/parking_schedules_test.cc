@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -354,21 +355,19 @@ struct IdlePlatform : ModelPlatform {
 };
 
 TEST(SearchTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {
-  testing::RunSeeds(20, [](uint64_t seed) {
-    static ScheduleExplorer explorer;
-    BasicReadyWork<IdlePlatform> work(2);
-    size_t asleep_at_first = 0, asleep_later = 0;
-    const auto watch = [&] {
-      ScheduleExplorer::Sleep(microseconds(150));
-      asleep_at_first = work.asleep();
-      ScheduleExplorer::Sleep(microseconds(100));
-      asleep_later = work.asleep();
-      work.Stop();
-    };
-    explorer.RunSeed(seed, {[&] { work.Await(work.worker(0)); }, [&] { work.Await(work.worker(1)); }, watch});
-    ASSERT_EQ(asleep_at_first, 1U);
-    ASSERT_EQ(asleep_later, 2U);
-  });
+  std::optional<BasicReadyWork<IdlePlatform>> work;
+  const auto watch = [&] {
+    ScheduleExplorer::Sleep(microseconds(150));
+    EXPECT_EQ(work->asleep(), 1U);
+    ScheduleExplorer::Sleep(microseconds(100));
+    EXPECT_EQ(work->asleep(), 2U);
+    work->Stop();
+  };
+  const auto scenario = [&]() -> ScheduleExplorer::Threads {
+    work.emplace(2);
+    return {[&] { work->Await(work->worker(0)); }, [&] { work->Await(work->worker(1)); }, watch};
+  };
+  ScheduleExplorer().Run(/*most_preemptions=*/0, scenario, [] { return !HasFailure(); });
 }
 
 // Two busy workers with three actors each. The actors of the first, or of both, send to those of the other.

@@ -7,7 +7,6 @@ import os
 import pathlib
 import pty
 import re
-import resource
 import shlex
 import signal
 import subprocess
@@ -52,9 +51,10 @@ class BackupArchiveTest(node.NodeTest):
         path = os.path.dirname(node.CLI) + os.pathsep + os.environ["PATH"]
         return node.clean_environment(TROUPE_ENDPOINT=at.address, TMPDIR=str(self.tmpdir), PATH=path)
 
-    def start(self, at, *arguments, **options):
+    def start(self, at, *arguments, wrapper=(), **options):
         streams = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE}
-        cli = self.enterContext(subprocess.Popen([node.CLI, *arguments], env=self.environment(at), **streams | options))
+        command = [*wrapper, node.CLI, *arguments]
+        cli = self.enterContext(subprocess.Popen(command, env=self.environment(at), **streams | options))
         self.addCleanup(cli.kill)
         return cli
 
@@ -177,13 +177,10 @@ class BackupArchiveTest(node.NodeTest):
         with open("/dev/full", "wb") as full:
             self.assertIn("No space left", self.troupe(self.source, "backup", "-", stdout=full, code=5)[1])
 
-        def limit_file_size():
-            signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-            resource.setrlimit(resource.RLIMIT_FSIZE, (100_000, 100_000))
-
+        small_files = ["env", "--ignore-signal=XFSZ", "prlimit", "--fsize=100000"]
         archive = self.troupe(self.source, "backup", "-")[0]
         for command, code in ((["backup"], 5), (["restore", "--again"], 2)):
-            said = self.troupe(self.source, *command, "-", archive=archive, preexec_fn=limit_file_size, code=code)[1]
+            said = self.troupe(self.source, *command, "-", archive=archive, wrapper=small_files, code=code)[1]
             self.assertRegex(said, f"cannot write a temporary file in {re.escape(str(self.tmpdir))}: .*set TMPDIR")
 
     def test_the_scheduled_examples_replace_old_archives_only_after_a_good_backup(self):

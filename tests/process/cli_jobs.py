@@ -9,7 +9,7 @@ import signal
 import subprocess
 
 import node
-import pexpect
+from terminal import Terminal
 
 NO, USAGE, REFUSED, NOT_ACQUIRED, LOST, INTERRUPTED = 1, 2, 5, 124, 125, 130
 
@@ -108,7 +108,7 @@ class CliJobsTest(node.NodeTest):
         return self.start("watch", "-o", "json", *words, **options).await_note("established")
 
     def terminal(self, *words):
-        screen = pexpect.spawn(
+        screen = Terminal(
             node.CLI,
             list(words),
             env={**self.environment, "TERM": "xterm", "XDG_STATE_HOME": self.directory},

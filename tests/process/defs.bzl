@@ -24,6 +24,7 @@ def _cases(name, cases, main, args, tags, data, size):
             "http2.py",
             "node.py",
             "ports.py",
+            "terminal.py",
             "strace.py",
             "tls_cluster.py",
             ":libhold_syncs.so",

@@ -14,6 +14,7 @@ import node
 import ports
 
 import pexpect
+from terminal import Terminal
 
 PROMPT = "troupe> "
 STARTS = "Try:"
@@ -58,8 +59,8 @@ class DemoTest(node.NodeTest):
 
     def type_demo(self):
         """The demo at a terminal, which shows its prompt."""
-        screen = pexpect.spawn("./run", ["demo"], cwd=self.house, env=self.environment, timeout=node.DEADLINE,
-                               encoding="utf-8", dimensions=(40, 200), logfile=open(self.output, "w"))
+        screen = Terminal("./run", ["demo"], cwd=self.house, env=self.environment, timeout=node.DEADLINE,
+                          encoding="utf-8", dimensions=(40, 200), logfile=open(self.output, "w"))
         self.addCleanup(screen.logfile.close)
         self.addCleanup(screen.close, force=True)
         screen.expect(STARTS)
@@ -171,7 +172,7 @@ class TerminalTest(DemoTest):
         self.assert_nothing_is_left()
 
     def test_ctrl_c_before_the_prompt_leaves_nothing(self):
-        screen = pexpect.spawn("./run", ["demo"], cwd=self.house, env=self.environment, timeout=node.DEADLINE)
+        screen = Terminal("./run", ["demo"], cwd=self.house, env=self.environment, timeout=node.DEADLINE)
         self.addCleanup(screen.close, force=True)
         node.wait_until("a node runs", lambda: any(re.search("--name=n1", command) for command in self.processes()))
         screen.send("\x03")

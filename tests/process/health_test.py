@@ -5,7 +5,6 @@ import contextlib
 import ctypes
 import glob
 import os
-import resource
 import signal
 import socket
 from collections.abc import Iterator
@@ -119,7 +118,7 @@ class ProblemsTest(node.NodeTest):
         self.assert_told_once(n1, begins, "s: " + begins)
 
     def test_what_only_one_node_knows_stands_in_the_status_of_all(self):
-        n1 = self.start_node(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200)))
+        n1 = self.start_node(descriptors=200)
         n2 = self.start_node("--join=" + n1.address, name="n2")
         host, port = n1.address.rsplit(":", 1)
         burst = [socket.create_connection((host, int(port))) for _ in range(400)]

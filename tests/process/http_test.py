@@ -2,6 +2,7 @@
 
 import base64
 import concurrent.futures
+import ctypes
 import json
 import re
 import socket
@@ -256,9 +257,11 @@ class ConformanceTest(node.NodeTest):
         self.reset()
         for header, code in (("Content-Range: bytes 1-3/5", 400), ("Content-Encoding: gzip", 415),
                              ("Content-Encoding: br\r\nContent-Encoding: identity", 415), ("Content-Length: 1", 400),
-                             ("Transfer-Encoding: gzip, chunked", 501), ("Host: localhost", 400),
-                             ('If-Match : "999"', 400)):
+                             ("Host: localhost", 400), ('If-Match : "999"', 400)):
             self.assertEqual((self.status("PUT", header), self.value()), (code, b"old"), header)
+        # Version 1.0 of libmicrohttpd, which added this function, refuses the request before the node sees it.
+        code = 400 if hasattr(ctypes.CDLL("libmicrohttpd.so.12"), "MHD_get_version_bin") else 501
+        self.assertEqual((self.status("PUT", "Transfer-Encoding: gzip, chunked"), self.value()), (code, b"old"))
         # Newer versions of libmicrohttpd unfold the line.
         self.assertIn(self.status("PUT", 'If-Match:\r\n "999"'), (400, 412))
         for query in ("ttl=1s&ttl=1h", "ttl", "key=other", "key=other&key=k", "timeout=0", "TTL=1h"):

@@ -130,7 +130,7 @@ os.kill(os.getpid(), signal.SIGSTOP)""" % n1.address], env={**os.environ, "PYTHO
     def test_after_a_burst_of_connections_the_node_serves_again_and_says_what_was(self):
         _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
         self.assertGreater(most, 1000)
-        n1 = self.start_node(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (200, 200)))
+        n1 = self.start_node(descriptors=200)
         host, port = n1.address.rsplit(":", 1)
         burst = [socket.create_connection((host, int(port))) for _ in range(400)]
         node.wait_until("the node says that it refuses", lambda: "file descriptors are in use" in n1.log())

@@ -138,14 +138,19 @@ class Node:
         self.pid = None
         self.channel = None
 
-    def start(self, *flags, program=None, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True, **popen):
+    def start(self, *flags, program=None, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True,
+              descriptors=None, **popen):
         """Starts the node, under the command `tracer` if one is given, and waits until it serves. Its syncs can be held
-        only with a `slow_disk`. `program` is an application to run in place of troupe-node."""
+        only with a `slow_disk`. `program` is an application to run in place of troupe-node. `descriptors` limits its
+        open files."""
         assert self.process is None or self.process.poll() is not None, "it runs already"
         self.disconnect()
         self.address = self.pid = None
         command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
                    "--data-dir=" + self.data_dir, *flags]
+        if descriptors:
+            # A preexec_fn would need a fork; see terminal.py.
+            command = ["prlimit", "--nofile=%d" % descriptors, *command]
         environment = clean_environment()
         if tracer:
             # The leak checker is a tracer itself, and a process can have only one.

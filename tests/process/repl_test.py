@@ -11,6 +11,7 @@ import claims
 import node
 
 import pexpect
+from terminal import Terminal
 from troupe.kv.v1 import kv_pb2
 
 UP = "\x1b[A"
@@ -33,7 +34,7 @@ class ReplTest(node.NodeTest):
         environment = node.clean_environment(TERM="xterm", XDG_STATE_HOME=os.path.join(self.directory, "state"))
         # Debian's libedit leaves its last lines allocated at the end.
         environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
-        self.screen = pexpect.spawn(
+        self.screen = Terminal(
             node.CLI, ["--endpoint=" + (endpoint or self.n1.address), "--timeout=%ds" % node.DEADLINE, *flags],
             env=environment, timeout=node.DEADLINE, encoding="utf-8", dimensions=(24, 120))
         self.addCleanup(self.screen.close, force=True)
@@ -283,9 +284,9 @@ class CompletionTest(ReplTest):
 
 class ScreenTest(node.NodeTest):
     def watch(self, n1):
-        screen = pexpect.spawn(node.CLI, ["--endpoint=" + n1.address, "shards", "--watch=10m"],
-                               env=node.clean_environment(TERM="xterm"), timeout=node.DEADLINE, encoding="utf-8",
-                               dimensions=(24, 120))
+        screen = Terminal(node.CLI, ["--endpoint=" + n1.address, "shards", "--watch=10m"],
+                          env=node.clean_environment(TERM="xterm"), timeout=node.DEADLINE, encoding="utf-8",
+                          dimensions=(24, 120))
         self.addCleanup(screen.close, force=True)
         screen.expect("q leaves")
         return screen

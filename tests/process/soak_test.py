@@ -4,7 +4,6 @@ import argparse
 import json
 import os
 import re
-import resource
 import statistics
 import subprocess
 import sys
@@ -38,10 +37,9 @@ def means_of(of):
 class SoakTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        limit = {"preexec_fn": lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTORS, DESCRIPTORS))}
-        n1 = self.start_node(**limit)
-        n2 = self.start_node("--join=" + n1.address, name="n2", stderr=self.log_that_nobody_reads(), **limit)
-        n3 = self.start_node("--join=" + n1.address, name="n3", **limit)
+        n1 = self.start_node(descriptors=DESCRIPTORS)
+        n2 = self.start_node("--join=" + n1.address, name="n2", stderr=self.log_that_nobody_reads(), descriptors=DESCRIPTORS)
+        n3 = self.start_node("--join=" + n1.address, name="n3", descriptors=DESCRIPTORS)
         self.cluster = [n1, n2, n3]
         self.await_copies(n1)
         # What was written last stays in memory, up to a limit. So much is written first, and is no growth later.

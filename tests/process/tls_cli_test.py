@@ -67,7 +67,7 @@ class RefusalTest(tls_cluster.TlsTest):
         request, expired = self.cert_file("expired.csr"), self.cert_file("expired.crt")
         openssl("req", "-new", "-key", self.cert_file("admin.key"), "-subj", "/CN=admin", "-out", request)
         signed = openssl("x509", "-req", "-in", request, "-CA", self.cert_file("ca.crt"), "-CAkey",
-                         self.cert_file("ca.key"), "-days", "-1", "-out", expired)
+                         self.cert_file("ca.key"), "-days", "0", "-out", expired)
         self.assertEqual(signed.returncode, 0, signed.stderr)
 
         self.assert_refusal(n1, [], REFUSED, "TLS", "give --tls-ca=FILE")

@@ -132,8 +132,7 @@ class RollingTest(tls_peers.OpenSslTest):
         resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
         # The first node reaches its limit on handshakes, and the second runs out of descriptors.
         for name, count, descriptors in (("n1", 1100, most), ("n2", 600, 512)):
-            member = self.start(self.node(name), *self.install(name),
-                                preexec_fn=lambda n=descriptors: resource.setrlimit(resource.RLIMIT_NOFILE, (n, n)))
+            member = self.start(self.node(name), *self.install(name), descriptors=descriptors)
             with contextlib.ExitStack() as stack:
                 stalled = []
                 for _ in range(count):

@@ -3,7 +3,6 @@
 import base64
 import http.client
 import json
-import resource
 import signal
 import socket
 
@@ -275,7 +274,7 @@ class GuardsTest(WebSocketCase):
         self.assertEqual((response.status, response.will_close), (426, True))
 
     def test_connections_have_their_own_limits(self):
-        self.start(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (800, 800)))
+        self.start(descriptors=800)
         anonymous = [self.open() for _ in range(26)]
         self.assertEqual(anonymous[0].await_close().code, 1013)
         admitted = [ws.hello() for ws in anonymous[1:]] + [self.connect() for _ in range(75)]

@@ -3,6 +3,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -22,7 +23,7 @@ using Names = std::vector<std::string>;
 // Without any fault. A simulated disk stalls now and then.
 constexpr Duration kLongestRequest = Milliseconds(300);
 
-Router& RouterOf(SimCluster& cluster, const std::string& node) { return cluster.node(node)->kv().router(); }
+Router& RouterOf(SimCluster& cluster, std::string_view node) { return cluster.node(std::string(node))->kv().router(); }
 
 // The node that leads each shard, as `node` sees it.
 Names Leaders(SimCluster& cluster, const std::string& node) {

@@ -1205,7 +1205,7 @@ class ValueTest(Hosting):
             self.assertRegex((await self.store(value)).error, error)
 
     async def test_an_argument_is_not_changed_by_decoding(self):
-        for text in ("NaN", "1e999", '{"a":1,"a":2}', "[" * 5000 + "]" * 5000):
+        for text in ("NaN", "1e999", '{"a":1,"a":2}', "[" * 100_000 + "]" * 100_000):
             self.invoke(1, {"method": "take", "json": text})
             self.assertEqual((await self.result()).turns[0].code, troupe.Code.INVALID_ARGUMENT, text[:20])
 

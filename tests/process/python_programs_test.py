@@ -76,13 +76,6 @@ class PythonProgramsTest(node.NodeTest):
 
     def test_a_child_uses_an_inherited_client_and_leaves_the_parents_work_alone(self) -> None:
         self.run_program("""
-            import grpc
-            if grpc.__version__ == "1.51.1" and sys.version_info >= (3, 13):
-                # Debian 13's grpcio cannot fork with an open channel, so the parent must not run gRPC itself either.
-                with troupe.Client(timeout=20) as first:
-                    first.get("n")
-                if parent := os.fork():
-                    sys.exit(os.waitstatus_to_exitcode(os.waitpid(parent, 0)[1]))
             watch, lock = client.watch("n"), client.lock("job", ttl=60)
             scan = client.scan(lock.key)
             next(scan)

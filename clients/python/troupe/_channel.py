@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import sys
 import weakref
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -13,6 +14,9 @@ from ._fork import keep_forever, on_fork
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
+
+# Debian 13's build of grpcio never returns from a fork in a process that uses it (grpc/grpc#31885).
+FORK_HANGS: bool = grpc.__version__ == "1.51.1" and sys.version_info >= (3, 13)
 
 _OPTIONS = [
     ("grpc.max_receive_message_length", 16 << 20),

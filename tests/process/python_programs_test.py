@@ -13,7 +13,7 @@ import tls_cluster
 SDK = os.path.join(node.RUNFILES, "clients/python")
 
 PRELUDE = """
-import asyncio, contextlib, multiprocessing, os, signal, sys, threading, time, troupe, unittest
+import asyncio, contextlib, logging, multiprocessing, os, signal, sys, threading, time, troupe, unittest
 
 check = unittest.TestCase()
 client = troupe.Client(timeout=30)
@@ -21,6 +21,11 @@ client = troupe.Client(timeout=30)
 def until(condition):
     while not condition():
         time.sleep(0.01)
+
+def prepare_to_fork_after_calls():
+    # With Debian 13's grpcio, only a parent that does not run gRPC itself can fork.
+    if troupe._channel.FORK_HANGS:
+        troupe._connection.Connection._channel_type = troupe._relay.RelayedChannel
 
 def forked(function):
     child = multiprocessing.get_context("fork").Process(target=function, daemon=True)
@@ -66,6 +71,7 @@ class PythonProgramsTest(node.NodeTest):
 
     def test_a_child_connects_after_the_parent_has_closed_its_client(self) -> None:
         self.run_program("""
+            prepare_to_fork_after_calls()
             with client:
                 client.set("a", "1")
             def child():
@@ -76,6 +82,7 @@ class PythonProgramsTest(node.NodeTest):
 
     def test_a_child_uses_an_inherited_client_and_leaves_the_parents_work_alone(self) -> None:
         self.run_program("""
+            prepare_to_fork_after_calls()
             watch, lock = client.watch("n"), client.lock("job", ttl=60)
             scan = client.scan(lock.key)
             next(scan)
@@ -94,6 +101,19 @@ class PythonProgramsTest(node.NodeTest):
             check.assertEqual(client.increment("n"), 3)
             check.assertEqual(watch.receive(30).events[0].value, b"1")
             check.assertTrue(lock.alive and client.get(lock.key))
+        """)
+
+    def test_a_fork_that_would_hang_is_explained(self) -> None:
+        self.run_program("""
+            class Exit(logging.Handler):
+                def emit(self, record):
+                    os._exit("install grpcio from PyPI" not in record.getMessage() or not called)
+            logging.getLogger("troupe").addHandler(Exit())
+            troupe._channel.FORK_HANGS, called = True, False
+            forked(lambda: None)
+            called = client.set("a", "1")
+            forked(lambda: None)
+            check.fail("nothing was logged")
         """)
 
     def test_children_of_an_unused_client_do_not_share_request_ids(self) -> None:

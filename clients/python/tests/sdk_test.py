@@ -1019,8 +1019,6 @@ class WorkerStreamTest(ScriptedNode):
         self.streams, self.proceed, self.started = [], asyncio.Event(), []
         self.enterContext(mock.patch("troupe._streams._RENEWAL_CHECK", 0.01))
         self.enterContext(mock.patch.object(grpc.aio, "secure_channel", lambda to, *_: grpc.aio.insecure_channel(to)))
-        # That patch would not reach a relay.
-        self.enterContext(mock.patch("troupe._connection.Connection._channel_type", troupe._channel.Channel))
         self.token = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "token"
         self.token.write_text("0")
         client = troupe.AsyncClient([self.endpoint] * 2, tls=troupe.Tls(), token_file=self.token, spread=False)

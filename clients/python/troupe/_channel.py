@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import logging
 import os
 import sys
 import weakref
@@ -10,13 +11,10 @@ from typing import Any, NamedTuple
 
 import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
-from ._fork import keep_forever, on_fork
+from ._fork import before_fork, keep_forever, on_fork
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
-
-# Debian 13's build of grpcio never returns from a fork in a process that uses it (grpc/grpc#31885).
-FORK_HANGS: bool = grpc.__version__ == "1.51.1" and sys.version_info >= (3, 13)
 
 _OPTIONS = [
     ("grpc.max_receive_message_length", 16 << 20),
@@ -36,6 +34,19 @@ _OPTIONS = [
 # gRPC shuts down with the last of these, even if it is closed. In the child of a fork, that would never end.
 _objects: "weakref.WeakSet[object]" = weakref.WeakSet()
 on_fork(lambda: keep_forever(*_objects))
+
+# Debian 13's build of grpcio never returns from a fork in a process that uses it (grpc/grpc#31885).
+FORK_HANGS: bool = grpc.__version__ == "1.51.1" and sys.version_info >= (3, 13)
+
+
+def _explain_hang() -> None:
+    if FORK_HANGS and _objects:
+        logging.getLogger("troupe").error(
+            "this build of grpcio hangs in a fork after a call; install grpcio from PyPI, or fork before the first call"
+        )
+
+
+before_fork(_explain_hang)
 
 
 class Pem(NamedTuple):

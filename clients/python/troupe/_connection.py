@@ -10,7 +10,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
 from ._callers import calling_as
-from ._channel import FORK_HANGS, Channel, Pem, StatusError
+from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
 from ._fork import keep_forever, on_fork
 from ._proto import kv_pb2
@@ -86,7 +86,7 @@ class Connection:
 
     _all: "weakref.WeakSet[Connection]" = weakref.WeakSet()
     _grpc_was_used = False
-    _channel_type = RelayedChannel if FORK_HANGS else Channel
+    _channel_type = Channel
 
     def __init__(self, endpoints: str | Sequence[str], credentials: Credentials, timeout: float, spread: bool) -> None:
         self.endpoints = _parse_endpoints(endpoints)

@@ -11,6 +11,11 @@ def on_fork(in_child: Callable[[], None]) -> None:
         os.register_at_fork(after_in_child=in_child)
 
 
+def before_fork(in_parent: Callable[[], None]) -> None:
+    if hasattr(os, "register_at_fork"):
+        os.register_at_fork(before=in_parent)
+
+
 def keep_forever(*inherited: object) -> None:
     """Prevents destructors, also at exit. They would wait for the parent's threads, or write to its sockets."""
     if inherited:

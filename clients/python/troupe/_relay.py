@@ -1,4 +1,4 @@
-"""Channels for the child of a fork, and for a process that could not fork if it ran gRPC itself.
+"""Channels for the child of a fork.
 
 gRPC hangs or aborts in a child if the parent has used it: its threads are gone, and its sockets are shared. So such a
 child starts a new Python process, the relay, and has that run the methods of Channel and Call. The relay exits when its

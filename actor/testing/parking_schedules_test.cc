@@ -356,6 +356,15 @@ struct IdlePlatform : ModelPlatform {
 
 TEST(SearchTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {
   std::optional<BasicReadyWork<IdlePlatform>> work;
+  struct Idle final : Runnable {
+    void RunTurn(int) override {}
+    uint64_t trace_id() const override { return 0; }
+  } actor;
+  const auto run_once = [&] {
+    work->Schedule(actor, &work->worker(0));
+    EXPECT_EQ(work->Next(work->worker(0)), &actor);
+    work->Await(work->worker(0));
+  };
   const auto watch = [&] {
     ScheduleExplorer::Sleep(microseconds(150));
     EXPECT_EQ(work->asleep(), 1U);
@@ -365,7 +374,7 @@ TEST(SearchTest, AWorkerSearchesForAMomentOnlyAfterItsLastWork) {
   };
   const auto scenario = [&]() -> ScheduleExplorer::Threads {
     work.emplace(2);
-    return {[&] { work->Await(work->worker(0)); }, [&] { work->Await(work->worker(1)); }, watch};
+    return {run_once, [&] { work->Await(work->worker(1)); }, watch};
   };
   ScheduleExplorer().Run(/*most_preemptions=*/0, scenario, [] { return !HasFailure(); });
 }

@@ -32,11 +32,6 @@ std::vector<rocksdb::Env::FileAttributes> FilesIn(const std::string& directory) 
   return files;
 }
 
-// Whether RocksDB names a file so, as in 000004.log.
-bool IsNumbered(const std::string& name, std::string_view extension) {
-  return name.ends_with(extension) && name.find_first_not_of("0123456789") == name.size() - extension.size();
-}
-
 LogFraming FramingOf(const std::string& directory, const std::string& name) {
   std::ifstream file(absl::StrCat(directory, "/", name), std::ios::binary);
   return CheckLogFraming(file);

@@ -57,6 +57,8 @@ LogFraming CheckBlock(std::string_view block) {
 
 bool HasRecycledRecord(std::string_view block) {
   for (size_t offset = 0; offset + kHeaderBytes <= block.size();) {
+    // RocksDB takes a header without length and type for padding, and skips the rest of the block.
+    if (IsZeros(block.substr(offset + kLengthOffset, kHeaderBytes - kLengthOffset))) return false;
     if (kRecycledTypes.find(block[offset + kTypeOffset]) != std::string_view::npos) return true;
     offset += kHeaderBytes + ReadLittleEndian(block.substr(offset + kLengthOffset, 2));
   }

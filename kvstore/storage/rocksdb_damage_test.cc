@@ -296,6 +296,15 @@ TEST_F(SoleReplicaTest, ARecordWhoseTypeSaysThatItsFileIsRecycledIsReportedAsDam
   ExpectIntact();
 }
 
+TEST_F(SoleReplicaTest, StartsAfterAPowerFailureKeptOnlyALaterPageOfAnUnsyncedWrite) {
+  Close();
+  for (const auto& [path, content] : files_->Read("/log/")) {
+    if (!path.ends_with(".log")) continue;
+    files_->Edit(path, [](std::string& file) { file += std::string(4096, '\0') + std::string(100, '\x08'); });
+  }
+  ExpectIntact();
+}
+
 TEST_F(SoleReplicaTest, IsStillServedAfterAnotherShardGaveUpTheStore) {
   ASSERT_TRUE(stores_.states->GiveUp().ok());
   ExpectIntact();

@@ -67,7 +67,7 @@ rocksdb::Status CheckRecordTypes(rocksdb::Env& env, const std::string& directory
   if (!rocksdb::ReadFileToString(&env, directory + "/CURRENT", &current).ok()) return rocksdb::Status::OK();
   std::string buffer(kLogBlockBytes, '\0');
   for (const std::string& name : names) {
-    if (!name.ends_with(".log") && current != name + "\n") continue;
+    if (!IsNumbered(name, ".log") && current != name + "\n") continue;
     std::unique_ptr<rocksdb::SequentialFile> file;
     if (!env.NewSequentialFile(absl::StrCat(directory, "/", name), &file, {}).ok()) continue;
     for (rocksdb::Slice block; file->Read(buffer.size(), &block, buffer.data()).ok() && !block.empty();) {
@@ -78,6 +78,10 @@ rocksdb::Status CheckRecordTypes(rocksdb::Env& env, const std::string& directory
 }
 
 }  // namespace
+
+bool IsNumbered(const std::string& name, std::string_view extension) {
+  return name.ends_with(extension) && name.find_first_not_of("0123456789") == name.size() - extension.size();
+}
 
 rocksdb::Status SyncParent(rocksdb::Env& env, const std::string& path) {
   const std::string parent = std::filesystem::absolute(path).lexically_normal().parent_path();

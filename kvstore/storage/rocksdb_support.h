@@ -36,6 +36,9 @@ enum class OpenMode {
 absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options options, const std::string& directory,
                                                          OpenMode mode = OpenMode::kNormal);
 
+// Whether RocksDB names a file so, as in 000004.log.
+bool IsNumbered(const std::string& name, std::string_view extension);
+
 // Makes the name of a file or directory durable.
 rocksdb::Status SyncParent(rocksdb::Env& env, const std::string& path);
 

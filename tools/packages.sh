@@ -62,7 +62,11 @@ packages() {
 
 select_compiler() {
   local rc=.troupe/compiler.bazelrc
-  if [[ $debian_release/$HOSTTYPE == trixie/x86_64 ]]; then echo 'build --config=gcc14_x86' >"$rc"; else rm -f "$rc"; fi
+  case $debian_release/$HOSTTYPE in
+    trixie/x86_64) echo 'build --config=gcc14_x86' >"$rc" ;;
+    */aarch64) echo 'build --config=gnu_ld' >"$rc" ;;
+    *) rm -f "$rc" ;;
+  esac
 }
 
 # Sets cache_root and build_cache, and points Bazel at the latter. Without a usable cache, Bazel gets none, and the

@@ -63,7 +63,7 @@ class CpuPlanner {
     if (dispatcher.workers <= 0) return absl::InvalidArgumentError("it needs a worker");
     if (dispatcher.messages_per_turn <= 0) return absl::InvalidArgumentError("messages_per_turn must be at least 1");
     // Releases have accepted a repeated name, whose workers never get an actor.
-    if (!names_.insert(dispatcher.name).second && !dispatcher.cpus.empty()) {
+    if (!dispatcher_names_.insert(dispatcher.name).second && !dispatcher.cpus.empty()) {
       return absl::InvalidArgumentError("an earlier one has this name, and would get its actors; rename one");
     }
     if (dispatcher.cpus.empty()) {
@@ -107,7 +107,7 @@ class CpuPlanner {
   std::vector<int> free_;
   std::map<int, CpuLocation> locations_;  // by CPU
   bool several_nodes_ = false;
-  std::set<std::string> names_;  // of the dispatchers so far
+  std::set<std::string> dispatcher_names_;
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 """The node's gRPC server against the gRPC specifications: HTTP/2, compression, health checking and reflection."""
 
 import gzip
+import functools
 import json
 import os
 import signal
@@ -115,7 +116,9 @@ class HealthTest(ConformanceTest):
         # More than the 256 health calls that one address may have.
         channels = [self.channel(n1, ("grpc.service_config", json.dumps(config))) for _ in range(300)]
         for channel in channels:
-            self.assert_refused(Code.NOT_FOUND, kv_pb2_grpc.KvServiceStub(channel).Get, kv_pb2.GetRequest(key=b"k"))
+            # Now and then, a connect in gRPC 1.51 fails with EINVAL. A channel without its watch never gets ready.
+            get = functools.partial(kv_pb2_grpc.KvServiceStub(channel).Get, wait_for_ready=True)
+            self.assert_refused(Code.NOT_FOUND, get, kv_pb2.GetRequest(key=b"k"))
         self.assertEqual(n1.members(), {"n1": "ALIVE"})
         for channel in channels:
             channel.close()

@@ -38,7 +38,8 @@ class SoakTest(node.NodeTest):
     def setUp(self):
         super().setUp()
         n1 = self.start_node(descriptors=DESCRIPTORS)
-        n2 = self.start_node("--join=" + n1.address, name="n2", stderr=self.log_that_nobody_reads(), descriptors=DESCRIPTORS)
+        n2 = self.start_node("--join=" + n1.address, name="n2", stderr=self.log_that_nobody_reads(),
+                             descriptors=DESCRIPTORS)
         n3 = self.start_node("--join=" + n1.address, name="n3", descriptors=DESCRIPTORS)
         self.cluster = [n1, n2, n3]
         self.await_copies(n1)

@@ -1,7 +1,6 @@
 """The node's gRPC server against the gRPC specifications: HTTP/2, compression, health checking and reflection."""
 
 import gzip
-import functools
 import json
 import os
 import signal
@@ -117,8 +116,8 @@ class HealthTest(ConformanceTest):
         channels = [self.channel(n1, ("grpc.service_config", json.dumps(config))) for _ in range(300)]
         for channel in channels:
             # Now and then, a connect in gRPC 1.51 fails with EINVAL. A channel without its watch never gets ready.
-            get = functools.partial(kv_pb2_grpc.KvServiceStub(channel).Get, wait_for_ready=True)
-            self.assert_refused(Code.NOT_FOUND, get, kv_pb2.GetRequest(key=b"k"))
+            get = kv_pb2_grpc.KvServiceStub(channel).Get
+            self.assert_refused(Code.NOT_FOUND, get, kv_pb2.GetRequest(key=b"k"), wait_for_ready=True)
         self.assertEqual(n1.members(), {"n1": "ALIVE"})
         for channel in channels:
             channel.close()

@@ -71,7 +71,7 @@ class PinnedThreads::Thread final : public PlacedExecutor {
 };
 
 PinnedThreads::PinnedThreads(Executor& home, int limit, int messages_per_turn, std::vector<int> cpus)
-    : home_(home), limit_(limit), messages_per_turn_(messages_per_turn), cpus_(std::move(cpus)) {}
+    : home_(home), limit_(limit), messages_per_turn_(std::max(1, messages_per_turn)), cpus_(std::move(cpus)) {}
 
 PinnedThreads::~PinnedThreads() {
   StopTurns();

@@ -61,7 +61,6 @@ class CpuPlanner {
 
   absl::StatusOr<std::vector<WorkerPlacement>> Reserve(const ThreadExecutorOptions::Dispatcher& dispatcher) {
     if (dispatcher.workers <= 0) return absl::InvalidArgumentError("it needs a worker");
-    if (dispatcher.messages_per_turn <= 0) return absl::InvalidArgumentError("messages_per_turn must be at least 1");
     // Releases have accepted a repeated name, whose workers never get an actor.
     if (!dispatcher_names_.insert(dispatcher.name).second && !dispatcher.cpus.empty()) {
       return absl::InvalidArgumentError("an earlier one has this name, and would get its actors; rename one");
@@ -114,7 +113,6 @@ class CpuPlanner {
 
 absl::StatusOr<ThreadPlacement> PlaceThreads(const ThreadExecutorOptions& options, const std::vector<int>& allowed,
                                              int processors) {
-  if (options.messages_per_turn <= 0) return absl::InvalidArgumentError("messages_per_turn must be at least 1");
   CpuPlanner planner(options.topology, allowed);
   ThreadPlacement placement;
   for (const ThreadExecutorOptions::Dispatcher& dispatcher : options.AllDispatchers()) {

@@ -113,10 +113,8 @@ TEST(ThreadPlacementTest, ListsThatCannotBeUsedAreRefusedWithTheCause) {
   EXPECT_THAT(error({.dispatchers = {{.name = "a", .workers = 0}}}), HasSubstr("needs a worker"));
 }
 
-TEST(ThreadPlacementTest, WorkersThatWouldNeverHandleAMessageAreRefused) {
+TEST(ThreadPlacementTest, ARepeatedNameIsRefusedIfItWouldWasteCpus) {
   const auto error = [](const ThreadExecutorOptions& options) { return Place(options, "0-3").status().ToString(); };
-  EXPECT_EQ(error({.messages_per_turn = 0}), "INVALID_ARGUMENT: messages_per_turn must be at least 1");
-  EXPECT_THAT(error({.dispatchers = {{.name = "a", .messages_per_turn = -1}}}), HasSubstr("a: messages_per_turn"));
   EXPECT_THAT(error({.dispatchers = {{.name = "a"}}, .pools = {{.name = "a", .cpus = "1"}}}),
               HasSubstr("a: an earlier one has this name"));
   EXPECT_EQ(error({.dispatchers = {{.name = "a"}, {.name = "a"}}}), "OK") << "as in the releases";

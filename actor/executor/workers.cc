@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 #include <pthread.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -17,7 +18,7 @@ thread_local constinit Workers::Worker* Workers::current_ = nullptr;
 
 Workers::Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name,
                  const Affinity& affinity)
-    : messages_per_turn_(messages_per_turn),
+    : messages_per_turn_(std::max(1, messages_per_turn)),
       busy_wait_(affinity.busy_wait),
       work_owner_(std::make_shared<Work>(static_cast<size_t>(workers))),
       work_(*work_owner_) {

@@ -158,6 +158,14 @@ TEST(FairnessTest, WhatWaitsBehindAHandlerThatDoesNotEndMovesAlsoToAWorkerThatNe
   EXPECT_TRUE(answered_in_time.get_future().get());
 }
 
+TEST(FairnessTest, ATurnHandlesAtLeastOneMessage) {
+  ThreadExecutor executor({.messages_per_turn = 0, .dispatchers = {{.name = "reports", .messages_per_turn = -1}}});
+  ActorSystem system(executor);
+  for (const Dispatch& dispatch : {Dispatch(), Dispatch::Named("reports"), Dispatch::Pinned()}) {
+    EXPECT_TRUE(system.Spawn<Neighbour>({.dispatch = dispatch}).Ask(Hello{}, absl::Minutes(1)).Wait().ok());
+  }
+}
+
 // The kernel's counts for all threads of this process that have one name.
 struct ThreadCounts {
   int threads = 0;

@@ -26,7 +26,7 @@ LIBRARIES = [
     "-Wl,--as-needed", "-lgmock_main", "-lgmock", "-lgtest", "-lglog", "-lpthread", "-labsl_statusor", "-labsl_status",
     "-labsl_str_format_internal", "-labsl_strings", "-labsl_strings_internal", "-labsl_cord", "-labsl_time",
     "-labsl_time_zone", "-labsl_int128", "-labsl_base", "-labsl_raw_logging_internal", "-labsl_throw_delegate",
-    "-labsl_bad_optional_access",
+    "-labsl_bad_optional_access", "-lhwloc",
 ]
 # The headers that most tests include. They are compiled once.
 PRECOMPILED = "third_party/test_headers.h"

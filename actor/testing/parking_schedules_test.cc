@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actor/base/random.h"
@@ -432,12 +433,18 @@ class SharingTest : public ::testing::Test {
   };
   using Work = BasicReadyWork<ModelPlatform>;
 
-  // Starts the chains on the first of two workers. Returns how many turns the second takes within 10 ms, up to 100.
-  static int TurnsOfSecondWorker(size_t chain_count, bool busy_wait, uint64_t seed) {
+  struct Outcome {
+    int turns[2] = {};  // for each worker
+    int moves = 0;      // turns that ran on another worker than the turn before
+  };
+
+  // Starts the chains on the first of two workers. Runs for 10 ms, or until the second has taken `most_turns`.
+  static Outcome RunChains(size_t chain_count, bool busy_wait, int most_turns, int stalls, uint64_t seed) {
     static ScheduleExplorer explorer;
     Work work(2);
     std::vector<Chain> chains(chain_count);
-    int turns[2] = {};
+    Outcome outcome;
+    size_t last = 0;
     const auto run = [&](size_t i) {
       Work::Worker& worker = work.worker(i);
       if (i == 0) {
@@ -447,23 +454,30 @@ class SharingTest : public ::testing::Test {
         Runnable* next = work.Next(worker);
         if (next == nullptr) next = busy_wait ? work.Poll(worker) : work.Await(worker);
         if (next == nullptr) continue;
+        outcome.moves += std::exchange(last, i) != i;
         ScheduleExplorer::Sleep(microseconds(1));
         work.Schedule(*next, &worker);
-        ++turns[i];
-        if (turns[1] == 100 || ScheduleExplorer::Now() > milliseconds(10)) work.Stop();
+        ++outcome.turns[i];
+        if (outcome.turns[1] == most_turns || ScheduleExplorer::Now() > milliseconds(10)) work.Stop();
       }
     };
-    explorer.RunSeed(seed, {[&] { run(0); }, [&] { run(1); }});
-    return turns[1];
+    explorer.RunSeed(seed, {[&] { run(0); }, [&] { run(1); }}, stalls);
+    return outcome;
   }
 };
 
 TEST_F(SharingTest, IndependentActorsWithShortTurnsSpreadOverIdleWorkers) {
-  testing::RunSeeds(20, [](uint64_t seed) { ASSERT_EQ(TurnsOfSecondWorker(2, seed % 2 == 0, seed), 100); });
+  testing::RunSeeds(20, [](uint64_t seed) {
+    ASSERT_EQ(RunChains(2, seed % 2 == 0, /*most_turns=*/100, ScheduleExplorer::kStalls, seed).turns[1], 100);
+  });
 }
 
-TEST_F(SharingTest, ASingleChainOfActorsStaysOnItsWorker) {
-  testing::RunSeeds(4, [](uint64_t seed) { ASSERT_EQ(TurnsOfSecondWorker(1, /*busy_wait=*/false, seed), 0); });
+// A chain that waits behind a stalled worker is rightly stolen. Without a stall it must never move.
+TEST_F(SharingTest, ASingleChainOfActorsStaysOnItsWorkerUntilAWorkerStalls) {
+  testing::RunSeeds(100, [](uint64_t seed) {
+    const int stalls = static_cast<int>(seed % (ScheduleExplorer::kStalls + 1));
+    ASSERT_LE(RunChains(1, /*busy_wait=*/false, /*most_turns=*/10'000, stalls, seed).moves, stalls);
+  });
 }
 
 TEST_F(SharingTest, AThiefEmptiesTheQueuesOfItsOwnNumaNodeFirst) {

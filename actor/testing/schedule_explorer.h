@@ -51,12 +51,12 @@ class ScheduleExplorer {
     }
   }
 
-  // Runs the one schedule that the seed draws.
-  void RunSeed(uint64_t seed, const Threads& threads) {
+  // Runs the one schedule that the seed draws, in which fibers stall at most `stalls` times.
+  void RunSeed(uint64_t seed, const Threads& threads, int stalls = kStalls) {
     random_.emplace(seed);
     // Some faults need many switches, some need few.
     switch_per_mille_ = uint64_t{500} >> random_->Below(6);
-    stalls_left_ = kStalls;
+    stalls_left_ = stalls;
     RunOnce(threads);
     random_.reset();
   }

@@ -1,19 +1,21 @@
 """Tests in Python that start the programs."""
 
-def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False):
+def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False, only = None):
     """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree.
 
     With `timed`, the cases marked `@claims.timed` are a second test, `name`_timed, which runs alone.
+    With `only`, a pattern as for --test_filter, the test has just the cases that match.
     """
     main = main or name + ".py"
-    _cases(name, "untimed" if timed else "all", main, args, tags, data, size)
+    env = {"TESTBRIDGE_TEST_ONLY": only} if only else {}
+    _cases(name, dict(env, CASES = "untimed" if timed else "all"), main, args, tags, data, size)
     if timed:
-        _cases(name + "_timed", "timed", main, args, tags + ["exclusive"], data, size)
+        _cases(name + "_timed", dict(env, CASES = "timed"), main, args, tags + ["exclusive"], data, size)
 
-def _cases(name, cases, main, args, tags, data, size):
+def _cases(name, env, main, args, tags, data, size):
     native.sh_test(
         name = name,
-        env = {"CASES": cases},
+        env = env,
         # A test takes a minute at most on an idle machine; the rest of the time is for a busy one.
         size = size,
         srcs = ["run_python.sh"],

@@ -198,6 +198,7 @@ class FailoverTest(UnderLoadTest):
         self.assertEqual(violations(seen, self.written)[:5], [])
         self.assertGreater(len(seen), enough)
 
+    @claims.timed
     def test_after_its_leader_was_killed_a_shard_serves_within_two_seconds(self):
         survivor_of = {}
         for i in range(3):
@@ -216,6 +217,7 @@ class FailoverTest(UnderLoadTest):
         print("out for", ", ".join("%.2f s" % outage for outage in survivor_of.values()))
         self.assertLess(max(survivor_of.values()), LONGEST_OUTAGE)
 
+    @claims.timed
     def test_a_read_does_not_wait_for_a_leader_that_is_frozen(self):
         shard = self.cluster[0].kv.Set(kv_pb2.SetRequest(key=b"probe", value=b"1"), timeout=node.DEADLINE).shard
         shards = self.cluster[0].cluster.GetShardMap(cluster_pb2.GetShardMapRequest()).shards

@@ -25,7 +25,7 @@ PoolBacklog BacklogOf(const internal::v1::StoredPool& pool) {
 }
 
 void AddPoolGarbage(const PoolNode& node, internal::v1::StoredPool& pool) {
-  if (node.has_name()) AddPoolGarbage(node.name(), pool);
+  if (HasLongKey(node)) AddPoolGarbage(node.name(), pool);
   for (const PoolNode& member : node.members()) AddPoolGarbage(member, pool);
   if (node.rows() == 0) return;
   PoolNode& garbage = *pool.add_garbage();

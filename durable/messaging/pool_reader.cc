@@ -23,7 +23,7 @@ void AppendPoolNode(const PoolNode& node, durable::TurnRows& rows, std::string& 
   const auto add_members = [&](const PoolNode& holder) {
     for (const PoolNode& member : holder.members()) {
       std::string& key = members.emplace_back(member.key(), &member).first;
-      if (!member.has_name()) continue;
+      if (!HasLongKey(member)) continue;
       std::string quoted;
       AppendPoolNode(member.name(), rows, quoted);
       const auto parsed = nlohmann::json::parse(quoted, nullptr, /*allow_exceptions=*/false);

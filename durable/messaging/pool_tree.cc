@@ -124,7 +124,8 @@ PoolNode& PoolTree::Set(const Trail& trail, const std::string& key, const nlohma
     bytes -= JsonBytesOf(*member);
     PoolNode old = std::exchange(*member, PoolNode());
     member->set_key(old.key());
-    member->set_allocated_name(old.release_name());
+    // After an undone turn, release_name() can return a cleared message although has_name() is false.
+    if (HasLongKey(old)) member->set_allocated_name(old.release_name());
     Release(old);
   }
   FillPoolNode(*member, value);
@@ -155,7 +156,7 @@ void PoolTree::Release(const PoolNode& node) {
     return AddPoolGarbage(node, pool_);
   }
   released_rows_ += node.rows();
-  if (node.has_name()) Release(node.name());
+  if (HasLongKey(node)) Release(node.name());
   for (const PoolNode& member : node.members()) Release(member);
   for (uint32_t i = 0; i < node.rows(); ++i) {
     // A damaged value can still be replaced.
@@ -178,7 +179,7 @@ absl::Status PoolTree::Store(bool may_spread) {
 }
 
 void PoolTree::Settle(PoolNode& node) {
-  if (node.has_name()) SettleText(*node.mutable_name());
+  if (HasLongKey(node)) SettleText(*node.mutable_name());
   if (!IsPoolObject(node)) return SettleText(node);
   for (PoolNode& member : *node.mutable_members()) Settle(member);
   const auto for_loaded_buckets = [&](uint32_t count, const auto& visit) {

@@ -109,6 +109,54 @@ TEST_F(LargePoolTest, TransfersAreAtomicAndTakeEffectOnceThroughFaults) {
   EXPECT_EQ(Json("path: 'accounts'"), accounts.dump());
 }
 
+// An update of "rows" lacks its bucket at first, so the actor undoes the turn and runs it again.
+TEST_F(LargePoolTest, APoolWithLongKeysEqualsAPlainDocumentThroughUndoneTurns) {
+  const std::vector<std::string> keys = {"a", "b", "n", "z", std::string(257, 'x'), std::string(300, 'y')};
+  nlohmann::json model;
+  for (int i = 0; i < 30; ++i) model["rows"][absl::StrCat("k", i)] = std::string(100, 'v');
+  CreatePool();
+  Update(Set("'rows'", model["rows"]));
+  Random random(1);
+  for (int step = 0; step < 100; ++step) {
+    std::string operations;
+    for (int i = 0; i < 3; ++i) {
+      const std::string& key = keys[random.Next() % keys.size()];
+      if (random.Next() % 3 == 0) {
+        model.erase(key);
+        absl::StrAppend(&operations, " operations {path: '", key, "' remove: true}");
+      } else {
+        operations += Set(absl::StrCat("'", key, "'"), model[key] = step);
+      }
+    }
+    const std::string member = absl::StrCat("k", random.Next() % 30);
+    model["rows"][member] = absl::StrCat(std::string(100, 'v'), step);
+    operations += Set(absl::StrCat("['rows', '", member, "']"), model["rows"][member]);
+    ASSERT_THAT(Update(operations), StartsWith("version")) << step;
+    ASSERT_EQ(Json(), model.dump()) << step;
+    internal::v1::StoredPool pool;
+    ASSERT_TRUE(pool.ParseFromString(cluster_.HeadOf(kPoolActor)->head.state().protobuf()));
+    // A node of release 0.4 could not read a short key that has a name.
+    for (const auto& stored : pool.root().members()) ASSERT_NE(stored.has_name(), model.contains(stored.key())) << step;
+  }
+}
+
+TEST_F(LargePoolTest, AMemberThatWasStoredWithAnEmptyNameKeepsItsKey) {
+  nlohmann::json model = {{"n", 1}, {"text", std::string(3000, 't')}};
+  CreatePool();
+  Update(Set("'n'", model["n"]) + Set("'text'", model["text"]));
+  durable::pb::ActorHead head = cluster_.HeadOf(kPoolActor)->head;
+  internal::v1::StoredPool pool;
+  ASSERT_TRUE(pool.ParseFromString(head.state().protobuf()));
+  for (auto& member : *pool.mutable_root()->mutable_members()) member.mutable_name();
+  head.mutable_state()->set_protobuf(pool.SerializeAsString());
+  WriteRow(durable::ActorKeys(kPoolActor).Head(), head.SerializeAsString());
+
+  EXPECT_EQ(Json(), model.dump());
+  // The document returns to the head.
+  EXPECT_THAT(Update(Set("'text'", model["text"] = "t")), StartsWith("version"));
+  EXPECT_EQ(Json(), model.dump());
+}
+
 TEST_F(LargePoolTest, ConcurrentUpdatesShareCommits) {
   CreatePool();
   Update(Set("'accounts'", Accounts()));

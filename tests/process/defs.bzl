@@ -1,23 +1,25 @@
 """Tests in Python that start the programs."""
 
-def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False, only = None):
+def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False, only = None, shards = None):
     """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree.
 
     With `timed`, the cases marked `@claims.timed` are a second test, `name`_timed, which runs alone.
     With `only`, a pattern as for --test_filter, the test has just the cases that match.
+    With `shards`, that many processes share the cases, so that a long test does not end last.
     """
     main = main or name + ".py"
     env = {"TESTBRIDGE_TEST_ONLY": only} if only else {}
-    _cases(name, dict(env, CASES = "untimed" if timed else "all"), main, args, tags, data, size)
+    _cases(name, dict(env, CASES = "untimed" if timed else "all"), main, args, tags, data, size, shards)
     if timed:
         _cases(name + "_timed", dict(env, CASES = "timed"), main, args, tags + ["exclusive"], data, size)
 
-def _cases(name, env, main, args, tags, data, size):
+def _cases(name, env, main, args, tags, data, size, shards = None):
     native.sh_test(
         name = name,
         env = env,
         # A test takes a minute at most on an idle machine; the rest of the time is for a busy one.
         size = size,
+        shard_count = shards,
         srcs = ["run_python.sh"],
         args = ["$(location %s)" % main] + args,
         data = [

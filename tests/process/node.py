@@ -39,6 +39,8 @@ from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 # A bound for conditions that usually hold within milliseconds. On a busy machine they take seconds, but never this
 # long.
 DEADLINE = 30.0
+# A poll can cost more CPU time than the nodes use, so long waits back off, except where a case measures the time.
+LONGEST_POLL = 0.005 if os.environ.get("CASES") == "timed" else 0.1
 # A node promises to end within this time after SIGTERM or Ctrl-C.
 STOPS_WITHIN = 5.0
 # The cluster version, and the directory format, of a new cluster.
@@ -49,14 +51,15 @@ LOG_LINES = 40
 
 def wait_until(what, condition, deadline=DEADLINE):
     """Returns the first result of `condition` that is true. At the deadline fails, saying `what` was waited for."""
-    end = time.monotonic() + deadline
+    start = time.monotonic()
+    end = start + deadline
     while True:
         result = condition()
         if result:
             return result
         if time.monotonic() > end:
             raise AssertionError("waited %g s for nothing: %s" % (deadline, what))
-        time.sleep(0.005)
+        time.sleep(min(max((time.monotonic() - start) / 10, 0.005), LONGEST_POLL))
 
 
 def read_text(path):

@@ -6,6 +6,7 @@ compiled together. Each still runs in its own process, under its own name and wi
 
 load("@rules_cc//cc:defs.bzl", "cc_binary")
 load("//third_party:program.bzl", "program")
+load("//tools/clang:precompiled.bzl", "precompiled_for_package")
 
 # A larger unit saves little more, and keeps one core busy while the others have nothing to do.
 _SOURCES_PER_UNIT = 14
@@ -86,7 +87,7 @@ def module_tests(
         copts = ["-Wno-subobject-linkage"],
         data = data + ["//actor:tsan_suppressions.txt"],
         visibility = ["//visibility:private"],
-        deps = deps + ["//tools:test_main"],
+        deps = deps + ["//tools:test_main"] + precompiled_for_package(tests = True),
     )
     for test in tests:
         _gtest_test(

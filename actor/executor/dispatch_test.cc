@@ -92,7 +92,7 @@ class Worker : public Actor<Worker> {
   void Handle(TickedWhere, Reply<std::vector<Where>> reply, Context& context) {
     ticked_ = std::move(reply);
     context.RunBlocking([] { return absl::OkStatus(); },
-                        [this, context](absl::Status) mutable { context.self().Tell(Tick{}); });
+                        [context](absl::Status) mutable { context.self().Tell(Tick{}); });
   }
 
  private:

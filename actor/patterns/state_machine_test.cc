@@ -171,7 +171,7 @@ TEST_F(StateMachineTest, AHookThatFailsOnTheWayOutLeavesTheStateAsItWas) {
 
 // A machine that chooses its first state in Started, runs through some states by itself, and goes on after disk work.
 struct Off {
-  static constexpr auto kUnhandled = Unhandled::kRefuse;
+  [[maybe_unused]] static constexpr auto kUnhandled = Unhandled::kRefuse;
 };
 struct Warming {
   static constexpr auto kUnhandled = Unhandled::kRefuse;
@@ -244,7 +244,7 @@ struct Shut {
   static constexpr auto kUnhandled = Unhandled::kStash;
 };
 struct Open {
-  static constexpr auto kUnhandled = Unhandled::kRefuse;
+  [[maybe_unused]] static constexpr auto kUnhandled = Unhandled::kRefuse;
   int passed = 0;
 };
 struct OpenUp {

@@ -56,7 +56,7 @@ ExitCode Repeat(CommandCall call, absl::Duration pace, const std::function<ExitC
 }
 
 std::string Rate(double per_second) { return Grouped(static_cast<uint64_t>(per_second + 0.5)); }
-std::string Millis(double ms) { return absl::StrFormat(ms < 10 ? "%.2f" : "%.0f", ms); }
+std::string Millis(double ms) { return absl::StrFormat("%.*f", ms < 10 ? 2 : 0, ms); }
 
 std::string LoadJson(const KvApi::NodeLoad& node) {
   const auto rate = [](const KvApi::CallRate& calls) {

@@ -9,12 +9,15 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from checkout import changed_since, git
 from clang_tidy import ClangTidy, translation_units
 
 EXEMPT_LIST = Path("tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
+# A clone of the main branch cannot tell how many of its commits were pushed together.
+RECENT_COMMITS = 20
 
 
 def is_source_directory(directory: Path) -> bool:
@@ -42,13 +45,30 @@ def is_test(file: Path) -> bool:
     return "tests" in file.parts or file.stem.endswith("_test") or file.stem.startswith("test_")
 
 
+def changed_files() -> set[Path] | None:
+    """The files that differ from the base commit, or were exempt there. None if all files must be checked."""
+    base = git("merge-base", "HEAD", "origin/main")
+    if not base or base == git("rev-parse", "HEAD"):
+        earlier = git("rev-list", "--first-parent", "--skip=1", f"--max-count={RECENT_COMMITS}", "HEAD")
+        if not earlier:
+            return None
+        base = earlier.split()[-1]
+    changed = changed_since(base)
+    if changed is None or ".clang-tidy" in changed:
+        return None
+    print(f"clang-tidy: reading what differs from {base[:10]}", file=sys.stderr)
+    return set(map(Path, [*changed, *(git("show", f"{base}:{EXEMPT_LIST}") or "").splitlines()]))
+
+
 def run_linter(command: list[str | Path], files: list[Path]) -> bool:
     return not files or subprocess.run([*command, *files], stderr=subprocess.STDOUT).returncode == 0
 
 
-def run_clang_tidy(tidy: ClangTidy) -> bool:
-    print(f"clang-tidy: {len(tidy.files) - len(tidy.stale_files)} of {len(tidy.files)} cached", file=sys.stderr)
-    units = translation_units(tidy.stale_files)
+def run_clang_tidy(tidy: ClangTidy, changed: set[Path] | None) -> bool:
+    files = tidy.files if changed is None else tidy.files & changed
+    stale = [file for file in tidy.stale_files if file in files]
+    print(f"clang-tidy: {len(files) - len(stale)} of {len(files)} cached", file=sys.stderr)
+    units = translation_units(stale)
     clean = True
     for done, diagnostics in enumerate(tidy.check(units), start=1):
         print(diagnostics, end="", flush=True)
@@ -61,7 +81,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--venv", type=Path, required=True, help="the virtual environment with ruff and mypy")
     parser.add_argument("--cache", type=Path, required=True, help="the directory for clean clang-tidy results")
-    parser.add_argument("--all", action="store_true", help="also check the files that include a changed header")
+    parser.add_argument("--all", action="store_true", help="also run clang-tidy on the files that have not changed")
     arguments = parser.parse_args()
 
     files = sorted(files_to_lint())
@@ -70,11 +90,12 @@ def main() -> int:
     ruff = [arguments.venv / "bin/ruff", "check", "--quiet", "--no-cache", "--output-format=concise"]
     mypy = [arguments.venv / "bin/mypy", "--strict", "--follow-imports=silent", "--no-error-summary"]
     typed = [file for file in python if not is_test(file) and not file.is_relative_to(SDKS)]
+    changed = None if arguments.all else changed_files()
     results = {
         "shellcheck": run_linter(["shellcheck", "--format=gcc"], list(filter(is_shell_script, files))),
         "ruff": run_linter(ruff, python),
         "mypy": run_linter([*mypy, "--cache-dir=.troupe/mypy"], typed),
-        "clang-tidy": run_clang_tidy(ClangTidy(cpp, arguments.cache, follow_includes=arguments.all)),
+        "clang-tidy": run_clang_tidy(ClangTidy(cpp, arguments.cache, follow_includes=arguments.all), changed),
     }
     if failed := [linter for linter, clean in results.items() if not clean]:
         print("failed:", ", ".join(failed))

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Shows that each linter can fail, and that the cache hides no finding. Usage: lint_test.py VENV"""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -31,6 +32,34 @@ class LintTest(unittest.TestCase):
         result = subprocess.run(command, cwd=self.tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(result.returncode, exit_code, result.stdout)
         return result.stdout
+
+    def git(self, *arguments):
+        settings = ["-c", "user.name=test", "-c", "user.email=test@example.com", "-c", "commit.gpgsign=false"]
+        subprocess.run(["git", *settings, *arguments], cwd=self.tree, check=True, capture_output=True)
+
+    def commit(self, files):
+        self.write(files)
+        self.git("add", ".")
+        self.git("commit", "-m", "Change")
+
+    def findings(self, *flags):
+        return set(re.findall(r"(\w+)\.(?:cc|h):1:.*integer-division", self.lint(1, *flags)))
+
+    def test_with_a_cold_cache_only_what_differs_from_the_base_is_read(self):
+        self.git("init")
+        self.commit({"a/a.cc": BAD_CPP, "old.h": BAD_CPP})
+        self.assertEqual(self.findings(), {"a"}, "without history")
+        self.commit({"b/b.cc": BAD_CPP})
+        self.commit({"compile_flags.txt": "-xc++\n-I.\n"})
+        self.assertEqual(self.findings(), {"b"}, "without origin/main")
+        self.git("update-ref", "refs/remotes/origin/main", "HEAD")
+        self.assertEqual(self.findings(), {"b"}, "at origin/main")
+        self.commit({"c/c.cc": BAD_CPP})
+        self.write({"d/d.cc": BAD_CPP, "tools/lint_exempt.txt": ""})
+        self.assertEqual(self.findings(), {"c", "d", "old"}, "ahead of origin/main")
+        self.assertEqual(self.findings("--all"), {"a", "b", "c", "d", "old"})
+        self.write({".clang-tidy": "Checks: bugprone-*\nWarningsAsErrors: '*'\n"})
+        self.assertEqual(self.findings(), {"a", "b", "c", "d", "old"})
 
     def test_each_linter_can_fail(self):
         files = {"a.sh": BAD_SHELL, "script": BAD_SHELL, "a_test.py": "import os\n", "b.py": "count: int = ''\n",

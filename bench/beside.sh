@@ -9,7 +9,7 @@
 beside() {
   local home=$PWD/.troupe/beside commit old
   steps=3
-  packages "${for_build[@]}" python3 git
+  packages "${for_build[@]}" "${for_old_commits[@]}" python3 git
   commit=$(/usr/bin/python3 bench/beside.py "$@") || exit
   old=$home/${commit:0:12}
   mkdir -p "$home"
@@ -32,7 +32,9 @@ build_commit() {
   mkdir -p "$tree/.troupe"
   git archive "$1" | tar -x -C "$tree"
   [[ ! -e .troupe/cache.bazelrc ]] || cp .troupe/cache.bazelrc "$tree/.troupe/"
-  [[ ! -e .troupe/compiler.bazelrc ]] || cp .troupe/compiler.bazelrc "$tree/.troupe/"
+  cp .troupe/compiler.bazelrc "$tree/.troupe/"
+  # Up to release 0.4, this configuration has another name.
+  grep -qs gcc13_x86 "$tree/.bazelrc" || sed -i s/gcc13_x86/gcc14_x86/ "$tree/.troupe/compiler.bazelrc"
   # No Bazel server stays, since it would take memory from what is measured.
   local flags=(--output_base="$home/bazel" --max_idle_secs=5)
   if ! (cd "$tree" && run_bazel "$log" "${flags[@]}" build --config=opt //apps:troupe-bench); then

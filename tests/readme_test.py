@@ -116,14 +116,16 @@ class Shell:
         # The user's own settings would redirect the commands to another cluster.
         environment = {name: value for name, value in os.environ.items() if not re.match("TROUPE_(?!CACHE_)", name)}
         environment.update(TMPDIR=str(directory), NO_COLOR="1", no_proxy="localhost,127.0.0.1")
-        (directory / "bazel-bin").symlink_to(built or ROOT / "bazel-bin")
+        for name in ("bazel-bin", "bazel-quick-bin"):
+            (directory / name).symlink_to(built or ROOT / name)
         if built:
-            # ./run works in the directory that contains it, and finds a Bazel there that has nothing to do.
+            # ./run works in the directory that contains it. It finds nothing to build, and no optional package.
             for name in ("run", "tools"):
                 (directory / name).symlink_to(ROOT / name)
             (directory / ".bin").mkdir()
-            (directory / ".bin/bazel").symlink_to("/bin/true")
-            environment.update(PATH=f"{directory}/.bin:{os.environ['PATH']}", TROUPE_CACHE_DIR="off")
+            (directory / ".bin/apt-cache").symlink_to("/bin/true")
+            environment.update(PATH=f"{directory}/.bin:{os.environ['PATH']}", TROUPE_CACHE_DIR="off",
+                               TROUPE_BAZEL="/bin/true")
         else:
             # Bazel must not see the temporary TMPDIR.
             (directory / "run").write_text(f'#!/bin/sh\nunset TMPDIR\nexec {shlex.quote(str(ROOT / "run"))} "$@"\n')

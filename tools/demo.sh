@@ -11,7 +11,7 @@ demo() {
   nodes_directory=$demo_directory
   trap end_demo EXIT
   ln -s "$PWD/tools/demo_nodes.sh" "$demo_directory/nodes"
-  ln -s "$PWD/bazel-bin/apps/troupe-node" "$demo_directory/troupe-node"
+  ln -s "$PWD/bazel-quick-bin/apps/troupe-node" "$demo_directory/troupe-node"
   local endpoints='' port=7101 name status=0
   for name in n1 n2 n3; do
     while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
@@ -30,7 +30,7 @@ demo() {
   say "      ask counter:a Add '{\"n\":1}'    actor describe counter:a"
   # Ctrl-C is for the CLI while it runs; this script goes on when it ends.
   trap : INT
-  bazel-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" || status=$?
+  bazel-quick-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" || status=$?
   trap - INT
   for name in $(nodes_names); do
     [[ -e $demo_directory/$name.killed ]] || nodes_pid "$name" >/dev/null ||
@@ -52,7 +52,7 @@ demo_start() {
   done
   deadline=$((SECONDS + 21))  # at least 20 s
   while true; do
-    alive=$(timeout 2 bazel-bin/apps/troupe --endpoint="$1" members -o json </dev/null 2>/dev/null |
+    alive=$(timeout 2 bazel-quick-bin/apps/troupe --endpoint="$1" members -o json </dev/null 2>/dev/null |
       grep -c '"state":"alive"' || true)
     ((alive != 3)) || break
     ((SECONDS < deadline)) || demo_problem n1 "the nodes have not found each other after 20 s: $alive of 3 are alive"

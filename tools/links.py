@@ -2,10 +2,9 @@
 """Checks that each library of the product links with its declared dependencies alone.
 
 A static library may refer to a function that only a library above it defines. Every program links both, so nobody
-notices, and the dependency that no BUILD file names ties the two together. Reads the libraries in bazel-bin, which
-`bazel build --config=opt //...` makes.
-  tools/links.py               the libraries that ./run test builds; other archives may be out of date
-  tools/links.py --all         all libraries
+notices, and the dependency that no BUILD file names ties the two together.
+  tools/links.py               the libraries that ./run test builds in bazel-quick-bin; others may be out of date
+  tools/links.py --all         all libraries in bazel-bin, which `bazel build --config=opt //...` makes
   tools/links.py --self-check  shows that the check can fail
 """
 
@@ -14,7 +13,10 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
+from bazel_tests import BAZEL
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+BUILT = ROOT / ("bazel-bin" if sys.argv[1:] == ["--all"] else "bazel-quick-bin")
 ROOMS = ("actor", "cluster", "kvstore", "durable", "server", "clients", "support", "apps", "bench")
 
 
@@ -25,7 +27,7 @@ def output_of(*command):
 def dependencies():
     """Returns the labels of the dependencies of each cc_library and alias, by its label."""
     query = 'kind("(cc_library|alias) rule", deps(//...))'
-    rules = xml.etree.ElementTree.fromstring(output_of("bazel", "query", "--output=xml", "--noimplicit_deps", query))
+    rules = xml.etree.ElementTree.fromstring(output_of(BAZEL, "query", "--output=xml", "--noimplicit_deps", query))
     return {
         rule.get("name"): [
             label.get("value") for path in ("list[@name='deps']/label", "label[@name='actual']")
@@ -37,7 +39,7 @@ def dependencies():
 
 def archive_of(label):
     package, name = label.removeprefix("//").split(":")
-    return ROOT / "bazel-bin" / package / f"lib{name}.a"
+    return BUILT / package / f"lib{name}.a"
 
 
 def symbols_of(archive):
@@ -81,10 +83,10 @@ def main():
         return 0 if self_check() else "a planted use of a library above was not found"
     deps = dependencies()
     # A library that has lost its sources may have left an archive behind.
-    with_sources = output_of("bazel", "query", 'attr(srcs, "[.]cc", kind("cc_library rule", //...))').split()
+    with_sources = output_of(BAZEL, "query", 'attr(srcs, "[.]cc", kind("cc_library rule", //...))').split()
     ours = [label for label in with_sources if archive_of(label).exists()]
     if sys.argv[1:] != ["--all"]:
-        left_to_gate = output_of("bazel", "query", '//bench/... + attr(tags, "bench|gate|mutants", //...)').split()
+        left_to_gate = output_of(BAZEL, "query", '//bench/... + attr(tags, "bench|gate|mutants", //...)').split()
         ours = [label for label in ours if label not in left_to_gate]
     symbols = {label: symbols_of(archive_of(label)) for label in ours}
     found = [(label, names) for label, names in missing(deps, symbols) if label[2:].startswith(ROOMS)]

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Tests ./run long from end to end, with few seeds. The gate starts this from the top of the tree.
-# run_test.sh tests what does not need a build.
+# runner_test.py tests what does not need a build.
 set -euo pipefail
 
 out=$(mktemp)

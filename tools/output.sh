@@ -40,7 +40,7 @@ nearest() {
 }
 
 # Progress goes to stderr, so that stdout carries only what a program printed: "[2/4] build     ok   //apps (38 s)".
-steps=1 step=0 step_name='' step_started=0 step_times=()
+steps=1 step=0 step_name='' step_started=0
 begin() {
   step=$((step + 1)) step_name=$1 step_started=$SECONDS
   [[ ! -t 2 ]] || printf '[%d/%d] %-9s ...' "$step" "$steps" "$step_name" >&2
@@ -50,7 +50,6 @@ finish() {  # $1: ok, FAILED or what else to say; $2: the rest of the line
   [[ ! -t 2 ]] || clear=$'\r\e[K'
   took=$(span $((SECONDS - step_started)))
   printf '%s[%d/%d] %-9s %-4s %s (%s)\n' "$clear" "$step" "$steps" "$step_name" "$1" "$2" "$took" >&2
-  step_times+=("$(printf '%-18s %-6s %12s' "$step_name" "$1" "$took")")
 }
 span() { if (($1 < 60)); then echo "$1 s"; else echo "$(($1 / 60)) min $(($1 % 60)) s"; fi; }
 

@@ -9,32 +9,30 @@ for_build=(
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )
+# The compiler of --config=quick. It is no part of the cache key.
+for_quick=(clang-22)
 for_test=(strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
-for_lint=(clang-tidy-22 python3-venv shellcheck)
+for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
 for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)
 # The gate's fuzzing engine, the compiler for h2spec and Porcupine unless Go is there already, and network partitions.
 for_fuzz=(libfuzzer-14-dev)
-for_go=(golang-go)
-for_locks=(clang-14)
+for_go=()
+command -v go >/dev/null || for_go=(golang-go)
 for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
 for_partitions=(iproute2)
-for_package=(ca-certificates dpkg-dev patchelf python3 python3-venv)
+for_package=(ca-certificates dpkg-dev libstdc++-12-pic patchelf python3 python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
 command -v npm >/dev/null || for_package+=(npm)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
+for_image=(buildah debootstrap iproute2)
+for_old_commits=(grpc-proto)
 
-debian_release=$(sed -n 's/^VERSION_CODENAME=//p' /etc/os-release 2>/dev/null || true)
-case $debian_release in
-  # The linker that Bazel prefers has a package of its own there. Its versions of clang-format format differently.
-  trixie) for_build+=(binutils-gold) ;;
-  # Only earlier commits need grpc-proto; ./run bench --beside and tests/process/mixed_cluster.sh build those.
-  *) for_build+=(grpc-proto) for_lint+=(clang-format-14) ;;
-esac
-# For deploy/packaging/runtime.py.
-[[ $debian_release != bookworm ]] || for_package+=(libstdc++-12-pic)
+# These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
+# differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.
+optional_packages=(clang-22 clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {
@@ -48,25 +46,40 @@ missing_packages() {
   done
 }
 
-# Makes sure that the packages "$@" are installed, and selects the build cache for their versions. Touches the network
-# only when one is missing.
+# Prints those of the packages "$@" that apt can install, according to the lists at hand.
+available_packages() {
+  LC_ALL=C apt-cache policy "$@" </dev/null 2>/dev/null |
+    awk -F: '/^[^ ]/ { name = $1 } /^  Candidate:/ && !/[(]none[)]/ { print name }' || true
+}
+
+all_optional() {
+  local name
+  for name in "$@"; do among "$name" "${optional_packages[@]}" || return 1; done
+}
+
+# Makes sure that the packages "$@" are installed, and selects the compiler and the build cache for their versions.
+# Touches the network only when there is one to install.
 packages() {
   begin packages
-  local missing
-  mapfile -t missing < <(missing_packages "$@")
-  if ((${#missing[@]} > 0)); then install_packages "${missing[@]}"; fi
-  finish ok "$# present"
-  select_compiler
+  local name wanted=() missing
+  for name in "$@"; do among "$name" "${wanted[@]}" || wanted+=("$name"); done
+  [[ -x /usr/bin/ld.gold ]] || wanted+=(binutils-gold)
+  mapfile -t missing < <(missing_packages "${wanted[@]}")
+  if ((${#missing[@]} > 0)) && { ! all_optional "${missing[@]}" || [[ -n $(available_packages "${missing[@]}") ]]; }; then
+    install_packages "${missing[@]}"
+    mapfile -t missing < <(missing_packages "${missing[@]}")
+  fi
+  finish ok "$((${#wanted[@]} - ${#missing[@]})) present"
+  select_compiler >.troupe/compiler.bazelrc
   select_cache
 }
 
 select_compiler() {
-  local rc=.troupe/compiler.bazelrc
-  case $debian_release/$HOSTTYPE in
-    trixie/x86_64) echo 'build --config=gcc14_x86' >"$rc" ;;
-    */aarch64) echo 'build --config=gnu_ld' >"$rc" ;;
-    *) rm -f "$rc" ;;
-  esac
+  local gcc_version
+  gcc_version=$("${CC:-gcc}" -dumpversion 2>/dev/null) || gcc_version=0
+  [[ $HOSTTYPE != x86_64 ]] || ((${gcc_version%%.*} < 13)) || echo 'build --config=gcc13_x86'
+  [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
+  if [[ -x /usr/bin/clang++-22 ]]; then echo 'build:quick --config=clang'; else echo 'build:quick --config=opt'; fi
 }
 
 # Sets cache_root and build_cache, and points Bazel at the latter. Without a usable cache, Bazel gets none, and the
@@ -88,12 +101,9 @@ select_cache() {
 }
 
 install_packages() {
-  local install=(apt-get install -y --no-install-recommends "$@")
-  local root=()
-  among "$debian_release" bookworm trixie || say "warning: ./run needs the packages of Debian 12 or 13. $use_docker"
-  [[ $debian_release != trixie || $* != *-14* ]] || fail 'this command needs LLVM 14, which only Debian 12 has' 2
+  local root=() name available lacking=() chosen=()
   if ((EUID != 0)); then
-    command -v sudo >/dev/null || refuse_to_install "$# packages are missing, and this needs root or sudo" "${install[*]}"
+    command -v sudo >/dev/null || { refuse_to_install "$# packages are missing, and this needs root or sudo" "$@"; return; }
     root=(sudo)
   fi
   local clear=''
@@ -101,7 +111,17 @@ install_packages() {
   say "${clear}[$step/$steps] $step_name  $# missing; reading the package lists (${root[*]:+sudo }apt-get update)"
   # A failed update is not the end: the lists and archives that are here already may do.
   "${root[@]}" apt-get update </dev/null >.troupe/apt.log 2>&1 || say 'apt-get update failed (no network?); going on with the lists at hand'
-  local bytes=0 size
+  mapfile -t available < <(available_packages "$@")
+  for name in "$@"; do
+    if among "$name" "${available[@]}"; then chosen+=("$name"); else all_optional "$name" || lacking+=("$name"); fi
+  done
+  ((${#lacking[@]} == 0)) || fail "apt has no package ${lacking[*]}.
+Debian 12 has all that ./run needs, if its main and security sources are enabled and reachable; see .troupe/apt.log.
+Elsewhere, run this command in a debian:12 container, or start three nodes with:
+  docker compose -f deploy/compose.yaml up --wait" 2
+  set -- "${chosen[@]}"
+  (($# > 0)) || return 0
+  local install=(apt-get install -y --no-install-recommends "$@") bytes=0 size
   while read -r _ _ size _; do
     bytes=$((bytes + size))
   done < <("${install[@]}" --print-uris -qq </dev/null 2>/dev/null | grep "^'" || true)
@@ -109,7 +129,7 @@ install_packages() {
   if [[ $assume_yes == no && -t 0 ]]; then
     local answer=''
     read -r -p 'go on? [Y/n] ' answer || answer=n
-    [[ $answer =~ ^([Yy]|[Yy]es)?$ ]] || refuse_to_install 'nothing was installed' "${install[*]}"
+    [[ $answer =~ ^([Yy]|[Yy]es)?$ ]] || { refuse_to_install 'nothing was installed' "$@"; return; }
   fi
   watch .troupe/apt.log 's/^\(Unpacking\|Setting up\) \([^ ]*\).*/\1 \2/p'
   if ! "${root[@]}" env DEBIAN_FRONTEND=noninteractive "${install[@]}" </dev/null >>.troupe/apt.log 2>&1; then
@@ -119,8 +139,18 @@ install_packages() {
   unwatch
 }
 
+# Ends with the reason $1 and the command that installs the packages "$2"..., unless all of them are optional.
 refuse_to_install() {
+  local name available remedy='apt-get update && apt-get install -y --no-install-recommends'
+  mapfile -t available < <(available_packages "${@:2}")
+  for name in "${@:2}"; do
+    if ! all_optional "$name" || among "$name" "${available[@]}"; then remedy+=" $name"; fi
+  done
+  if all_optional "${@:2}"; then
+    say "note: going on without optional packages. To get them, run this as root: $remedy"
+    return
+  fi
   say "error: $1. Run this as root, then start again:"
-  say "  apt-get update && $2"
+  say "  $remedy"
   exit 2
 }

@@ -209,7 +209,7 @@ def main() -> int:
     action = parser.add_mutually_exclusive_group(required=True)
     action.add_argument("--check", action="store_true", help="fail with a diff if a table is out of date")
     action.add_argument("--write", action="store_true", help="update the pages")
-    parser.add_argument("programs", nargs="?", default="bazel-bin/apps", help="directory with troupe and troupe-node")
+    parser.add_argument("programs", nargs="?", default="bazel-quick-bin/apps", help="the programs' directory")
     arguments = parser.parse_args()
 
     diff: list[str] = []

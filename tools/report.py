@@ -1,14 +1,15 @@
 """Counts the test cases of one `bazel test` from its build events, and tells of those that failed.
 
-Prints, for each failure, its name, the end of its log and the command that runs it again. Writes two lines to the
-file --counts: "PASSED FAILED", and a summary by folder. A shell test is one case. A target that did not build or
-died without a result is one failed case, so that nothing which should have run is silently left out.
+Prints, for each failure, its name, the end of its log and the command that runs it again, and for each skipped case
+the reason. A shell test is one case. A target that did not build or died without a result is one failed case, so that
+nothing which should have run is silently left out.
 """
 
-import argparse
 import collections
 import json
+import pathlib
 import re
+import shlex
 import urllib.parse
 import xml.etree.ElementTree as ElementTree
 
@@ -22,7 +23,9 @@ class Target:
         self.label = label
         self.passed = []
         self.failed = []  # (case, its output)
-        self.skipped = 0
+        self.skipped = []  # (case, the reason)
+        self.runs = []  # (start, duration) of each shard, in seconds
+        self.exclusive = False
         self.cached = False
 
 
@@ -58,8 +61,10 @@ def read_result(target, files, status):
         name = "%s.%s" % (case.get("classname"), case.get("name")) if case.get("classname") else None
         if case.find("failure") is not None or case.find("error") is not None:
             target.failed.append((name, log_of_case(log, name or "")))
+        elif (skip := case.find("skipped")) is not None:
+            target.skipped.append((name, " ".join((skip.get("message") or skip.text or "no reason given").split())))
         elif case.get("status") == "notrun" or case.get("result") in ("skipped", "suppressed"):
-            target.skipped += 1
+            target.skipped.append((name, "no reason given"))
         else:
             target.passed.append(name)
     # A sanitizer's complaint at exit, a crash or a timeout comes after the report of the cases, or instead of it.
@@ -71,6 +76,7 @@ def read_events(path):
     """The test targets that ran, by label, and the labels of the targets that could not be built."""
     results = {}  # (label, run, shard) -> (files, result); a later attempt replaces an earlier one
     unbuilt = set()
+    exclusive = set()
     for line in read_text(path).splitlines():
         event = json.loads(line)
         event_id = event["id"]
@@ -83,6 +89,8 @@ def read_events(path):
             }
             key = (which["label"], which.get("run", 1), which.get("shard", 1))
             results[key] = (files, event["testResult"])
+        elif "exclusive" in event.get("configured", {}).get("tag", []):
+            exclusive.add(event_id["targetConfigured"]["label"])
         elif "targetCompleted" in event_id:
             if not event.get("completed", {}).get("success", False):
                 unbuilt.add(event_id["targetCompleted"]["label"])
@@ -90,11 +98,14 @@ def read_events(path):
     for (label, _, _), (files, result) in sorted(results.items()):
         target = targets.setdefault(label, Target(label))
         target.cached = result.get("cachedLocally") or result.get("executionInfo", {}).get("cachedRemotely")
+        target.exclusive = label in exclusive
+        start, duration = result.get("testAttemptStartMillisEpoch", 0), result.get("testAttemptDurationMillis", 0)
+        target.runs.append((int(start) / 1000, int(duration) / 1000))
         read_result(target, files, result.get("status", "NO_STATUS"))
     return targets, sorted(unbuilt - set(targets))
 
 
-def print_failure(config, label, case, lines):
+def print_failure(command, label, case, lines):
     print("FAILED  %s%s" % (label, "  " + case if case else ""))
     for line in lines:
         print("    " + line)
@@ -104,37 +115,54 @@ def print_failure(config, label, case, lines):
         seed = re.search(pattern, "\n".join(lines))
         if seed:
             again += " " + flag + seed.group()
-    print("  run it again: bazel test --config=%s %s%s --test_output=all" % (config, label, again))
+    print("  run it again: %s %s%s --test_output=all" % (command, label, again))
 
 
-def main():
-    parser = argparse.ArgumentParser()
-    parser.add_argument("--config", required=True)
-    parser.add_argument("--events", required=True)
-    parser.add_argument("--bazel-status", type=int, required=True)
-    parser.add_argument("--counts", required=True)
-    arguments = parser.parse_args()
+def print_times(events: pathlib.Path) -> None:
+    """Prints the slowest targets, and how long the exclusive ones took, which run one at a time after the others."""
+    targets = read_events(events)[0].values()
+    if not targets:
+        return
+    seconds = collections.Counter({target: sum(duration for _, duration in target.runs) for target in targets})
+    print("\nslowest targets:")
+    for target, took in seconds.most_common(10):
+        shards = " (sum of %d shards)" % len(target.runs) if len(target.runs) > 1 else ""
+        print("%5.0f s  %s%s" % (took, target.label, shards))
+    if alone := [run for target in targets if target.exclusive for run in target.runs]:
+        took = max(start + duration for start, duration in alone) - min(start for start, _ in alone)
+        print("exclusive phase: %.0f s, targets: %d" % (took, sum(target.exclusive for target in targets)))
 
-    targets, unbuilt = read_events(arguments.events)
+
+def report(
+    events: pathlib.Path, status: int, bazel: str, flags: list[str], no_skips: bool
+) -> tuple[int, int, int, str]:
+    """Returns the numbers of passed, failed and skipped cases, and a summary by folder."""
+    command = shlex.join([bazel, "test", *flags])
+    targets, unbuilt = read_events(events)
     passed = collections.Counter()
     failed = collections.Counter()
     skipped = 0
     for target in targets.values():
         folder = target.label[2:].split("/")[0].split(":")[0]
+        for case, reason in target.skipped:
+            if no_skips:
+                target.failed.append((case, ["skipped, which --no-skips forbids: " + reason]))
+            else:
+                skipped += 1
+                print("SKIPPED %s  %s: %s" % (target.label, case, reason))
         passed[folder] += len(target.passed)
         failed[folder] += len(target.failed)
-        skipped += target.skipped
         for case, lines in target.failed:
-            print_failure(arguments.config, target.label, case, lines)
+            print_failure(command, target.label, case, lines)
     for label in unbuilt:
         failed[label[2:].split("/")[0].split(":")[0]] += 1
         print("FAILED  %s did not build" % label)
-        print("  build it again: bazel build --config=%s %s" % (arguments.config, label))
+        print("  build it again: %s" % shlex.join([bazel, "build", *flags, label]))
     # Status 0 says that all passed, 3 that some failed, 4 that there was no test to run. Any other status without a
     # failure to show for it counts as a failure itself.
-    if arguments.bazel_status not in (0, 3, 4) and not sum(failed.values()):
+    if status not in (0, 3, 4) and not sum(failed.values()):
         failed["bazel"] += 1
-        print("FAILED  bazel test --config=%s ended with status %d" % (arguments.config, arguments.bazel_status))
+        print("FAILED  %s ended with status %d" % (command, status))
 
     parts = []
     for folder in sorted(set(passed) | set(failed)):
@@ -144,9 +172,4 @@ def main():
         parts.append("skipped %d" % skipped)
     if cached := sum(len(target.passed) for target in targets.values() if target.cached):
         parts.append("(%d from an earlier run)" % cached)
-    with open(arguments.counts, "w") as file:
-        file.write("%d %d\n%s\n" % (sum(passed.values()), sum(failed.values()), "  ".join(parts) or "no tests"))
-
-
-if __name__ == "__main__":
-    main()
+    return sum(passed.values()), sum(failed.values()), skipped, "  ".join(parts) or "no tests"

@@ -26,17 +26,16 @@ class DemoTest(node.NodeTest):
         self.house = os.path.join(self.directory, "house")
         self.temporary = os.path.join(self.directory, "tmp")
         self.output = os.path.join(self.directory, "output")
-        for folder in ("bazel-bin", "bin", "tools"):
+        for folder in ("bazel-quick-bin", "bin", "tools"):
             os.makedirs(os.path.join(self.house, folder))
         os.mkdir(self.temporary)
         for copy in ("run", *("tools/" + name for name in os.listdir(os.path.join(node.RUNFILES, "tools")))):
             with open(os.path.join(node.RUNFILES, copy)) as source:
                 self.write(copy, source.read())
-        os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-bin/apps"))
-        self.write("bin/bazel", "#!/bin/sh\n")
+        os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-quick-bin/apps"))
         self.write("bin/dpkg-query", "#!/bin/sh\nshift 2\nprintf '%s installed\\n' \"$@\"\n")
         self.environment = node.clean_environment(
-            TMPDIR=self.temporary, HOME=self.directory, TERM="xterm",
+            TMPDIR=self.temporary, HOME=self.directory, TERM="xterm", TROUPE_BAZEL="/bin/true",
             PATH="%s:%s" % (os.path.join(self.house, "bin"), os.environ["PATH"]))
         # Debian's libedit leaves its last lines allocated at the end.
         self.environment["ASAN_OPTIONS"] = self.environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"

@@ -1,0 +1,195 @@
+"""The steps of steps.py that take more than one call of Bazel."""
+
+import glob
+import json
+import math
+import os
+import random
+import re
+import shutil
+import tempfile
+import time
+from collections.abc import Callable
+from pathlib import Path
+
+from bazel_tests import BAZEL, ORDINARY, Tests, build, process_tests
+from job import CORES, Job, log_of
+
+SDK_LANGUAGES = ("python", "typescript", "go", "dart")
+SDK_RELEASES = ("0.3", "0.4")
+GENERATED_HEADERS = "kind(genrule, //proto/...) + //bench:etcd_cc + kind(_protoc, //...)"
+# This also builds every other target, for links.py.
+BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
+RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
+
+
+def checks(summary: str, commands: dict[str, str], needs: dict[str, str] | None = None) -> Callable[[Job], None]:
+    """A step in which each command is one case. A command that `needs` a program runs only where that exists."""
+
+    def run(job: Job) -> None:
+        with job.line(summary=summary):
+            for name, command in commands.items():
+                if not needs or name not in needs or shutil.which(needs[name]):
+                    job.check(f"check.{name}", *command.split())
+
+    return run
+
+
+def install_linters(job: Job) -> str | None:
+    return job.install("linters", "tools/lint_venv.sh", f"{job.cache}/venv", needs="PyPI")
+
+
+def lint(job: Job, everything: bool = False) -> None:
+    if not (venv := install_linters(job)):
+        return
+    flags = ["--all"] if everything or "all" in job.flags else []
+    with job.line(summary="clang-format, shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log"):
+        if shutil.which("clang-format-14"):
+            job.check("format", "tools/check_format.sh")
+        else:
+            print("not checked: formatting, which needs the clang-format-14 of Debian 12")
+        job.check("linters", "tools/lint_test.py", venv)
+        generate = f'"$0" query "{GENERATED_HEADERS}" | xargs tools/run_bazel.sh build --config=quick'
+        if job.check("headers", "bash", "-o", "pipefail", "-c", generate, BAZEL, cases=0):
+            job.check("lint", "tools/lint.py", f"--venv={venv}", f"--cache={job.build_cache}/lint", *flags,
+                      progress=r"^clang-tidy: \d.*", again=" ".join(["./run lint", *flags]))
+        within_limit = job.check("compile-cost", "tools/compile_cost.py")
+    if within_limit:
+        print(log_of("compile-cost"), end="")
+
+
+def with_go_program(job: Job, installer: str) -> None:
+    """Builds the Go program of the step NAME, and runs the process test NAME_test with its path in $NAME."""
+    if program := job.install("install", installer, f"{job.cache}/{job.name}", needs="Go's module proxy"):
+        process_tests(job.name)(job, **{job.name.upper(): program})
+
+
+def sdks(job: Job) -> None:
+    if not build(job, "opt", "//apps:troupe-node"):
+        return
+    root = Path(tempfile.mkdtemp(prefix="troupe-sdk."))
+    installed = {language for language in SDK_LANGUAGES if sdk(job, language, root / language)}
+    if installed >= {"python", "typescript", "go"}:
+        process_tests("orders", "sdk_workers")(job, "workers", SDK_ROOT=str(root))
+    else:
+        with job.line("workers"):
+            job.skip("not tested: it needs the SDKs for Python, TypeScript and Go")
+    # The command that repeats a failure names this directory.
+    if not job.failed:
+        shutil.rmtree(root)
+
+
+def sdk(job: Job, language: str, directory: Path) -> bool:
+    """Checks an SDK, installs it outside the checkout, and runs the scenarios with it and with its releases."""
+    node, cache = f"TROUPE_NODE={os.getcwd()}/bazel-bin/apps/troupe-node", f"{job.cache}/sdks"
+    if job.install(f"{language}-sdk", node, "tools/install_sdk.sh", cache, language, str(directory)) is None:
+        return False
+    job.passed += 1
+    for kind in ("", "-sync", "-browser"):
+        driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
+        if not kind or driver.exists():
+            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
+        if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
+            print("  not tested, because this SDK does not offer them:", *lacks)
+    if language == "typescript":
+        process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
+    for release in SDK_RELEASES:
+        if path := job.install(f"{language}-{release}-sdk", "tools/install_released_sdk.sh", cache, language, release):
+            process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
+    return True
+
+
+def deploy_tool(job: Job, name: str) -> str | None:
+    return job.install(name, "tools/deploy_tools.sh", f"{job.cache}/deploy", name)
+
+
+def deploy(job: Job, package: str) -> None:
+    """Makes the packages with the command `package`. Installs and runs them, the image and the manifests."""
+    if not (root := deploy_tool(job, "root")):
+        return
+    with job.line("package", package):
+        if not job.check("package", *package.split(), progress=RUN_PROGRESS, cases=0):
+            return
+        job.check("imports", "tests/sdk_packages_test.sh")
+    process_tests("deploy_packages", "deploy_containers")(job, "deploy", DEBIAN_ROOT=root)
+    if glibc := deploy_tool(job, "glibc"):
+        process_tests("deploy_glibc")(job, "tarball", OLD_GLIBC=glibc)
+    if actionlint := deploy_tool(job, "actionlint"):
+        with job.line("workflows", ".github/workflows"):
+            job.check("workflows", actionlint, *glob.glob(".github/workflows/*.yml"))
+    if kubernetes := deploy_tool(job, "kubernetes"):
+        process_tests("deploy_manifests")(job, "manifests", KUBERNETES_TOOLS=kubernetes)
+
+
+def image(job: Job) -> None:
+    with job.line(summary="deploy/Dockerfile; the log is .troupe/image.log"):
+        job.check("image", "tools/image_test.sh", job.cache, progress=RUN_PROGRESS)
+
+
+def fuzz(job: Job, minutes: int = 2) -> None:
+    """Each target is one case, and continues from its corpus in .troupe/fuzz/."""
+    fuzzer = "bazel-fuzz-bin/tests/fuzz/fuzz"
+    if not build(job, "fuzz", "//tests/fuzz"):
+        return
+    with job.line():
+        if not (targets := job.call("fuzz", fuzzer, capture=True)[1].split()):
+            return job.fail("fuzz", fuzzer)
+        seconds = math.ceil(minutes * 60 / len(targets))
+        job.summary = f"{len(targets)} targets, {seconds} s each; logs in .troupe/fuzz/"
+        for target in targets:
+            name, corpus = f"fuzz/{target}", f".troupe/fuzz/{target}/corpus"
+            os.makedirs(corpus, exist_ok=True)
+            flags = (f"-max_total_time={seconds}", f"-artifact_prefix=.troupe/{name}/")
+            if job.call(name, fuzzer, target, *flags, corpus)[0] == 0:
+                job.passed += 1
+            else:
+                crash = re.search(r"Test unit written to (.*)", log_of(name))
+                job.fail(name, f"{fuzzer} {target} {crash[1] if crash else corpus}", progress=r"#\d|INFO: ")
+
+
+def benchmarks(job: Job) -> None:
+    BENCHMARK_TESTS(job)
+    checks("each library links alone", {"linking": "tools/links.py --all"})(job)
+
+
+def commands(job: Job) -> None:
+    Tests("opt", tags=f"external,{ORDINARY}")(job, "manual")
+    checks("./run demo, and ./run long with few seeds",
+           {"demo": "tests/readme_test.py README.md", "long": "tools/long_test.sh"})(job)
+
+
+def coverage(job: Job) -> None:
+    with job.line():
+        job.check("coverage", "tools/coverage.py", "actor", "--least=90")
+        job.summary = log_of("coverage").partition("\n")[0]
+
+
+def long_tests(job: Job, bazel_flags: str) -> None:
+    minutes = int(job.flags.get("minutes", 0))
+    # With a time limit, at least one round runs.
+    values = {"rounds": 1, **job.flags, "minutes": minutes, "seconds": minutes * 60}
+    flags = ("--test_timeout=604800", *bazel_flags.format(**values).split())
+    Tests("opt", tags=f"long-{job.name}", flags=flags)(job)
+
+
+def catch_up(job: Job) -> None:
+    if build(job, "opt", "//apps:troupe-bench"):
+        with job.line(summary="a node that was down has caught up"):
+            down = f"--down={int(job.flags['minutes']) * 60}"
+            if job.check("catchup", "bazel-bin/apps/troupe-bench", "kv", "--nodes=3", down):
+                print(log_of("catchup"), end="")
+
+
+def raft(job: Job) -> None:
+    """One case: the first --seeds schedules, or batches from a random seed on until --minutes are over."""
+    if not build(job, "opt", "//tests/raft:check-raft"):
+        return
+    deadline = time.monotonic() + int(job.flags.get("minutes", 0)) * 60
+    first, batch = (1, int(job.flags["seeds"])) if "seeds" in job.flags else (random.getrandbits(32) * 1000, 20000)
+    with job.line():
+        done = 0
+        while not done or (not job.failed and time.monotonic() < deadline):
+            job.check("raft", "bazel-bin/tests/raft/check-raft", f"--schedules={batch}", f"--first={first + done}",
+                      f"--threads={CORES}", progress=r"^\d+ schedules, \d+ violations", cases=0)
+            done += batch
+        job.passed, job.summary = 1 - job.failed, f"{done} schedules from seed {first} on"

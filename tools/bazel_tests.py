@@ -1,0 +1,86 @@
+"""Builds and tests with Bazel, for the steps in steps.py."""
+
+import dataclasses
+import os
+import re
+import subprocess
+from pathlib import Path
+
+from job import CORES, Job, log_of, say
+from report import report
+
+# Process tests mostly wait, so several share a core. Under a sanitizer tests compute, and each gets a core.
+TESTS_PER_CORE = 3
+BYTES_PER_TEST = 1_024_000_000
+BAZEL = os.environ.get("TROUPE_BAZEL") or "/usr/bin/bazel"
+PROGRESS = r"^\[[\d,]+ / [\d,]+\](?: \d+ / \d+ tests)?"
+ORDINARY = "-gate,-bench,-mutants,-manual"  # the tag filter of ./run test
+
+
+def query(expression: str) -> list[str] | None:
+    command = [BAZEL, "query", "--noimplicit_deps", expression]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    return None if done.returncode else done.stdout.splitlines()
+
+
+def build(job: Job, config: str, *targets: str) -> bool:
+    with job.line("build", " ".join(targets)):
+        command = ("tools/run_bazel.sh", "build", f"--config={config}", *targets)
+        return job.check("build", *command, progress=PROGRESS, cases=0)
+
+
+@dataclasses.dataclass(frozen=True)
+class Tests:
+    """A selection of test targets. Calling it runs them, and counts each of their cases."""
+
+    config: str
+    targets: str = "//..."  # patterns, with spaces between them
+    tags: str = ""  # as for --test_tag_filters
+    flags: tuple[str, ...] = ()
+
+    def __call__(self, job: Job, name: str = "", /, **environment: str) -> None:
+        name, sanitized = name or job.name, self.config in ("asan", "tsan")
+        memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+        at_once = max(1, min(CORES if sanitized else CORES * TESTS_PER_CORE, memory // BYTES_PER_TEST))
+        events = Path(f".troupe/{name}.events.json")
+        events.unlink(missing_ok=True)
+        setup = [f"--config={self.config}", *(f"--test_env={key}={value}" for key, value in environment.items())]
+        flags = ["--build_tests_only", "--keep_going", "--test_output=summary", f"--local_test_jobs={at_once}",
+                 f"--build_event_json_file={events}", f"--test_tag_filters={self.tags}", *self.flags]
+        if job.attempt:
+            flags += ["--cache_test_results=auto", f"--test_env=GATE_ATTEMPT={job.attempt}"]
+        with job.line(name):
+            command = ("tools/run_bazel.sh", "test", *setup, *flags, "--", *self.targets.split())
+            status, _ = job.call(name, *command, progress=PROGRESS)
+            say("", end="")
+            # With 3 a test failed, and with 4 there was none. The events tell of both.
+            if status not in (0, 3, 4):
+                errors = "".join(re.findall(r"(?m)^(?:ERROR|.*error:).*\n(?:.*\n){0,12}", log_of(name))).splitlines()
+                print(*errors[:60] or log_of(name).splitlines()[-40:], sep="\n")
+                print(f"the whole log is .troupe/{name}.log")
+            passed, failed, skipped, job.summary = report(events, status, BAZEL, setup, "no-skips" in job.flags)
+            job.passed, job.failed, job.skipped = job.passed + passed, job.failed + failed, job.skipped + skipped
+            # Some cases never run under a sanitizer.
+            job.complete &= sanitized or not skipped
+
+    def sources(self) -> set[str] | None:
+        """The files that the tests depend on, or None if Bazel cannot tell."""
+        tests = f"tests({self.targets.replace(' //', ' + //').replace(' -//', ' - //')})"
+        tags = self.tags.split(",") if self.tags else []
+        if wanted := "|".join(tag for tag in tags if tag[0] != "-"):
+            tests = rf'attr(tags, "[\[ ]({wanted})[,\]]", {tests})'
+        if unwanted := "|".join(tag[1:] for tag in tags if tag[0] == "-"):
+            tests += rf' - attr(tags, "[\[ ]({unwanted})[,\]]", {tests})'
+        if not (labels := query(f'kind("source file", deps({tests}))')):
+            return None
+        files = [Path(label.partition("//")[2].replace(":", "/").lstrip("/")) for label in labels]
+        # Python follows a test's link out of the sandbox, so it can import a neighbour that no BUILD file declares.
+        for file in files:
+            if file.suffix == ".py" and file.exists():
+                modules = re.findall(r"(?m)^\s*(?:from|import) (\w+)", file.read_text())
+                files += [path for path in map(file.with_stem, modules) if path.exists() and path not in files]
+        return set(map(str, files))
+
+
+def process_tests(*names: str, config: str = "opt") -> Tests:
+    return Tests(config, " ".join(f"//tests/process:{name}_test" for name in names))

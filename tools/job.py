@@ -1,0 +1,130 @@
+"""A step while it runs: starts its commands, prints its progress, and counts its results."""
+
+import contextlib
+import dataclasses
+import os
+import re
+import shlex
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+UNAVAILABLE = 3  # the exit code of a script that cannot work on this machine, and has printed why
+CORES = len(os.sched_getaffinity(0))
+interrupted = threading.Event()
+
+
+class UsageError(Exception):
+    """Ends ./run with exit code 2."""
+
+
+def stop_if_interrupted() -> None:
+    if interrupted.is_set():
+        raise KeyboardInterrupt
+
+
+def span(seconds: float) -> str:
+    minutes, rest = divmod(int(seconds), 60)
+    return f"{minutes} min {rest} s" if minutes else f"{rest} s"
+
+
+def say(text: str, end: str = "\n") -> None:
+    print(("\r\033[K" if sys.stderr.isatty() else "") + text + end, end="", file=sys.stderr, flush=True)
+
+
+def log_of(name: str) -> str:
+    return Path(f".troupe/{name}.log").read_text(errors="replace")
+
+
+def start(command: tuple[str, ...], name: str, capture: bool) -> subprocess.Popen[str]:
+    with open(f".troupe/{name}.log", "w") as log:
+        stdout = subprocess.PIPE if capture else log
+        # Through env, a command may begin with NAME=VALUE, and a missing program is an ordinary failure.
+        return subprocess.Popen(["env", *command], stdin=subprocess.DEVNULL, stdout=stdout, stderr=log, text=True)
+
+
+@dataclasses.dataclass
+class Job:
+    name: str
+    position: str  # such as "[2/5]"
+    cache: str
+    build_cache: str
+    build_packages: list[str]
+    flags: dict[str, str]  # those of ./run, without their dashes
+    background: bool = False
+    attempt: str = ""  # Bazel may reuse the test results of the same attempt
+    passed: int = 0
+    failed: int = 0
+    skipped: int = 0
+    complete: bool = True  # false if it skipped something that a later run may be able to test
+    summary: str = ""  # the text of the current progress line
+    times: list[tuple[str, str, float]] = dataclasses.field(default_factory=list)
+
+    @contextlib.contextmanager
+    def line(self, name: str = "", summary: str = "") -> Iterator[None]:
+        """Reports the enclosed work in one progress line, in the format of output.sh."""
+        name, passed, failed, skipped = name or self.name, self.passed, self.failed, self.skipped
+        self._prefix, self._started, self.summary = f"{self.position} {name:9}", time.monotonic(), summary
+        yield
+        only_skips = self.skipped > skipped and self.passed == passed
+        verdict = "FAILED" if self.failed > failed else "skip" if only_skips else "ok"
+        took = time.monotonic() - self._started
+        say(f"{self._prefix} {verdict:4} {self.summary} ({span(took)})")
+        self.times.append((name, verdict, took))
+
+    def call(self, name: str, *command: str, progress: str = "", capture: bool = False) -> tuple[int, str]:
+        """Runs a command within line(), logging to .troupe/NAME.log. Returns its exit code and captured stdout.
+
+        Meanwhile it shows the last match of the regular expression `progress` in the log."""
+        terminal = sys.stderr.isatty()
+        period = 1 if terminal else float(os.environ.get("TROUPE_PROGRESS_SECONDS") or 30)
+        stop_if_interrupted()
+        process = start(command, name, capture)
+        while True:
+            try:
+                due = period - (time.monotonic() - self._started) % period
+                output, _ = process.communicate(timeout=None if self.background else due)
+                break
+            except subprocess.TimeoutExpired:
+                states = re.findall(progress, log_of(name)[-20000:], re.MULTILINE) if progress else []
+                took = span(time.monotonic() - self._started)
+                say(f"{self._prefix} ...  {states[-1] if states else name} ({took})", end="" if terminal else "\n")
+        stop_if_interrupted()
+        return process.returncode, (output or "").strip()
+
+    def fail(self, name: str, again: str, progress: str = "") -> None:
+        """Counts a failure, and shows its log without the lines that match `progress`."""
+        self.failed += 1
+        lines = [line[:300] for line in log_of(name).splitlines() if not (progress and re.match(progress, line))]
+        if len(lines) > 80:
+            lines[40:-40] = [f"... the whole log is .troupe/{name}.log"]
+        say("", end="")
+        print("\n    ".join([f"FAILED  {name}", *lines]) + f"\n  run it again: {again}", flush=True)
+
+    def skip(self, reason: str) -> None:
+        self.skipped += 1
+        self.complete, self.summary = False, reason
+
+    def check(self, name: str, *command: str, progress: str = "", again: str = "", cases: int = 1) -> bool:
+        """Calls a command, which counts as `cases` passed cases or as one failure."""
+        status, _ = self.call(name, *command, progress=progress)
+        if status:
+            self.fail(name, again or shlex.join(command), progress)
+        else:
+            self.passed += cases
+        return status == 0
+
+    def install(self, name: str, *command: str, needs: str = "the network") -> str | None:
+        """Returns the path that an installing script prints. Otherwise counts a skip or a failure, and returns None."""
+        with self.line(name):
+            status, output = self.call(f"{name}.install", *command, capture=True)
+            self.summary = output or "checked and installed"
+            if status == UNAVAILABLE:
+                self.skip(f"not tested: {output}")
+            elif status:
+                self.fail(f"{name}.install", shlex.join(command))
+                self.summary = f"see above; installing it needs {needs}"
+        return None if status else output

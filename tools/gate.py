@@ -51,7 +51,7 @@ class Gate:
         self._resumes = not flags.keys() & {"fresh", "only"}
         self._limit = int(flags.get("minutes", 0))
         self._started = time.monotonic()
-        self._usual_minutes = 0  # of the steps that have run
+        self._usual_minutes = 0  # the sum over the steps that have run
 
     def _reason_to_leave_out(self, step: Step) -> str | None:
         if self._base and step.only_if_changed and changed_since(self._base[0], *step.only_if_changed.split()) == set():

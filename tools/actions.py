@@ -150,6 +150,8 @@ def fuzz(job: Job, minutes: int = 2) -> None:
 def benchmarks(job: Job) -> None:
     BENCHMARK_TESTS(job)
     checks("each library links alone", {"linking": "tools/links.py --all"})(job)
+    # Clang checks the use of locks, and ./run test leaves these sources out.
+    build(job, "quick", "//apps:troupe-bench")
 
 
 def commands(job: Job) -> None:

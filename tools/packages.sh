@@ -9,8 +9,8 @@ for_build=(
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )
-# The compiler of --config=quick. It is no part of the cache key.
-for_quick=(clang-22)
+# The toolchain of --config=quick. It is no part of the cache key.
+for_quick=(clang-22 lld-22)
 for_test=(strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
 for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
@@ -32,7 +32,7 @@ for_old_commits=(grpc-proto)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.
-optional_packages=(clang-22 clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
+optional_packages=(clang-22 lld-22 clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {
@@ -79,7 +79,12 @@ select_compiler() {
   gcc_version=$("${CC:-gcc}" -dumpversion 2>/dev/null) || gcc_version=0
   [[ $HOSTTYPE != x86_64 ]] || ((${gcc_version%%.*} < 13)) || echo 'build --config=gcc13_x86'
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
-  if [[ -x /usr/bin/clang++-22 ]]; then echo 'build:quick --config=clang'; else echo 'build:quick --config=opt'; fi
+  if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
+    # With its version in the flags, no cache returns a header that another Clang has precompiled.
+    echo "build:quick --config=clang --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)"
+  else
+    echo 'build:quick --config=opt'
+  fi
 }
 
 # Sets cache_root and build_cache, and points Bazel at the latter. Without a usable cache, Bazel gets none, and the

@@ -165,8 +165,9 @@ if [[ $HOSTTYPE == x86_64 ]]; then
   done
   rm bin/gcc
 fi
-[[ -x /usr/bin/clang++-22 ]] && quick=clang || quick=opt
-expect 'the quick build uses Clang if it is there' says .troupe/compiler.bazelrc "build:quick --config=$quick"
+expect 'the quick build uses Clang if it is there' says .troupe/compiler.bazelrc 'build:quick --config=clang'
+REMOVED_PACKAGE=lld-22 call ./run build </dev/null
+expect 'otherwise it uses GCC' says .troupe/compiler.bazelrc 'build:quick --config=opt'
 
 stand_in tools/lint_venv.sh <<<'exit 1'
 call ./run lint </dev/null

@@ -92,7 +92,7 @@ GATE = [
          reads="CHANGELOG.md docs/operating/deployment.md deploy/* clients/python/* clients/typescript/* "
                "apps/examples/* tests/sdk_packages_test.sh"),
     Step("fuzz", actions.fuzz, "fuzz", minutes=3, reads="tests/fuzz/*"),
-    Step("bench", actions.benchmarks, minutes=2, tests=actions.BENCHMARK_TESTS, reads="*.cc *.h"),
+    Step("bench", actions.benchmarks, "test quick", minutes=2, tests=actions.BENCHMARK_TESTS, reads="*.cc *.h"),
     Step("mutants", Tests("opt", tags="mutants"), minutes=2),
     Step("commands", actions.commands, "test quick", minutes=3, reads="*"),
     Step("guides", GUIDES, minutes=5, reads="docs/guides/cluster-actors.md apps/examples/*"),

@@ -113,7 +113,7 @@ class WorkspaceTest(node.NodeTest):
         cls.workspace = scratch / "workspace"
         commit_working_tree(scratch / "troupe")
         write_workspace(cls.workspace, scratch / "troupe")
-        cls.startup = ["bazel", "--nohome_rc", f"--output_user_root={scratch}/output", "--max_idle_secs=60",
+        cls.startup = ["/usr/bin/bazel", "--nohome_rc", f"--output_user_root={scratch}/output", "--max_idle_secs=60",
                        "--host_jvm_args=-XX:TieredStopAtLevel=1"]
         # ./run writes the location of its disk cache to this file.
         if (cache := CHECKOUT / ".troupe/cache.bazelrc").exists():

@@ -1,6 +1,7 @@
 """Every element of a release's public protos still exists unchanged. Additions are allowed."""
 
 import pathlib
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -70,10 +71,17 @@ def breaking_changes(released, current):
 class ReleasedProtosTest(unittest.TestCase):
     def test_current_protos_contain_every_release(self):
         current = schema_of(pathlib.Path("proto"))
-        releases = sorted(pathlib.Path("tests/compat/releases").glob("*/proto"))
-        self.assertGreaterEqual(len(releases), 3)
+        releases = sorted(pathlib.Path("tests/compat/releases").glob("*/proto"),
+                          key=lambda protos: [int(part) for part in protos.parent.name.split(".")])
+        self.assertGreaterEqual(len(releases), 4)
+        # A release stores only the files that it changed.
+        merged = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for release in releases:
-            self.assertEqual(breaking_changes(schema_of(release), current), [], release)
+            for proto in release.rglob("*.proto"):
+                target = merged / proto.relative_to(release)
+                target.parent.mkdir(parents=True, exist_ok=True)
+                shutil.copyfile(proto, target)
+            self.assertEqual(breaking_changes(schema_of(merged), current), [], release)
 
 
 class ComparisonTest(unittest.TestCase):

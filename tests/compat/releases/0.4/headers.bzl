@@ -1,0 +1,42 @@
+"""The API headers that the docs and examples of release 0.4 (79449540) name beyond those of 0.3, by public label."""
+
+HEADERS = {
+    "//:actor": [
+        "actor/actor_context.h",
+        "actor/base/shared_buffer.h",
+        "actor/cell/supervision.h",
+        "actor/executor/affinity.h",
+        "actor/executor/dispatch.h",
+        "actor/message/batch.h",
+        "actor/message/task.h",
+        "actor/system/actor_system.h",
+    ],
+    "//:client": [
+        "clients/cpp/actor_api.h",
+        "clients/cpp/actor_client.h",
+        "clients/cpp/auth_client.h",
+        "clients/cpp/client.h",
+        "clients/cpp/client_options.h",
+        "clients/cpp/coordination_api.h",
+        "clients/cpp/kv_api.h",
+        "clients/cpp/lease_keeper.h",
+        "clients/cpp/lock_keeper.h",
+        "clients/cpp/placement_client.h",
+        "clients/cpp/virtual_actor_client.h",
+    ],
+    "//:node": [
+        "cluster/app/actor_registry.h",
+        "cluster/app/app.h",
+        "cluster/app/virtual_calls.h",
+        "durable/actors/durable_actor.h",
+        "durable/actors/event_sourced_actor.h",
+        "durable/actors/patterns/projection.h",
+        "durable/actors/patterns/saga.h",
+        "durable/actors/turn_context.h",
+        "durable/actors/virtual_actor.h",
+        "server/runtime/node.h",
+        "server/runtime/node_options.h",
+        "server/testing/test_cluster.h",
+    ],
+    "//:topology": ["troupe/topology.h"],
+}

@@ -85,7 +85,28 @@ class FormatsTest(node.NodeTest):
         self.assert_has_counters(n1)
 
     def test_format_11_resolves_the_transactions_that_a_kill_left_unfinished(self):
-        n1, root = self.unpack(11)
+        self.assert_resolves_transactions(*self.unpack(11))
+
+    def test_a_directory_of_release_0_4_keeps_all_through_an_upgrade(self):
+        n1, root = self.unpack("release-0.4")
+        self.assert_lists_keys_of("release-0.4", n1.start())
+        self.troupe(n1, "upgrade", "finalize")
+        n1.stop()
+        self.assert_lists_keys_of("release-0.4", n1.start())
+        self.assert_keeps_coordination(n1, root)
+        self.assert_has_counters(n1)
+
+    def test_the_unfinished_transactions_of_release_0_4_are_resolved(self):
+        self.assert_resolves_transactions(*self.unpack("release-0.4"))
+
+    def test_a_backup_of_release_0_4_is_restored_with_users_and_actors(self):
+        n1, root = self.unpack("release-0.4")
+        n1.data_dir = os.path.join(root, "empty")
+        self.troupe(n1.start(), "restore", os.path.join(root, "backup"))
+        self.assert_has_users_of(root, n1)
+        self.assert_has_counters(n1)
+
+    def assert_resolves_transactions(self, n1, root):
         n1.data_dir = os.path.join(root, "unfinished")
         client = DirectClient(n1.start().channel)
         expected = {entry["key"].encode(): entry["value"].encode()
@@ -215,7 +236,7 @@ class FormatsTest(node.NodeTest):
             self.assertEqual([entry_of(line) for line in listed.splitlines()], [entry_of(line) for line in expected])
 
     def test_every_format_since_the_fourth_is_opened(self):
-        versions = sorted(int(name.split(".")[0]) for name in glob.glob("*.tar.gz", root_dir=FORMATS))
+        versions = sorted(int(name.split(".")[0]) for name in glob.glob("[0-9]*.tar.gz", root_dir=FORMATS))
         self.assertEqual(versions, list(range(4, node.NEWEST_VERSION + 1)))
         for version in versions:
             with self.subTest(format=version):
@@ -233,13 +254,19 @@ class FormatsTest(node.NodeTest):
                 self.assertNotIn("converted", n1.log()[logged:])
 
     def test_a_backup_of_release_0_2_is_restored_with_versions_and_ttls(self):
-        self.assert_loads("restore", "backup", ignored={"revision", "ttl_ms"})
+        self.assert_loads("0.2", "restore", "backup", ignored={"revision", "ttl_ms"})
 
     def test_an_export_of_release_0_2_is_imported(self):
-        self.assert_loads("import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
+        self.assert_loads("0.2", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
 
-    def assert_loads(self, command, name, ignored):
-        """Loads the file into a new node, which must then list what release 0.2 listed."""
+    def test_a_backup_of_release_0_4_is_restored_with_versions_and_ttls(self):
+        self.assert_loads("0.4", "restore", "backup", ignored={"revision", "ttl_ms"})
+
+    def test_an_export_of_release_0_4_is_imported(self):
+        self.assert_loads("0.4", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
+
+    def assert_loads(self, release, command, name, ignored):
+        """Loads the file into a new node, which must then list what the release listed."""
         def troupe(*arguments):
             done = subprocess.run([node.CLI, "--endpoint=" + n1.address, *arguments], capture_output=True,
                                   env=node.clean_environment(), timeout=node.DEADLINE, check=False)
@@ -250,7 +277,7 @@ class FormatsTest(node.NodeTest):
             return [{field: value for field, value in json.loads(line).items() if field not in ignored}
                     for line in lines]
 
-        with tarfile.open(os.path.join(FORMATS, "backup-0.2.tgz")) as files:
+        with tarfile.open(os.path.join(FORMATS, f"backup-{release}.tgz")) as files:
             files.extractall(self.directory)
             expected = entries(files.extractfile("list.jsonl"))
         self.assertEqual(len(expected), 33)

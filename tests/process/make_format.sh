@@ -1,9 +1,10 @@
 #!/bin/bash
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
-# Run it once for each new format, before its first release:
+# Run it once for each new format, and once with the programs of each release:
 #
 #   ./run build && tests/process/make_format.sh 11
+#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.4
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail

@@ -143,5 +143,59 @@ class DataRowsTest(SharedEventRowsTest):
         self.assertEqual((sized["first"], sized["bytes"]), (796, 10))
 
 
+class Release04Test(DataRowsTest):
+    FORMAT = "release-0.4"
+
+
+class DamagedPoolTest(cli_jobs.CliJobsTest):
+    """Release 0.4 stored the member `n` of these pools with an empty name. See formats/make_damaged_pool.py."""
+
+    LONG_KEY = "x" * 257
+    DOCUMENT = {"doc": {**{f"k{i}": "v" * 100 for i in range(30)}, "k1": "w"}, "n": 3, LONG_KEY: 1}
+
+    def setUp(self):
+        super().setUp()
+        self.fixture = self.path / "fixture"
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/damaged-pool-0.4.tgz")) as files:
+            files.extractall(self.fixture)
+
+    def test_the_pools_in_a_directory_read_whole_and_take_updates(self):
+        self.n1.stop()
+        self.n1.data_dir = str(self.fixture / "n1")
+        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        self.assert_pools_work()
+
+    def test_the_pools_in_a_backup_read_whole_and_take_updates(self):
+        self.cli("restore", str(self.fixture / "backup"))
+        self.assert_pools_work()
+
+    def assert_pools_work(self):
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(self.n1.channel)
+        grown = {f"m{i}": "v" * 100 for i in range(30)}
+        # Each update, and the members that it changes.
+        updates = [
+            ([{"path": [self.LONG_KEY], "add_json": "1"}], {self.LONG_KEY: 2}),
+            ([{"path": [key], "set_json": json.dumps(value)} for key, value in grown.items()], grown),
+            ([{"path": ["n"], "add_json": "1"}], {"n": 4}),
+            ([{"path": ["n"], "set_json": '{"a":5}'}], {"n": {"a": 5}}),
+        ]
+        for pool in ("flushed", "logged"):
+            expected = dict(self.DOCUMENT)
+            self.assertEqual(json.loads(self.cli("pool", "get", pool)), expected)
+            watch = pools.WatchState(state_pools_pb2.GetStateRequest(pool=pool), timeout=node.DEADLINE)
+            self.assertEqual(json.loads(next(each.json for each in watch if each.version)), expected)
+            watch.cancel()
+            for operations, changed in updates:
+                request = state_pools_pb2.UpdateStateRequest(pool=pool, operations=operations)
+                pools.UpdateState(request, timeout=node.DEADLINE)
+                expected.update(changed)
+                self.assertEqual(json.loads(self.cli("pool", "get", pool)), expected)
+
+        self.n1.kill()
+        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        for pool in ("flushed", "logged"):
+            self.assertEqual(json.loads(self.cli("pool", "get", pool)), expected)
+
+
 if __name__ == "__main__":
     claims.main()

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Records a directory and a backup with durable topics, state pools, a worker's actor and a role for them.
 
-Run it once for each new format, like make_format.sh, and add the result to messaging_formats_test.py.
+Run it once for each new format and release, like make_format.sh, and add the result to messaging_formats_test.py.
 
     ./run build && PYTHONPATH=clients/python tests/process/formats/make_messaging.py 10
 """
@@ -93,6 +93,11 @@ def second_run(endpoint: str, backup: pathlib.Path) -> None:
     cli(endpoint, "backup", str(backup))
 
 
+def pack(work: pathlib.Path, archive: pathlib.Path) -> None:
+    excluded = ["--exclude=LOG*", "--exclude=LOCK", "--exclude=PEERS"]
+    subprocess.run(["tar", "-C", work, "-czf", archive, "--sparse", *excluded, "n1", "backup"], check=True)
+
+
 def main(version: str) -> None:
     archive = HERE / f"messaging-{version}.tgz"
     if archive.exists():
@@ -104,8 +109,7 @@ def main(version: str) -> None:
             first_run(endpoint)
         with running_node(work / "n1", signal.SIGKILL) as endpoint:
             second_run(endpoint, work / "backup")
-        excluded = ["--exclude=LOG*", "--exclude=LOCK", "--exclude=PEERS"]
-        subprocess.run(["tar", "-C", work, "-czf", archive, "--sparse", *excluded, "n1", "backup"], check=True)
+        pack(work, archive)
 
 
 if __name__ == "__main__":

@@ -1,10 +1,25 @@
 #!/usr/bin/env bash
-# Runs the mixed_*_test.py against the real releases 0.2 and 0.3, which it builds from the Git history the first time.
+# Runs the mixed_*_test.py against the real releases 0.2 to 0.4, which it builds from the Git history the first time.
 # OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another binary of it. The arguments go to `bazel test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-declare -rA commits=([0.2]=a67f64d [0.3]=97409523)
+declare -rA commits=([0.2]=a67f64d [0.3]=97409523 [0.4]=79449540)
+# Debian's Bazel. The first one in PATH may be Bazelisk.
+readonly bazel=/usr/bin/bazel
+
+fail() {
+  echo "error: $1" >&2
+  exit 2
+}
+
+# Exits unless the release $1 can be built.
+check_prerequisites() {
+  git cat-file -e "${commits[$1]}^{commit}" 2>/dev/null ||
+    fail "building release $1 needs the Git history; run: git fetch --unshallow"
+  [[ $1 != 0.[23] || -d /usr/share/grpc-proto ]] ||
+    fail "building release $1 needs Debian 12's package grpc-proto; run as root: apt-get install grpc-proto"
+}
 
 # Builds the commit $1, and installs its node as $2.
 build_release() (
@@ -13,16 +28,21 @@ build_release() (
   git archive "$1" | tar -x -C "$sources"
   [[ ! -f .troupe/cache.bazelrc ]] || install -D .troupe/cache.bazelrc "$sources/.troupe/cache.bazelrc"
   cd "$sources"
-  trap 'bazel clean --expunge; rm -rf "$sources"' EXIT
-  bazel build --config=opt //apps:troupe-node
+  trap '"$bazel" clean --expunge; rm -rf "$sources"' EXIT
+  "$bazel" build --config=opt //apps:troupe-node
   install -D bazel-bin/apps/troupe-node "$2"
 )
 
 releases=("${!commits[@]}")
 if [[ -n ${OLD_RELEASE:-}${OLD_TROUPE_NODE:-} ]]; then
-  [[ -n ${commits[${OLD_RELEASE:-none}]:-} ]] || { echo "error: set OLD_RELEASE to one of: ${releases[*]}" >&2; exit 2; }
+  [[ -n ${commits[${OLD_RELEASE:-none}]:-} ]] || fail "set OLD_RELEASE to one of: ${releases[*]}"
   releases=("$OLD_RELEASE")
 fi
+
+[[ -x $bazel ]] || fail "$bazel is missing; run ./run test, which installs the packages"
+for release in "${releases[@]}"; do
+  [[ -n ${OLD_TROUPE_NODE:-} || -x .troupe/release-$release/troupe-node ]] || check_prerequisites "$release"
+done
 
 for release in "${releases[@]}"; do
   old=${OLD_TROUPE_NODE:-$PWD/.troupe/release-$release/troupe-node}
@@ -34,6 +54,6 @@ for release in "${releases[@]}"; do
     porcupine=$(tests/porcupine/install.sh .troupe/porcupine)
     tests+=(//tests/process:mixed_porcupine_test --test_env=PORCUPINE="$porcupine")
   fi
-  bazel test --config=opt "${tests[@]}" \
+  "$bazel" test --config=opt "${tests[@]}" \
     --test_env=OLD_RELEASE="$release" --test_env=OLD_TROUPE_NODE="$old" "$@"
 done

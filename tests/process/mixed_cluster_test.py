@@ -20,7 +20,7 @@ from links_test import await_connections, connections, write_through_each
 import grpc
 from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
-from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc
+from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
 # The binary cannot tell, because release 0.3 reports its version as 0.2.0.
@@ -237,7 +237,11 @@ class Release02Test(MixedClusterTest):
         self.assert_old_release_exits(n1, f"has format {node.NEWEST_VERSION}")
 
 
-class Release03Test(MixedClusterTest):
+class SinceRelease03Test(MixedClusterTest):
+    """The cases for release 0.3 and later."""
+
+    OLD_VERSION: int
+
     def assert_features_work(self, members: list[node.Node], rounds: int) -> None:
         """Uses features that 0.2 lacks through each node. `rounds` is the number of earlier calls."""
         for count, member in enumerate(members, start=rounds * len(members) + 1):
@@ -276,6 +280,30 @@ class Release03Test(MixedClusterTest):
                     received += response.messages
                 self.assertEqual(received, batch)
 
+    def test_an_upgrade_under_load_keeps_all_features_and_can_be_rolled_back(self) -> None:
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.assert_works(members, b"old")
+        self.assert_features_work(members, 0)
+        writer = self.start_writer(members)
+
+        for rounds, (program, member) in enumerate(itertools.product((NEW, OLD), members), start=1):
+            self.assertEqual(member.stop()[0], 0)
+            writer.await_progress()
+            self.start(member, program)
+            self.assert_works(members, b"round %d" % rounds)
+            await_connections(members, {each.name: {"grpc": 2, "tcp": 0} for each in members})
+            self.assert_features_work(members, rounds)
+            status = json.loads(self.troupe(member, "status", "--wait=healthy", "-o", "json"))
+            self.assertEqual(status["node"]["format"], self.OLD_VERSION)
+
+        self.assert_lost_nothing(writer, n1)
+        self.troupe(n1, "verify", "--full")
+
+
+class Release03Test(SinceRelease03Test):
+    OLD_VERSION = 10
+
     def test_an_old_entry_that_rewrites_many_large_values_needs_little_memory(self) -> None:
         n1 = self.start(self.node("n1"), OLD, "--shards=1")
         n2, n3 = self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)
@@ -295,26 +323,6 @@ class Release03Test(MixedClusterTest):
         self.troupe(n1, "verify", "--full")
         # The limit that --memory=256MiB promises. Applied at once, the entry takes over 900 MiB.
         self.assertLess(n3.peak_memory(), 512 << 20)
-
-    def test_an_upgrade_under_load_keeps_all_features_and_can_be_rolled_back(self) -> None:
-        n1 = self.start(self.node("n1"), OLD)
-        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
-        self.assert_works(members, b"old")
-        self.assert_features_work(members, 0)
-        writer = self.start_writer(members)
-
-        for rounds, (program, member) in enumerate(itertools.product((NEW, OLD), members), start=1):
-            self.assertEqual(member.stop()[0], 0)
-            writer.await_progress()
-            self.start(member, program)
-            self.assert_works(members, b"round %d" % rounds)
-            await_connections(members, {each.name: {"grpc": 2, "tcp": 0} for each in members})
-            self.assert_features_work(members, rounds)
-            status = json.loads(self.troupe(member, "status", "--wait=healthy", "-o", "json"))
-            self.assertEqual(status["node"]["format"], 10)
-
-        self.assert_lost_nothing(writer, n1)
-        self.troupe(n1, "verify", "--full")
 
     def test_an_upgrade_under_load_has_transactions_across_shards_once_it_is_finalized(self) -> None:
         n1 = self.start(self.node("n1"), OLD)
@@ -350,6 +358,67 @@ class Release03Test(MixedClusterTest):
         self.assert_old_release_exits(n1, f"has format {node.NEWEST_VERSION}")
 
 
+class Release04Test(SinceRelease03Test):
+    OLD_VERSION = 11
+
+    def assert_features_work(self, members: list[node.Node], rounds: int) -> None:
+        super().assert_features_work(members, rounds)
+        for count, member in enumerate(members, start=rounds * len(members) + 1):
+            client = DirectClient(member.channel)
+            keys = client.keys_in_shards(b"count/", 8, 8)
+            client.txn(*map(increment, keys))
+            self.assertEqual([int(each.value) for each in client.get_together(keys)], [count] * 8)
+            self.assert_pools_count(member, count)
+        # Through one node in each round, because a cluster takes only one snapshot per second.
+        for call, request in calls_of_version_11(members[rounds % len(members)].kv):
+            call(request, timeout=node.DEADLINE)
+
+    def assert_pools_count(self, member: node.Node, count: int) -> None:
+        """Increments a member of several state pools that are large enough to be stored in rows."""
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(member.channel)
+        document = {f"k{i}": "v" * 100 for i in range(30)}
+        for name in (f"pool{number}" for number in range(6)):
+            create = state_pools_pb2.CreateStatePoolRequest(pool=name, initial_json=json.dumps(document))
+            pools.CreateStatePool(create, timeout=node.DEADLINE)
+            update = state_pools_pb2.UpdateStateRequest(pool=name, operations=[{"path": ["n"], "add_json": "1"}])
+            pools.UpdateState(update, timeout=node.DEADLINE)
+            found = pools.GetState(state_pools_pb2.GetStateRequest(pool=name), timeout=node.DEADLINE)
+            self.assertEqual(json.loads(found.json), {**document, "n": count})
+
+    def test_finalizing_under_load_excludes_the_old_release_only_if_it_raises_the_version(self) -> None:
+        raises_version = node.NEWEST_VERSION > self.OLD_VERSION
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.await_copies(n1)
+        self.assert_features_work(members, 0)
+        writer = self.start_writer(members)
+        for member in members:
+            if raises_version and member is not n1:
+                self.assertIn(member.name, self.troupe(n1, "upgrade", "finalize", fails=True))
+            self.assertEqual(member.stop()[0], 0)
+            writer.await_progress()
+            self.await_copies(self.start(member, NEW))
+
+        self.troupe(n1, "upgrade", "finalize")
+        for member in members:
+            status = json.loads(self.troupe(member, "status", "--wait=healthy", "-o", "json"))
+            self.assertEqual(status["node"]["format"], node.NEWEST_VERSION)
+        self.assert_features_work(members, 1)
+        writer.await_progress()
+        self.assert_lost_nothing(writer, n1)
+        self.troupe(n1, "verify", "--full")
+
+        if raises_version:
+            self.assert_old_release_exits(self.node("n4"), f"too old for cluster version {node.NEWEST_VERSION}",
+                                          "--join=" + n1.address)
+            self.assertEqual(n1.stop()[0], 0)
+            self.assert_old_release_exits(n1, f"has format {node.NEWEST_VERSION}")
+        else:
+            self.assertEqual(n1.stop()[0], 0)
+            self.await_copies(self.start(n1, OLD))
+            self.assert_features_work(members, 2)
+
+
 class TransitionalTlsTest(tls_peers.OpenSslTest):
     def test_a_transitional_node_works_with_old_nodes_also_while_they_start(self):
         n1, n2, n3 = members = [self.node(name) for name in ("n1", "n2", "n3")]
@@ -367,7 +436,7 @@ class TransitionalTlsTest(tls_peers.OpenSslTest):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Selects the cases for OLD_RELEASE. unittest calls this function by its name."""
-    release_test = {"0.2": Release02Test, "0.3": Release03Test}[OLD_RELEASE]
+    release_test = {"0.2": Release02Test, "0.3": Release03Test, "0.4": Release04Test}[OLD_RELEASE]
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, (release_test, TransitionalTlsTest)))
 
 

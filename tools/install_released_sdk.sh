@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
-# Installs an SDK of release 0.3 from the Git history into CACHE, once, and prints its directory. That has the SDK in
+# Installs an SDK of a release from the Git history into CACHE, once, and prints its directory. That has the SDK in
 # installed/, and the release's scenarios in clients/. Exits with 3, and prints why, if it cannot.
-#   install_released_sdk.sh CACHE python|typescript|go|dart
+#   install_released_sdk.sh CACHE python|typescript|go|dart 0.3|0.4
 set -euo pipefail
 
-commit=97409523
+declare -rA commits=([0.3]=97409523 [0.4]=79449540)
+commit=${commits[${3:-none}]:-}
+if (($# != 3)) || [[ -z $commit || ! $2 =~ ^(python|typescript|go|dart)$ ]]; then
+  echo "usage: $0 CACHE python|typescript|go|dart RELEASE (one of: ${!commits[*]})" >&2
+  exit 2
+fi
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 mkdir -p "$1"
 cache=$(cd "$1" && pwd)
-release=$cache/release-0.3-$2
+release=$cache/release-$3-$2
 
 # Other checkouts share the directory.
 exec 8>"$release.lock"

@@ -1,4 +1,4 @@
-"""Runs the conformance scenarios of release 0.3, with one of its SDKs, against today's nodes.
+"""Runs the conformance scenarios of an earlier release, with one of its SDKs, against today's nodes.
 
 `./run gate --only=sdks` installs the SDK with tools/install_released_sdk.sh, and passes it in RELEASED_SDK.
 """

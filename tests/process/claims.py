@@ -3,6 +3,7 @@
 import ast
 import fnmatch
 import os
+import pathlib
 import sys
 import time
 import unittest
@@ -109,13 +110,26 @@ def check_names(path):
         assert not twice, "%s: defined more than once: %s" % (path, ", ".join(sorted(twice)))
 
 
+def shard_of(cases):
+    """The cases that this process runs: all, or with Bazel's `shard_count` every n-th."""
+    if "TEST_SHARD_STATUS_FILE" in os.environ:
+        pathlib.Path(os.environ["TEST_SHARD_STATUS_FILE"]).touch()
+    index, total = int(os.environ.get("TEST_SHARD_INDEX", 0)), int(os.environ.get("TEST_TOTAL_SHARDS", 1))
+    # A test program that a case starts must run all of its own cases. GoogleTest reads GTEST_*.
+    for name in ("TEST_SHARD_STATUS_FILE", "TEST_SHARD_INDEX", "TEST_TOTAL_SHARDS"):
+        os.environ.pop(name, None)
+        os.environ.pop("G" + name, None)
+    return cases[index::total]
+
+
 def main():
     """Runs the cases of the main module that match --test_filter, and ends the process with 0 or 1."""
     sys.stdout.reconfigure(errors="backslashreplace", line_buffering=True)
     check_names(sys.modules["__main__"].__file__)
     patterns = os.environ.get("TESTBRIDGE_TEST_ONLY", "*").split(":")
     every = filter(belongs_to_target, cases_of(unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])))
-    chosen = [test for test in every if any(fnmatch.fnmatchcase(name_of(test), pattern) for pattern in patterns)]
+    matching = [test for test in every if any(fnmatch.fnmatchcase(name_of(test), pattern) for pattern in patterns)]
+    chosen = shard_of(matching)
     result = Result()
     started = time.monotonic()
     unittest.TestSuite(chosen).run(result)
@@ -126,4 +140,4 @@ def main():
           (len(result.cases) - len(failed), len(failed), time.monotonic() - started))
     for name in failed:
         print("[  FAILED  ] " + name)
-    sys.exit(1 if failed or result.testsRun != len(chosen) or not chosen else 0)
+    sys.exit(1 if failed or result.testsRun != len(chosen) or not matching else 0)

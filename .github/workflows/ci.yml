@@ -18,8 +18,9 @@ jobs:
     timeout-minutes: 120
     container:
       image: debian:12
-      # An init process reaps the nodes that tests leave as orphans. Other tests use strace.
-      options: --init --cap-add=SYS_PTRACE
+      # An init process reaps the nodes that tests leave as orphans. Other tests mount a tmpfs or use strace, and
+      # .ci/run fails if they are skipped.
+      options: --init --privileged
     env:
       # GitHub keeps 10 GB of caches for a repository, and each commit saves a new one.
       TROUPE_CACHE_MIB: 4096

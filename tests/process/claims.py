@@ -4,10 +4,15 @@ import ast
 import fnmatch
 import os
 import pathlib
+import subprocess
 import sys
+import tempfile
 import time
 import unittest
 import xml.etree.ElementTree as ElementTree
+
+# A case that is skipped for any other reason fails.
+MISSING_PRIVILEGE = "missing privilege: "
 
 
 class Result(unittest.TestResult):
@@ -16,11 +21,13 @@ class Result(unittest.TestResult):
     def __init__(self):
         super().__init__()
         self.cases = []
+        self.skip_reasons = {}
 
     def startTest(self, test):
         super().startTest(test)
         self._name = name_of(test)
         self._failures = []
+        self._skip_reason = None
         self._started = time.monotonic()
         print("[ RUN      ] %s" % self._name)
 
@@ -28,6 +35,10 @@ class Result(unittest.TestResult):
         super().stopTest(test)
         took = time.monotonic() - self._started
         verdict = "[  FAILED  ]" if self._failures else "[       OK ]"
+        if self._skip_reason and not self._failures:
+            verdict = "[  SKIPPED ]"
+            self.skip_reasons[self._name] = self._skip_reason
+            print(self._skip_reason)
         print("%s %s (%d ms)" % (verdict, self._name, took * 1000))
         self.cases.append((self._name, took, self._failures))
 
@@ -47,7 +58,10 @@ class Result(unittest.TestResult):
 
     def addSkip(self, test, reason):
         super().addSkip(test, reason)
-        self._fail(test, "skipped, which no test here may be: " + reason)
+        if isinstance(test, unittest.TestCase) and reason.startswith(MISSING_PRIVILEGE):
+            self._skip_reason = reason
+        else:
+            self._fail(test, "only a single case may be skipped, and only for a missing privilege: " + reason)
 
     def _fail(self, test, text):
         # The circumstances come first, since of a long log only the end is shown.
@@ -68,6 +82,28 @@ def timed(case):
     return case
 
 
+def require_tmpfs():
+    """Skips the running case unless it can mount a tmpfs in a user namespace."""
+    with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as directory:
+        _require(["unshare", "--user", "--map-root-user", "--mount", "mount", "-t", "tmpfs", "tmpfs", directory],
+                 "mounting a tmpfs in a user namespace",
+                 "use docker run --privileged, or on a host allow unprivileged user namespaces")
+
+
+def require_ptrace():
+    """Skips the running case unless it can trace its own child processes."""
+    _require(["strace", "-o", "/dev/null", "true"], "ptrace",
+             "use docker run --cap-add=SYS_PTRACE, or on a host set kernel.yama.ptrace_scope to 0 or 1")
+
+
+def _require(probe, privilege, remedy):
+    done = subprocess.run(probe, capture_output=True, text=True)
+    assert done.returncode != 127, "a program is not installed: " + done.stderr
+    if done.returncode != 0:
+        print(done.stderr, end="")
+        raise unittest.SkipTest("%s%s; %s" % (MISSING_PRIVILEGE, privilege, remedy))
+
+
 def belongs_to_target(test):
     is_timed = hasattr(getattr(test, test._testMethodName), "timed")
     return {"all": True, "timed": is_timed, "untimed": not is_timed}[os.environ.get("CASES", "all")]
@@ -86,13 +122,15 @@ def cases_of(suite):
             yield test
 
 
-def write_xml(path, cases):
+def write_xml(path, cases, skip_reasons):
     root = ElementTree.Element("testsuites")
     suite = ElementTree.SubElement(root, "testsuite", name="process", tests=str(len(cases)))
     for name, took, failures in cases:
         class_name, _, case_name = name.rpartition(".")
         case = ElementTree.SubElement(
             suite, "testcase", classname=class_name, name=case_name, time="%.3f" % took, status="run")
+        if name in skip_reasons:
+            ElementTree.SubElement(case, "skipped", message=skip_reasons[name])
         for failure in failures:
             # XML cannot hold most control characters.
             printable = "".join(c if c.isprintable() or c == "\n" else "\ufffd" for c in failure)
@@ -134,10 +172,11 @@ def main():
     started = time.monotonic()
     unittest.TestSuite(chosen).run(result)
     if "XML_OUTPUT_FILE" in os.environ:
-        write_xml(os.environ["XML_OUTPUT_FILE"], result.cases)
+        write_xml(os.environ["XML_OUTPUT_FILE"], result.cases, result.skip_reasons)
     failed = [name for name, _, failures in result.cases if failures]
-    print("%d passed, %d failed in %.1f s" %
-          (len(result.cases) - len(failed), len(failed), time.monotonic() - started))
+    passed = len(result.cases) - len(failed) - len(result.skip_reasons)
+    skipped = ", %d skipped" % len(result.skip_reasons) if result.skip_reasons else ""
+    print("%d passed, %d failed%s in %.1f s" % (passed, len(failed), skipped, time.monotonic() - started))
     for name in failed:
         print("[  FAILED  ] " + name)
     sys.exit(1 if failed or result.testsRun != len(chosen) or not matching else 0)

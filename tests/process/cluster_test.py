@@ -33,6 +33,8 @@ def connections(one, other):
                 inodes.add(found.group(1))
         pairs = set()
         for table in ("tcp", "tcp6"):
+            if table == "tcp6" and not os.path.exists("/proc/net/tcp6"):  # a kernel without IPv6
+                continue
             for line in node.read_text("/proc/net/" + table).splitlines()[1:]:
                 fields = line.split()
                 local, remote, state, inode = fields[1], fields[2], fields[3], fields[9]

@@ -24,6 +24,7 @@ class SmallDisk:
     """A disk of its own for one node. It is in a namespace that a process holds, so the node may be started again."""
 
     def __init__(self, test, path, size=SIZE):
+        claims.require_tmpfs()
         os.mkdir(path)
         self.holder = subprocess.Popen(
             ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c",

@@ -157,6 +157,7 @@ class OutageTest(node.NodeTest):
         self.assertIn("troupe_stalled_shards 0", metrics(n1))
 
     def test_a_node_whose_worker_threads_hang_is_named_and_fails_its_probes(self) -> None:
+        claims.require_ptrace()
         n1, n2, n3 = self.start_cluster(flags=["--shards=4"])
         self.await_copies(n1)
         says = "the worker threads of node n2 hang"

@@ -168,6 +168,7 @@ class MigrationTest(node.NodeTest):
                 each.kill()
 
     def test_sigkill_at_any_rename_or_during_the_cleanup_loses_nothing(self):
+        claims.require_ptrace()
         n1 = self.node()
         original = os.path.join(RECORDED, "data")
         committed = set()
@@ -236,6 +237,7 @@ class MigrationTest(node.NodeTest):
         self.assertEqual(records_of(n1.start()), {})
 
     def test_too_little_free_space_is_reported_before_anything_changes(self):
+        claims.require_tmpfs()
         n1, = self.unpack("single")
         script = """mkdir small && mount -t tmpfs -o size=8m tmpfs small && cp -r n1 small/ &&
                     ! timeout 20 "$0" --listen=127.0.0.1:0 --data-dir=small/n1 && diff -r n1 small/n1"""

@@ -1,5 +1,5 @@
 # Three nodes with TLS. From the top of the checkout:
-#   docker compose -f deploy/compose.yaml up --wait
+#   docker compose -f deploy/compose.yaml up --build --wait
 #   docker compose -f deploy/compose.yaml run --rm cli status
 name: troupe
 
@@ -23,8 +23,8 @@ x-node: &node
   depends_on:
     certs:
       condition: service_completed_successfully
-  # A decommissioned node exits with 0 and must stay down.
-  restart: on-failure
+  # With on-failure, the nodes would stay down after a reboot. Remove the service of a decommissioned node.
+  restart: unless-stopped
   healthcheck:
     # The image has no HTTP client.
     test:
@@ -92,10 +92,12 @@ services:
       TROUPE_TLS_CA: certs/ca.crt
       TROUPE_TLS_CERT: certs/admin.crt
       TROUPE_TLS_KEY: certs/admin.key
-    volumes: ["admin:/var/lib/troupe"]
+    # `backup -` and `restore -` spool to /tmp. An archive may be too large for a tmpfs.
+    volumes: ["admin:/var/lib/troupe", "scratch:/tmp"]
 
 volumes:
   admin:
+  scratch:
   tls:
   n1:
   n2:

@@ -11,6 +11,8 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      # By default, a new pod starts while the old one is terminating, and both would write next.tmp.
+      podReplacementPolicy: Failed
       activeDeadlineSeconds: 43200
       template:
         metadata:

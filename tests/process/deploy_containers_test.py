@@ -10,6 +10,7 @@ import itertools
 import json
 import os
 import re
+import shlex
 import signal
 import subprocess
 
@@ -352,6 +353,26 @@ class ComposeTest(NetworkTest):
         self.up()
         self.assertNotEqual((self.volumes["tls"] / "n1.crt").read_text(), before)
         self.assertEqual(run(*cli, "--timeout=60s", "get", "user:1").strip(), "Ada")
+
+    def test_the_manuals_commands_back_up_and_restore_through_a_pipe(self):
+        manual = (CHECKOUT / "docs/operating/backup.md").read_text()
+        prefix = "docker compose run --rm -T cli"
+        backup, restore = (line for line in manual.splitlines() if prefix in line)
+        directory = sandbox.new_directory()
+
+        def shell(line):
+            cli = shlex.join(map(str, [*self.container("cli").start, "--timeout=60s"]))
+            return run("bash", "-o", "pipefail", "-c", line.replace(prefix, cli), cwd=directory)
+
+        nodes = self.up()
+        shell(f"{prefix} set user:1 Ada")
+        shell(backup)
+        for each in nodes:
+            self.stop(each, grace_seconds=10)
+        self.volumes.clear()
+        self.up()
+        shell(restore)
+        self.assertEqual(shell(f"{prefix} get user:1").strip(), "Ada")
 
 
 if __name__ == "__main__":

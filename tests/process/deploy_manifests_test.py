@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import secrets
 import shlex
 import threading
@@ -79,6 +80,7 @@ class ManifestsTest(sandbox.SandboxTest):
         run(*create, stdin=pod)
         run(*apply, "--filename", MANIFESTS / "backup-volume.yaml", "--filename", MANIFESTS / "backup-cronjob.yaml")
         job = json.loads(run(*kubectl, "get", "cronjob/troupe-backup", "--output=json"))["spec"]["jobTemplate"]["spec"]
+        self.assertEqual(job["podReplacementPolicy"], "Failed")
         job["template"]["metadata"]["name"] = "troupe-backup"
         run(*create, stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "Pod", **job["template"]}))
         for service in json.loads(run(*kubectl, "get", "services", "--output=json"))["items"]:
@@ -166,9 +168,29 @@ class ManifestsTest(sandbox.SandboxTest):
                   "config", "--format=json"]
         services = json.loads(run(*config, stdin=text))["services"]
         self.assertEqual(sorted(services), ["certs", "cli", "n1", "n2", "n3"])
+        self.assertEqual({services[name]["restart"] for name in ("n1", "n2", "n3")}, {"unless-stopped"})
         build = services["certs"]["build"]
         self.assertTrue(Path(build["context"], build["dockerfile"]).is_file())
         self.assertIn("healthchek", sandbox.attempt(*config, stdin=text.replace("healthcheck", "healthchek")).stderr)
+
+
+class CheckoutTest(sandbox.SandboxTest):
+    def test_a_windows_checkout_has_the_committed_bytes(self):
+        git, copy = ["git", "-C", CHECKOUT], sandbox.new_directory()
+        run(*git, "-c", "core.autocrlf=true", "checkout-index", "--all", f"--prefix={copy}/")
+        committed = re.findall(r"^100\d+ (\w+) 0\t(.*)", run(*git, "ls-files", "--stage"), re.MULTILINE)
+        found = run(*git, "hash-object", "--no-filters", "--stdin-paths",
+                    stdin="".join(f"{copy / name}\n" for _, name in committed)).split()
+        self.assertTrue(found)
+        self.assertEqual([name for (blob, name), actual in zip(committed, found, strict=True) if blob != actual], [])
+
+    def test_the_ci_job_has_the_privileges_for_all_cases(self):
+        job = yaml.safe_load((CHECKOUT / ".github/workflows/ci.yml").read_text())["jobs"]["test"]
+        self.assertIn("--privileged", job["container"]["options"].split())
+
+    def test_the_manual_rebuilds_the_image_to_upgrade_compose(self):
+        manual = (CHECKOUT / "docs/operating/deployment.md").read_text()
+        self.assertIn("git pull\ndocker compose up --build --wait", manual)
 
 
 if __name__ == "__main__":

@@ -155,6 +155,8 @@ class PackagesTest(sandbox.SandboxTest):
         done = sandbox.attempt("systemd-analyze", "verify", "--man=no", service, timer)
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         run("systemd-analyze", "security", "--offline=yes", "--threshold=20", service)
+        # Together, these keep the spooled keys out of memory.
+        self.assertLessEqual({"Environment=TMPDIR=/var/tmp", "PrivateTmp=yes"}, set(service.read_text().splitlines()))
 
     def test_the_deb_has_man_pages_completions_and_licences(self):
         root = ROOTS["deb"]

@@ -9,6 +9,7 @@ namespace {
 
 constexpr Duration kRefusal = absl::Milliseconds(1);
 constexpr Duration kRetry = absl::Milliseconds(100);
+constexpr int kBurstGapMicros = 50;
 
 }  // namespace
 
@@ -44,8 +45,8 @@ class SimNetwork::NodeTransport final : public Transport {
   bool Append(const std::string& peer, Lane lane, uint64_t frame, std::string_view bytes) override {
     if (receiver_ == nullptr || !network_.model_.appends) return false;
     auto& in_flight = network_.channels_[{address_, peer, lane}].in_flight;
-    if (in_flight.empty() || in_flight.back().first != frame) return false;
-    in_flight.back().second.append(bytes);
+    if (in_flight.empty() || in_flight.back().number != frame) return false;
+    in_flight.back().bytes.append(bytes);
     network_.bytes_sent_[static_cast<size_t>(lane)] += bytes.size();
     return true;
   }
@@ -90,7 +91,7 @@ uint64_t SimNetwork::SendDatagram(const ChannelKey& key, std::string frame) {
 
 uint64_t SimNetwork::SendOrdered(const ChannelKey& key, std::string frame) {
   Channel& channel = channels_[key];
-  channel.in_flight.emplace_back(++channel.last_number, std::move(frame));
+  channel.in_flight.push_back({++channel.last_number, std::move(frame), simulator_.Now() + model_.delay_min});
   const uint64_t number = channel.last_number;
   if (!channel.pumping) PumpAfter(key, Delay());
   return number;
@@ -116,9 +117,14 @@ void SimNetwork::Pump(const ChannelKey& key) {
   channel.stalled_since = Instant::Never();
   if (receiver == nullptr) return Break(key, "connection refused");
   channel.connected = true;
-  std::string frame = std::move(channel.in_flight.front().second);
+  std::string frame = std::move(channel.in_flight.front().bytes);
   channel.in_flight.pop_front();
-  if (!channel.in_flight.empty()) PumpAfter(key, absl::Microseconds(static_cast<int64_t>(1 + chance_.Below(50))));
+  if (!channel.in_flight.empty()) {
+    // Frames arrive in bursts, but one that was sent much later has its own delay.
+    const Duration remaining = channel.in_flight.front().earliest_arrival - simulator_.Now();
+    const Duration gap = absl::Microseconds(static_cast<int64_t>(1 + chance_.Below(kBurstGapMicros)));
+    PumpAfter(key, remaining > absl::Microseconds(kBurstGapMicros) ? remaining : gap);
+  }
   simulator_.Note(0, HashOf(frame));
   receiver->receiver()->OnFrame(from, lane, std::move(frame));
 }
@@ -128,7 +134,7 @@ void SimNetwork::Break(const ChannelKey& key, const std::string& why) {
   Channel& channel = channels_[key];
   const bool was_connected = std::exchange(channel.connected, false);
   channel.stalled_since = Instant::Never();
-  const uint64_t first = channel.in_flight.empty() ? channel.last_number + 1 : channel.in_flight.front().first;
+  const uint64_t first = channel.in_flight.empty() ? channel.last_number + 1 : channel.in_flight.front().number;
   channel.in_flight.clear();
   // All frames of a connection have left this node, and nobody here knows how far they came.
   FrameLoss loss{.through = channel.last_number,

@@ -71,8 +71,13 @@ class SimNetwork {
   using ChannelKey = std::tuple<std::string, std::string, Lane>;  // from, to
 
   // One direction of a connection.
+  struct Frame {
+    uint64_t number;
+    std::string bytes;
+    Instant earliest_arrival;
+  };
   struct Channel {
-    std::deque<std::pair<uint64_t, std::string>> in_flight;
+    std::deque<Frame> in_flight;
     uint64_t last_number = 0;
     bool connected = false;
     bool pumping = false;

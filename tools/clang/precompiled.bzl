@@ -72,7 +72,10 @@ def precompiled(name):
     # Other workspaces build with their own compiler.
     if native.repository_name() != "@":
         return []
-    return select({"//tools/clang:selected": ["//tools/clang:" + name], "//conditions:default": []})
+    return select({
+        "//tools/clang:selected": ["//tools/clang:" + name, "//tools/clang:strings"],
+        "//conditions:default": [],
+    })
 
 def precompiled_for_package(tests = False):
     """The same for the header that serves the libraries or the tests of the calling package."""

@@ -195,7 +195,7 @@ class AccessTest(HttpsCase):
             path = "/api/v1/virtual/" + route
             self.assertEqual(self.https(path, "POST", token=token)[0], 403, route)
             self.assertEqual(self.https(path, "POST", certificate="admin")[0], 200, route)
-            self.assertRegex(self.n1.log(), f'audit action: user="admin".*POST {path.split("?")[0]}')
+            self.n1.await_log(f'audit action: user="admin".*POST {path.split("?")[0]}')
         for query, caller, expected in (
             ("type=counter", token, 200),
             ("type=troupe.topic", token, 403),

@@ -270,6 +270,10 @@ class Node:
         """What the node wrote to standard error since the first start."""
         return read_text(self._log)
 
+    def await_log(self, pattern):
+        """A thread of its own writes the log, so a line can follow the reply that it belongs to."""
+        wait_until("the log matches " + pattern, lambda: re.search(pattern, self.log()))
+
     def send(self, number):
         os.kill(self.pid, number)
 

@@ -105,7 +105,7 @@ class OtlpTest(tls_cluster.TlsTest):
         collector.await_spans(self.record_span())
         self.await_counts(recorded=2, exported=1, rejected=1, failures=0)
         self.assertEqual(len(collector.requests), 2)
-        self.assertIn("objects to some spans: too old", self.n1.log())
+        self.n1.await_log("objects to some spans: too old")
         self.assertNotIn("\x1b", self.n1.log())
 
     def test_a_compressed_reply_is_read_and_a_malformed_one_is_reported(self):
@@ -246,7 +246,7 @@ class OtlpTest(tls_cluster.TlsTest):
             collector.await_spans(self.record_span())
             self.assertEqual(collector.requests[-1].headers["authorization"], "rotated")
         self.await_warning("--otlp-headers-file: line 1")
-        self.assertIn("the token [redacted] has expired", self.n1.log())
+        self.n1.await_log(r"the token \[redacted\] has expired")
         shown = [self.n1.log(), self.n1.output(), self.warnings(), self.n1.api("config"), self.n1.api("events")]
         self.assertNotIn(SECRET, str(shown))
 

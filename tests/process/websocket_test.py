@@ -355,7 +355,7 @@ class SecureTest(HttpsCase):
         self.assert_rejected(self.open(), token=token[:-4] + "AAAA")
         self.assert_rejected(self.open(origin=self.url, Cookie="__Host-troupe-token=" + token))
         self.assert_rejected(self.open("admin", origin="https://any.example"))
-        self.assertRegex(self.n1.log(), r"audit.*GET /v1/rpc")
+        self.n1.await_log(r"audit.*GET /v1/rpc")
 
         for ws in (self.open(origin="https://any.example").hello(token=token), self.open("alice").hello()):
             self.assertEqual(ws.ok(WHO_AM_I)["user"], "alice")

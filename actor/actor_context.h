@@ -110,7 +110,8 @@ class ActorContext {
     follower->name = std::move(name);
     follower->type = &typeid(B);
     follower->make = [](const std::string& name, std::shared_ptr<Cell> holder) -> std::unique_ptr<Envelope> {
-      return std::make_unique<HandlerEnvelope<A, NameChanged<B>>>(NameChanged<B>{name, Address<B>(std::move(holder))});
+      return internal::MakeAs<Envelope, HandlerEnvelope<A, NameChanged<B>>>(
+          NameChanged<B>{name, Address<B>(std::move(holder))});
     };
     cell_.rare().followed_names().Follow(std::move(follower));
   }
@@ -180,7 +181,7 @@ class ActorContext {
   // as activity. The actor is not idle while a coroutine of its handlers waits.
   void SetIdleTimeout(Duration limit) requires Handles<A, IdleTimeout> {
     cell_.rare().idle_timer().Set(limit, []() -> std::unique_ptr<Envelope> {
-      return std::make_unique<HandlerEnvelope<A, IdleTimeout>>(IdleTimeout{});
+      return internal::MakeAs<Envelope, HandlerEnvelope<A, IdleTimeout>>(IdleTimeout{});
     });
   }
   void CancelIdleTimeout() { cell_.rare().idle_timer().Cancel(); }
@@ -210,7 +211,7 @@ class ActorContext {
   // Calls back with the answer in a turn of this incarnation, or never if the incarnation ends first.
   template <typename R, typename F>
   void Then(Future<R> future, F callback) {
-    std::move(future).ThenAnswer(std::make_unique<Continuation<R, F>>(cell_, std::move(callback)));
+    std::move(future).ThenAnswer(internal::MakeAs<internal::Waiter<R>, Continuation<R, F>>(cell_, std::move(callback)));
   }
 
   // For coroutines: `co_await context.Sleep(...)` resumes after `duration`.
@@ -267,7 +268,7 @@ class ActorContext {
   absl::Status StashEnvelope(M message, Reply<ResultOf<M>> reply, const Envelope& in_hand) {
     static_assert(!std::is_same_v<M, Terminated> && !std::is_same_v<M, IdleTimeout>,
                   "a notice is for this incarnation and cannot be put aside for the next one");
-    auto envelope = std::make_unique<HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
+    auto envelope = internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
     envelope->deadline = in_hand.deadline;
     envelope->sender = in_hand.sender;
     size_t limit = kDefaultStashLimit;
@@ -279,7 +280,7 @@ class ActorContext {
 
   void WatchCell(const std::shared_ptr<Cell>& cell) {
     cell_.rare().watches().Watch(cell, [](Terminated terminated) -> std::unique_ptr<Envelope> {
-      return std::make_unique<HandlerEnvelope<A, Terminated>>(std::move(terminated));
+      return internal::MakeAs<Envelope, HandlerEnvelope<A, Terminated>>(std::move(terminated));
     });
   }
 

@@ -21,7 +21,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <new>
+#include <utility>
 
 namespace troupe::internal {
 
@@ -122,6 +124,13 @@ class InCacheLines {
  private:
   static constexpr size_t WholeLines(size_t bytes) { return (bytes + 63) / 64 * 64; }
 };
+
+// Like std::make_unique<T>, for classes that exist once per message or callback type. A unique_ptr for each of them
+// would add a tenth to the time that actors take to compile.
+template <typename Base, typename T, typename... Args>
+inline std::unique_ptr<Base> MakeAs(Args&&... args) {
+  return std::unique_ptr<Base>(new T(std::forward<Args>(args)...));
+}
 
 // An allocator for std::allocate_shared.
 template <typename T>

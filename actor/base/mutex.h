@@ -1,5 +1,5 @@
 // Locks whose use the compiler checks: a field says which lock guards it, a function says which lock its caller holds,
-// and clang's -Wthread-safety (tools/thread_safety.sh, in ./run gate) refuses code that breaks these promises.
+// and clang's -Wthread-safety (in the build of ./run test) refuses code that breaks these promises.
 //
 //   class Counter {
 //    public:

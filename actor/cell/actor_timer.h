@@ -62,9 +62,9 @@ class ActorTimerOf final : public ActorTimer {
 
   std::unique_ptr<Envelope> MakeEnvelope(bool last) override {
     if constexpr (std::copy_constructible<M>) {
-      if (!last) return std::make_unique<HandlerEnvelope<A, M>>(M(message_));
+      if (!last) return internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(M(message_));
     }
-    return std::make_unique<HandlerEnvelope<A, M>>(std::move(message_));
+    return internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message_));
   }
 
  private:

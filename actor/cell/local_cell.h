@@ -52,7 +52,7 @@ class LocalCell : public TurnCell {
   // Runs `fn` in a turn. Returns false if the actor has terminated; `fn` was then destroyed unrun.
   template <typename F>
   bool Post(F fn) {
-    return PostSignal(std::make_unique<internal::PostedSignal<F>>(std::move(fn)));
+    return PostSignal(internal::MakeAs<Signal, internal::PostedSignal<F>>(std::move(fn)));
   }
   // Runs `fn` in a turn of this incarnation, guarded. If the incarnation has ended by then, destroys `fn` unrun.
   // RunInIncarnation does the same at once, for callers in the actor's turn.

@@ -74,7 +74,7 @@ class Address {
   // or the actor has terminated; the message is then counted as a dead letter.
   template <HandledBy<A> M>
   bool Tell(M message) const {
-    return cell_->Deliver(std::make_unique<HandlerEnvelope<A, M>>(std::move(message)));
+    return cell_->Deliver(internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message)));
   }
 
   // Hands the message over and returns the answer to come. The timeout covers the wait in the mailbox, the handler, and
@@ -84,7 +84,7 @@ class Address {
   template <HandledBy<A> M>
   Future<ResultOf<M>> Ask(M message, Duration timeout = kDefaultAskTimeout) const {
     return internal::AskCell<M>(*cell_, timeout, [&message](Reply<ResultOf<M>> reply) {
-      return std::make_unique<HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
+      return internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
     });
   }
   // Asks with a message that is built from the arguments: `co_await greeter.Ask<Greet>("Cinema")`.
@@ -112,8 +112,8 @@ class Address {
   template <HandledBy<A> M, typename... Args>
   [[gnu::always_inline]] internal::RoomAwaiter TellWithin(
       Duration timeout, Args&&... args) const requires internal::MadeFrom<M, Args...> {
-    return internal::RoomAwaiter(cell_, std::make_unique<HandlerEnvelope<A, M>>(M(std::forward<Args>(args)...)),
-                                 timeout);
+    return internal::RoomAwaiter(
+        cell_, internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(M(std::forward<Args>(args)...)), timeout);
   }
 
   // Passes a question on: this actor will answer the original asker, within the deadline that the asker set. If the
@@ -122,7 +122,7 @@ class Address {
   template <HandledBy<A> M>
   bool Forward(M message, Reply<ResultOf<M>> reply) const {
     const Instant deadline = reply.deadline();
-    auto envelope = std::make_unique<HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
+    auto envelope = internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
     envelope->deadline = deadline;
     return cell_->Deliver(std::move(envelope));
   }

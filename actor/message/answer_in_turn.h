@@ -63,8 +63,8 @@ void Awaiter<R>::Wait(TaskRun& run, std::coroutine_handle<> coroutine, FutureRef
   run_ = &run;
   coroutine_ = coroutine;
   state_ = std::move(state);
-  auto signal = std::make_unique<AwaitSignal<R>>(*this);
-  signal_ = signal.get();
+  auto signal = MakeAs<Waiter<R>, AwaitSignal<R>>(*this);
+  signal_ = static_cast<AwaitSignal<R>*>(signal.get());
   // Even an answer that is there already comes in a later turn, so *this outlives the call.
   state_->Then(std::move(signal));
 }

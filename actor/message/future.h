@@ -44,7 +44,7 @@ class [[nodiscard]] Future : public internal::FutureExtension<R> {
   // which calls back in the actor's own turn.
   template <typename F>
   void Then(F callback) && {
-    state_->Then(std::make_unique<internal::WaiterOf<R, F>>(std::move(callback)));
+    state_->Then(internal::MakeAs<internal::Waiter<R>, internal::WaiterOf<R, F>>(std::move(callback)));
   }
   // For coroutines of an actor: `co_await std::move(future)` gives the outcome, in a turn of the current incarnation.
   internal::FutureAwaiter<R> operator co_await() &&;

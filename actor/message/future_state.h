@@ -56,7 +56,7 @@ class WaiterOf final : public Waiter<R> {
  public:
   explicit WaiterOf(F callback) : callback_(std::move(callback)) {}
   void Answer(Outcome<R> outcome) override {
-    std::unique_ptr<WaiterOf> self(this);
+    std::unique_ptr<Waiter<R>> self(this);
     then_guard.Run([&] { callback_(std::move(outcome)); });
   }
 

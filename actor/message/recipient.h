@@ -72,7 +72,7 @@ class Recipient {
 
   template <typename A>
   static std::unique_ptr<Envelope> Wrap(M&& message, Reply<ResultOf<M>>&& reply) {
-    return std::make_unique<HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
+    return internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
   }
 
   std::shared_ptr<Cell> cell_;

@@ -192,7 +192,7 @@ class StreamInletOf final : public StreamInlet {
  private:
   template <typename M>
   static std::unique_ptr<MailboxItem> Message(M message) {
-    return std::make_unique<HandlerEnvelope<A, M>>(std::move(message));
+    return internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(message));
   }
   std::unique_ptr<MailboxItem> EndMessage(absl::Status reason) {
     if (!reason.ok()) {

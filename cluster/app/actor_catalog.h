@@ -61,8 +61,8 @@ class ActorCatalog {
   template <typename A, typename M>
   static std::unique_ptr<Envelope> Retarget(Envelope& envelope) {
     auto& typed = static_cast<MessageEnvelope<M>&>(envelope);
-    auto moved =
-        std::make_unique<HandlerEnvelope<A, M>>(std::move(*static_cast<M*>(typed.message())), typed.TakeReply());
+    auto moved = internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(std::move(*static_cast<M*>(typed.message())),
+                                                                   typed.TakeReply());
     moved->deadline = envelope.deadline;
     moved->sender = envelope.sender;
     return moved;

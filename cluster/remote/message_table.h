@@ -134,7 +134,7 @@ class MessageTable {
         }
       });
     }
-    auto envelope = std::make_unique<HandlerEnvelope<A, M>>(*std::move(message), std::move(reply));
+    auto envelope = internal::MakeAs<Envelope, HandlerEnvelope<A, M>>(*std::move(message), std::move(reply));
     envelope->deadline = deadline;
     envelope->sender = ActorId();
     return envelope;

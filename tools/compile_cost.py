@@ -1,0 +1,87 @@
+#!/usr/bin/python3
+"""Estimates the CPU time of the last quick build from its files, and fails above the limits. ./run lint calls it.
+
+Minutes vary with the machine, while these bytes depend only on the sources and the toolchain."""
+
+import json
+import os
+import platform
+import subprocess
+import sys
+from pathlib import Path
+
+from bazel_tests import BAZEL, ORDINARY, query
+
+# A change that exceeds a limit saves the cost elsewhere. Each is 15% above what the tree had when it was set.
+DEMO_LIMIT_SECONDS = 10000
+TESTS_LIMIT_SECONDS = 10000
+EXCLUSIVE_TARGETS_LIMIT = 11
+
+# Fitted to the compile times on a 2.0 GHz Xeon, with Debian 12.
+SECONDS_PER_UNIT = 0.5
+SECONDS_PER_MB_READ = 1.0
+SECONDS_PER_MB_OF_CODE = {"-O0": 7.0, "-O1": 50.0}
+
+DEMO = "//apps:troupe + //apps:troupe-node"
+TESTS = f"//... - //bench/... - attr(tags, '{ORDINARY.replace('-', '').replace(',', '|')}', //...)"
+EXECUTION_ROOT = Path("bazel-quick-out").resolve().parent
+
+
+def compile_commands(targets: str) -> list[list[str]]:
+    labels = query(f"kind('cc_.* rule', {targets})") or sys.exit(f"Bazel cannot list {targets}")
+    flags = ["--config=quick", "--nocache_test_results", "--output=jsonproto", "--noinclude_artifacts"]
+    expression = f"mnemonic(CppCompile, deps(set({' '.join(labels)})))"
+    output = subprocess.check_output([BAZEL, "aquery", *flags, expression], stderr=subprocess.DEVNULL)
+    return [action["arguments"] for action in json.loads(output)["actions"] if "clang" in action["arguments"][0]]
+
+
+def seconds_to_read(files: set[str]) -> float:
+    return SECONDS_PER_MB_READ * sum(os.path.getsize(file if os.path.exists(file) else EXECUTION_ROOT / file)
+                                     for file in files if not file.endswith(".pch")) / 1e6
+
+
+def costs(targets: str) -> dict[str, float]:
+    """Seconds by source file. Raises FileNotFoundError unless all are compiled."""
+    seconds, precompiled = {}, set()
+    for command in compile_commands(targets):
+        source, output = command[command.index("-c") + 1], EXECUTION_ROOT / command[command.index("-o") + 1]
+        files = output.with_suffix(".d").read_text().replace("\\\n", " ").replace("/proc/self/cwd/", "").split()[1:]
+        # Clang lists the contents of the precompiled header before the source.
+        shared = set(files[: files.index(source)])
+        precompiled |= shared
+        code = int(subprocess.check_output(["size", output]).splitlines()[1].split()[0])
+        level = [flag for flag in command if flag.startswith("-O")][-1]
+        seconds[source.rpartition("/bin/")[2]] = (
+            SECONDS_PER_UNIT + seconds_to_read(set(files) - shared) + SECONDS_PER_MB_OF_CODE[level] * code / 1e6)
+    return seconds | {"precompiled headers": seconds_to_read(precompiled)}
+
+
+def within_limit(name: str, targets: str, limit: int) -> bool:
+    try:
+        seconds = costs(targets)
+    except FileNotFoundError:
+        print(f"compile cost of ./run {name}: not measured; run that command first")
+        return True
+    total = sum(seconds.values())
+    print(f"compile cost of ./run {name}: {total:.0f} CPU seconds, of at most {limit}")
+    if total > limit:
+        print("Save that elsewhere; docs/internals/building.md says how. The costliest units:")
+        for unit in sorted(seconds, key=seconds.__getitem__, reverse=True)[:10]:
+            print(f"{seconds[unit]:6.1f} s  {unit}")
+    return total <= limit
+
+
+def main() -> int:
+    exclusive = query(f"attr(tags, exclusive, {TESTS})") or []
+    print(f"test targets that run alone: {len(exclusive)}, of at most {EXCLUSIVE_TARGETS_LIMIT}")
+    results = [len(exclusive) <= EXCLUSIVE_TARGETS_LIMIT]
+    system = platform.freedesktop_os_release().get("VERSION_CODENAME"), platform.machine()
+    if system == ("bookworm", "x86_64") and Path("bazel-quick-bin/tools/clang").exists():
+        results += [within_limit("demo", DEMO, DEMO_LIMIT_SECONDS), within_limit("test", TESTS, TESTS_LIMIT_SECONDS)]
+    else:
+        print("compile cost: not measured; it needs the Clang build of ./run test, on Debian 12 for amd64")
+    return 0 if all(results) else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -31,6 +31,8 @@ def checks(summary: str, commands: dict[str, str], needs: dict[str, str] | None 
             for name, command in commands.items():
                 if not needs or name not in needs or shutil.which(needs[name]):
                     job.check(f"check.{name}", *command.split())
+                else:
+                    job.skip(f"{summary}; not checked: {name}, which needs {needs[name]}")
 
     return run
 
@@ -47,7 +49,7 @@ def lint(job: Job, everything: bool = False) -> None:
         if shutil.which("clang-format-14"):
             job.check("format", "tools/check_format.sh")
         else:
-            print("not checked: formatting, which needs the clang-format-14 of Debian 12")
+            job.skip("not checked: formatting, which needs the clang-format-14 of Debian 12")
         job.check("linters", "tools/lint_test.py", venv)
         generate = f'"$0" query "{GENERATED_HEADERS}" | xargs tools/run_bazel.sh build --config=quick'
         if job.check("headers", "bash", "-o", "pipefail", "-c", generate, BAZEL, cases=0):

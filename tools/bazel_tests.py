@@ -58,9 +58,10 @@ class Tests:
                 errors = "".join(re.findall(r"(?m)^(?:ERROR|.*error:).*\n(?:.*\n){0,12}", log_of(name))).splitlines()
                 print(*errors[:60] or log_of(name).splitlines()[-40:], sep="\n")
                 print(f"the whole log is .troupe/{name}.log")
-            passed, failed, skipped, job.summary = report(events, status, BAZEL, setup, "no-skips" in job.flags)
-            job.passed, job.failed, job.skipped = job.passed + passed, job.failed + failed, job.skipped + skipped
             # Some cases never run under a sanitizer.
+            no_skips = "no-skips" in job.flags and not sanitized
+            passed, failed, skipped, job.summary = report(events, status, BAZEL, setup, no_skips)
+            job.passed, job.failed, job.skipped = job.passed + passed, job.failed + failed, job.skipped + skipped
             job.complete &= sanitized or not skipped
 
     def sources(self) -> set[str] | None:

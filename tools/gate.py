@@ -12,7 +12,8 @@ from checkout import changed_since, git, write_tree
 from job import Job, UsageError, say
 from steps import Step
 
-DOC_OR_TEST = re.compile(r"^docs/|\.md$|[_.]test\.(cc|py|sh|go|ts|dart)$|_scenarios\.py$")
+DOC_OR_TEST = re.compile(r"^docs/|\.md$|[_.]test\.(cc|py|sh|go|ts|dart)$|_scenarios\.py$"
+                         r"|^tests/process/.*\.(py|t?gz|json)$|^tests/compat/mocks/")
 
 
 def inputs_id(step: Step) -> str | None:
@@ -21,7 +22,8 @@ def inputs_id(step: Step) -> str | None:
         return None
     tests = step.run if isinstance(step.run, Tests) else step.tests
     sources = tests.sources() if tests else set()
-    digest = hashlib.sha256()
+    compiler = Path(".troupe/compiler.bazelrc")
+    digest = hashlib.sha256(compiler.read_bytes() if compiler.exists() else b"")
     for entry in listing.split("\0"):
         path = entry.partition("\t")[2]
         if (not DOC_OR_TEST.search(path) or sources is None or path in sources

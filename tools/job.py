@@ -105,7 +105,10 @@ class Job:
         print("\n    ".join([f"FAILED  {name}", *lines]) + f"\n  run it again: {again}", flush=True)
 
     def skip(self, reason: str) -> None:
-        self.skipped += 1
+        if "no-skips" in self.flags:
+            self.failed += 1
+        else:
+            self.skipped += 1
         self.complete, self.summary = False, reason
 
     def check(self, name: str, *command: str, progress: str = "", again: str = "", cases: int = 1) -> bool:

@@ -11,7 +11,7 @@ for_build=(
 )
 # The toolchain of --config=quick. It is no part of the cache key.
 for_quick=(clang-22 lld-22)
-for_test=(strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
+for_test=(git strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
 for_lint=(clang-tidy-22 clang-format-14 git python3-venv shellcheck)
 # A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
 for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)
@@ -70,8 +70,9 @@ packages() {
     mapfile -t missing < <(missing_packages "${missing[@]}")
   fi
   finish ok "$((${#wanted[@]} - ${#missing[@]})) present"
-  select_compiler >.troupe/compiler.bazelrc
+  ! among clang-22 "${missing[@]}" || say "note: building with GCC; with ${for_quick[*]}, it takes half the time"
   select_cache
+  select_compiler >.troupe/compiler.bazelrc
 }
 
 select_compiler() {
@@ -80,8 +81,8 @@ select_compiler() {
   [[ $HOSTTYPE != x86_64 ]] || ((${gcc_version%%.*} < 13)) || echo 'build --config=gcc13_x86'
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
   if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
-    # With its version in the flags, no cache returns a header that another Clang has precompiled.
-    echo "build:quick --config=clang --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)"
+    # With these versions in the flags, an upgrade of Clang or of a library precompiles the headers again.
+    echo "build:quick --config=clang --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)/${build_cache##*/}"
   else
     echo 'build:quick --config=opt'
   fi
@@ -123,7 +124,7 @@ install_packages() {
   ((${#lacking[@]} == 0)) || fail "apt has no package ${lacking[*]}.
 Debian 12 has all that ./run needs, if its main and security sources are enabled and reachable; see .troupe/apt.log.
 Elsewhere, run this command in a debian:12 container, or start three nodes with:
-  docker compose -f deploy/compose.yaml up --wait" 2
+  docker compose -f deploy/compose.yaml up --build --wait" 2
   set -- "${chosen[@]}"
   (($# > 0)) || return 0
   local install=(apt-get install -y --no-install-recommends "$@") bytes=0 size
@@ -139,7 +140,7 @@ Elsewhere, run this command in a debian:12 container, or start three nodes with:
   watch .troupe/apt.log 's/^\(Unpacking\|Setting up\) \([^ ]*\).*/\1 \2/p'
   if ! "${root[@]}" env DEBIAN_FRONTEND=noninteractive "${install[@]}" </dev/null >>.troupe/apt.log 2>&1; then
     tail -n 20 .troupe/apt.log >&2
-    fail 'apt-get install failed; the whole log is .troupe/apt.log'
+    all_optional "$@" || fail 'apt-get install failed; the whole log is .troupe/apt.log'
   fi
   unwatch
 }

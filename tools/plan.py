@@ -12,7 +12,11 @@ from bazel_tests import ORDINARY, Tests
 from job import UsageError
 from steps import Step
 
-FLAGS = {"test": "--no-skips", "lint": "--all", "gate": "--all --fresh --quick --only=STEP --since=COMMIT --minutes=N"}
+FLAGS = {
+    "test": "--no-skips",
+    "lint": "--all --no-skips",
+    "gate": "--all --fresh --no-skips --quick --only=STEP --since=COMMIT --minutes=N",
+}
 
 
 @dataclasses.dataclass

@@ -157,6 +157,11 @@ class TestAndLintTest(RunnerCase):
         self.call("test kvstore:No*", 1, "no test case of kvstore matches 'No*'")
         self.assert_called(r"--test_filter=No\* .* //kvstore/...$")
 
+    def test_a_check_without_its_program_is_a_skip(self):
+        self.patch("shutil.which", lambda name: None)
+        self.call("test checks", 0, "locks, which needs clang++-22", ".* 0 failed, 1 skipped")
+        self.call("test checks --no-skips", 1, ends=".* 1 failed")
+
     def test_a_skip_is_counted_and_explained_or_forbidden(self):
         self.cases += SKIPPED
         self.call("test tests", 0, "SKIPPED //a:b  Disk.full: it needs a tmpfs", "1 passed, 0 failed, 1 skipped")

@@ -17,7 +17,7 @@ FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
 # A clone of the main branch cannot tell how many of its commits were pushed together.
-RECENT_COMMITS = 20
+RECENT_COMMITS = 40
 
 
 def is_source_directory(directory: Path) -> bool:

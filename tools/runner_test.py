@@ -132,11 +132,12 @@ class TestAndLintTest(RunnerCase):
         self.assert_called("console_test|--cache_test_results", 0)
         self.assert_called("thread_safety.sh")
 
-    def test_without_clang_its_checks_are_left_out(self):
+    def test_without_clang_its_checks_are_skipped(self):
         self.patch("shutil.which", lambda name: None)
-        self.call("test checks")
+        self.call("test checks --no-skips", 1, ends=".* 1 failed")
+        self.call("test checks", 0, "locks, which needs clang++-22", ".* 0 failed, 1 skipped")
         self.assert_called("thread_safety.sh", 0)
-        self.call("lint", says="not checked: formatting", ends="3 passed, 0 failed")
+        self.call("lint", says="not checked: formatting", ends="3 passed, 0 failed, 1 skipped")
 
     def test_a_failed_build_ends_the_run(self):
         self.replies["run_bazel.sh"] = (1, "a.cc:1: error: no")
@@ -156,11 +157,6 @@ class TestAndLintTest(RunnerCase):
         self.cases = ""
         self.call("test kvstore:No*", 1, "no test case of kvstore matches 'No*'")
         self.assert_called(r"--test_filter=No\* .* //kvstore/...$")
-
-    def test_a_check_without_its_program_is_a_skip(self):
-        self.patch("shutil.which", lambda name: None)
-        self.call("test checks", 0, "locks, which needs clang++-22", ".* 0 failed, 1 skipped")
-        self.call("test checks --no-skips", 1, ends=".* 1 failed")
 
     def test_a_skip_is_counted_and_explained_or_forbidden(self):
         self.cases += SKIPPED
@@ -238,7 +234,7 @@ class LongTest(RunnerCase):
         self.assertTrue(Path(root, "root/troupe/uncommitted").exists())
         self.replies["./run test"] = (0, "7 passed, 0 failed")
         self.call("long debian13")
-        self.assertEqual(self.calls[1:], [f"tools/in_root.sh {root} /root/troupe sh -c ./run test --yes"])
+        self.assertEqual(self.calls[1:], [f"tools/in_root.sh {root} /root/troupe sh -c ./run test --yes --no-skips"])
         self.call("long debian13 --only=test", ends="7 passed, 0 failed, after .*")
 
     def test_two_checks_do_not_share_the_debian13_root(self):

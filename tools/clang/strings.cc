@@ -5,7 +5,9 @@
 #include <string>
 #include <string_view>
 
+// NOLINTBEGIN(bugprone-std-namespace-modification): these only instantiate
 template struct std::less<std::string>;
 template class std::basic_string<char>;
 template class std::basic_string_view<char>;
 template std::strong_ordering std::operator<=>(const std::string&, const std::string&) noexcept;
+// NOLINTEND(bugprone-std-namespace-modification)

@@ -7,6 +7,7 @@ import hashlib
 import json
 import os
 import re
+import signal
 import subprocess
 import tempfile
 from collections.abc import Iterator
@@ -103,8 +104,11 @@ class ClangTidy:
         """Yields a string for each unit, as soon as it is checked. All are empty if the units are clean."""
         with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
             running = [pool.submit(self._check_batch, batch) for batch in sorted(batches(units), key=len, reverse=True)]
-            for batch in concurrent.futures.as_completed(running):
-                yield from batch.result()
+            try:
+                for batch in concurrent.futures.as_completed(running):
+                    yield from batch.result()
+            finally:
+                pool.shutdown(cancel_futures=True)  # or Ctrl-C would wait for all batches
 
     def _cache_entry(self, file: Path, follow_includes: bool) -> Path:
         digest = hashlib.sha256(repr((self._setup, str(file), follow_includes)).encode())
@@ -138,6 +142,8 @@ class ClangTidy:
         reported = sorted(self.files & set().union(*map(inputs_of, units)))
         entries = self._cache_entries(reported)
         result = self._run(units, reported)
+        if result.returncode == -signal.SIGINT:
+            raise KeyboardInterrupt
         if result.returncode != 0 and len(units) > 1 and (COMPILE_ERROR in result.stdout or not result.stdout):
             # Sources may define the same names.
             half = len(units) // 2

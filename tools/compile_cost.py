@@ -4,7 +4,6 @@
 Minutes vary with the machine, while these bytes depend only on the sources and the toolchain."""
 
 import json
-import os
 import platform
 import subprocess
 import sys
@@ -17,10 +16,11 @@ DEMO_LIMIT_SECONDS = 10000
 TESTS_LIMIT_SECONDS = 10000
 EXCLUSIVE_TARGETS_LIMIT = 11
 
-# Fitted to the compile times on a 2.0 GHz Xeon, with Debian 12.
-SECONDS_PER_UNIT = 0.5
-SECONDS_PER_MB_READ = 1.0
-SECONDS_PER_MB_OF_CODE = {"-O0": 7.0, "-O1": 50.0}
+# Fitted to the compile times of the demo on a 2.0 GHz Xeon, with Debian 12 (R² = 0.94).
+SECONDS_PER_UNIT = 0.75
+SECONDS_PER_MB_READ = 0.2
+SECONDS_PER_MB_PRECOMPILED = 2.0
+SECONDS_PER_MB_OF_CODE = {"-O0": 8.8, "-O1": 47.0}
 
 DEMO = "//apps:troupe + //apps:troupe-node"
 TESTS = f"//... - //bench/... - attr(tags, '{ORDINARY.replace('-', '').replace(',', '|')}', //...)"
@@ -35,9 +35,9 @@ def compile_commands(targets: str) -> list[list[str]]:
     return [action["arguments"] for action in json.loads(output)["actions"] if "clang" in action["arguments"][0]]
 
 
-def seconds_to_read(files: set[str]) -> float:
-    return SECONDS_PER_MB_READ * sum(os.path.getsize(file if os.path.exists(file) else EXECUTION_ROOT / file)
-                                     for file in files if not file.endswith(".pch")) / 1e6
+def megabytes(files: set[str]) -> float:
+    paths = (EXECUTION_ROOT / file if file.startswith("bazel-out/") else Path(file) for file in files)
+    return sum(path.stat().st_size for path in paths if path.suffix != ".pch") / 1e6
 
 
 def costs(targets: str) -> dict[str, float]:
@@ -51,9 +51,9 @@ def costs(targets: str) -> dict[str, float]:
         precompiled |= shared
         code = int(subprocess.check_output(["size", output]).splitlines()[1].split()[0])
         level = [flag for flag in command if flag.startswith("-O")][-1]
-        seconds[source.rpartition("/bin/")[2]] = (
-            SECONDS_PER_UNIT + seconds_to_read(set(files) - shared) + SECONDS_PER_MB_OF_CODE[level] * code / 1e6)
-    return seconds | {"precompiled headers": seconds_to_read(precompiled)}
+        seconds[source.rpartition("/bin/")[2]] = (SECONDS_PER_UNIT + SECONDS_PER_MB_READ * megabytes(set(files) - shared)
+                                                  + SECONDS_PER_MB_OF_CODE[level] * code / 1e6)
+    return seconds | {"precompiled headers": SECONDS_PER_MB_PRECOMPILED * megabytes(precompiled)}
 
 
 def within_limit(name: str, targets: str, limit: int) -> bool:

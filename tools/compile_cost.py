@@ -51,8 +51,8 @@ def costs(targets: str) -> dict[str, float]:
         precompiled |= shared
         code = int(subprocess.check_output(["size", output]).splitlines()[1].split()[0])
         level = [flag for flag in command if flag.startswith("-O")][-1]
-        seconds[source.rpartition("/bin/")[2]] = (SECONDS_PER_UNIT + SECONDS_PER_MB_READ * megabytes(set(files) - shared)
-                                                  + SECONDS_PER_MB_OF_CODE[level] * code / 1e6)
+        reading = SECONDS_PER_MB_READ * megabytes(set(files) - shared)
+        seconds[source.rpartition("/bin/")[2]] = SECONDS_PER_UNIT + reading + SECONDS_PER_MB_OF_CODE[level] * code / 1e6
     return seconds | {"precompiled headers": SECONDS_PER_MB_PRECOMPILED * megabytes(precompiled)}
 
 

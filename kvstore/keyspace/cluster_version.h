@@ -30,8 +30,10 @@ inline constexpr uint32_t kSharedEventRowsVersion = 11;
 inline constexpr uint32_t kDataRowsVersion = 11;
 // Deleting durable actors, and the rows of their types and suspensions.
 inline constexpr uint32_t kActorOperationsVersion = 11;
+// Release 0.5. Transactions wait by age and share locks, and a batch read is one message for each shard.
+inline constexpr uint32_t kProgressVersion = 12;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kTransactionsVersion;
+inline constexpr uint32_t kNewestClusterVersion = kProgressVersion;
 
 // FAILED_PRECONDITION unless `what` is possible at the version `current`.
 inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {

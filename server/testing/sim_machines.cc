@@ -63,7 +63,10 @@ void SimMachines::Start(const std::string& name) {
         if (absl::IsDataLoss(why)) machine.refused = std::string(why.message());
         end();
       },
-      [this, name, usual = SyncOf(name)] { return name == slowest_disk ? 40 * kSync : usual; });
+      [this, name, usual = SyncOf(name)] {
+        if (sync_times.contains(name)) return 2 * sync_times[name] + absl::Microseconds(1);
+        return name == slowest_disk ? 40 * kSync : usual;
+      });
   if (!disk.ok()) {
     machine.refused = std::string(disk.status().message());
     machine.executor.reset();
@@ -129,6 +132,11 @@ std::map<std::string, const MemoryDisk*> SimMachines::disks_by_node() const {
 }
 
 bool SimMachines::ready(const std::string& name) { return up(name) && *machines_[name].ready; }
+
+void SimMachines::SetRoundTrip(Duration round_trip) {
+  network_.model().delay_min = LinkModel().delay_min + round_trip / 2;
+  network_.model().delay_max = LinkModel().delay_max + round_trip / 2;
+}
 
 void SimMachines::Isolate(const std::string& name) {
   for (const auto& [other, machine] : machines_) {

@@ -40,6 +40,10 @@ class SimMachines {
   // Lets nothing pass between the node and any other, until Heal.
   void Isolate(const std::string& name);
   void Heal() { network_.Heal(); }
+  // Sets the round trip between all nodes, which varies by up to a millisecond.
+  void SetRoundTrip(Duration round_trip);
+  // Adds this to the round trip between the node and the others.
+  void SetDistance(const std::string& name, Duration added) { network_.model().distance[AddressOf(name)] = added / 2; }
   // Stops the node for a while, as SIGSTOP does.
   void Freeze(const std::string& name, Duration duration) {
     if (machines_.contains(name)) simulator_.Freeze(machines_[name].number, duration);
@@ -77,6 +81,8 @@ class SimMachines {
   bool slow_disks = false;
   // The node whose disk takes 40 times as long as those of the others. A disk in memory follows changes at once.
   std::string slowest_disk;
+  // By node: the mean time of a sync, in place of the above. A disk in memory follows changes at once.
+  std::map<std::string, Duration> sync_times;
   // The format of the first node's directory, and so the version of the cluster.
   uint32_t founding_format = kNewestClusterVersion;
   // Whether the nodes follow the users and roles, as those with TLS do.

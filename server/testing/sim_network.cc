@@ -71,14 +71,22 @@ SimNetwork::NodeTransport* SimNetwork::Find(const std::string& address) {
   return found == up_.end() ? nullptr : found->second;
 }
 
-Duration SimNetwork::Delay() {
+Duration SimNetwork::MinDelay(const ChannelKey& key) const {
+  Duration delay = model_.delay_min;
+  for (const auto& [address, distance] : model_.distance) {
+    if (address == std::get<0>(key) || address == std::get<1>(key)) delay += distance;
+  }
+  return delay;
+}
+
+Duration SimNetwork::Delay(const ChannelKey& key) {
   const uint64_t spread = static_cast<uint64_t>(absl::ToInt64Nanoseconds(model_.delay_max - model_.delay_min));
-  return model_.delay_min + absl::Nanoseconds(static_cast<int64_t>(chance_.Below(spread + 1)));
+  return MinDelay(key) + absl::Nanoseconds(static_cast<int64_t>(chance_.Below(spread + 1)));
 }
 
 uint64_t SimNetwork::SendDatagram(const ChannelKey& key, std::string frame) {
   if (IsCut(key) || chance_.PerMille(model_.loss)) return 0;
-  simulator_.At(simulator_.Now() + Delay(), /*node=*/0, Simulator::Kind::kEvent,
+  simulator_.At(simulator_.Now() + Delay(key), /*node=*/0, Simulator::Kind::kEvent,
                 [this, key, frame = std::move(frame)]() mutable {
                   const auto& [from, to, lane] = key;
                   NodeTransport* receiver = Find(to);
@@ -91,9 +99,9 @@ uint64_t SimNetwork::SendDatagram(const ChannelKey& key, std::string frame) {
 
 uint64_t SimNetwork::SendOrdered(const ChannelKey& key, std::string frame) {
   Channel& channel = channels_[key];
-  channel.in_flight.push_back({++channel.last_number, std::move(frame), simulator_.Now() + model_.delay_min});
+  channel.in_flight.push_back({++channel.last_number, std::move(frame), simulator_.Now() + MinDelay(key)});
   const uint64_t number = channel.last_number;
-  if (!channel.pumping) PumpAfter(key, Delay());
+  if (!channel.pumping) PumpAfter(key, Delay(key));
   return number;
 }
 

@@ -36,6 +36,8 @@ struct LinkModel {
   Duration patience = absl::Seconds(2);
   // Whether Transport::Append adds to a frame that has not arrived yet. `intercept` does not see those bytes.
   bool appends = false;
+  // By address: what a distant node adds to the delay of its links, in each direction.
+  std::map<std::string, Duration> distance = {};
 };
 
 // The network must outlive its transports, and may be used on the simulator's thread only.
@@ -96,7 +98,8 @@ class SimNetwork {
   void Break(const std::set<Lane>& lanes, const std::string& one, const std::string& other, const std::string& why);
   bool IsCut(const ChannelKey& key) const { return cuts_.contains(key); }
   NodeTransport* Find(const std::string& address);
-  Duration Delay();
+  Duration MinDelay(const ChannelKey& key) const;
+  Duration Delay(const ChannelKey& key);
 
   Simulator& simulator_;
   Random chance_;

@@ -102,8 +102,9 @@ void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, c
   warning.set_summary(absl::StrCat("a transaction has kept keys in ", ShardName(oldest->shard), " locked for ",
                                    oldest->oldest_intent_ms / 1000, " s; its outcome is decided in ",
                                    ShardName(oldest->oldest_intent_home)));
-  warning.set_remedy(absl::StrCat("restore the quorum of ", ShardName(oldest->oldest_intent_home),
-                                  "; the locks then end by themselves"));
+  warning.set_remedy(
+      absl::StrCat("restore the quorum of ", ShardName(oldest->oldest_intent_home),
+                   "; the locks then end by themselves. If it has a quorum, too many transactions want the same key"));
 }
 
 void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::GetStatusResponse& status) {

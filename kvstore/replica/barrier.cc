@@ -1,5 +1,6 @@
 #include "kvstore/replica/barrier.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +19,7 @@ absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, I
   stage_ = Stage::kDraining;
   token_ = token;
   term_ = term;
+  began_ = now;
   lapses_ = lapses;
   queue_.set_draining(true);
   return absl::OkStatus();
@@ -52,6 +54,7 @@ void ShardBarrier::Cancel(uint64_t token) {
 
 void ShardBarrier::Update(raft::Term term, Instant now) {
   if (!active()) return;
+  if (shard_ == 0) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
   if (term != term_ || now >= lapses_) return End();
   const bool unlocked = queue_.has_no_claims() && state_.locks().intents() == 0;
   if (!drained_.asked() || (!unlocked && !Planted(ReplicaMutant::kHoldSkipsDrain))) return;

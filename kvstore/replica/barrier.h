@@ -1,6 +1,7 @@
 // A leader's part in a snapshot of the whole cluster. Each step must succeed in all shards before the next begins.
 //
-//   Drain    refuses new Locks, and answers once leadership is confirmed and no intent is left
+//   Drain    holds back Locks, asks the holders to yield, and answers once leadership is confirmed and no
+//            intent is left
 //   Hold     stops applying entries, while a view is opened
 //   Resume   continues, and confirms that the replica has led in one term since Drain
 //
@@ -22,7 +23,7 @@ class ShardBarrier {
  public:
   // The coordinator chooses when a step lapses, up to this.
   static constexpr Duration kMaxLapse = absl::Seconds(4);
-  // Shard 0 is drained first, so it limits the rate for the cluster.
+  // Shard 0 is drained first, so it limits the rate for the cluster, and leaves transactions half of the time.
   static constexpr Duration kInterval = absl::Seconds(1);
 
   ShardBarrier(ShardId shard, ShardStateMachine& state, ParkedWrites& queue)
@@ -52,6 +53,7 @@ class ShardBarrier {
   Stage stage_ = Stage::kOff;
   uint64_t token_ = 0;  // that of the last barrier, also when it has ended
   raft::Term term_;
+  Instant began_;
   Instant lapses_;
   Instant next_admitted_;
   Reply<ScanResult> drained_;

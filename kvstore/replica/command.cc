@@ -33,7 +33,7 @@ constexpr CommandType kCommandTypes[] = {
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kTransactionsFormat;
+constexpr char kNewestFormat = replica::kProgressFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -162,10 +162,14 @@ void EncodeTxnPart(const TxnPart& part, internal::v1::ShardTxnPart& out) {
   out.set_succeeded(part.verdict.succeeded);
   out.set_refusal(static_cast<uint32_t>(part.verdict.refusal));
   out.mutable_other_shards()->Add(part.other_shards.begin(), part.other_shards.end());
+  out.set_age_micros(part.age.micros);
+  if (!part.age.coordinator.empty()) out.set_coordinator(part.age.coordinator);
 }
 
 bool IsValidTxnPart(const internal::v1::ShardTxnPart& part) {
-  return part.phase() >= static_cast<uint32_t>(TxnPart::Phase::kLock) &&
+  constexpr size_t kMaxCoordinatorBytes = 256;
+  return part.coordinator().size() <= kMaxCoordinatorBytes &&
+         part.phase() >= static_cast<uint32_t>(TxnPart::Phase::kLock) &&
          part.phase() <= static_cast<uint32_t>(TxnPart::Phase::kRelease) &&
          TxnAttempt::Parse(part.attempt()).has_value() &&
          part.refusal() <= static_cast<uint32_t>(TxnRefusal::kCannotAdd) && part.other_shards_size() < kBuckets &&
@@ -178,7 +182,8 @@ TxnPart DecodeTxnPart(const internal::v1::ShardTxnPart& part) {
           .waits = part.waits(),
           .only_reads = part.only_reads(),
           .verdict = {part.succeeded(), static_cast<TxnRefusal>(part.refusal())},
-          .other_shards = {part.other_shards().begin(), part.other_shards().end()}};
+          .other_shards = {part.other_shards().begin(), part.other_shards().end()},
+          .age = {part.age_micros(), part.coordinator()}};
 }
 
 void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome& out) {
@@ -239,7 +244,8 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
   char format = replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
-    if (request->part != nullptr) format = replica::kTransactionsFormat;
+    if (request->part != nullptr)
+      format = std::max(format, request->HasAge() ? replica::kProgressFormat : replica::kTransactionsFormat);
     for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
   return Encode(format, clock, command);
@@ -305,6 +311,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
     if (format < replica::kTransactionsFormat) request.clear_part();
+    if (format < replica::kProgressFormat && request.has_part()) request.mutable_part()->clear_age_micros();
     if (request.has_part() && !IsValidTxnPart(request.part()))
       return absl::DataLossError("an entry of the log is malformed");
     command.requests.push_back(DecodeWrites(request));

@@ -2,8 +2,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_NOTIFIER_H_
 #define TROUPE_KVSTORE_REPLICA_LEADERSHIP_NOTIFIER_H_
 
-#include <cstdint>
-#include <deque>
+#include <map>
 #include <utility>
 #include <vector>
 
@@ -22,7 +21,7 @@ class LeadershipNotifier {
   // `term` is the one that the replica leads, or 0. Returns whether it has lost the term that it led.
   bool Update(raft::Term term) {
     if (term == led_) return false;
-    horizons_.clear();
+    due_.clear();
     const bool lost = std::exchange(led_, term) != raft::Term();
     if (listener_ != nullptr && lost) listener_->OnLeadershipLost(shard_);
     if (listener_ != nullptr && led_ != raft::Term()) listener_->OnLeadershipGained(shard_, slots_, led_);
@@ -42,24 +41,25 @@ class LeadershipNotifier {
   void Tick(const LockTable& locks, Instant now) {
     if (listener_ == nullptr || led_ == raft::Term() || now < next_sweep_) return;
     next_sweep_ = now + kSweepPeriod;
-    horizons_.push_back(locks.changes());
-    if (horizons_.size() <= kSweepsUntilOverdue) return;
-    for (const auto& [attempt, decided] : locks.UnfinishedSince(horizons_.front())) {
-      listener_->OnAttemptOverdue(shard_, attempt, decided);
+    const std::map<UnfinishedAttempt, Instant> known = std::exchange(due_, {});
+    for (UnfinishedAttempt& attempt : locks.Unfinished()) {
+      const auto found = known.find(attempt);
+      const bool overdue = found != known.end() && found->second <= now;
+      if (overdue) listener_->OnAttemptOverdue(shard_, attempt);
+      due_.emplace(std::move(attempt), found == known.end() || overdue ? now + kOverdueAfter : found->second);
     }
-    horizons_.pop_front();
   }
 
  private:
   static constexpr Duration kSweepPeriod = absl::Milliseconds(200);
-  static constexpr size_t kSweepsUntilOverdue = 5;
+  static constexpr Duration kOverdueAfter = absl::Seconds(1);
 
   const ShardId shard_;
   const SlotRange slots_;
   ShardListener* const listener_;
   raft::Term led_;
   Instant next_sweep_;
-  std::deque<uint64_t> horizons_;  // LockTable::changes at the last sweeps
+  std::map<UnfinishedAttempt, Instant> due_;
 };
 
 }  // namespace troupe::replica

@@ -11,22 +11,18 @@
 #include "kvstore/replica/mutants.h"
 
 namespace troupe::replica {
-namespace {
 
 size_t IntentBytes(const WriteKeys& lock) {
   constexpr size_t kBytesPerStep = 256;
   return PayloadBytesOf(lock) + lock.writes.size() * kBytesPerStep;
 }
 
-bool IsHeld(const LockTable::Holder* holder) { return !holder->released; }
-
-}  // namespace
-
-absl::StatusOr<LockTable> LockTable::Restore(const std::vector<KeyRecord>& rows, uint64_t revision) {
+absl::StatusOr<LockTable> LockTable::Restore(const std::vector<KeyRecord>& rows, uint64_t revision, uint64_t clock) {
   LockTable table;
+  table.clock_ = clock;
   table.last_delete_.fill(revision);
   for (const KeyRecord& row : rows) {
-    if (TxnRows::IsDecision(row.key)) table.decisions_[TxnRows::AttemptIn(row.key)] = ++table.changes_;
+    if (TxnRows::IsDecision(row.key)) table.decisions_.insert(TxnRows::AttemptIn(row.key));
     if (!TxnRows::IsIntent(row.key)) continue;
     std::optional<Intent> intent = DecodeIntent(row.record.value);
     if (!intent.has_value()) return absl::DataLossError("the intent of a transaction is malformed");
@@ -40,19 +36,32 @@ const LockTable::Holder* LockTable::Find(const std::string& attempt) const {
   return found == holders_.end() ? nullptr : &found->second;
 }
 
+bool LockTable::AdmitsReaders(const RowLock& lock) const {
+  const uint64_t until = lock.holder->shares_until;
+  return lock.shared && (until == 0 || clock_ < until || Planted(ReplicaMutant::kSharesExpiredKey));
+}
+
 bool LockTable::Blocks(const WriteKeys& request) const {
-  return !rows_.empty() && std::ranges::any_of(request.writes, [this](const WriteKey& step) {
+  return AnyBlocker(request, [](const Intent&) { return true; });
+}
+
+bool LockTable::AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(const Intent&)> matches) const {
+  return !rows_.empty() && std::ranges::any_of(request.writes, [&](const WriteKey& step) {
     if (Planted(ReplicaMutant::kBlindWriteIgnoresLocks) && !NeedsRecord(step)) return false;
-    return NamesAny(step, rows_, IsHeld);
+    const bool shares = CanShare(request, step) || Planted(ReplicaMutant::kWriteIgnoresSharedLocks);
+    return NamesAny(step, rows_, [&](const RowLock& lock) {
+      return !lock.holder->released && !(shares && AdmitsReaders(lock)) && matches(*lock.holder);
+    });
   });
 }
 
 bool LockTable::DefersExpiry(const std::string& key) const {
-  return !Planted(ReplicaMutant::kExpiresLockedKey) && NamesAny({.key = key}, rows_, IsHeld);
+  return !Planted(ReplicaMutant::kExpiresLockedKey) &&
+         NamesAny({.key = key}, rows_, [](const RowLock& lock) { return !lock.holder->released; });
 }
 
-bool LockTable::HasSpaceFor(const WriteKeys& lock) const {
-  return holders_.size() < kMaxIntents && bytes_ + IntentBytes(lock) <= kMaxIntentBytes;
+bool LockTable::HasSpaceFor(size_t intents, size_t bytes) const {
+  return holders_.size() + intents <= kMaxIntents && bytes_ + bytes <= kMaxIntentBytes;
 }
 
 void LockTable::Add(Intent intent, uint64_t revision) {
@@ -62,7 +71,7 @@ void LockTable::Add(Intent intent, uint64_t revision) {
   for (const WriteKey& step : holder.lock.writes) {
     if (Planted(ReplicaMutant::kDoesNotLockComparedKey) && step.step.role == TxnStep::Role::kCompare) continue;
     if (Planted(ReplicaMutant::kDoesNotLockGuard) && step.step.role == TxnStep::Role::kGuard) continue;
-    rows_.emplace(RowKey(step.key, step.kind), &holder);
+    rows_.emplace(RowKey(step.key, step.kind), RowLock{&holder, CanShare(holder.lock, step)});
   }
 }
 
@@ -77,7 +86,7 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
     ++changes_;
     for (const WriteKey& step : node.mapped().lock.writes) {
       auto [next, end] = rows_.equal_range({step.key, step.kind});
-      while (next != end && next->second != &node.mapped()) ++next;
+      while (next != end && next->second.holder != &node.mapped()) ++next;
       if (next != end) rows_.erase(next);
     }
   }
@@ -87,7 +96,7 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
     }
     if (write.kind != SystemKind::kTxn || !TxnRows::IsDecision(write.key)) continue;
     if (write.value.has_value()) {
-      decisions_[TxnRows::AttemptIn(write.key)] = ++changes_;
+      decisions_.insert(TxnRows::AttemptIn(write.key));
     } else {
       decisions_.erase(TxnRows::AttemptIn(write.key));
     }
@@ -97,10 +106,10 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
 bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
   if (Planted(ReplicaMutant::kReadIgnoresLocks)) return false;
   for (auto next = rows_.lower_bound({bounds.begin, kind}); next != rows_.end(); ++next) {
-    const auto& [row, holder] = *next;
+    const auto& [row, lock] = *next;
     if (row.kind != kind || !bounds.EndsAfter(row.key)) break;
-    if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && holder->released) continue;
-    if (holder->serial <= horizon && !holder->lock.part->only_reads) return true;
+    if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) continue;
+    if (lock.holder->serial <= horizon && !AdmitsReaders(lock) && !lock.holder->lock.part->only_reads) return true;
   }
   return false;
 }
@@ -109,21 +118,27 @@ uint64_t LockTable::MissingSince(const RowKey& key) const {
   uint64_t since = last_delete_[std::hash<std::string>()(key.key) % kDeleteCells];
   // Under a lock, the deletes of other keys with the same hash do not count.
   for (auto [next, end] = rows_.equal_range(key); next != end; ++next) {
-    const Holder& holder = *next->second;
+    const Holder& holder = *next->second.holder;
     if (holder.lock.part->only_reads) since = std::min(since, holder.revision);
   }
   return since;
 }
 
-std::vector<LockTable::Unfinished> LockTable::UnfinishedSince(uint64_t horizon) const {
-  std::vector<Unfinished> unfinished;
-  for (const auto& [attempt, holder] : holders_) {
-    if (holder.serial <= horizon) unfinished.push_back({attempt});
-  }
-  for (const auto& [attempt, serial] : decisions_) {
-    if (serial <= horizon) unfinished.push_back({attempt, /*decided=*/true});
-  }
+std::vector<UnfinishedAttempt> LockTable::Unfinished() const {
+  std::vector<UnfinishedAttempt> unfinished;
+  unfinished.reserve(holders_.size() + decisions_.size());
+  for (const auto& [attempt, holder] : holders_) unfinished.push_back({attempt, holder.lock.part->age.coordinator});
+  for (const std::string& attempt : decisions_) unfinished.push_back({.name = attempt, .decided = true});
   return unfinished;
+}
+
+std::vector<const Intent*> LockTable::YoungerThan(const TxnAge& age) const {
+  std::vector<const Intent*> younger;
+  for (const auto& [attempt, holder] : holders_) {
+    if (holder.lock.part->age > age) younger.push_back(&holder);
+  }
+  std::ranges::sort(younger, [](const Intent* a, const Intent* b) { return a->lock.part->age > b->lock.part->age; });
+  return younger;
 }
 
 const LockTable::Holder* LockTable::Oldest() const {

@@ -10,11 +10,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/key_bounds.h"
+#include "kvstore/replica/shard_listener.h"
 #include "kvstore/replica/txn_rows.h"
 
 namespace troupe::replica {
@@ -32,6 +35,14 @@ bool NamesAny(const WriteKey& step, const Rows& rows, Predicate matches) {
   return false;
 }
 
+// Whether this step of the request is compatible with others that only read its row.
+inline bool CanShare(const WriteKeys& request, const WriteKey& step) {
+  return step.step.only_reads() && (request.part == nullptr || request.HasAge());
+}
+
+// What the intent of a Lock counts against kMaxIntentBytes.
+size_t IntentBytes(const WriteKeys& lock);
+
 class LockTable {
  public:
   struct Holder : Intent {
@@ -39,19 +50,18 @@ class LockTable {
     uint64_t serial = 0;    // the value of changes() when it came
     bool released = false;
   };
-  struct Unfinished {
-    std::string attempt;
-    bool decided = false;
-  };
 
-  // `rows` are those of a state at this revision. Fails if one is damaged.
-  static absl::StatusOr<LockTable> Restore(const std::vector<KeyRecord>& rows, uint64_t revision);
+  // `rows` are those of a state at this revision and clock. Fails if one is damaged.
+  static absl::StatusOr<LockTable> Restore(const std::vector<KeyRecord>& rows, uint64_t revision, uint64_t clock);
 
   // For evaluation.
+  void SetClock(uint64_t clock) { clock_ = clock; }
   const Holder* Find(const std::string& attempt) const;
   bool Blocks(const WriteKeys& request) const;
+  // Whether `matches` is true of any holder that blocks the request.
+  bool AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(const Intent&)> matches) const;
   bool DefersExpiry(const std::string& key) const;
-  bool HasSpaceFor(const WriteKeys& lock) const;
+  bool HasSpaceFor(size_t intents, size_t bytes) const;
   void Add(Intent intent, uint64_t revision);
   void Release(const std::string& attempt);
   // Must be called after each change that the store has taken.
@@ -62,10 +72,11 @@ class LockTable {
   // A key that has no record has had none after this revision.
   uint64_t MissingSince(const RowKey& key) const;
 
-  // Grows with each lock, written release and decision.
+  // Grows with each lock and written release.
   uint64_t changes() const { return changes_; }
-  // The intents and decisions that were there when changes() was `horizon`, and still are.
-  std::vector<Unfinished> UnfinishedSince(uint64_t horizon) const;
+  std::vector<UnfinishedAttempt> Unfinished() const;
+  // The youngest first.
+  std::vector<const Intent*> YoungerThan(const TxnAge& age) const;
   // Null if there is none.
   const Holder* Oldest() const;
   size_t intents() const { return holders_.size() + released_.size(); }
@@ -74,13 +85,20 @@ class LockTable {
 
  private:
   using Holders = std::map<std::string, Holder>;
+  struct RowLock {
+    const Holder* holder = nullptr;
+    bool shared = false;
+  };
   static constexpr size_t kDeleteCells = 256;
 
-  Holders holders_;                            // by attempt
-  std::vector<Holders::node_type> released_;   // until OnWritten
-  std::multimap<RowKey, const Holder*> rows_;  // those of both
-  size_t bytes_ = 0;                           // what `holders_` has
-  std::map<std::string, uint64_t> decisions_;  // by attempt, with their serials
+  bool AdmitsReaders(const RowLock& lock) const;
+
+  Holders holders_;                           // by attempt
+  std::vector<Holders::node_type> released_;  // until OnWritten
+  std::multimap<RowKey, RowLock> rows_;       // those of both
+  size_t bytes_ = 0;                          // what `holders_` has
+  std::set<std::string> decisions_;           // their attempts
+  uint64_t clock_ = 0;                        // that of the last entry that was evaluated
   uint64_t changes_ = 0;
   // By the hash of a key: no such key was deleted after this revision.
   std::array<uint64_t, kDeleteCells> last_delete_ = {};

@@ -1,5 +1,6 @@
 #include "kvstore/replica/locked_reads.h"
 
+#include <algorithm>
 #include <iterator>
 #include <utility>
 
@@ -10,6 +11,11 @@ namespace troupe::replica {
 
 bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon) const {
   return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon);
+}
+
+bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon) const {
+  return locks_.rows() > 0 &&
+         std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon); });
 }
 
 // A lease's keys are listed only after its participant row was written, which has waited for the lock on that row.
@@ -39,6 +45,7 @@ void LockedReads::TakeFrom(ReadBatch& batch) {
     });
   };
   take(&ReadBatch::keys, keys_, kMaxWaitingReads);
+  take(&ReadBatch::key_batches, keys_, kMaxWaitingReads);
   take(&ReadBatch::scans, scans_, kMaxWaitingScans);
   take(&ReadBatch::confirmations, scans_, kMaxWaitingScans);
 }
@@ -54,7 +61,7 @@ ReadBatch LockedReads::Sift(Predicate leaves) {
         return true;
       });
     };
-    keys_ -= sift(&ReadBatch::keys);
+    keys_ -= sift(&ReadBatch::keys) + sift(&ReadBatch::key_batches);
     scans_ -= sift(&ReadBatch::scans) + sift(&ReadBatch::confirmations);
     next = next->second.empty() ? waiting_.erase(next) : std::next(next);
   }

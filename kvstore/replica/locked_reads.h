@@ -30,6 +30,7 @@ class LockedReads {
   // Must be called before a snapshot replaces the locks, after which the horizons mean nothing.
   void RejectAll(const absl::Status& error);
 
+  bool MustWait(const ReadKeyBatch& batch, uint64_t horizon) const;
   size_t size() const { return keys_ + scans_; }
 
  private:

@@ -31,6 +31,10 @@ class ShardLocksTest : public ReplicaPartsTest {
     return {
         .writes = std::move(steps), .id = id, .part = std::make_shared<TxnPart>(TxnPart{.attempt = Attempt(attempt)})};
   }
+  static WriteKeys Share(uint64_t attempt, const std::string& key) {
+    return {.writes = {{.key = key, .condition = Condition::IfPresent(), .step = {Role::kCompare}}},
+            .part = std::make_shared<TxnPart>(TxnPart{.attempt = Attempt(attempt), .age = {attempt, "n1"}})};
+  }
   static WriteKeys End(Phase phase, uint64_t attempt) {
     const TxnPart part{.phase = phase, .attempt = Attempt(attempt), .verdict = {.succeeded = true}};
     return {.part = std::make_shared<TxnPart>(part)};
@@ -71,7 +75,7 @@ TEST_F(ShardLocksTest, AllPhasesMayShareAnEntry) {
   Commit(EncodeCommand(clock_, {&requests[0], &requests[1], &requests[2], &requests[3]}));
   EXPECT_EQ(Value("a"), "7");
   EXPECT_EQ(state_.locks().rows(), 0);
-  ASSERT_EQ(state_.locks().UnfinishedSince(UINT64_MAX).size(), 1);
+  ASSERT_EQ(state_.locks().Unfinished().size(), 1);
   Apply(OneWrite({.key = TxnRows(kRange).DecisionKey(Attempt(2)), .kind = SystemKind::kTxn}));
   EXPECT_TRUE(state_.locks().empty());
 }
@@ -130,6 +134,32 @@ TEST_F(ShardLocksTest, ALockedKeyDoesNotExpire) {
   EXPECT_EQ(Stored("new")->expires, locked_at + 50 + kClocksDiffer);
   Commit(EncodeExpired(clock_, {expiry}));
   EXPECT_EQ(Value("a"), "none");
+}
+
+TEST_F(ShardLocksTest, OnlyLocksWithAnAgeAndPlainReadersShareARow) {
+  const WriteKey compare{.key = "a", .step = {Role::kCompare}};
+  EXPECT_EQ(Progress(Share(1, "a")), TxnProgress::kLocked);
+  EXPECT_EQ(Progress(Share(2, "a")), TxnProgress::kLocked);
+  EXPECT_EQ(Progress(OneWrite(compare)), TxnProgress::kDone);
+  Apply(End(Phase::kFinish, 1));
+  EXPECT_EQ(Progress(OneWrite({"a", "v"})), TxnProgress::kBlocked);
+  EXPECT_EQ(Progress(Lock(3, {compare})), TxnProgress::kConflict);
+  Apply(End(Phase::kFinish, 2));
+  EXPECT_EQ(Progress(Lock(3, {compare})), TxnProgress::kLocked);
+  EXPECT_EQ(Progress(Share(4, "a")), TxnProgress::kConflict);
+}
+
+TEST_F(ShardLocksTest, AKeyIsNotSharedFromItsExpiryUntilItIsDeleted) {
+  Apply(OneWrite({.key = "a", .value = "v", .ttl_ms = 100}));
+  EXPECT_TRUE(Apply(Share(1, "a")).at(0).condition_held);
+  clock_ = Stored("a")->expires;
+  EXPECT_EQ(Progress(Share(2, "a")), TxnProgress::kConflict);
+  ShardStateMachine restarted(kId, kRange, host_);
+  ASSERT_TRUE(restarted.Open(state_.id(), state_.applied(), {}, states_.ReadTxnRows(state_.id()).value()).ok());
+  EXPECT_TRUE(restarted.locks().Blocks(Share(2, "a")));
+  Apply(End(Phase::kFinish, 1));
+  EXPECT_FALSE(Apply(Share(2, "a")).at(0).condition_held);
+  EXPECT_EQ(Progress(Share(3, "a")), TxnProgress::kLocked);
 }
 
 TEST_F(ShardLocksTest, LocksSurviveARestartAndASnapshot) {

@@ -55,6 +55,22 @@ enum class ReplicaMutant {
   kHoldSkipsDrain,
   kResumeIgnoresLapse,
   kResumeIgnoresTerm,
+  // Waiting by age, shared locks and batch reads.
+  kWriteIgnoresSharedLocks,
+  kSharesExpiredKey,
+  kLockKeepsExpiredKey,
+  kNobodyYields,
+  kYieldLosesAge,
+  kRetryLosesAge,
+  kLockOvertakesWaiters,
+  kLockDoesNotWaitForSpace,
+  kDrainAsksNobodyToYield,
+  kAdmitsAnyBacklog,
+  kResolvesRunningAttempt,
+  kAbandonedAttemptCountsAsEnded,
+  kKeepsWaitersOfLostCoordinator,
+  kHoldsLocksThroughOutage,
+  kOnePassIgnoresLaterLocks,
 };
 
 #ifdef TROUPE_REPLICA_MUTANTS

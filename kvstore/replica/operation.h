@@ -19,6 +19,7 @@ inline constexpr char kScaleOutFormat = 4;      // cluster version 6
 inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
 inline constexpr char kCoordinationFormat = 6;  // cluster version 8
 inline constexpr char kTransactionsFormat = 7;  // cluster version 11
+inline constexpr char kProgressFormat = 8;      // cluster version 12
 
 class LockTable;
 

@@ -2,127 +2,234 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 
 namespace troupe::replica {
+namespace {
 
-template <typename Predicate>
-void ParkedWrites::Sift(Predicate leaves) {
-  parked_rows_.clear();
-  parked_prefixes_.clear();
-  parked_bytes_ = 0;
-  for (Parked& each : std::exchange(parked_, {})) {
-    if (!each.reply.awaited() || leaves(each) || TryPass(each.request, each.reply)) {
-      each.span.End();
-    } else {
-      Park(std::move(each));
-    }
-  }
-}
+// A request to yield may be lost.
+constexpr Duration kAskAgainAfter = absl::Milliseconds(250);
 
-void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply) {
-  if (Planted(ReplicaMutant::kParkedRequestsKeepOutFinish) && parked_.size() >= kMaxWaitingWrites) {
+bool IsLegacyLock(const WriteKeys& request) { return request.part != nullptr && !request.HasAge(); }
+
+}  // namespace
+
+void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
+  if (Planted(ReplicaMutant::kParkedRequestsKeepOutFinish) && size() >= kMaxWaitingWrites) {
     return reply(BusyError(shard_));
   }
-  if (request.Is(TxnPart::Phase::kRelease)) {
-    const auto is_its_lock = [&attempt = request.part->attempt](const Parked& each) {
-      return each.request.part != nullptr && each.request.part->attempt == attempt;
-    };
-    if (std::ranges::any_of(parked_, is_its_lock)) {
-      Sift([&](Parked& each) {
-        if (is_its_lock(each)) each.reply(OnlyProgress(TxnProgress::kBusy));
-        return is_its_lock(each);
-      });
-    }
+  if (request.part == nullptr) {
+    if (!locks_.Blocks(request) && !IsClaimed(request)) return proposals_.Add(std::move(request), std::move(reply));
+  } else if (!request.Is(TxnPart::Phase::kLock)) {
+    return AddEnd(std::move(request), std::move(reply), now);
   }
-  if (TryPass(request, reply)) return;
-  if (parked_.size() >= kMaxWaitingWrites || parked_bytes_ + RequestBytes(request) > kMaxWaitingWriteBytes) {
-    return reply(BusyError(shard_));
-  }
-  const TraceSpan span = tracer_ == nullptr ? TraceSpan() : tracer_->Start(request.traceparent, "txn.wait");
-  Park({std::move(request), std::move(reply), span});
+  TxnAge age = request.HasAge() ? request.part->age : TxnAge{TxnAge::MicrosAt(host_.clock->Now(now) + 1)};
+  const Duration timeout = reply.deadline() == Instant::Never() ? kMaxTimeout : reply.deadline() - now;
+  const Instant gives_up = now + (timeout - std::max(TimeToCommit(timeout), kDeadlineMargin));
+  const auto waiter = std::make_shared<LockWaiter>(
+      LockWaiter{std::move(request), std::move(reply), std::move(age), ++arrivals_, gives_up});
+  MustWait(waiter, now) ? Park(waiter, now) : Pass(waiter);
 }
 
-bool ParkedWrites::TryPass(WriteKeys& request, Reply<Outcomes>& reply) {
-  const bool is_lock = request.Is(TxnPart::Phase::kLock);
-  const Intent* const intent = request.part == nullptr ? nullptr : locks_.Find(request.part->attempt);
-  if (is_lock && intent == nullptr && draining_) {
-    reply(OnlyProgress(TxnProgress::kBusy));
-  } else if (intent == nullptr && MustWait(request)) {
-    if (!is_lock || request.part->waits || Planted(ReplicaMutant::kParallelLockWaits)) return false;
-    reply(OnlyProgress(TxnProgress::kConflict));
-  } else {
-    std::shared_ptr<void> claim = is_lock ? Claim(request) : nullptr;
-    const bool runs_intent = intent != nullptr && !request.Is(TxnPart::Phase::kRelease);
-    proposals_.Add(std::move(request), std::move(reply), std::move(claim), runs_intent ? &intent->lock : nullptr);
+void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
+  const TxnPart& part = *request.part;
+  const Intent* const intent = locks_.Find(part.attempt);
+  const bool releases = part.phase == TxnPart::Phase::kRelease;
+  const auto is_cancelled = [&part](const LockWaiter& each) {
+    if (each.request.part == nullptr) return false;
+    return each.request.part->attempt == part.attempt ||
+           (each.request.HasAge() && each.age.coordinator == part.age.coordinator);
+  };
+  if (releases && DismissIf(is_cancelled, OnlyProgress(TxnProgress::kBusy)) && intent == nullptr) {
+    return reply(OnlyProgress(TxnProgress::kNoIntent));
+  }
+  std::shared_ptr<void> claim(nullptr, [claims = claims_, ending = claims_->ending.insert(part.attempt)](void*) {
+    claims->ending.erase(ending);
+  });
+  proposals_.Add(std::move(request), std::move(reply), std::move(claim),
+                 intent != nullptr && !releases ? &intent->lock : nullptr);
+  // At once, so that no later arrival overtakes the waiters.
+  claims_->changed = true;
+  Wake(now);
+}
+
+void ParkedWrites::Park(const Entry& waiter, Instant now) {
+  if (IsLegacyLock(waiter->request)) {
+    if (draining_) return Dismiss(waiter, OnlyProgress(TxnProgress::kBusy));
+    if (!waiter->request.part->waits && !Planted(ReplicaMutant::kParallelLockWaits))
+      return Dismiss(waiter, OnlyProgress(TxnProgress::kConflict));
+  }
+  if (CannotExpectTurn(*waiter, now)) return Dismiss(waiter, ContendedError(shard_));
+  if (host_.tracer != nullptr) waiter->span = host_.tracer->Start(waiter->request.traceparent, "txn.wait");
+  queue_.Insert(waiter);
+  while (queue_.overflows()) Dismiss(Entry(*queue_.entries().rbegin()), BusyError(shard_));
+}
+
+void ParkedWrites::Pass(const Entry& waiter) {
+  queue_.Erase(waiter);
+  waiter->span.End();
+  std::shared_ptr<void> claim = waiter->request.part != nullptr ? Claim(waiter->request) : nullptr;
+  proposals_.Add(std::move(waiter->request), std::move(waiter->reply), std::move(claim));
+}
+
+void ParkedWrites::Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer) {
+  queue_.Erase(waiter);
+  claims_->changed = true;
+  waiter->span.End(answer.status());
+  waiter->reply(answer);
+}
+
+bool ParkedWrites::DismissIf(absl::FunctionRef<bool(LockWaiter&)> leaves, const absl::StatusOr<Outcomes>& answer) {
+  std::vector<Entry> leaving;
+  for (const Entry& each : queue_.entries()) {
+    if (leaves(*each)) leaving.push_back(each);
+  }
+  for (const Entry& each : leaving) Dismiss(each, answer);
+  return !leaving.empty();
+}
+
+bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
+  const WriteKeys& request = waiter->request;
+  if (request.part == nullptr) return WaitsForHolders(*waiter, now);
+  // A repeated Lock only fetches its vote.
+  if (locks_.Find(request.part->attempt) != nullptr) return false;
+  const Entry ahead = Planted(ReplicaMutant::kLockOvertakesWaiters) ? nullptr : queue_.Ahead(waiter);
+  waiter->behind = ahead;
+  if (ahead != nullptr) {
+    waiter->position = ahead->position + 1;
+    return true;
+  }
+  if (std::exchange(waiter->position, 1) > 1) waiter->reached_front = now;
+  return draining_ || WaitsForHolders(*waiter, now) || (request.HasAge() && WaitsForSpace(waiter));
+}
+
+bool ParkedWrites::WaitsForHolders(const LockWaiter& waiter, Instant now) {
+  std::vector<const Intent*> younger;
+  const auto is_older = [&](const Intent& holder) {
+    if (IsEnding(holder)) return false;
+    if (holder.lock.part->age <= waiter.age) return true;
+    younger.push_back(&holder);
+    return false;
+  };
+  // The younger ones may well finish while it waits for that.
+  if (locks_.AnyBlocker(waiter.request, is_older)) return true;
+  if (!CannotExpectTurn(waiter, now)) {
+    for (const Intent* holder : younger) AskToYield(*holder);
+  }
+  return !younger.empty() || IsClaimed(waiter.request);
+}
+
+bool ParkedWrites::WaitsForSpace(const Entry& lock) {
+  if (Planted(ReplicaMutant::kLockDoesNotWaitForSpace)) return false;
+  // Small intents must not keep a large one out.
+  if (const Entry first = lacks_space_.lock(); first != nullptr && WaitQueue::OldestFirst()(first, lock)) return true;
+  if (locks_.HasSpaceFor(claims_->locks + 1, claims_->bytes + IntentBytes(lock->request))) return false;
+  lacks_space_ = lock;
+  size_t freed = 0;
+  for (const Intent* holder : locks_.YoungerThan(lock->age)) {
+    AskToYield(*holder);
+    freed += IntentBytes(holder->lock);
+    if (freed >= IntentBytes(lock->request)) break;
   }
   return true;
 }
 
-bool ParkedWrites::MustWait(const WriteKeys& request) const {
-  if (locks_.Blocks(request)) return true;
-  const auto any = [](std::monostate) { return true; };
-  return std::ranges::any_of(request.writes, [&](const WriteKey& step) {
-    if (NamesAny(step, claims_->rows, any)) return true;
-    if (request.part == nullptr) return false;
-    const auto covers = [&step](const std::string& prefix) { return step.key.starts_with(prefix); };
-    return NamesAny(step, parked_rows_, any) || std::ranges::any_of(parked_prefixes_, covers);
+void ParkedWrites::AskToYield(const Intent& holder) {
+  const TxnPart& part = *holder.lock.part;
+  if (host_.listener == nullptr || Planted(ReplicaMutant::kNobodyYields)) return;
+  if (asked_.insert(part.attempt).second) host_.listener->OnYieldWanted({part.attempt, part.age.coordinator});
+}
+
+bool ParkedWrites::IsClaimed(const WriteKeys& request) const {
+  return !claims_->rows.empty() && std::ranges::any_of(request.writes, [&](const WriteKey& step) {
+    return NamesAny(step, claims_->rows,
+                    [shares = CanShare(request, step)](bool shared) { return !shares || !shared; });
   });
 }
 
-void ParkedWrites::Park(Parked parked) {
-  for (const WriteKey& step : parked.request.writes) {
-    if (step.step.action == TxnStep::Action::kDeletePrefix) parked_prefixes_.push_back(step.key);
-    parked_rows_.emplace(RowKey(step.key, step.kind), std::monostate());
-  }
-  parked_bytes_ += RequestBytes(parked.request);
-  parked_.push_back(std::move(parked));
+bool ParkedWrites::CannotExpectTurn(const LockWaiter& waiter, Instant now) const {
+  return waiter.request.HasAge() && now + queue_.ExpectedWait(waiter.position) > waiter.gives_up &&
+         !Planted(ReplicaMutant::kAdmitsAnyBacklog);
 }
 
 std::shared_ptr<void> ParkedWrites::Claim(const WriteKeys& lock) {
-  std::vector<Rows::iterator> rows;
+  std::vector<decltype(Claims::rows)::iterator> rows;
   rows.reserve(lock.writes.size());
   for (const WriteKey& step : lock.writes)
-    rows.push_back(claims_->rows.emplace(RowKey(step.key, step.kind), std::monostate()));
-  return {nullptr, [claims = claims_, rows = std::move(rows)](void*) {
-            for (const Rows::iterator& row : rows) claims->rows.erase(row);
-            ++claims->ended;
+    rows.push_back(claims_->rows.emplace(RowKey(step.key, step.kind), CanShare(lock, step)));
+  const size_t bytes = IntentBytes(lock);
+  ++claims_->locks;
+  claims_->bytes += bytes;
+  return {nullptr, [claims = claims_, rows = std::move(rows), bytes](void*) {
+            for (const auto& row : rows) claims->rows.erase(row);
+            --claims->locks;
+            claims->bytes -= bytes;
+            claims->changed = true;
           }};
 }
 
-bool ParkedWrites::Wake() {
-  const uint64_t changes = locks_.changes() + claims_->ended;
-  if (std::exchange(woken_at_, changes) == changes || parked_.empty()) return false;
-  const size_t before = parked_.size();
-  Sift([](const Parked&) { return false; });
-  return parked_.size() < before;
+bool ParkedWrites::Wake(Instant now) {
+  const bool locks_changed = std::exchange(woken_at_, locks_.changes()) != locks_.changes();
+  if (!std::exchange(claims_->changed, false) && !locks_changed) return false;
+  if (draining_ && !Planted(ReplicaMutant::kDrainAsksNobodyToYield)) {
+    for (const Intent* holder : locks_.YoungerThan({})) AskToYield(*holder);
+  }
+  lacks_space_.reset();
+  const size_t before = size();
+  Duration turn;
+  // The requests that hold nothing go first, which delays no Lock.
+  for (const bool locks : {false, true}) {
+    for (auto next = queue_.entries().begin(); next != queue_.entries().end();) {
+      const Entry& candidate = *next++;
+      if ((candidate->request.part != nullptr) != locks || !candidate->behind.expired()) continue;
+      if (MustWait(candidate, now)) continue;
+      if (!proposals_.HasSpaceFor(candidate->request)) {
+        claims_->changed = true;
+        return size() < before;
+      }
+      turn = std::max(turn, now - candidate->reached_front.value_or(now));
+      Pass(Entry(candidate));
+    }
+  }
+  if (turn > absl::ZeroDuration()) queue_.RecordTurn(turn);
+  return size() < before;
 }
 
-void ParkedWrites::RejectNearDeadline(Instant now) {
-  const auto is_late = [now](const Parked& each) { return !each.reply.awaited() || IsNearDeadline(each.reply, now); };
-  if (std::ranges::none_of(parked_, is_late)) return;
-  Sift([&](Parked& each) {
-    if (!is_late(each)) return false;
-    each.span.End(LockedError(shard_));
-    each.request.part != nullptr ? each.reply(OnlyProgress(TxnProgress::kBusy)) : each.reply(LockedError(shard_));
-    return true;
-  });
+void ParkedWrites::Tick(Instant now) {
+  if (now >= asks_again_) {
+    asks_again_ = now + kAskAgainAfter;
+    asked_.clear();
+    claims_->changed = true;
+  }
+  if (size() == 0) return;
+  const auto is_late = [now](const LockWaiter& each) { return !each.reply.awaited() || now >= each.gives_up; };
+  const auto is_hopeless = [&](LockWaiter& each) {
+    const Entry ahead = each.behind.lock();
+    if (ahead == nullptr) return false;
+    each.position = ahead->position + 1;
+    const bool leaves = CannotExpectTurn(each, now);
+    if (leaves) --each.position;  // those behind it move up
+    return leaves;
+  };
+  DismissIf(is_hopeless, ContendedError(shard_));
+  DismissIf([&](const LockWaiter& each) { return is_late(each) && IsLegacyLock(each.request); },
+            OnlyProgress(TxnProgress::kBusy));
+  DismissIf(is_late, LockedError(shard_));
 }
 
 void ParkedWrites::RejectAll(const absl::Status& error) {
-  Sift([&error](Parked& each) {
-    each.span.End(error);
-    each.reply(error);
-    return true;
-  });
+  DismissIf([](const LockWaiter&) { return true; }, error);
 }
 
 void ParkedWrites::set_draining(bool draining) {
   draining_ = draining;
-  if (draining) Sift([](const Parked&) { return false; });
+  claims_->changed = true;
+  if (draining)
+    DismissIf([](const LockWaiter& each) { return IsLegacyLock(each.request); }, OnlyProgress(TxnProgress::kBusy));
 }
 
 }  // namespace troupe::replica

@@ -1,8 +1,13 @@
 // Parks the writes that name a locked row at the leader, and passes all others on to the ProposalQueue. Waiting thus
-// costs no log entries. The state machine checks the locks again, so safety does not depend on this queue.
+// costs no log entries. The state machine checks the locks again, so safety does not depend on this class.
 //
-// A Lock that has passed claims its rows until it is answered. A Lock also queues behind earlier parked requests, which
-// it could otherwise starve. Other requests hold nothing, so they may overtake.
+//   Order:     a Lock waits behind the older requests that it conflicts with. Other requests hold nothing, so they pass
+//              whenever their rows are free. A request without an age gets one when it arrives.
+//   Yielding:  a request that only younger holders keep waiting asks them to yield (wound-wait). So the oldest request
+//              of the cluster gets all its locks, and no cycle lasts.
+//   Overload:  a Lock is refused as soon as it cannot expect its turn in time. A full queue refuses its youngest.
+//
+// It goes by the locks as they will be after the proposed entries, so a waiter follows a release in the same entry.
 #ifndef TROUPE_KVSTORE_REPLICA_PARKED_WRITES_H_
 #define TROUPE_KVSTORE_REPLICA_PARKED_WRITES_H_
 
@@ -10,14 +15,15 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
-#include <variant>
-#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
-#include "cluster/tracing/tracer.h"
 #include "kvstore/replica/lock_table.h"
 #include "kvstore/replica/proposal_queue.h"
+#include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/wait_queue.h"
 
 namespace troupe::replica {
 
@@ -25,55 +31,61 @@ class ParkedWrites {
  public:
   using Outcomes = ProposalQueue::Outcomes;
 
-  // The tracer may be null.
-  ParkedWrites(ShardId shard, Tracer* tracer, const LockTable& locks, ProposalQueue& proposals)
-      : shard_(shard), tracer_(tracer), locks_(locks), proposals_(proposals) {}
+  ParkedWrites(ShardId shard, const ReplicaHost& host, const LockTable& locks, ProposalQueue& proposals)
+      : shard_(shard), host_(host), locks_(locks), proposals_(proposals) {}
 
-  // Rejects the request if it must wait and too many do.
-  void Add(WriteKeys&& request, Reply<Outcomes>&& reply);
-  // Passes on the requests that need not wait any longer, in the order of their arrival. Returns whether any did.
-  bool Wake();
-  void RejectNearDeadline(Instant now);
+  void Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
+  // Passes on the requests that need not wait any longer. Returns whether any did.
+  bool Wake(Instant now);
+  // Refuses the requests that are out of time, and lets Wake repeat the requests to yield.
+  void Tick(Instant now);
   void RejectAll(const absl::Status& error);
 
-  // While it is set, new and parked Locks get kBusy.
+  // While it is set, all holders are asked to yield, and no Lock passes. Those without an age get kBusy.
   void set_draining(bool draining);
   // Whether no Lock is on its way through the log.
-  bool has_no_claims() const { return claims_->rows.empty(); }
-  size_t size() const { return parked_.size(); }
+  bool has_no_claims() const { return claims_->locks == 0; }
+  size_t size() const { return queue_.entries().size(); }
 
  private:
-  using Rows = std::multimap<RowKey, std::monostate>;
-  // Claims may outlive the queue.
+  using Entry = WaitQueue::Entry;
+  // What has passed and is not answered yet. It may outlive this object.
   struct Claims {
-    Rows rows;
-    uint64_t ended = 0;
-  };
-  struct Parked {
-    WriteKeys request;
-    Reply<Outcomes> reply;
-    TraceSpan span = {};
+    std::multimap<RowKey, bool> rows;  // those of the Locks, and whether each is shared
+    size_t locks = 0;
+    size_t bytes = 0;
+    std::multiset<std::string> ending;  // the attempts with a Commit, Finish or Release
+    bool changed = false;               // whether Wake has a reason to look again
   };
 
-  // Returns whether the request has left the queue.
-  bool TryPass(WriteKeys& request, Reply<Outcomes>& reply);
-  bool MustWait(const WriteKeys& request) const;
-  void Park(Parked parked);
+  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
+  void Park(const Entry& waiter, Instant now);
+  void Pass(const Entry& waiter);
+  void Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer);
+  // Calls `leaves` with each waiter, the oldest first. Returns whether any has left.
+  bool DismissIf(absl::FunctionRef<bool(LockWaiter&)> leaves, const absl::StatusOr<Outcomes>& answer);
+
+  // These three also ask the younger holders to yield.
+  bool MustWait(const Entry& waiter, Instant now);
+  bool WaitsForHolders(const LockWaiter& waiter, Instant now);
+  bool WaitsForSpace(const Entry& lock);
+  void AskToYield(const Intent& holder);
+  bool IsClaimed(const WriteKeys& request) const;
+  bool IsEnding(const Intent& holder) const { return claims_->ending.contains(holder.lock.part->attempt); }
+  bool CannotExpectTurn(const LockWaiter& waiter, Instant now) const;
   std::shared_ptr<void> Claim(const WriteKeys& lock);
-  // Removes the requests for which `leaves` is true. It sees the ones before them that stay as parked.
-  template <typename Predicate>
-  void Sift(Predicate leaves);
 
   const ShardId shard_;
-  Tracer* const tracer_;
+  const ReplicaHost& host_;
   const LockTable& locks_;
   ProposalQueue& proposals_;
   const std::shared_ptr<Claims> claims_ = std::make_shared<Claims>();
-  std::vector<Parked> parked_;
-  Rows parked_rows_;
-  std::vector<std::string> parked_prefixes_;
-  size_t parked_bytes_ = 0;
-  uint64_t woken_at_ = 0;  // the changes of locks and claims that Wake has seen
+  WaitQueue queue_;
+  std::weak_ptr<LockWaiter> lacks_space_;  // the oldest Lock whose intent does not fit
+  std::set<std::string> asked_;            // the attempts that were asked to yield
+  Instant asks_again_;
+  uint64_t arrivals_ = 0;
+  uint64_t woken_at_ = 0;  // LockTable::changes at the last Wake
   bool draining_ = false;
 };
 

@@ -33,6 +33,10 @@ ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
           .alone = HasAction(steps, TxnStep::Action::kDeletePrefix)};
 }
 
+bool ProposalQueue::Fits(size_t bytes, size_t scale) const {
+  return waiting_.size() < scale * kMaxWaitingWrites && waiting_bytes_ + bytes <= scale * kMaxWaitingWriteBytes;
+}
+
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
                         const WriteKeys* intent) {
   if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
@@ -42,10 +46,7 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
   cost.alone |= runs_intent && intent == nullptr;
   // What ends a transaction has a reserve, because other requests wait for it.
   const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
-  const size_t scale = unlocks ? 2 : 1;
-  if (waiting_.size() >= scale * kMaxWaitingWrites || waiting_bytes_ + cost.bytes > scale * kMaxWaitingWriteBytes) {
-    return reply(BusyError(shard_));
-  }
+  if (!Fits(cost.bytes, unlocks ? 2 : 1)) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
   waiting_.push_back({{std::move(reply), std::move(claim)}, std::move(write), cost});
 }
@@ -115,7 +116,7 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
         if (answer.empty()) {
           reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
         } else if (answer.front().progress == TxnProgress::kBlocked) {
-          // Only a new leader proposes this, before it knows the locks. The router's retry waits in ParkedWrites.
+          // The leader did not foresee that lock, as after an election. The router's retry waits in ParkedWrites.
           reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
         } else {
           reply(answer);

@@ -33,6 +33,7 @@ class ProposalQueue {
   // Commit or Finish will run, if they are known.
   void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
            const WriteKeys* intent = nullptr);
+  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*scale=*/1); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
   // leader is known, they keep waiting.
   void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
@@ -68,6 +69,7 @@ class ProposalQueue {
   };
 
   static Cost CostOf(const WriteKeys& steps);
+  bool Fits(size_t bytes, size_t scale) const;
 
   const ShardId shard_;
   Tracer* const tracer_;

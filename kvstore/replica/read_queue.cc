@@ -11,7 +11,7 @@ namespace troupe::replica {
 
 template <typename Predicate>
 void ReadQueue::RemoveIf(ReadBatch& batch, Predicate remove) {
-  keys_ -= std::erase_if(batch.keys, remove);
+  keys_ -= std::erase_if(batch.keys, remove) + std::erase_if(batch.key_batches, remove);
   scans_ -= std::erase_if(batch.scans, remove) + std::erase_if(batch.confirmations, remove);
   changes_ -= std::erase_if(batch.changes, remove);
 }
@@ -20,6 +20,12 @@ void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
   if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
   ++keys_;
   waiting_.keys.emplace_back(std::move(read), std::move(reply));
+}
+
+void ReadQueue::Add(ReadKeyBatch&& read, Reply<KeyReadings>&& reply) {
+  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  ++keys_;
+  waiting_.key_batches.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
@@ -84,6 +90,7 @@ void ReadQueue::OnSharedRound(uint64_t id, bool confirmed, const raft::Raft& raf
 
 void ReadQueue::Retry(ReadBatch batch) {
   std::ranges::move(batch.keys, std::back_inserter(waiting_.keys));
+  std::ranges::move(batch.key_batches, std::back_inserter(waiting_.key_batches));
   std::ranges::move(batch.scans, std::back_inserter(waiting_.scans));
   std::ranges::move(batch.changes, std::back_inserter(waiting_.changes));
   std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
@@ -95,7 +102,7 @@ std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
   ReadBatch batch = std::move(confirmed_.front().second);
   confirmed_.pop_front();
   DropAbandoned(batch);
-  keys_ -= batch.keys.size();
+  keys_ -= batch.keys.size() + batch.key_batches.size();
   scans_ -= batch.scans.size() + batch.confirmations.size();
   changes_ -= batch.changes.size();
   return batch;

@@ -29,8 +29,11 @@ struct ReadBatch {
   std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
   ChangeReads changes;
   std::vector<std::pair<ConfirmRead, Reply<ConfirmedState>>> confirmations;  // these count as scans
+  std::vector<std::pair<ReadKeyBatch, Reply<KeyReadings>>> key_batches;      // each counts as one key
 
-  bool empty() const { return keys.empty() && scans.empty() && changes.empty() && confirmations.empty(); }
+  bool empty() const {
+    return keys.empty() && scans.empty() && changes.empty() && confirmations.empty() && key_batches.empty();
+  }
 };
 
 class ReadQueue {
@@ -39,6 +42,7 @@ class ReadQueue {
 
   // Rejects the read if the queue is full.
   void Add(ReadKey&& read, Reply<KeyReading>&& reply);
+  void Add(ReadKeyBatch&& read, Reply<KeyReadings>&& reply);
   void Add(ReadChanges&& read, Reply<ChangePage>&& reply);
   // The caller limits scans, because running ones count too.
   void Add(ScanShard&& scan, Reply<ScanResult>&& reply);

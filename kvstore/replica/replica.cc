@@ -122,7 +122,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.state.Tick();
   p.reader.Tick(now);
   p.notifier.Tick(p.state.locks(), now);
-  p.parked.RejectNearDeadline(now);
+  p.parked.Tick(now);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
@@ -213,7 +213,8 @@ void Replica::RejectWaiting(const absl::Status& error) {
 void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
   Parts& p = *parts_;
   p.Wake();
-  const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, context.Now()) : replica::VoterSpace();
+  const Instant now = context.Now();
+  const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, now) : replica::VoterSpace();
   for (auto& [request, reply] : writes) {
     replica::TraceArrival(host_.tracer, "replica.write", shard_, request, reply, context.system().executor());
     absl::Status admitted;
@@ -222,7 +223,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
     if (!admitted.ok()) {
       reply(std::move(admitted));
     } else if (p.leads()) {
-      p.parked.Add(std::move(request), std::move(reply));
+      p.parked.Add(std::move(request), std::move(reply), now);
     } else {
       p.proposals.Add(std::move(request), std::move(reply));
     }
@@ -247,6 +248,26 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
     }
   }
   p.reads.AddReady(std::move(fresh));
+  Advance(context);
+}
+
+void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& context) {
+  Parts& p = *parts_;
+  const bool linearizable = batch.freshness.linearizable();
+  if (!linearizable || !p.leads()) p.Wake();
+  replica::TraceArrival(host_.tracer, "replica.read", shard_, batch, reply, context.system().executor());
+  for (ReadKey& read : batch.reads) {
+    read.freshness = batch.freshness;
+    if (absl::Status admitted = replica::CheckSlot(shard_, slots_, read.key); !admitted.ok())
+      return reply(std::move(admitted));
+  }
+  if (!linearizable && p.IsFresh(batch.freshness, context.Now())) {
+    p.reader.ReadMany(std::move(batch), std::move(reply), context, ReadErrorHandler(context));
+  } else if (linearizable || p.leads()) {
+    p.reads.Add(std::move(batch), std::move(reply));
+  } else {
+    reply(replica::TooStaleError(shard_));
+  }
   Advance(context);
 }
 

@@ -45,11 +45,19 @@ inline absl::Status LockedError(ShardId shard) {
                                                    "done; try again, and see `troupe status` if it persists"));
 }
 
+inline absl::Status ContendedError(ShardId shard) {
+  return absl::ResourceExhaustedError(
+      absl::StrCat("more transactions wait for a key in ", ShardName(shard),
+                   " than can finish within the timeout; nothing was done; try again with fewer callers or a longer "
+                   "timeout, or give the keys one {tag}"));
+}
+
+inline constexpr Duration kDeadlineMargin = absl::Milliseconds(120);
+
 // Whether a request that still waits should be rejected now, so that its caller learns that it had no effect, and why.
 template <typename R>
 bool IsNearDeadline(const Reply<R>& reply, Instant now) {
-  constexpr Duration kMargin = absl::Milliseconds(120);
-  return reply.awaited() && reply.deadline() - now <= kMargin;
+  return reply.awaited() && reply.deadline() - now <= kDeadlineMargin;
 }
 
 // For a request that waits for a leader. Returns whether it was rejected.

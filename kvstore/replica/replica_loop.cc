@@ -26,7 +26,7 @@ void Replica::Advance(Context& context) {
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
-  const bool woken = p.parked.Wake();
+  const bool woken = p.parked.Wake(context.Now());
   if (woken) p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
   if (woken ||

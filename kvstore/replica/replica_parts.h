@@ -29,7 +29,7 @@ struct Replica::Parts {
       : proposals(shard, host.tracer),
         reads(shard),
         state(shard, slots, host),
-        parked(shard, host.tracer, state.locks(), proposals),
+        parked(shard, host, state.locks(), proposals),
         barrier(shard, state, parked),
         reader(shard, slots, host, state),
         changes(shard, host, state, reads),
@@ -57,7 +57,7 @@ struct Replica::Parts {
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
     if (!proposals.empty() || !reads.idle() || !reader.idle() || state.defers()) return false;
-    if (barrier.active() || (leads() && !state.locks().empty())) return false;
+    if (barrier.active() || parked.size() > 0 || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
 

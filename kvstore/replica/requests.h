@@ -2,6 +2,8 @@
 #ifndef TROUPE_KVSTORE_REPLICA_REQUESTS_H_
 #define TROUPE_KVSTORE_REPLICA_REQUESTS_H_
 
+#include <algorithm>
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
@@ -14,6 +16,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/cord.h"
+#include "absl/time/time.h"
 #include "kvstore/keyspace/condition.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/ids.h"
@@ -95,6 +98,22 @@ struct ReadKey {
   std::string traceparent = {};  // with its tracestate; see trace_context.h
 };
 
+struct KeyReadings {
+  std::vector<KeyReading> readings;
+  // Whether they are known to show one point in time, with no transaction half done.
+  bool simultaneous = false;
+};
+// Reads several keys of one shard. Their own freshness and trace context are ignored. Needs cluster version 12.
+struct ReadKeyBatch {
+  using Result = KeyReadings;
+  // The answer must fit a frame. It holds a full batch of values up to this size, and leaves out those beyond that.
+  static constexpr size_t kSmallValueBytes = 4 << 10;
+
+  std::vector<ReadKey> reads;
+  Freshness freshness = {};
+  std::string traceparent = {};
+};
+
 // The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.
 struct TxnStep {
   enum class Role : uint8_t {
@@ -117,6 +136,7 @@ struct TxnStep {
   Action action = Action::kWrite;
   Relation relation = Relation::kEqual;
 
+  bool only_reads() const { return role == Role::kGuard || role == Role::kCompare || action == Action::kRead; }
   bool operator==(const TxnStep&) const = default;
 };
 
@@ -153,6 +173,19 @@ struct TxnVerdict {
   TxnRefusal refusal = TxnRefusal::kNone;
 };
 
+// When a request began. The lesser is the older, and gets its locks first. It never decides an outcome.
+struct TxnAge {
+  static constexpr uint64_t MicrosAt(uint64_t cluster_clock) { return cluster_clock * 1000; }
+
+  uint64_t micros = 0;           // unique for the coordinator; 0 for no age
+  std::string coordinator = {};  // the name of its node
+
+  auto operator<=>(const TxnAge&) const = default;
+};
+
+// The last part of its timeout, in which a request no longer waits for locks, so that it ends with a known outcome.
+inline absl::Duration TimeToCommit(absl::Duration timeout) { return std::min(timeout / 4, absl::Milliseconds(1500)); }
+
 // Makes a WriteKeys one shard's part in a transaction across shards (kvstore/txn). Each phase is safe to repeat. It
 // needs cluster version 11.
 struct TxnPart {
@@ -170,10 +203,13 @@ struct TxnPart {
 
   Phase phase = Phase::kLock;
   std::string attempt = {};  // TxnAttempt::Name
-  bool waits = false;        // a Lock waits for other attempts, instead of returning kConflict
+  bool waits = false;        // a Lock without an age waits for other attempts, instead of returning kConflict
   bool only_reads = false;   // a Lock that will never be committed, so that reads need not wait for it
   TxnVerdict verdict = {};
   std::vector<ShardId> other_shards = {};  // for kCommit
+  // Needs cluster version 12. A Lock with an age always waits, and shares the rows that it only reads. A Release that
+  // names a coordinator also cancels all Locks that this one has waiting.
+  TxnAge age = {};
 };
 
 // The answer comes once the writes are durable: an outcome for each, in their order.
@@ -192,6 +228,7 @@ struct WriteKeys {
   std::shared_ptr<const TxnPart> part = nullptr;
 
   bool Is(TxnPart::Phase phase) const { return part != nullptr && part->phase == phase; }
+  bool HasAge() const { return part != nullptr && part->age.micros != 0; }
 };
 
 // A request that has `adds_data` gets this payload when it is refused for lack of disk space.

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
 #define TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
 
+#include <compare>
 #include <string>
 
 #include "kvstore/keyspace/record.h"
@@ -9,6 +10,15 @@
 #include "kvstore/raft/types.h"
 
 namespace troupe {
+
+// An attempt of a transaction across shards that has an intent or a decision in a shard.
+struct UnfinishedAttempt {
+  std::string name;
+  std::string coordinator = {};  // only for an intent with an age
+  bool decided = false;
+
+  auto operator<=>(const UnfinishedAttempt&) const = default;
+};
 
 // Replicas call these in their own turns, so they must not block. The calls for one shard come in order. Leadership is
 // only a hint, because a deposed leader may not know yet: every write needs its own condition.
@@ -21,8 +31,10 @@ class ShardListener {
   virtual void OnLeadershipLost(ShardId shard) = 0;
   // Called between those two, after the write was applied. The rows of the history and of transactions are left out.
   virtual void OnSystemRowWritten(ShardId shard, const KeyWrite& write) = 0;
-  // The shard has had an intent, or with `decided` a decision, for a second. Called again and again until it is gone.
-  virtual void OnAttemptOverdue(ShardId /*shard*/, const std::string& /*attempt*/, bool /*decided*/) {}
+  // Called after each second for which the shard has had the attempt.
+  virtual void OnAttemptOverdue(ShardId /*shard*/, const UnfinishedAttempt& /*attempt*/) {}
+  // An older request, or a snapshot, waits for the attempt's locks. Called again and again while that is so.
+  virtual void OnYieldWanted(const UnfinishedAttempt& /*attempt*/) {}
 };
 
 }  // namespace troupe

@@ -34,7 +34,7 @@ absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
                                      const std::vector<KeyRecord>& txn_rows) {
   absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(answers, applied);
   if (!answered.ok()) return answered.status();
-  absl::StatusOr<LockTable> locks = LockTable::Restore(txn_rows, applied.revision);
+  absl::StatusOr<LockTable> locks = LockTable::Restore(txn_rows, applied.revision, applied.clock);
   if (!locks.ok()) return locks.status();
   if (!Planted(ReplicaMutant::kForgetsLocksOnRestart)) locks_ = *std::move(locks);
   answered_ = *std::move(answered);
@@ -49,7 +49,8 @@ void ShardStateMachine::SetEarliestExpiry(uint64_t at) { may_have_ttls_ = IsTtl(
 absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
   absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(snapshot.answers, snapshot.applied);
   if (!answered.ok()) return answered.status();
-  absl::StatusOr<LockTable> locks = LockTable::Restore(snapshot.txn_rows, snapshot.applied.revision);
+  absl::StatusOr<LockTable> locks =
+      LockTable::Restore(snapshot.txn_rows, snapshot.applied.revision, snapshot.applied.clock);
   if (!locks.ok()) return locks.status();
   if (!Planted(ReplicaMutant::kForgetsLocksOnInstall)) snapshot_locks_ = *std::move(locks);
   answered_ = *std::move(answered);
@@ -200,6 +201,7 @@ void ShardStateMachine::Evaluate() {
   for (size_t& i = pending_->next_entry; i < batch.entries.size(); ++i) {
     const LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
+    locks_.SetClock(reached.clock);
     entry = {batch.entries[i]->index, reached.clock};
     if (batch.outcomes.size() == i) {
       batch.outcomes.emplace_back();
@@ -283,21 +285,28 @@ void ShardStateMachine::CutPart() {
   pending_->rewritten_bytes = 0;
 }
 
-ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& request, bool others_hold) {
+void ShardStateMachine::DeleteExpiredKeys(const WriteKeys& request) {
   KeyRecords& records = pending_->input.records;
   StateChange& change = pending_->batch.change;
   AppliedPoint& reached = *change.applied;
-  size_t first = change.writes.size();
+  const size_t first = change.writes.size();
   for (const WriteKey& write : request.writes) {
-    if (write.stamped) reached.has_stamped_rows = true;
-    if (!reached.history.enabled || write.kind != SystemKind::kNone) continue;
-    // Watchers must see a key expire before it is written again.
+    if (write.kind != SystemKind::kNone) continue;
     if (const std::optional<PartialRecord>& record = records[write.key]; record && record->HasEnded(reached.clock)) {
       EndKey({record->expires, write.key}, records, reached.revision, change.writes, change.drop_expiries);
     }
   }
   history_.Record(first, /*atomic=*/false, change, pending_->batch.recorded);
-  first = change.writes.size();
+}
+
+ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& request, bool others_hold) {
+  KeyRecords& records = pending_->input.records;
+  StateChange& change = pending_->batch.change;
+  AppliedPoint& reached = *change.applied;
+  for (const WriteKey& write : request.writes) reached.has_stamped_rows |= write.stamped;
+  // Watchers must see a key expire before it is written again.
+  if (reached.history.enabled) DeleteExpiredKeys(request);
+  const size_t first = change.writes.size();
   const bool is_transaction = IsTransaction(request);
   std::vector<RowKey> incomplete;
   std::vector<WriteOutcome> outcomes =

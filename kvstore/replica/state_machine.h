@@ -111,6 +111,7 @@ class ShardStateMachine {
   using Answer = std::optional<std::vector<WriteOutcome>>;
   Answer AnswerRequest(const WriteKeys& request, AnsweredRequests::Entry entry);
   Answer EvaluateRequest(const WriteKeys& request, bool others_hold = true);
+  void DeleteExpiredKeys(const WriteKeys& request);
 
   // state_machine_txn.cc: the phases of transactions across shards.
   // Adds what Commit and Finish need, and returns its LoadedBytesOf.

@@ -1,4 +1,5 @@
 // How ShardStateMachine applies the phases of transactions across shards (TxnPart).
+#include <optional>
 #include <utility>
 
 #include "kvstore/replica/mutants.h"
@@ -6,6 +7,20 @@
 #include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
+namespace {
+
+uint64_t EarliestSharedExpiry(const WriteKeys& lock, KeyRecords& records) {
+  uint64_t earliest = 0;
+  for (const WriteKey& step : lock.writes) {
+    if (!CanShare(lock, step)) continue;
+    const std::optional<PartialRecord>& record = records[{step.key, step.kind}];
+    if (record.has_value() && record->expires != 0 && (earliest == 0 || record->expires < earliest))
+      earliest = record->expires;
+  }
+  return earliest;
+}
+
+}  // namespace
 
 size_t ShardStateMachine::AddTxnReads(const LogCommand& command, BatchReads& reads) const {
   size_t loaded_bytes = 0;
@@ -25,8 +40,10 @@ std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
   const std::string& attempt = lock.part->attempt;
   if (locks_.Find(attempt) == nullptr) {
     if (locks_.Blocks(lock)) return OnlyProgress(TxnProgress::kConflict);
-    if (!locks_.HasSpaceFor(lock)) return OnlyProgress(TxnProgress::kBusy);
-    Intent intent{lock, reached.clock};
+    if (!locks_.HasSpaceFor(1, IntentBytes(lock))) return OnlyProgress(TxnProgress::kBusy);
+    // A key that is always locked by somebody would never be deleted otherwise.
+    if (lock.HasAge() && !Planted(ReplicaMutant::kLockKeepsExpiredKey)) DeleteExpiredKeys(lock);
+    Intent intent{lock, reached.clock, EarliestSharedExpiry(lock, pending_->input.records)};
     const uint64_t revision = WriteTxnRow(txn_rows_.IntentKey(attempt), EncodeIntent(intent));
     locks_.Add(std::move(intent), revision);
   }

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/storage/bucket_reads.h"
 
@@ -97,36 +98,83 @@ absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<RowKe
   return found;
 }
 
-KeyReads StateReader::FinishKeys(KeyReads& reads, StateReading& found, uint64_t lock_changes, Instant now) {
+StateReader::LoadedKey::LoadedKey(StateReading& found, size_t index, size_t max_value_bytes)
+    : reading{.record = std::move(found.records[index]), .revision = found.revision} {
+  if (!reading.record.has_value()) return;
+  expired = reading.record->HasEnded(found.clock);
+  if (expired) {
+    reading.missing_since = std::exchange(reading.record, std::nullopt)->version;
+  } else if (reading.record->value.size() > max_value_bytes) {
+    reading.left_out_bytes = std::exchange(reading.record->value, "").size();
+  }
+}
+
+absl::StatusOr<std::vector<StateReader::LoadedKey>> StateReader::LoadMany(const ReadKeyBatch& batch, LoadSome load) {
+  std::vector<LoadedKey> keys;
+  keys.reserve(batch.reads.size());
+  size_t space = kMaxBatchKeys * ReadKeyBatch::kSmallValueBytes;
+  for (std::vector<RowKey> some; keys.size() < batch.reads.size(); some.clear()) {
+    for (size_t i = keys.size(); i < batch.reads.size() && some.size() < kMaxKeysAtOnce; ++i)
+      some.emplace_back(batch.reads[i].key, batch.reads[i].kind);
+    absl::StatusOr<StateReading> found = load(some);
+    if (!found.ok()) return found.status();
+    for (size_t i = 0; i < some.size(); ++i) {
+      const LoadedKey& key = keys.emplace_back(*found, i, std::min(batch.reads[keys.size()].max_value_bytes, space));
+      if (key.reading.record.has_value()) space -= key.reading.record->value.size();
+    }
+  }
+  return keys;
+}
+
+absl::StatusOr<std::vector<StateReader::LoadedKey>> StateReader::LoadManyFromMemory(const ReadKeyBatch& batch) {
+  constexpr size_t kBytesPerLookup = 64;
+  return LoadMany(batch, [this](const std::vector<RowKey>& some) -> absl::StatusOr<StateReading> {
+    if (bytes_in_turn_ > kMaxBytesInTurn) return absl::UnavailableError("too much to read in one turn");
+    bytes_in_turn_ += some.size() * kBytesPerLookup;
+    return ReadFromMemory(some);
+  });
+}
+
+bool StateReader::FinishKey(const ReadKey& read, LoadedKey& key, uint64_t lock_changes, uint64_t clock) {
   const LockTable& locks = state_.locks();
+  ++reads_served_;
+  key.reading.shard = shard_;
+  key.reading.clock = clock;
+  if (key.reading.record.has_value()) {
+    key.reading.ttl_ms = key.reading.record->TtlAt(clock);
+  } else if (!key.expired) {
+    key.reading.missing_since = locks.MissingSince({read.key, read.kind});
+  } else if (read.freshness.linearizable()) {
+    // A transaction that locked the key before it expired still sees it.
+    return locks.changes() == lock_changes && !locks.DelaysRead(read.kind, OnlyKey(read.key), lock_changes);
+  }
+  return true;
+}
+
+std::optional<KeyReadings> StateReader::FinishMany(const ReadKeyBatch& batch, std::vector<LoadedKey>& keys,
+                                                   raft::LogIndex index, uint64_t lock_changes, Instant now) {
+  // The batch has not waited for the latest locks. Such a transaction may be visible elsewhere, and have caused a write
+  // that the batch sees.
+  const bool locked = locked_.MustWait(batch, UINT64_MAX) && !Planted(ReplicaMutant::kOnePassIgnoresLaterLocks);
+  KeyReadings all{.simultaneous = !locked && index == state_.applied_index()};
+  all.readings.reserve(keys.size());
+  const uint64_t clock = host_.shard_clock->Now(now);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (!FinishKey(batch.reads[i], keys[i], lock_changes, clock)) return std::nullopt;
+    all.simultaneous &= keys[i].reading.revision == state_.applied().revision;
+    all.readings.push_back(std::move(keys[i].reading));
+  }
+  return all;
+}
+
+KeyReads StateReader::FinishKeys(KeyReads& reads, StateReading& found, uint64_t lock_changes, Instant now) {
   ReadBatch again;
   const uint64_t clock = host_.shard_clock->Now(now);
-  reads_served_ += reads.size();
   for (size_t i = 0; i < reads.size(); ++i) {
     auto& [read, reply] = reads[i];
-    std::optional<Record>& record = found.records[i];
-    uint64_t missing_since = record.has_value() ? 0 : locks.MissingSince({read.key, read.kind});
-    if (record.has_value() && record->HasEnded(found.clock)) {
-      // A transaction that locked the key before it expired still sees it.
-      const bool maybe_locked =
-          locks.changes() != lock_changes || locks.DelaysRead(read.kind, OnlyKey(read.key), lock_changes);
-      if (maybe_locked && read.freshness.linearizable()) {
-        again.keys.push_back(std::move(reads[i]));
-        continue;
-      }
-      missing_since = std::exchange(record, std::nullopt)->version;
-    }
-    const uint64_t ttl_ms = record.has_value() ? record->TtlAt(clock) : 0;
-    KeyReading reading{.record = std::move(record),
-                       .shard = shard_,
-                       .revision = found.revision,
-                       .ttl_ms = ttl_ms,
-                       .clock = clock,
-                       .missing_since = missing_since};
-    if (reading.record.has_value() && reading.record->value.size() > read.max_value_bytes) {
-      reading.left_out_bytes = std::exchange(reading.record->value, "").size();
-    }
-    reply(std::move(reading));
+    LoadedKey key(found, i, read.max_value_bytes);
+    FinishKey(read, key, lock_changes, clock) ? reply(std::move(key.reading))
+                                              : again.keys.push_back(std::move(reads[i]));
   }
   locked_.TakeFrom(again);
   return std::move(again.keys);

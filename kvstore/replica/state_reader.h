@@ -16,6 +16,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kvstore/replica/locked_reads.h"
 #include "kvstore/replica/read_queue.h"
@@ -37,6 +38,34 @@ class StateReader {
       if (!ServeBatch(*std::move(batch), queue, term, context, on_error)) return false;
     }
     return true;
+  }
+
+  template <typename Context, typename OnError>
+  void ReadMany(ReadKeyBatch read, Reply<KeyReadings> reply, Context& context, OnError on_error) {
+    const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
+    auto finish = [this, context, on_error, batch, state = state_.id(), index = state_.applied_index(),
+                   lock_changes = state_.locks().changes(),
+                   reply = std::move(reply)](absl::StatusOr<std::vector<LoadedKey>> keys) mutable {
+      ReadBatch again;
+      if (state == state_.id()) {
+        if (!keys.ok()) return reply(on_error(keys.status()));
+        std::optional<KeyReadings> readings = FinishMany(*batch, *keys, index, lock_changes, context.Now());
+        if (readings.has_value()) return reply(*std::move(readings));
+      }
+      if (reply.awaited()) again.key_batches.emplace_back(std::move(*batch), std::move(reply));
+      locked_.TakeFrom(again);
+      for (auto& [next, its_reply] : again.key_batches)
+        ReadMany(std::move(next), std::move(its_reply), context, on_error);
+    };
+    absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
+    if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
+    context.RunBlocking(
+        [&states = host_.disk.states, state = state_.id(), batch] {
+          return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
+            return states.Read(state, some, StateStore::ReadFrom::kDisk);
+          });
+        },
+        std::move(finish));
   }
 
   // Opens a view and holds it under this ID. The state must be paused.
@@ -110,6 +139,13 @@ class StateReader {
   // Without a limit, other requests would wait while a hundred large replies are written.
   static constexpr size_t kMaxBytesInTurn = 256 << 10;
 
+  struct LoadedKey {
+    // Takes the record at `index` out of `found`.
+    LoadedKey(StateReading& found, size_t index, size_t max_value_bytes);
+
+    KeyReading reading;  // with its record, left_out_bytes and revision
+    bool expired = false;
+  };
   struct Page {
     ScanResult result;
     std::shared_ptr<StateView> view;
@@ -128,6 +164,7 @@ class StateReader {
       reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
     }
     std::ranges::move(batch.changes, std::back_inserter(confirmed_changes_));
+    for (auto& [read, reply] : batch.key_batches) ReadMany(std::move(read), std::move(reply), context, on_error);
     while (!batch.keys.empty()) {
       if (bytes_in_turn_ > kMaxBytesInTurn) {
         queue.AddReady(std::move(batch.keys));
@@ -163,7 +200,16 @@ class StateReader {
 
   static KeyReads TakeSome(KeyReads& reads);
   absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
-  // Returns the reads that must be repeated. `lock_changes` is from before they began.
+  using LoadSome = absl::FunctionRef<absl::StatusOr<StateReading>(const std::vector<RowKey>&)>;
+  static absl::StatusOr<std::vector<LoadedKey>> LoadMany(const ReadKeyBatch& batch, LoadSome load);
+  // kUnavailable if it needs the disk, or more than this turn's budget.
+  absl::StatusOr<std::vector<LoadedKey>> LoadManyFromMemory(const ReadKeyBatch& batch);
+  // Fills in the reading, or returns false if the read must be repeated. `lock_changes` is from before it began.
+  bool FinishKey(const ReadKey& read, LoadedKey& key, uint64_t lock_changes, uint64_t clock);
+  // Returns nothing if the batch must be repeated. `index` was applied when it began.
+  std::optional<KeyReadings> FinishMany(const ReadKeyBatch& batch, std::vector<LoadedKey>& keys, raft::LogIndex index,
+                                        uint64_t lock_changes, Instant now);
+  // Returns the reads that must be repeated.
   KeyReads FinishKeys(KeyReads& reads, StateReading& found, uint64_t lock_changes, Instant now);
   // Opens a view if `view` is null.
   static absl::StatusOr<Page> RunScan(StateStore& states, StateId state, std::shared_ptr<StateView> view,

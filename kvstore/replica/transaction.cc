@@ -191,9 +191,8 @@ bool IsTransaction(const WriteKeys& request) {
 }
 
 bool IsReadOnly(const WriteKeys& request) {
-  return IsTransaction(request) && std::ranges::all_of(request.writes, [](const WriteKey& write) {
-           return IsTest(write.step) || write.step.action == TxnStep::Action::kRead;
-         });
+  return IsTransaction(request) &&
+         std::ranges::all_of(request.writes, [](const WriteKey& write) { return write.step.only_reads(); });
 }
 
 bool HasAction(const WriteKeys& request, TxnStep::Action action) {

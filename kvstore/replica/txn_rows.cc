@@ -34,13 +34,14 @@ std::string EncodeIntent(const Intent& intent) {
   internal::v1::ShardIntent row;
   EncodeWrites(intent.lock, *row.mutable_lock());
   row.set_clock(intent.clock);
+  row.set_shares_until(intent.shares_until);
   return row.SerializeAsString();
 }
 
 std::optional<Intent> DecodeIntent(const std::string& value) {
   internal::v1::ShardIntent row;
   if (!row.ParseFromString(value) || !IsValidTxnPart(row.lock().part())) return std::nullopt;
-  return Intent{DecodeWrites(*row.mutable_lock()), row.clock()};
+  return Intent{DecodeWrites(*row.mutable_lock()), row.clock(), row.shares_until()};
 }
 
 std::string EncodeDecision(const TxnPart& commit) {

@@ -48,6 +48,9 @@ class TxnRows {
 struct Intent {
   WriteKeys lock;
   uint64_t clock = 0;
+  // The earliest expiry among the keys that it shares; 0 for none. From then on its locks count as exclusive: it may
+  // still commit on that key, so nobody else may find it expired.
+  uint64_t shares_until = 0;
 };
 
 // A malformed value decodes to nothing.

@@ -14,9 +14,6 @@
 namespace troupe {
 namespace {
 
-// The values above this size are read one after the other, as far as the answer has room for them.
-constexpr size_t kLargeValue = 4 << 10;
-
 absl::Status CheckBatch(int keys) {
   if (keys > 0 && static_cast<size_t>(keys) <= kMaxBatchKeys) return absl::OkStatus();
   return absl::InvalidArgumentError(
@@ -53,85 +50,29 @@ void ReadAtomically(CrossShardCalls& calls, const kv::v1::BatchGetRequest& reque
       });
 }
 
-// One BatchGet under way. Answers come on many threads.
-class Readings : public std::enable_shared_from_this<Readings> {
- public:
-  Readings(Router& router, const kv::v1::BatchGetRequest& request, ReadConsistency consistency, Instant deadline,
-           Done<kv::v1::BatchGetResponse> done)
-      : router_(router),
-        keys_(request.keys().begin(), request.keys().end()),
-        consistency_(std::move(consistency)),
-        deadline_(deadline),
-        outstanding_(keys_.size()),
-        readings_(keys_.size()),
-        done_(std::move(done)) {}
-
-  void Begin() {
-    for (size_t i = 0; i < keys_.size(); ++i) Read(i, kLargeValue);
+// `readings` has the small values of `reads`. Adds the large ones, as far as the response has space for them.
+void ReadLargeValues(Router& router, std::vector<ReadKey> reads, std::vector<KeyReading> readings, Instant deadline,
+                     Done<kv::v1::BatchGetResponse> done) {
+  size_t bytes = 0;
+  for (const KeyReading& reading : readings) bytes += reading.record.has_value() ? reading.record->value.size() : 0;
+  std::vector<size_t> positions;
+  std::vector<ReadKey> large;
+  for (size_t i = 0; i < readings.size(); ++i) {
+    const size_t more = readings[i].left_out_bytes;
+    if (more == 0 || bytes + more > kMaxPageBytes) continue;
+    bytes += more;
+    positions.push_back(i);
+    large.emplace_back(std::move(reads[i])).max_value_bytes = kMaxValueBytes;
   }
-
- private:
-  void Read(size_t i, size_t max_value_bytes) {
-    const Freshness freshness = consistency_.Of(router_.map().ShardOf(keys_[i]));
-    router_.Read({keys_[i], max_value_bytes, freshness}, deadline_ - router_.executor().Now())
-        .Then(
-            [self = shared_from_this(), i](absl::StatusOr<KeyReading> reading) { self->Take(i, std::move(reading)); });
-  }
-
-  void Take(size_t i, absl::StatusOr<KeyReading> reading) {
-    std::vector<size_t> large;
-    {
-      MutexLock lock(mutex_);
-      if (reading.ok()) {
-        readings_[i] = *std::move(reading);
-      } else if (failure_.ok()) {
-        failure_ = AsReadError(reading.status());
-      }
-      if (--outstanding_ > 0) return;
-      if (!std::exchange(looked_for_large_, true) && failure_.ok()) large = LargeThatFit();
-      outstanding_ = large.size();
-    }
-    for (const size_t each : large) Read(each, kMaxValueBytes);
-    if (large.empty()) Answer();
-  }
-
-  std::vector<size_t> LargeThatFit() TROUPE_REQUIRES(mutex_) {
-    size_t bytes = 0;
-    std::vector<size_t> large;
-    for (const KeyReading& reading : readings_) bytes += reading.record.has_value() ? reading.record->value.size() : 0;
-    for (size_t i = 0; i < readings_.size(); ++i) {
-      const size_t more = readings_[i].left_out_bytes;
-      if (more == 0 || bytes + more > kMaxPageBytes) continue;
-      bytes += more;
-      large.push_back(i);
-    }
-    return large;
-  }
-
-  void Answer() {
-    ReleasableMutexLock lock(mutex_);
-    Done<kv::v1::BatchGetResponse> done = std::move(done_);
-    if (!failure_.ok()) {
-      const absl::Status failure = failure_;
-      lock.Unlock();
-      return done(failure);
-    }
-    kv::v1::BatchGetResponse response = BatchGetResponseOf(readings_);
-    lock.Unlock();
-    done(std::move(response));
-  }
-
-  Router& router_;
-  const std::vector<std::string> keys_;
-  const ReadConsistency consistency_;
-  const Instant deadline_;
-  Mutex mutex_;
-  bool looked_for_large_ TROUPE_GUARDED_BY(mutex_) = false;
-  size_t outstanding_ TROUPE_GUARDED_BY(mutex_);
-  std::vector<KeyReading> readings_ TROUPE_GUARDED_BY(mutex_);
-  absl::Status failure_ TROUPE_GUARDED_BY(mutex_);
-  Done<kv::v1::BatchGetResponse> done_ TROUPE_GUARDED_BY(mutex_);
-};
+  if (large.empty()) return done(BatchGetResponseOf(readings));
+  router.ReadEach(std::move(large), deadline - router.executor().Now())
+      .Then([readings = std::move(readings), positions = std::move(positions),
+             done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
+        if (!found.ok()) return done(AsReadError(found.status()));
+        for (size_t i = 0; i < positions.size(); ++i) readings[positions[i]] = std::move(found->readings[i]);
+        done(BatchGetResponseOf(readings));
+      });
+}
 
 absl::StatusOr<WriteKeys> WritesOf(const kv::v1::BatchWriteRequest& request) {
   if (absl::Status valid = CheckBatch(request.writes_size()); !valid.ok()) return valid;
@@ -239,9 +180,18 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
     const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
     return calls.ok() ? ReadAtomically(**calls, request, timeout, std::move(done)) : done(calls.status());
   }
-  std::make_shared<Readings>(router_, request, *std::move(consistency), router_.executor().Now() + timeout,
-                             std::move(done))
-      ->Begin();
+  const ShardMap map = router_.map();
+  std::vector<ReadKey> reads;
+  reads.reserve(static_cast<size_t>(request.keys_size()));
+  for (const std::string& key : request.keys())
+    reads.push_back({key, ReadKeyBatch::kSmallValueBytes, consistency->Of(map.ShardOf(key))});
+  const Instant deadline = router_.executor().Now() + timeout;
+  Future<KeyReadings> small = router_.ReadEach(reads, timeout);
+  std::move(small).Then(
+      [this, reads = std::move(reads), deadline, done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
+        if (!found.ok()) return done(AsReadError(found.status()));
+        ReadLargeValues(router_, std::move(reads), std::move(found->readings), deadline, std::move(done));
+      });
 }
 
 void KvService::BatchWrite(const kv::v1::BatchWriteRequest& request, Duration timeout,

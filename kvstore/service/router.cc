@@ -154,7 +154,12 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
-    const bool refused_again = std::is_same_v<M, WriteKeys> && MaybeDone() && absl::IsResourceExhausted(status);
+    bool refused_again = false;
+    if constexpr (std::is_same_v<M, WriteKeys>) {
+      // Nor does it count if a Lock could not get its turn within a try that had only kPatience.
+      const bool hurried = message_.HasAge() && !target.watched && patience == kPatience;
+      refused_again = absl::IsResourceExhausted(status) && (MaybeDone() || hurried);
+    }
     if (!refused && !unknown && !refused_again) {
       // A try that another thread begins just now could still carry out the write.
       if (tries_.compare_exchange_strong(number, kGivenUp)) Answer(std::move(outcome));
@@ -334,6 +339,47 @@ Future<KeyReading> Router::Read(ReadKey read, Duration timeout) {
   const ShardId shard = map().ShardOf(read.key);
   if (!read.freshness.linearizable()) return AskAnyCopy(shard, std::move(read), timeout);
   return AskShard(shard, std::move(read), timeout);
+}
+
+Future<KeyReadings> Router::ReadEach(std::vector<ReadKey> reads, Duration timeout) {
+  using Answer = absl::StatusOr<KeyReadings>;
+  const ShardMap shards = map();
+  // Older nodes take one key in each message.
+  const bool batches = routes_.shared_map()->version >= kProgressVersion;
+  std::map<size_t, std::vector<size_t>> groups;
+  for (size_t i = 0; i < reads.size(); ++i) groups[batches ? shards.ShardOf(reads[i].key) : i].push_back(i);
+  // Each message has its own deadline, so the whole needs none.
+  auto [all, reply] = MakeFuture<KeyReadings>();
+  const auto joined = std::make_shared<FanIn<Answer>>(
+      KeyReadings{std::vector<KeyReading>(reads.size()), /*simultaneous=*/groups.size() == 1}, std::move(reply));
+  for (const auto& [group, positions] : groups) {
+    auto take = [mine = joined, positions = positions](Answer part) mutable {
+      if (part.ok() && part->readings.size() != positions.size())
+        part = absl::UnknownError("the shard's answer lacks keys");
+      std::exchange(mine, nullptr)->Update([&](Answer& whole) {
+        if (whole.ok() && !part.ok()) whole = part.status();
+        if (!whole.ok()) return;
+        whole->simultaneous &= part->simultaneous;
+        for (size_t i = 0; i < positions.size(); ++i) whole->readings[positions[i]] = std::move(part->readings[i]);
+      });
+    };
+    ReadKey& first = reads[positions.front()];
+    if (positions.size() == 1) {
+      Read(std::move(first), timeout).Then([take = std::move(take)](absl::StatusOr<KeyReading> one) mutable {
+        one.ok() ? take(KeyReadings{{*std::move(one)}, /*simultaneous=*/true}) : take(one.status());
+      });
+      continue;
+    }
+    ReadKeyBatch batch{.freshness = first.freshness, .traceparent = first.traceparent};
+    batch.reads.reserve(positions.size());
+    for (const size_t i : positions)
+      batch.reads.push_back({std::move(reads[i].key), reads[i].max_value_bytes, {}, reads[i].kind});
+    const auto shard = static_cast<ShardId>(group);
+    Future<KeyReadings> sent = first.freshness.linearizable() ? AskShard(shard, std::move(batch), timeout)
+                                                              : AskAnyCopy(shard, std::move(batch), timeout);
+    std::move(sent).Then(std::move(take));
+  }
+  return std::move(all);
 }
 
 Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration timeout) {

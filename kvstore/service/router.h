@@ -42,6 +42,9 @@ class Router {
   ~Router();
 
   Future<KeyReading> Read(ReadKey read, Duration timeout);
+  // Up to kMaxBatchKeys keys, which may be anywhere. Those of a shard go in one message, with the freshness of the
+  // first. It fails if any shard does.
+  Future<KeyReadings> ReadEach(std::vector<ReadKey> reads, Duration timeout);
   // All keys are in one shard.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);
   // For kvstore/txn. The request gets no ID, and one with a TxnPart may have fewer outcomes than writes.

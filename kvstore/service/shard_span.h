@@ -16,7 +16,7 @@ std::string_view ShardSpanName(const M& message) {
     constexpr std::string_view kByPhase[] = {"shard.write", "txn.lock", "txn.commit", "txn.finish", "txn.release"};
     return kByPhase[message.part == nullptr ? 0 : static_cast<int>(message.part->phase)];
   }
-  if (std::is_same_v<M, ReadKey>) return "shard.read";
+  if (std::is_same_v<M, ReadKey> || std::is_same_v<M, ReadKeyBatch>) return "shard.read";
   return std::is_same_v<M, ScanShard> ? "shard.scan" : "shard.request";
 }
 

@@ -92,6 +92,49 @@ struct WireFormat<KeyReading> {
 };
 
 template <>
+struct WireFormat<ReadKeyBatch> {
+  using Proto = internal::v1::ShardReadKeyBatch;
+  static constexpr std::string_view kName = "kv.ReadKeyBatch";
+  static Proto ToProto(ReadKeyBatch batch) {
+    Proto out;
+    for (ReadKey& read : batch.reads) *out.add_reads() = WireFormat<ReadKey>::ToProto(std::move(read));
+    if (!batch.freshness.linearizable()) shard_wire::ToProto(batch.freshness, *out.mutable_freshness());
+    SetTraceContext(out, batch.traceparent);
+    return out;
+  }
+  static absl::StatusOr<ReadKeyBatch> FromProto(Proto proto) {
+    if (std::cmp_greater(proto.reads_size(), kMaxBatchKeys)) return absl::InvalidArgumentError("too many keys");
+    ReadKeyBatch batch{.freshness = shard_wire::FromProto(proto.freshness()), .traceparent = TraceContextOf(proto)};
+    for (internal::v1::ShardReadKey& each : *proto.mutable_reads()) {
+      absl::StatusOr<ReadKey> read = WireFormat<ReadKey>::FromProto(std::move(each));
+      if (!read.ok()) return read.status();
+      batch.reads.push_back(*std::move(read));
+    }
+    return batch;
+  }
+};
+
+template <>
+struct WireFormat<KeyReadings> {
+  using Proto = internal::v1::ShardKeyReadings;
+  static Proto ToProto(KeyReadings all) {
+    Proto out;
+    for (KeyReading& reading : all.readings) *out.add_readings() = WireFormat<KeyReading>::ToProto(std::move(reading));
+    out.set_simultaneous(all.simultaneous);
+    return out;
+  }
+  static absl::StatusOr<KeyReadings> FromProto(Proto proto) {
+    KeyReadings all{.simultaneous = proto.simultaneous()};
+    for (internal::v1::ShardKeyReading& each : *proto.mutable_readings()) {
+      absl::StatusOr<KeyReading> reading = WireFormat<KeyReading>::FromProto(std::move(each));
+      if (!reading.ok()) return reading.status();
+      all.readings.push_back(*std::move(reading));
+    }
+    return all;
+  }
+};
+
+template <>
 struct WireFormat<WriteKeys> {
   using Proto = internal::v1::ShardWriteKeys;
   static constexpr std::string_view kName = "kv.WriteKeys";

@@ -63,7 +63,7 @@ struct WireFormat<ShardState> {
 
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
-                 ReadBucketPart, ReadChanges, BarrierStep>();
+                 ReadBucketPart, ReadChanges, BarrierStep, ReadKeyBatch>();
   cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles, ScanShards>();
 }
 

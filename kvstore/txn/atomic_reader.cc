@@ -10,16 +10,8 @@
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/transaction.h"
 #include "kvstore/service/kv_wire.h"
-#include "kvstore/store/fan_in.h"
 
 namespace troupe::txn {
-namespace {
-
-constexpr int kTriesWithoutLocks = 2;
-// Larger values come with the second pass, when it is known that all fit.
-constexpr size_t kMaxFirstPassValue = 4 << 10;
-
-}  // namespace
 
 bool IsUnchanged(const KeyReading& first, const KeyReading& second) {
   if (first.record.has_value()) return second.record.has_value() && second.record->version == first.record->version;
@@ -35,28 +27,27 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
     co_return absl::InvalidArgumentError(
         absl::StrCat("the keys have ", key_bytes, " bytes; at most ", kMaxPageBytes, " can be read atomically"));
   }
-  for (int i = 0; i < kTriesWithoutLocks; ++i) {
-    absl::StatusOr<std::vector<KeyReading>> readings = co_await ReadTwice(reads, call);
-    if (!absl::IsAborted(readings.status())) co_return std::move(readings);
-  }
+  const TxnAge age = ages_.Assign(RequestId(), router_.executor().Now());
+  absl::StatusOr<std::vector<KeyReading>> without_locks = co_await ReadTwice(reads, call);
+  if (!absl::IsAborted(without_locks.status())) co_return std::move(without_locks);
   WriteKeys request;
   request.writes.reserve(reads.size());
   for (const ReadKey& read : reads)
     request.writes.push_back({.key = read.key, .step = {.role = TxnStep::Role::kCompare}});
-  const std::vector<ShardSteps> parts = SplitByShard(std::move(request), router_.map());
+  LockRequest locks{SplitByShard(std::move(request), router_.map()), call, age, /*only_reads=*/true};
   absl::Status failure = absl::UnavailableError("the keys kept changing; try again");
-  // The keys are contended, so it begins with a round that waits.
-  for (int number = 1; router_.executor().Now() < call.deadline; ++number) {
-    const absl::StatusOr<LockRound> round = co_await locker_.Lock(parts, number, /*only_reads=*/true, call);
-    if (!round.ok() || round->answers.empty()) break;
+  while (router_.executor().Now() < call.deadline) {
+    const absl::StatusOr<LockRound> round = co_await locker_.Lock(locks);
+    if (absl::IsUnavailable(round.status())) failure = round.status();
+    if (!round.ok()) break;
     if (!round->AllHave(TxnProgress::kLocked)) {
-      locker_.Release(parts, *round, call);
-      failure = locker_.WhyNotLocked(parts, *round);
+      locker_.Release(locks, *round);
+      failure = locker_.WhyNotLocked(locks, *round);
       if (absl::IsUnavailable(failure)) continue;
       break;
     }
     absl::StatusOr<std::vector<KeyReading>> readings = co_await ReadTwice(reads, call);
-    locker_.Release(parts, *round, call);
+    locker_.Release(locks, *round);
     if (!absl::IsAborted(readings.status())) co_return std::move(readings);
   }
   co_return failure;
@@ -64,12 +55,17 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
 
 Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call) const {
   std::vector<ReadKey> reads = wanted;
-  for (ReadKey& read : reads) read.max_value_bytes = std::min(read.max_value_bytes, kMaxFirstPassValue);
-  absl::StatusOr<std::vector<KeyReading>> first = co_await ReadAll(reads, call);
-  if (!first.ok()) co_return first.status();
+  for (ReadKey& read : reads) {
+    // Larger values come with the second pass, when it is known that all fit.
+    read.max_value_bytes = std::min(read.max_value_bytes, ReadKeyBatch::kSmallValueBytes);
+    read.traceparent = call.traceparent;
+  }
+  const auto pass = [&] { return router_.ReadEach(reads, call.deadline - router_.executor().Now()); };
+  absl::StatusOr<KeyReadings> first = co_await pass();
+  if (!first.ok()) co_return AsReadError(first.status());
   size_t bytes = 0;
   for (size_t i = 0; i < reads.size(); ++i) {
-    const KeyReading& reading = (*first)[i];
+    const KeyReading& reading = first->readings[i];
     reads[i].max_value_bytes = wanted[i].max_value_bytes == 0 ? 0 : reading.left_out_bytes;
     bytes += reads[i].max_value_bytes + (reading.record.has_value() ? reading.record->value.size() : 0);
   }
@@ -77,31 +73,15 @@ Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>
     co_return absl::OutOfRangeError(absl::StrCat("the values have ", bytes, " bytes; at most ", kMaxPageBytes,
                                                  " can be read atomically: read fewer keys, or scan a snapshot"));
   }
-  absl::StatusOr<std::vector<KeyReading>> second = co_await ReadAll(reads, call);
-  if (!second.ok()) co_return second.status();
+  if (first->simultaneous && std::ranges::none_of(reads, [](const ReadKey& read) { return read.max_value_bytes > 0; }))
+    co_return std::move(first->readings);
+  absl::StatusOr<KeyReadings> second = co_await pass();
+  if (!second.ok()) co_return AsReadError(second.status());
   for (size_t i = 0; i < wanted.size(); ++i) {
-    if (!IsUnchanged((*first)[i], (*second)[i])) co_return absl::AbortedError("a key has changed");
-    if (reads[i].max_value_bytes > 0) (*first)[i] = std::move((*second)[i]);
+    if (!IsUnchanged(first->readings[i], second->readings[i])) co_return absl::AbortedError("a key has changed");
+    if (reads[i].max_value_bytes > 0) first->readings[i] = std::move(second->readings[i]);
   }
-  co_return std::move(first);
-}
-
-Task<std::vector<KeyReading>> AtomicReader::ReadAll(std::vector<ReadKey> reads, TxnCall call) const {
-  std::vector<Future<KeyReading>> sent;
-  sent.reserve(reads.size());
-  for (ReadKey& read : reads) {
-    read.traceparent = call.traceparent;
-    sent.push_back(router_.Read(std::move(read), call.deadline - router_.executor().Now()));
-  }
-  auto answers = co_await AllOf(std::move(sent));
-  if (!answers.ok()) co_return answers.status();
-  std::vector<KeyReading> readings;
-  readings.reserve(answers->size());
-  for (absl::StatusOr<KeyReading>& answer : *answers) {
-    if (!answer.ok()) co_return AsReadError(answer.status());
-    readings.push_back(*std::move(answer));
-  }
-  co_return std::move(readings);
+  co_return std::move(first->readings);
 }
 
 Task<Outcomes> AtomicReader::Evaluate(WriteKeys request, TxnCall call) const {

@@ -1,13 +1,14 @@
 // Reads keys of any shards at one point in time, usually without writing anything.
 //
 // It reads all keys linearizably, and then again. If none has changed, the values were current together between the two
-// passes. After two failures it locks the keys first. The locks only keep writers away; the passes still decide, so it
-// does no harm if a resolver has taken them.
+// passes. Within one shard, one pass is usually enough. After a failure it takes shared locks first. They only keep
+// writers away; the passes still decide, so it does no harm if a resolver has taken them.
 #ifndef TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 #define TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 
 #include <vector>
 
+#include "kvstore/txn/age_source.h"
 #include "kvstore/txn/locker.h"
 
 namespace troupe::txn {
@@ -17,7 +18,7 @@ bool IsUnchanged(const KeyReading& first, const KeyReading& second);
 
 class AtomicReader {
  public:
-  AtomicReader(Router& router, Locker& locker) : router_(router), locker_(locker) {}
+  AtomicReader(Router& router, Locker& locker, AgeSource& ages) : router_(router), locker_(locker), ages_(ages) {}
 
   // As CrossShardCalls::ReadAtomically.
   Task<std::vector<KeyReading>> Read(std::vector<ReadKey> reads, TxnCall call) const;
@@ -27,10 +28,10 @@ class AtomicReader {
  private:
   // kAborted if a key has changed.
   Task<std::vector<KeyReading>> ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call) const;
-  Task<std::vector<KeyReading>> ReadAll(std::vector<ReadKey> reads, TxnCall call) const;
 
   Router& router_;
   Locker& locker_;
+  AgeSource& ages_;
 };
 
 }  // namespace troupe::txn

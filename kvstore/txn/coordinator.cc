@@ -29,47 +29,65 @@ absl::StatusOr<Outcomes> InRequestOrder(const std::vector<ShardSteps>& parts, st
   return outcomes;
 }
 
-bool HasRun(const absl::StatusOr<Outcomes>& answer) {
-  return answer.ok() && answer->front().progress == TxnProgress::kDone;
+// A shard locks only for a request ID that it does not know. If its part writes, the earlier attempts have ended there.
+bool ProvesThatNoneHasCommitted(const LockRequest& request, const LockRound& round) {
+  for (size_t i = 0; i < request.parts.size(); ++i) {
+    if (round.Has(i, TxnProgress::kLocked) && !replica::IsReadOnly(request.parts[i].request)) return true;
+  }
+  return false;
 }
 
 }  // namespace
 
 Task<Outcomes> Coordinator::Run(WriteKeys request, TxnCall call) {
+  const RequestId clients_id = request.id;
   const std::shared_ptr<void> own_id = router_.AssignId(request);
   const size_t steps = request.writes.size();
-  const std::vector<ShardSteps> parts = SplitByShard(std::move(request), router_.map());
+  LockRequest locks{SplitByShard(std::move(request), router_.map()), std::move(call),
+                    ages_.Assign(clients_id, router_.executor().Now())};
+  absl::StatusOr<std::vector<Outcomes>> answers = co_await RunAttempts(locks);
+  if (answers.ok()) co_return InRequestOrder(locks.parts, *std::move(answers), steps);
+  if (!Planted(ReplicaMutant::kRetryLosesAge)) ages_.KeepForRetry(clients_id, locks.age);
+  co_return answers.status();
+}
+
+Task<std::vector<Outcomes>> Coordinator::RunAttempts(LockRequest& request) {
+  const auto left = [&] { return request.call.deadline - router_.executor().Now(); };
+  // The other half is for the Lock that passes at the last moment.
+  const Duration needed_to_commit = TimeToCommit(left()) / 2;
   bool may_have_committed = false;
-  absl::Status failure = absl::UnavailableError("the time was up; nothing was done");
-  for (int number = 0; router_.executor().Now() < call.deadline; ++number) {
-    const absl::StatusOr<LockRound> round = co_await locker_.Lock(parts, number, /*only_reads=*/false, call);
-    if (!round.ok() || round->answers.empty()) break;
-    if (round->AllHave(TxnProgress::kDone)) co_return InRequestOrder(parts, AnswersOf(*round), steps);
-    if (round->AllHave(TxnProgress::kLocked)) {
+  absl::Status failure = absl::UnavailableError("the keys could not be locked in time; nothing was done");
+  while (left() > absl::ZeroDuration()) {
+    const absl::StatusOr<LockRound> round = co_await locker_.Lock(request);
+    if (absl::IsUnavailable(round.status())) failure = round.status();
+    if (!round.ok()) break;
+    if (round->AllHave(TxnProgress::kDone)) {
+      locker_.Release(request, *round);
+      co_return AnswersOf(*round);
+    }
+    if (round->AllHave(TxnProgress::kLocked) && left() >= needed_to_commit) {
       may_have_committed = true;
-      absl::StatusOr<std::vector<Outcomes>> answers = co_await CommitAndFinish(parts, *round, call);
-      if (answers.ok()) co_return InRequestOrder(parts, *std::move(answers), steps);
+      absl::StatusOr<std::vector<Outcomes>> answers = co_await CommitAndFinish(request, *round);
+      if (answers.ok()) co_return std::move(answers);
       continue;
     }
-    locker_.Release(parts, *round, call);
-    // The home locks only for an ID that it does not know, and after the earlier attempts have ended there.
-    if (round->Has(0, TxnProgress::kLocked)) may_have_committed = false;
-    for (size_t i = 0; i < parts.size(); ++i) may_have_committed |= round->Has(i, TxnProgress::kDone);
-    const absl::Status why = locker_.WhyNotLocked(parts, *round);
+    locker_.Release(request, *round);
+    if (ProvesThatNoneHasCommitted(request, *round)) may_have_committed = false;
+    may_have_committed |= round->Count(TxnProgress::kDone) > 0;
+    if (round->AllHave(TxnProgress::kLocked)) break;
+    const absl::Status why = locker_.WhyNotLocked(request, *round);
     if (absl::IsAlreadyExists(why) || (!absl::IsUnavailable(why) && !may_have_committed)) co_return why;
     // A retry that the deadline has cut short explains less than the attempt before it.
-    if (number == 0 || router_.executor().Now() < call.deadline) failure = why;
+    if (request.rounds == 1 || left() > absl::ZeroDuration()) failure = why;
   }
   if (!may_have_committed) co_return failure;
   co_return absl::DeadlineExceededError(
       "the transaction did not end in time; it will be done in all shards or in none, but which is not known");
 }
 
-Task<std::vector<Outcomes>> Coordinator::CommitAndFinish(const std::vector<ShardSteps>& parts, const LockRound& round,
-                                                         TxnCall call) {
-  std::vector<ShardId> shards;
-  shards.reserve(parts.size());
-  for (const ShardSteps& part : parts) shards.push_back(part.shard);
+Task<std::vector<Outcomes>> Coordinator::CommitAndFinish(const LockRequest& locked, const LockRound& round) {
+  const TxnCall& call = locked.call;
+  std::vector<ShardId> shards = locked.Shards();
   const auto commit = std::make_shared<TxnPart>(TxnPart{.phase = TxnPart::Phase::kCommit,
                                                         .attempt = round.attempt.Name(),
                                                         .verdict = replica::Tally(AnswersOf(round)),
@@ -77,8 +95,8 @@ Task<std::vector<Outcomes>> Coordinator::CommitAndFinish(const std::vector<Shard
   WriteKeys request{.traceparent = call.traceparent, .part = commit};
   absl::StatusOr<Outcomes> at_home =
       co_await router_.WritePart(shards.front(), std::move(request), call.deadline - router_.executor().Now());
-  if (!HasRun(at_home)) {
-    if (Planted(ReplicaMutant::kReleasesAfterCommitTimeout)) locker_.Release(parts, round, call);
+  if (!HasProgress(at_home, TxnProgress::kDone)) {
+    if (Planted(ReplicaMutant::kReleasesAfterCommitTimeout)) locker_.Release(locked, round);
     // Even a refusal proves nothing, since the router may have sent the Commit twice.
     (co_await resolver_.Resolve(round.attempt, std::move(shards), call)).IgnoreError();
     co_return absl::AbortedError("the Commit was not confirmed");
@@ -87,13 +105,14 @@ Task<std::vector<Outcomes>> Coordinator::CommitAndFinish(const std::vector<Shard
   auto finished = co_await resolver_.Finish(round.attempt, *commit, call);
   if (!finished.ok()) co_return finished.status();
   std::vector<Outcomes> answers;
-  answers.reserve(parts.size());
+  answers.reserve(shards.size());
   answers.push_back(*std::move(at_home));
   for (absl::StatusOr<Outcomes>& answer : *finished) {
     // A resolver was faster, or the shard's leader will finish it.
-    if (!HasRun(answer)) co_return absl::AbortedError("a Finish was not confirmed");
+    if (!HasProgress(answer, TxnProgress::kDone)) co_return absl::AbortedError("a Finish was not confirmed");
     answers.push_back(*std::move(answer));
   }
+  locker_.Finished(round);
   co_return std::move(answers);
 }
 

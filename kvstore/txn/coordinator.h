@@ -9,28 +9,31 @@
 #include <cstdint>
 #include <vector>
 
+#include "kvstore/txn/age_source.h"
 #include "kvstore/txn/locker.h"
 
 namespace troupe::txn {
 
 class Coordinator {
  public:
-  Coordinator(Router& router, Locker& locker, Resolver& resolver)
-      : router_(router), locker_(locker), resolver_(resolver) {}
+  Coordinator(Router& router, Locker& locker, Resolver& resolver, AgeSource& ages)
+      : router_(router), locker_(locker), resolver_(resolver), ages_(ages) {}
 
-  // At the deadline it is kUnavailable if no Commit was sent, and otherwise kDeadlineExceeded.
+  // kDeadlineExceeded if an attempt may have committed. After kUnavailable or kResourceExhausted, none has.
   Task<Outcomes> Run(WriteKeys request, TxnCall call);
 
   uint64_t committed() const { return committed_; }
 
  private:
-  // Returns the answers of all parts. After an error, another attempt finds out what became of this one.
-  Task<std::vector<Outcomes>> CommitAndFinish(const std::vector<ShardSteps>& parts, const LockRound& round,
-                                              TxnCall call);
+  // Returns the answers of all parts.
+  Task<std::vector<Outcomes>> RunAttempts(LockRequest& request);
+  // After an error, another attempt finds out what became of this one.
+  Task<std::vector<Outcomes>> CommitAndFinish(const LockRequest& locked, const LockRound& round);
 
   Router& router_;
   Locker& locker_;
   Resolver& resolver_;
+  AgeSource& ages_;
   std::atomic<uint64_t> committed_ = 0;
 };
 

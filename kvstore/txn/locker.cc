@@ -2,104 +2,121 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/store/fan_in.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/replica/mutants.h"
+#include "kvstore/txn/legacy_locking.h"
 
 namespace troupe::txn {
 namespace {
 
-// A waiter that holds a lock gives up after this, well before the lock is overdue.
-constexpr Duration kMaxHold = absl::Milliseconds(600);
-// While the home is unreachable, no resolver can take the locks in the other shards.
-constexpr Duration kMaxFirstRound = absl::Seconds(1);
 constexpr int kMaxBackoffDoublings = 6;
+// A request yields for no more outages. On a narrow link, its own large Locks may be what delays the probes.
+constexpr int kMaxOutages = 2;
+
+bool IsUnanswered(const absl::Status& error) { return absl::IsUnknown(error) || absl::IsDeadlineExceeded(error); }
+
+bool HasOnlyYielded(const LockRound& round) {
+  const size_t waiting = std::ranges::count(round.answers, absl::StatusCode::kCancelled,
+                                            [](const auto& answer) { return answer.status().code(); });
+  return waiting > 0 && waiting + round.Count(TxnProgress::kLocked) == round.answers.size();
+}
 
 }  // namespace
 
-bool LockRound::Has(size_t part, TxnProgress progress) const {
-  if (part >= answers.size() || !answers[part].ok()) return false;
-  return answers[part]->front().progress == progress &&
-         (progress != TxnProgress::kLocked || answers[part]->size() == 2);
-}
-
-bool LockRound::AllHave(TxnProgress progress) const {
-  for (size_t i = 0; i < parts; ++i) {
-    if (!Has(i, progress)) return false;
-  }
-  return true;
-}
-
-Task<LockRound> Locker::Lock(const std::vector<ShardSteps>& parts, int number, bool only_reads, TxnCall call) {
+Task<LockRound> Locker::Lock(LockRequest& request) {
   Executor& executor = router_.executor();
+  const int number = request.rounds++;
   if (number > 0) ++retries_;
   if (number > 1) {
     const Duration pause = absl::Microseconds(random_.Below(uint64_t{1000} << std::min(number, kMaxBackoffDoublings)));
-    co_await SleepUntil(executor, std::min(executor.Now() + pause, call.deadline));
+    co_await SleepUntil(executor, std::min(executor.Now() + pause, request.call.deadline));
   }
-  LockRound round{.attempt = resolver_.NewAttempt(parts.front().shard, {random_.Next(), random_.Next()}),
-                  .parts = parts.size()};
-  if (executor.Now() >= call.deadline) co_return std::move(round);
-  const bool waits = number % 2 == 1 || router_.routes().LeaderOf(round.attempt.home) == raft::kNobody;
-  if (number == 0 && !waits) call.deadline = std::min(call.deadline, executor.Now() + kMaxFirstRound);
-  const auto phase =
-      std::make_shared<TxnPart>(TxnPart{.attempt = round.attempt.Name(), .waits = waits, .only_reads = only_reads});
-  const auto send = [&](const ShardSteps& part) {
-    WriteKeys lock = part.request;
-    lock.part = phase;
-    lock.traceparent = call.traceparent;
-    return router_.WritePart(part.shard, std::move(lock), call.deadline - executor.Now());
-  };
-  if (!waits) {
-    std::vector<Future<Outcomes>> sent;
-    sent.reserve(parts.size());
-    for (const ShardSteps& part : parts) sent.push_back(send(part));
-    auto answers = co_await AllOf(std::move(sent));
-    if (answers.ok()) round.answers = *std::move(answers);
-    co_return std::move(round);
+  std::optional<ShardId> silent = outages_.FindSilent(request.parts);
+  if (silent.has_value()) ++request.outages;
+  for (; silent.has_value(); silent = outages_.FindSilent(request.parts)) {
+    const absl::Status back = co_await outages_.AwaitLeader(*silent, request.call.deadline);
+    if (!back.ok()) co_return AsDefinite(*silent, back);
   }
-  for (size_t i = 0; i < parts.size(); ++i) {
-    absl::StatusOr<Outcomes> answer = co_await send(parts[i]);
-    round.answers.push_back(std::move(answer));
-    if (round.Has(i, TxnProgress::kLocked)) {
-      call.deadline = std::min(call.deadline, executor.Now() + kMaxHold);
-    } else if (!round.Has(i, TxnProgress::kDone)) {
-      break;
-    }
-  }
-  co_return std::move(round);
+  if (executor.Now() >= request.call.deadline) co_return absl::DeadlineExceededError("the time was up");
+  if (router_.routes().shared_map()->version >= kProgressVersion) co_return co_await LockByAge(request);
+  co_return co_await LockWithoutAge(router_, request, NewAttempt(request));
 }
 
-void Locker::Release(const std::vector<ShardSteps>& parts, const LockRound& round, const TxnCall& call) {
-  for (size_t i = 0; i < round.answers.size(); ++i) {
-    const absl::Status& status = round.answers[i].status();
-    if (round.Has(i, TxnProgress::kLocked) || absl::IsUnknown(status) || absl::IsDeadlineExceeded(status)) {
-      (void)resolver_.Release(parts[i].shard, round.attempt, call.traceparent);
-    }
+TxnAttempt Locker::NewAttempt(const LockRequest& request) {
+  return resolver_.NewAttempt(request.parts.front().shard, attempts_.NewId());
+}
+
+Task<LockRound> Locker::LockByAge(const LockRequest& request) {
+  std::optional<LockRound> yielded;
+  while (true) {
+    LockRound round{NewAttempt(request)};
+    Future<LockAnswers> pending = SendLocks(request, round);
+    // In this order, so that no younger request gets in between.
+    if (yielded.has_value()) Release(request, *yielded);
+    absl::StatusOr<LockAnswers> answers = co_await std::move(pending);
+    if (!answers.ok()) co_return answers.status();
+    round.answers = *std::move(answers);
+    if (!HasOnlyYielded(round) || outages_.FindSilent(request.parts).has_value()) co_return std::move(round);
+    ++retries_;
+    yielded = std::move(round);
   }
 }
 
-absl::Status Locker::WhyNotLocked(const std::vector<ShardSteps>& parts, const LockRound& round) const {
-  absl::Status why;
+Future<LockAnswers> Locker::SendLocks(const LockRequest& request, LockRound& round) {
+  const TxnAttempt& attempt = round.attempt;
+  Future<LockAnswers> answers = attempts_.Begin({attempt, request.Shards(), request.outages < kMaxOutages});
+  round.running = {nullptr, [this, attempt](void*) { attempts_.Abandon(attempt); }};
+  outages_.Watch();
+  const auto phase = std::make_shared<TxnPart>(
+      TxnPart{.attempt = attempt.Name(), .only_reads = request.only_reads, .age = request.age});
+  if (Planted(ReplicaMutant::kYieldLosesAge)) phase->age.micros += retries_ * 1'000'000;
+  for (size_t i = 0; i < request.parts.size(); ++i) {
+    request.Send(router_, i, phase, request.call.deadline)
+        .Then([this, attempt, i, shard = request.parts[i].shard](absl::StatusOr<Outcomes> answer) {
+          const bool locked = HasProgress(answer, TxnProgress::kLocked);
+          // An attempt that lacks a vote sends no Commit. Its Release may have overtaken this Lock.
+          if (!attempts_.OnAnswer(attempt, i, std::move(answer)) && locked) (void)resolver_.Release(shard, attempt, "");
+        });
+  }
+  return answers;
+}
+
+void Locker::Release(const LockRequest& request, const LockRound& round) {
+  attempts_.End(round.attempt);
   for (size_t i = 0; i < round.answers.size(); ++i) {
     const absl::Status& status = round.answers[i].status();
-    if (absl::IsUnavailable(status)) {
-      why = status;
-    } else if (absl::IsUnknown(status) || absl::IsDeadlineExceeded(status)) {
-      why = absl::UnavailableError(
-          absl::StrCat(router_.routes().Describe(parts[i].shard), ", and did not answer in time; nothing was done"));
-    } else if (!status.ok()) {
-      return status;
-    } else if (!round.Has(i, TxnProgress::kLocked)) {
+    if (round.Has(i, TxnProgress::kLocked) || IsUnanswered(status) || absl::IsCancelled(status)) {
+      (void)resolver_.Release(request.parts[i].shard, round.attempt, request.call.traceparent);
+    }
+  }
+}
+
+absl::Status Locker::AsDefinite(ShardId shard, const absl::Status& error) const {
+  if (!IsUnanswered(error)) return error;
+  return absl::UnavailableError(
+      absl::StrCat(router_.routes().Describe(shard), ", and did not answer in time; nothing was done"));
+}
+
+absl::Status Locker::WhyNotLocked(const LockRequest& request, const LockRound& round) const {
+  absl::Status why = absl::UnavailableError("the keys could not be locked in time; nothing was done");
+  for (size_t i = 0; i < round.answers.size(); ++i) {
+    const absl::Status& status = round.answers[i].status();
+    if (!status.ok() && !absl::IsCancelled(status)) {
+      why = AsDefinite(request.parts[i].shard, status);
+      if (!absl::IsUnavailable(why)) return why;
+    } else if (round.Has(i, TxnProgress::kConflict) || round.Has(i, TxnProgress::kBusy)) {
       // The last counts, since a lower shard may only not have released this request's previous attempt yet.
       why = absl::UnavailableError(
-          absl::StrCat("the keys in ", ShardName(parts[i].shard),
+          absl::StrCat("the keys in ", ShardName(request.parts[i].shard),
                        " could not be locked in time, because of other transactions or a snapshot; nothing was done; "
                        "try again, and see `troupe status` if it persists"));
     }
   }
-  return why.ok() ? absl::UnavailableError("the time was up; nothing was done") : why;
+  return why;
 }
 
 }  // namespace troupe::txn

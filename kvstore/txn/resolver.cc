@@ -26,29 +26,56 @@ absl::Status FirstError(const std::vector<absl::StatusOr<R>>& answers) {
 
 }  // namespace
 
-Resolver::Resolver(ActorSystem& system, Router& router, const std::string& node)
-    : router_(router), group_(SlotOf(node) % kFenceGroups), runner_(system, 2 * kMaxResolving) {}
+Resolver::Resolver(Cluster& cluster, Router& router, const CoordinatorLink& coordinators, AttemptTable& own_attempts)
+    : router_(router),
+      coordinators_(coordinators),
+      own_attempts_(own_attempts),
+      group_(SlotOf(cluster.self().name) % kFenceGroups),
+      runner_(cluster.system(), 2 * kMaxResolving) {}
 
 TxnAttempt Resolver::NewAttempt(ShardId home, ClientId random) {
   MutexLock lock(mutex_);
   return {home, group_, fence_versions_[home], random};
 }
 
-void Resolver::OnAttemptOverdue(ShardId shard, const std::string& name, bool decided) {
-  const std::optional<TxnAttempt> attempt = TxnAttempt::Parse(name);
+void Resolver::OnAttemptOverdue(ShardId shard, const UnfinishedAttempt& overdue) {
+  const std::optional<TxnAttempt> attempt = TxnAttempt::Parse(overdue.name);
   if (!attempt.has_value() || attempt->home >= router_.map().size()) return;
-  const std::tuple job(shard, name, decided);
+  const std::pair job(shard, overdue);
   {
     MutexLock lock(mutex_);
     if (resolving_.size() >= kMaxResolving || !resolving_.insert(job).second) return;
   }
-  const TxnCall call{router_.executor().Now() + kDefaultTimeout};
-  runner_.Start(decided ? FollowDecision(*attempt, {}, call) : Resolve(*attempt, {shard}, call), call.deadline)
-      .Then([this, job](const absl::Status& status) {
-        if (status.ok()) ++resolved_;
+  runner_.Start(ClearOverdue(shard, *attempt, overdue), router_.executor().Now() + kMaxTimeout)
+      .Then([this, job](const absl::StatusOr<bool>& cleared) {
+        if (cleared.value_or(false)) ++resolved_;
         MutexLock lock(mutex_);
         resolving_.erase(job);
       });
+}
+
+Task<bool> Resolver::ClearOverdue(ShardId shard, TxnAttempt attempt, UnfinishedAttempt overdue) {
+  if (!overdue.coordinator.empty() && !Planted(ReplicaMutant::kResolvesRunningAttempt)) {
+    const absl::StatusOr<AttemptState> answer = co_await coordinators_.StateOf(overdue);
+    const AttemptState state = answer.value_or(AttemptState::kUnknown);
+    if (state == AttemptState::kRunning) co_return false;
+    if (state == AttemptState::kEnded) {
+      Future<Outcomes> sent = Release(shard, attempt, "");
+      const absl::StatusOr<Outcomes> released = co_await std::move(sent);
+      co_return HasProgress(released, TxnProgress::kDone);
+    }
+    if (!Planted(ReplicaMutant::kKeepsWaitersOfLostCoordinator)) CancelWaitingLocks(shard, overdue.coordinator);
+  }
+  const TxnCall call{router_.executor().Now() + kDefaultTimeout};
+  Task<absl::Status> clear = overdue.decided ? FollowDecision(attempt, {}, call) : Resolve(attempt, {shard}, call);
+  const absl::Status cleared = co_await std::move(clear);
+  co_return cleared.ok();
+}
+
+// It releases an attempt that does not exist. If the coordinator lives after all, its requests return to their places.
+void Resolver::CancelWaitingLocks(ShardId shard, const std::string& coordinator) {
+  const TxnPart part{.phase = TxnPart::Phase::kRelease, .attempt = TxnAttempt().Name(), .age = {0, coordinator}};
+  (void)router_.WritePart(shard, {.part = std::make_shared<TxnPart>(part)}, kDefaultTimeout);
 }
 
 Task<absl::Status> Resolver::Resolve(TxnAttempt attempt, std::vector<ShardId> locked, TxnCall call) {
@@ -69,8 +96,15 @@ Task<absl::Status> Resolver::MoveFence(TxnAttempt attempt, TxnCall call) {
   const absl::StatusOr<Outcomes> outcomes = co_await router_.Write(std::move(request), Left(call));
   if (!outcomes.ok() || attempt.group != group_) co_return outcomes.status();
   const WriteOutcome& fence = outcomes->front();
-  MutexLock lock(mutex_);
-  fence_versions_[attempt.home] = fence.condition_held ? fence.version : fence.before.value_or(Record()).version;
+  const uint64_t moved = fence.condition_held ? fence.version : fence.before.value_or(Record()).version;
+  {
+    MutexLock lock(mutex_);
+    fence_versions_[attempt.home] = moved;
+  }
+  // These would wait for their turns only to have their Commits refused.
+  own_attempts_.YieldIf([&](const AttemptTable::Locking& each) {
+    return each.attempt.home == attempt.home && each.attempt.fence_version < moved;
+  });
   co_return absl::OkStatus();
 }
 
@@ -109,7 +143,7 @@ Task<std::vector<absl::StatusOr<Outcomes>>> Resolver::Finish(TxnAttempt attempt,
 
 Future<Outcomes> Resolver::Release(ShardId shard, const TxnAttempt& attempt, const std::string& traceparent) {
   const auto part = std::make_shared<TxnPart>(TxnPart{.phase = TxnPart::Phase::kRelease, .attempt = attempt.Name()});
-  return router_.WritePart(shard, {.traceparent = traceparent, .part = part}, absl::Seconds(1));
+  return router_.WritePart(shard, {.traceparent = traceparent, .part = part}, kDefaultTimeout);
 }
 
 void Resolver::Forget(const TxnAttempt& attempt) {

@@ -4,7 +4,8 @@
 //   2. Read the decision.
 //   3. If there is one, finish the other shards and then delete it. Otherwise release the locks.
 //
-// Moving a fence also fails the group's other uncommitted attempts at that home, which their coordinators retry.
+// Moving a fence also fails the group's other uncommitted attempts at that home, which their coordinators retry. So for
+// an overdue intent it first asks the coordinator, and leaves a running attempt alone however long that takes.
 #ifndef TROUPE_KVSTORE_TXN_RESOLVER_H_
 #define TROUPE_KVSTORE_TXN_RESOLVER_H_
 
@@ -13,7 +14,7 @@
 #include <map>
 #include <set>
 #include <string>
-#include <tuple>
+#include <utility>
 #include <vector>
 
 #include "actor/base/mutex.h"
@@ -21,20 +22,15 @@
 #include "kvstore/replica/txn_rows.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/task_runner.h"
+#include "kvstore/txn/attempt_table.h"
+#include "kvstore/txn/coordinator_link.h"
 
 namespace troupe::txn {
-
-using Outcomes = std::vector<WriteOutcome>;
-
-struct TxnCall {
-  Instant deadline;
-  std::string traceparent = {};
-};
 
 // Thread-safe.
 class Resolver final : public ShardListener {
  public:
-  Resolver(ActorSystem& system, Router& router, const std::string& node);
+  Resolver(Cluster& cluster, Router& router, const CoordinatorLink& coordinators, AttemptTable& own_attempts);
 
   // For this node's group, with the version of its fence as far as it is known here.
   TxnAttempt NewAttempt(ShardId home, ClientId random);
@@ -50,9 +46,14 @@ class Resolver final : public ShardListener {
   void OnLeadershipGained(ShardId, SlotRange, raft::Term) override {}
   void OnLeadershipLost(ShardId) override {}
   void OnSystemRowWritten(ShardId, const KeyWrite&) override {}
-  void OnAttemptOverdue(ShardId shard, const std::string& name, bool decided) override;
+  void OnAttemptOverdue(ShardId shard, const UnfinishedAttempt& overdue) override;
+  void OnYieldWanted(const UnfinishedAttempt& attempt) override { coordinators_.AskToYield(attempt); }
 
  private:
+  // Returns whether the attempt needed it.
+  Task<bool> ClearOverdue(ShardId shard, TxnAttempt attempt, UnfinishedAttempt overdue);
+  // Each of a dead coordinator's Locks would hold up the queue until it is overdue too.
+  void CancelWaitingLocks(ShardId shard, const std::string& coordinator);
   Task<absl::Status> MoveFence(TxnAttempt attempt, TxnCall call);
   // Steps 2 and 3.
   Task<absl::Status> FollowDecision(TxnAttempt attempt, std::vector<ShardId> locked, TxnCall call);
@@ -63,12 +64,14 @@ class Resolver final : public ShardListener {
   Duration Left(const TxnCall& call) const { return call.deadline - router_.executor().Now(); }
 
   Router& router_;
+  const CoordinatorLink& coordinators_;
+  AttemptTable& own_attempts_;
   const uint32_t group_;
   const TaskRunner runner_;
   std::atomic<uint64_t> resolved_ = 0;
   Mutex mutex_;
   std::map<ShardId, uint64_t> fence_versions_ TROUPE_GUARDED_BY(mutex_);
-  std::set<std::tuple<ShardId, std::string, bool>> resolving_ TROUPE_GUARDED_BY(mutex_);
+  std::set<std::pair<ShardId, UnfinishedAttempt>> resolving_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, std::vector<std::string>> finished_ TROUPE_GUARDED_BY(mutex_);  // attempts, by home
 };
 

@@ -12,9 +12,12 @@ namespace troupe::txn {
 namespace {
 
 // If the coordinator dies, transactions across shards wait for the first, and all writes for the second. Both double
-// after each lapse, so that a slow network or disk can keep up.
+// after each lapse, so that a slow disk can keep up.
 constexpr Duration kDrainLapse = absl::Milliseconds(500);
 constexpr Duration kHoldLapse = absl::Milliseconds(200);
+// Each also gets time for these round trips. A drain waits twice for a whole transaction or atomic read.
+constexpr int kDrainRoundTrips = 20;
+constexpr int kHoldRoundTrips = 2;
 constexpr int kMaxLapseScale = 8;
 constexpr uint64_t kMinPauseMs = 50;
 
@@ -51,12 +54,16 @@ Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
     if (!router_.routes().MissingForQuorum(shard).empty())
       co_return absl::UnavailableError(router_.routes().Describe(shard));
   }
+  Duration round_trip;
+  for (const auto& each : cluster_.RoundTrips()) round_trip = std::max(round_trip, each.second);
+  const Duration drain_lapse = scale * kDrainLapse + kDrainRoundTrips * round_trip;
+  const Duration hold_lapse = scale * kHoldLapse + kHoldRoundTrips * round_trip;
   ClusterSnapshot snapshot{.token = random_.Next() | 1, .shards = std::vector<ScanResult>(shards)};
-  absl::Status status = co_await Step(Kind::kDrain, 0, 1, snapshot, scale * kDrainLapse);
+  absl::Status status = co_await Step(Kind::kDrain, 0, 1, snapshot, drain_lapse);
   if (absl::IsResourceExhausted(status)) co_return status;
-  if (status.ok()) status = co_await Step(Kind::kDrain, 1, shards, snapshot, scale * kDrainLapse);
-  if (status.ok()) status = co_await Step(Kind::kHold, 0, shards, snapshot, scale * kHoldLapse);
-  if (status.ok()) status = co_await Step(Kind::kResume, 0, shards, snapshot, scale * kDrainLapse);
+  if (status.ok()) status = co_await Step(Kind::kDrain, 1, shards, snapshot, drain_lapse);
+  if (status.ok()) status = co_await Step(Kind::kHold, 0, shards, snapshot, hold_lapse);
+  if (status.ok()) status = co_await Step(Kind::kResume, 0, shards, snapshot, drain_lapse);
   if (status.ok()) co_return std::move(snapshot);
   DropSnapshot(router_, snapshot);
   co_return status;

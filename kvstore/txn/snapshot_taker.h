@@ -15,7 +15,8 @@ namespace troupe::txn {
 // Its tasks must all run in one TaskRunner.
 class SnapshotTaker {
  public:
-  SnapshotTaker(Router& router, Random random) : router_(router), random_(random) {}
+  SnapshotTaker(Cluster& cluster, Router& router, Random random)
+      : cluster_(cluster), router_(router), random_(random) {}
 
   Task<ClusterSnapshot> Take(Instant deadline);
 
@@ -28,6 +29,7 @@ class SnapshotTaker {
   Task<absl::Status> Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,
                           Duration timeout);
 
+  Cluster& cluster_;
   Router& router_;
   Random random_;
   int scale_ = 1;  // kept between calls, one of which may be too short to find it

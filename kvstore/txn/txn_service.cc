@@ -20,15 +20,18 @@ struct TxnService::Parts {
   // A cluster takes one snapshot per second, so more could not be served in time.
   static constexpr size_t kMaxSnapshotCalls = 32;
 
-  Parts(Cluster& cluster, Router& router, Random random)
+  Parts(Cluster& cluster, Router& router, ClusterClock& clock, Random random)
       : router(router),
         runner(cluster.system(), kMaxCalls),
         snapshot_runner(cluster.system(), kMaxSnapshotCalls),
-        resolver(std::make_shared<txn::Resolver>(cluster.system(), router, cluster.self().name)),
-        locker(router, *resolver, random.Split("attempts")),
-        coordinator(router, locker, *resolver),
-        reader(router, locker),
-        snapshots(router, random.Split("snapshots")) {}
+        ages(clock, cluster.self().name),
+        attempts(random.Split("process").Next()),
+        coordinators(cluster),
+        resolver(std::make_shared<txn::Resolver>(cluster, router, coordinators, attempts)),
+        locker(cluster.system(), router, *resolver, attempts, random.Split("attempts")),
+        coordinator(router, locker, *resolver, ages),
+        reader(router, locker, ages),
+        snapshots(cluster, router, random.Split("snapshots")) {}
 
   // The call ends a little earlier than its future, so that the caller learns whether anything was done.
   txn::TxnCall CallWithin(Duration timeout) const {
@@ -39,6 +42,9 @@ struct TxnService::Parts {
   Router& router;
   const TaskRunner runner;
   const TaskRunner snapshot_runner;
+  txn::AgeSource ages;
+  txn::AttemptTable attempts;
+  const txn::CoordinatorLink coordinators;
   const std::shared_ptr<txn::Resolver> resolver;
   txn::Locker locker;
   txn::Coordinator coordinator;
@@ -46,10 +52,12 @@ struct TxnService::Parts {
   txn::SnapshotTaker snapshots;
 };
 
-TxnService::TxnService(Cluster& cluster, Router& router, Random random)
-    : parts_(std::make_unique<Parts>(cluster, router, random)) {}
+TxnService::TxnService(Cluster& cluster, Router& router, ClusterClock& clock, Random random)
+    : parts_(std::make_unique<Parts>(cluster, router, clock, random)) {}
 
 TxnService::~TxnService() = default;
+
+void TxnService::Start() { parts_->coordinators.Start(parts_->attempts); }
 
 std::shared_ptr<ShardListener> TxnService::listener() const { return parts_->resolver; }
 

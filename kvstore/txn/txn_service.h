@@ -1,11 +1,11 @@
 // Transactions, atomic reads and snapshots across shards. The main header of kvstore/txn.
 //
 // A transaction locks its keys in every shard, commits in one, its home, and then finishes in the others: two-phase
-// commit with exclusive locks and a replicated decision. Every phase is an entry in a shard's log (TxnPart). The node
+// commit with locks and a replicated decision. Every phase is an entry in a shard's log (TxnPart). The node
 // that has the request coordinates it, and keeps nothing that must survive. If it dies, the shards' leaders resolve
 // what it has left. Clocks decide when that happens, but never the outcome.
 //
-// Read next: coordinator.h, resolver.h, atomic_reader.h, snapshot_taker.h, kvstore/replica/lock_table.h.
+// Read next: coordinator.h, locker.h, resolver.h, atomic_reader.h, snapshot_taker.h, kvstore/replica/lock_table.h.
 #ifndef TROUPE_KVSTORE_TXN_TXN_SERVICE_H_
 #define TROUPE_KVSTORE_TXN_TXN_SERVICE_H_
 
@@ -19,6 +19,7 @@
 namespace troupe {
 
 class Cluster;
+class ClusterClock;
 class Router;
 class ShardListener;
 
@@ -30,12 +31,14 @@ struct TxnCounters {
   uint64_t snapshots = 0;
 };
 
-// Thread-safe, and never blocks. Cluster and router must outlive it, and their actor system must stop before it is
-// destroyed.
+// Thread-safe, and never blocks. Cluster, router and clock must outlive it, and their actor system must stop before it
+// is destroyed.
 class TxnService final : public CrossShardCalls {
  public:
-  TxnService(Cluster& cluster, Router& router, Random random);
+  // Must be made before the cluster's Start, and started after it.
+  TxnService(Cluster& cluster, Router& router, ClusterClock& clock, Random random);
   ~TxnService() override;
+  void Start();
 
   // For StoreSurroundings::listener.
   std::shared_ptr<ShardListener> listener() const;

@@ -47,8 +47,11 @@ class ShardListeners final : public ShardListener {
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override {
     for (const auto& listener : listeners_) listener->OnSystemRowWritten(shard, write);
   }
-  void OnAttemptOverdue(ShardId shard, const std::string& attempt, bool decided) override {
-    for (const auto& listener : listeners_) listener->OnAttemptOverdue(shard, attempt, decided);
+  void OnAttemptOverdue(ShardId shard, const UnfinishedAttempt& attempt) override {
+    for (const auto& listener : listeners_) listener->OnAttemptOverdue(shard, attempt);
+  }
+  void OnYieldWanted(const UnfinishedAttempt& attempt) override {
+    for (const auto& listener : listeners_) listener->OnYieldWanted(attempt);
   }
 
  private:
@@ -123,7 +126,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       is_member_(!cluster_.self().cluster_id.empty()),
       awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
-      transactions_(std::make_unique<TxnService>(cluster_, router_, env.random.Split("transactions"))),
+      transactions_(std::make_unique<TxnService>(cluster_, router_, *clock_, env.random.Split("transactions"))),
       watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
       leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
       locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
@@ -161,6 +164,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);
+  transactions_->Start();
   watch_->Start();
   virtual_actors_->Start();
   durable::TypeReporter::Start(cluster_, *virtual_actors_);

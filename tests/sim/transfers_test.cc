@@ -54,6 +54,8 @@ class TransferTrial {
     cluster_.shards = kShards;
     cluster_.joins_any_node = true;
     cluster_.slow_disks = seed % 2 == 0;
+    if (seed % 3 == 0) cluster_.SetRoundTrip(Milliseconds(10));
+    if (seed % 5 == 0) cluster_.founding_format = kTransactionsVersion;
     for (int i = 0; i < kAccounts; ++i) everything_.add_keys(Account(i));
     for (int i = 0; i < kClients; ++i) everything_.add_keys(Counter(i));
     everything_.set_atomic(true);

@@ -1,0 +1,53 @@
+// Gives requests their ages. A client's retry gets the age of its failed call, so that it keeps its place in the
+// queues.
+#ifndef TROUPE_KVSTORE_TXN_AGE_SOURCE_H_
+#define TROUPE_KVSTORE_TXN_AGE_SOURCE_H_
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "kvstore/replica/cluster_clock.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe::txn {
+
+// Not thread-safe. No two running requests get the same age, since neither would yield to the other.
+class AgeSource {
+ public:
+  AgeSource(ClusterClock& clock, std::string node) : clock_(clock), node_(std::move(node)) {}
+
+  TxnAge Assign(const RequestId& id, Instant now) {
+    if (const auto kept = kept_.extract({id.client, id.sequence})) return {kept.mapped(), node_};
+    last_ = std::max(last_ + 1, TxnAge::MicrosAt(clock_.Now(now)));
+    return {last_, node_};
+  }
+
+  // The call has ended.
+  void KeepForRetry(const RequestId& id, const TxnAge& age) {
+    if (!id.given()) return;
+    if (order_.size() == kMaxKept) {
+      kept_.erase(order_.front());
+      order_.pop_front();
+    }
+    kept_.emplace(order_.emplace_back(id.client, id.sequence), age.micros);
+  }
+
+ private:
+  using Key = std::pair<ClientId, uint64_t>;
+  static constexpr size_t kMaxKept = 16384;
+
+  ClusterClock& clock_;
+  const std::string node_;
+  uint64_t last_ = 0;
+  std::map<Key, uint64_t> kept_;
+  std::deque<Key> order_;
+};
+
+}  // namespace troupe::txn
+
+#endif  // TROUPE_KVSTORE_TXN_AGE_SOURCE_H_

@@ -1,0 +1,56 @@
+// Each seed draws an environment, and runs one workload in it with the checks of progress_trial.h.
+//
+// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
+#include <algorithm>
+#include <cstdlib>
+#include <string_view>
+
+#include "gtest/gtest.h"
+#include "tests/progress/progress_trial.h"
+
+namespace troupe::sim {
+namespace {
+
+uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
+  const char* const text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+TEST(ProgressTest, EveryWorkloadFinishesInEveryEnvironment) {
+  const uint64_t first = NumberFromEnvironment("TROUPE_SEED", 1);
+  const uint64_t count = NumberFromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? 20 : 1);
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    const Workload& workload = Workloads()[seed % Workloads().size()];
+    const Environment environment = Environment::Draw(Random(seed).Split("environment"));
+    const absl::Status progress = CheckProgress(seed, environment, workload);
+    EXPECT_TRUE(progress.ok()) << "TROUPE_SEED=" << seed << ": " << workload.name << "; " << environment.ToString()
+                               << ": " << progress.message();
+  }
+}
+
+// The locking of release 0.4 stalls here, which also shows that the checks work.
+void ExpectProgressOnlyByAge(std::string_view name, Environment environment) {
+  const Workload& workload = *std::ranges::find(Workloads(), name, &Workload::name);
+  EXPECT_EQ(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
+  environment.cluster_version = kTransactionsVersion;
+  EXPECT_NE(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
+}
+
+TEST(ProgressTest, ThreeWritersOfTheSameKeysTakeTurns) {
+  ExpectProgressOnlyByAge("transactions", {.round_trip_ms = 40, .shards = 24, .callers = 3, .keys = 20, .width = 20});
+}
+
+TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
+  ExpectProgressOnlyByAge("wide write", {.round_trip_ms = 40, .shards = 24, .callers = 4, .keys = 20, .width = 2});
+}
+
+TEST(ProgressTest, FencedWritesRunTogether) {
+  ExpectProgressOnlyByAge("fenced writes", {.round_trip_ms = 40, .callers = 32});
+}
+
+TEST(ProgressTest, AHotKeyKeepsItsThroughputUnderOverload) {
+  ExpectProgressOnlyByAge("hot key", {.round_trip_ms = 40, .callers = 64, .timeout_s = 3});
+}
+
+}  // namespace
+}  // namespace troupe::sim

@@ -42,7 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "A transaction keeps keys locked on {{ $labels.instance }}."
-          description: "Run troupe status, and restore the quorum of the shard that it names."
+          description: "Run troupe status, and restore the quorum of the shard that it names, or reduce contention."
       - alert: TroupeWorkersHung
         expr: troupe_executor_hung > 0
         for: 1m

@@ -36,9 +36,9 @@ const LockTable::Holder* LockTable::Find(const std::string& attempt) const {
   return found == holders_.end() ? nullptr : &found->second;
 }
 
-bool LockTable::AdmitsReaders(const RowLock& lock) const {
+bool LockTable::AdmitsReaders(const RowLock& lock, uint64_t clock) {
   const uint64_t until = lock.holder->shares_until;
-  return lock.shared && (until == 0 || clock_ < until || Planted(ReplicaMutant::kSharesExpiredKey));
+  return lock.shared && (until == 0 || clock < until || Planted(ReplicaMutant::kSharesExpiredKey));
 }
 
 bool LockTable::Blocks(const WriteKeys& request) const {
@@ -50,7 +50,7 @@ bool LockTable::AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(cons
     if (Planted(ReplicaMutant::kBlindWriteIgnoresLocks) && !NeedsRecord(step)) return false;
     const bool shares = CanShare(request, step) || Planted(ReplicaMutant::kWriteIgnoresSharedLocks);
     return NamesAny(step, rows_, [&](const RowLock& lock) {
-      return !lock.holder->released && !(shares && AdmitsReaders(lock)) && matches(*lock.holder);
+      return !lock.holder->released && !(shares && AdmitsReaders(lock, clock_)) && matches(*lock.holder);
     });
   });
 }
@@ -104,12 +104,22 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
 }
 
 bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  return Delays(kind, bounds, horizon, clock_);
+}
+
+bool LockTable::DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  constexpr uint64_t kAfterAllTtls = ExpiresWithLease(0);
+  return Delays(kind, bounds, horizon, kAfterAllTtls);
+}
+
+bool LockTable::Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const {
   if (Planted(ReplicaMutant::kReadIgnoresLocks)) return false;
   for (auto next = rows_.lower_bound({bounds.begin, kind}); next != rows_.end(); ++next) {
     const auto& [row, lock] = *next;
     if (row.kind != kind || !bounds.EndsAfter(row.key)) break;
     if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) continue;
-    if (lock.holder->serial <= horizon && !AdmitsReaders(lock) && !lock.holder->lock.part->only_reads) return true;
+    if (lock.holder->serial <= horizon && !AdmitsReaders(lock, clock) && !lock.holder->lock.part->only_reads)
+      return true;
   }
   return false;
 }

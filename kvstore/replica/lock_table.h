@@ -69,6 +69,8 @@ class LockTable {
 
   // For reads. They wait only for the locks that were there when changes() was `horizon`.
   bool DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
+  // A scan opens its view later, when a shared key with a TTL may have expired.
+  bool DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
   // A key that has no record has had none after this revision.
   uint64_t MissingSince(const RowKey& key) const;
 
@@ -91,7 +93,8 @@ class LockTable {
   };
   static constexpr size_t kDeleteCells = 256;
 
-  bool AdmitsReaders(const RowLock& lock) const;
+  static bool AdmitsReaders(const RowLock& lock, uint64_t clock);
+  bool Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const;
 
   Holders holders_;                           // by attempt
   std::vector<Holders::node_type> released_;  // until OnWritten

@@ -21,11 +21,11 @@ bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon) const {
 // A lease's keys are listed only after its participant row was written, which has waited for the lock on that row.
 bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon) const {
   return scan.freshness.linearizable() && scan.view == 0 && scan.lease == 0 &&
-         locks_.DelaysRead(scan.request.kind, BoundsOf(scan.request), horizon);
+         locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon);
 }
 
 bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon) const {
-  return confirm.bounds.has_value() && locks_.DelaysRead(confirm.kind, *confirm.bounds, horizon);
+  return confirm.bounds.has_value() && locks_.DelaysScan(confirm.kind, *confirm.bounds, horizon);
 }
 
 void LockedReads::TakeFrom(ReadBatch& batch) {

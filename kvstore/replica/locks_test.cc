@@ -152,6 +152,8 @@ TEST_F(ShardLocksTest, OnlyLocksWithAnAgeAndPlainReadersShareARow) {
 TEST_F(ShardLocksTest, AKeyIsNotSharedFromItsExpiryUntilItIsDeleted) {
   Apply(OneWrite({.key = "a", .value = "v", .ttl_ms = 100}));
   EXPECT_TRUE(Apply(Share(1, "a")).at(0).condition_held);
+  EXPECT_FALSE(state_.locks().DelaysRead(SystemKind::kNone, {}, UINT64_MAX));
+  EXPECT_TRUE(state_.locks().DelaysScan(SystemKind::kNone, {}, UINT64_MAX));
   clock_ = Stored("a")->expires;
   EXPECT_EQ(Progress(Share(2, "a")), TxnProgress::kConflict);
   ShardStateMachine restarted(kId, kRange, host_);

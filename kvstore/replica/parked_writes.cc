@@ -22,11 +22,12 @@ void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now
   if (Planted(ReplicaMutant::kParkedRequestsKeepOutFinish) && size() >= kMaxWaitingWrites) {
     return reply(BusyError(shard_));
   }
-  if (request.part == nullptr) {
-    if (!locks_.Blocks(request) && !IsClaimed(request)) return proposals_.Add(std::move(request), std::move(reply));
-  } else if (!request.Is(TxnPart::Phase::kLock)) {
-    return AddEnd(std::move(request), std::move(reply), now);
-  }
+  if (request.part != nullptr && !request.Is(TxnPart::Phase::kLock))
+    return AddEnd(std::move(request), std::move(reply));
+  // It must not overtake the waiters that an end has just freed.
+  if (size() > 0) Wake(now);
+  if (request.part == nullptr && !locks_.Blocks(request) && !IsClaimed(request))
+    return proposals_.Add(std::move(request), std::move(reply));
   TxnAge age = request.HasAge() ? request.part->age : TxnAge{TxnAge::MicrosAt(host_.clock->Now(now) + 1)};
   const Duration timeout = reply.deadline() == Instant::Never() ? kMaxTimeout : reply.deadline() - now;
   const Instant gives_up = now + (timeout - std::max(TimeToCommit(timeout), kDeadlineMargin));
@@ -35,7 +36,7 @@ void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now
   MustWait(waiter, now) ? Park(waiter, now) : Pass(waiter);
 }
 
-void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
+void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply) {
   const TxnPart& part = *request.part;
   const Intent* const intent = locks_.Find(part.attempt);
   const bool releases = part.phase == TxnPart::Phase::kRelease;
@@ -44,7 +45,8 @@ void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant 
     return each.request.part->attempt == part.attempt ||
            (each.request.HasAge() && each.age.coordinator == part.age.coordinator);
   };
-  if (releases && DismissIf(is_cancelled, OnlyProgress(TxnProgress::kBusy)) && intent == nullptr) {
+  if (releases && DismissIf(is_cancelled, OnlyProgress(TxnProgress::kBusy)) && intent == nullptr &&
+      !claims_->locking.contains(part.attempt)) {
     return reply(OnlyProgress(TxnProgress::kNoIntent));
   }
   std::shared_ptr<void> claim(nullptr, [claims = claims_, ending = claims_->ending.insert(part.attempt)](void*) {
@@ -52,9 +54,7 @@ void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant 
   });
   proposals_.Add(std::move(request), std::move(reply), std::move(claim),
                  intent != nullptr && !releases ? &intent->lock : nullptr);
-  // At once, so that no later arrival overtakes the waiters.
   claims_->changed = true;
-  Wake(now);
 }
 
 void ParkedWrites::Park(const Entry& waiter, Instant now) {
@@ -72,7 +72,8 @@ void ParkedWrites::Park(const Entry& waiter, Instant now) {
 void ParkedWrites::Pass(const Entry& waiter) {
   queue_.Erase(waiter);
   waiter->span.End();
-  std::shared_ptr<void> claim = waiter->request.part != nullptr ? Claim(waiter->request) : nullptr;
+  const bool locks = waiter->request.part != nullptr && !state_.HasAnswered(waiter->request.id);
+  std::shared_ptr<void> claim = locks ? Claim(waiter->request) : nullptr;
   proposals_.Add(std::move(waiter->request), std::move(waiter->reply), std::move(claim));
 }
 
@@ -94,7 +95,8 @@ bool ParkedWrites::DismissIf(absl::FunctionRef<bool(LockWaiter&)> leaves, const 
 
 bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
   const WriteKeys& request = waiter->request;
-  if (request.part == nullptr) return WaitsForHolders(*waiter, now);
+  if (state_.HasAnswered(request.id)) return false;
+  if (request.part == nullptr) return WaitsForHolders(waiter, now);
   // A repeated Lock only fetches its vote.
   if (locks_.Find(request.part->attempt) != nullptr) return false;
   const Entry ahead = Planted(ReplicaMutant::kLockOvertakesWaiters) ? nullptr : queue_.Ahead(waiter);
@@ -104,30 +106,31 @@ bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
     return true;
   }
   if (std::exchange(waiter->position, 1) > 1) waiter->reached_front = now;
-  return draining_ || WaitsForHolders(*waiter, now) || (request.HasAge() && WaitsForSpace(waiter));
+  // Small intents must not keep a large one out.
+  if (const Entry first = lacks_space_.lock(); first != nullptr && WaitQueue::OldestFirst()(first, waiter)) return true;
+  return draining_ || WaitsForHolders(waiter, now) || (request.HasAge() && WaitsForSpace(waiter));
 }
 
-bool ParkedWrites::WaitsForHolders(const LockWaiter& waiter, Instant now) {
+bool ParkedWrites::WaitsForHolders(const Entry& waiter, Instant now) {
   std::vector<const Intent*> younger;
   const auto is_older = [&](const Intent& holder) {
     if (IsEnding(holder)) return false;
-    if (holder.lock.part->age <= waiter.age) return true;
+    if (holder.lock.part->age <= waiter->age) return true;
     younger.push_back(&holder);
     return false;
   };
   // The younger ones may well finish while it waits for that.
-  if (locks_.AnyBlocker(waiter.request, is_older)) return true;
-  if (!CannotExpectTurn(waiter, now)) {
+  if (locks_.AnyBlocker(waiter->request, is_older)) return true;
+  // Nobody yields to an arrival that is about to be refused.
+  if (!CannotExpectTurn(*waiter, now) || queue_.entries().contains(waiter)) {
     for (const Intent* holder : younger) AskToYield(*holder);
   }
-  return !younger.empty() || IsClaimed(waiter.request);
+  return !younger.empty() || IsClaimed(waiter->request);
 }
 
 bool ParkedWrites::WaitsForSpace(const Entry& lock) {
   if (Planted(ReplicaMutant::kLockDoesNotWaitForSpace)) return false;
-  // Small intents must not keep a large one out.
-  if (const Entry first = lacks_space_.lock(); first != nullptr && WaitQueue::OldestFirst()(first, lock)) return true;
-  if (locks_.HasSpaceFor(claims_->locks + 1, claims_->bytes + IntentBytes(lock->request))) return false;
+  if (locks_.HasSpaceFor(claims_->locking.size() + 1, claims_->bytes + IntentBytes(lock->request))) return false;
   lacks_space_ = lock;
   size_t freed = 0;
   for (const Intent* holder : locks_.YoungerThan(lock->age)) {
@@ -162,11 +165,11 @@ std::shared_ptr<void> ParkedWrites::Claim(const WriteKeys& lock) {
   for (const WriteKey& step : lock.writes)
     rows.push_back(claims_->rows.emplace(RowKey(step.key, step.kind), CanShare(lock, step)));
   const size_t bytes = IntentBytes(lock);
-  ++claims_->locks;
+  const auto attempt = claims_->locking.insert(lock.part->attempt);
   claims_->bytes += bytes;
-  return {nullptr, [claims = claims_, rows = std::move(rows), bytes](void*) {
+  return {nullptr, [claims = claims_, rows = std::move(rows), attempt, bytes](void*) {
             for (const auto& row : rows) claims->rows.erase(row);
-            --claims->locks;
+            claims->locking.erase(attempt);
             claims->bytes -= bytes;
             claims->changed = true;
           }};
@@ -207,18 +210,30 @@ void ParkedWrites::Tick(Instant now) {
   }
   if (size() == 0) return;
   const auto is_late = [now](const LockWaiter& each) { return !each.reply.awaited() || now >= each.gives_up; };
-  const auto is_hopeless = [&](LockWaiter& each) {
-    const Entry ahead = each.behind.lock();
-    if (ahead == nullptr) return false;
-    each.position = ahead->position + 1;
-    const bool leaves = CannotExpectTurn(each, now);
-    if (leaves) --each.position;  // those behind it move up
-    return leaves;
-  };
-  DismissIf(is_hopeless, ContendedError(shard_));
+  RefuseBacklog(now);
   DismissIf([&](const LockWaiter& each) { return is_late(each) && IsLegacyLock(each.request); },
             OnlyProgress(TxnProgress::kBusy));
   DismissIf(is_late, LockedError(shard_));
+}
+
+// A client may send a waiting request through a second node too. That takes no turn, and ends with the first.
+void ParkedWrites::RefuseBacklog(Instant now) {
+  std::set<std::pair<ClientId, uint64_t>> ids;
+  const auto is_hopeless = [&](LockWaiter& each) {
+    const RequestId& id = each.request.id;
+    const bool is_duplicate = id.given() && !ids.emplace(id.client, id.sequence).second;
+    const Entry ahead = each.behind.lock();
+    if (ahead == nullptr) return false;
+    each.position = ahead->position + 1;
+    const bool answered = state_.HasAnswered(id), leaves = !answered && CannotExpectTurn(each, now);
+    if (answered) {
+      each.behind.reset();
+      claims_->changed = true;
+    }
+    if (leaves || answered || is_duplicate) --each.position;  // those behind it move up
+    return leaves;
+  };
+  DismissIf(is_hopeless, ContendedError(shard_));
 }
 
 void ParkedWrites::RejectAll(const absl::Status& error) {

@@ -23,6 +23,7 @@
 #include "kvstore/replica/lock_table.h"
 #include "kvstore/replica/proposal_queue.h"
 #include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/state_machine.h"
 #include "kvstore/replica/wait_queue.h"
 
 namespace troupe::replica {
@@ -31,8 +32,8 @@ class ParkedWrites {
  public:
   using Outcomes = ProposalQueue::Outcomes;
 
-  ParkedWrites(ShardId shard, const ReplicaHost& host, const LockTable& locks, ProposalQueue& proposals)
-      : shard_(shard), host_(host), locks_(locks), proposals_(proposals) {}
+  ParkedWrites(ShardId shard, const ReplicaHost& host, const ShardStateMachine& state, ProposalQueue& proposals)
+      : shard_(shard), host_(host), state_(state), locks_(state.locks()), proposals_(proposals) {}
 
   void Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
   // Passes on the requests that need not wait any longer. Returns whether any did.
@@ -44,21 +45,21 @@ class ParkedWrites {
   // While it is set, all holders are asked to yield, and no Lock passes. Those without an age get kBusy.
   void set_draining(bool draining);
   // Whether no Lock is on its way through the log.
-  bool has_no_claims() const { return claims_->locks == 0; }
+  bool has_no_claims() const { return claims_->locking.empty(); }
   size_t size() const { return queue_.entries().size(); }
 
  private:
   using Entry = WaitQueue::Entry;
   // What has passed and is not answered yet. It may outlive this object.
   struct Claims {
-    std::multimap<RowKey, bool> rows;  // those of the Locks, and whether each is shared
-    size_t locks = 0;
+    std::multimap<RowKey, bool> rows;    // those of the Locks, and whether each is shared
+    std::multiset<std::string> locking;  // their attempts
     size_t bytes = 0;
     std::multiset<std::string> ending;  // the attempts with a Commit, Finish or Release
     bool changed = false;               // whether Wake has a reason to look again
   };
 
-  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
+  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply);
   void Park(const Entry& waiter, Instant now);
   void Pass(const Entry& waiter);
   void Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer);
@@ -67,16 +68,18 @@ class ParkedWrites {
 
   // These three also ask the younger holders to yield.
   bool MustWait(const Entry& waiter, Instant now);
-  bool WaitsForHolders(const LockWaiter& waiter, Instant now);
+  bool WaitsForHolders(const Entry& waiter, Instant now);
   bool WaitsForSpace(const Entry& lock);
   void AskToYield(const Intent& holder);
   bool IsClaimed(const WriteKeys& request) const;
   bool IsEnding(const Intent& holder) const { return claims_->ending.contains(holder.lock.part->attempt); }
   bool CannotExpectTurn(const LockWaiter& waiter, Instant now) const;
+  void RefuseBacklog(Instant now);
   std::shared_ptr<void> Claim(const WriteKeys& lock);
 
   const ShardId shard_;
   const ReplicaHost& host_;
+  const ShardStateMachine& state_;
   const LockTable& locks_;
   ProposalQueue& proposals_;
   const std::shared_ptr<Claims> claims_ = std::make_shared<Claims>();

@@ -44,10 +44,10 @@ void ReadQueue::Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply) {
   waiting_.confirmations.emplace_back(std::move(confirm), std::move(reply));
 }
 
-void ReadQueue::AddReady(KeyReads reads) {
-  if (reads.empty()) return;
-  keys_ += reads.size();
-  confirmed_.emplace_front(raft::LogIndex(), ReadBatch{.keys = std::move(reads)});
+void ReadQueue::AddReady(KeyReads reads, KeyBatchReads batches) {
+  if (reads.empty() && batches.empty()) return;
+  keys_ += reads.size() + batches.size();
+  confirmed_.emplace_front(raft::LogIndex(), ReadBatch{.keys = std::move(reads), .key_batches = std::move(batches)});
 }
 
 std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& raft,

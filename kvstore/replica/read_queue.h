@@ -21,6 +21,7 @@
 namespace troupe::replica {
 
 using KeyReads = std::vector<std::pair<ReadKey, Reply<KeyReading>>>;
+using KeyBatchReads = std::vector<std::pair<ReadKeyBatch, Reply<KeyReadings>>>;
 using ChangeReads = std::vector<std::pair<ReadChanges, Reply<ChangePage>>>;
 
 // Reads that share a ReadIndex round.
@@ -29,7 +30,7 @@ struct ReadBatch {
   std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
   ChangeReads changes;
   std::vector<std::pair<ConfirmRead, Reply<ConfirmedState>>> confirmations;  // these count as scans
-  std::vector<std::pair<ReadKeyBatch, Reply<KeyReadings>>> key_batches;      // each counts as one key
+  KeyBatchReads key_batches;                                                 // each counts as one key
 
   bool empty() const {
     return keys.empty() && scans.empty() && changes.empty() && confirmations.empty() && key_batches.empty();
@@ -48,7 +49,7 @@ class ReadQueue {
   void Add(ScanShard&& scan, Reply<ScanResult>&& reply);
   void Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply);
   // Puts reads that need no confirmation, or have it already, at the front.
-  void AddReady(KeyReads reads);
+  void AddReady(KeyReads reads, KeyBatchReads batches = {});
 
   struct SharedRound {
     uint64_t id;

@@ -138,7 +138,11 @@ void Replica::Handle(RaftTick, Context& context) {
 void Replica::Handle(RaftMessages messages, Context& context) {
   Parts& p = *parts_;
   if (!p.raft.has_value()) return;
-  p.Wake();
+  // On a slow link, replies to a leader's last heartbeats arrive after it has become quiescent.
+  const auto is_news = [&p](const raft::Message& message) {
+    return message.kind != raft::MessageKind::kHeartbeatReply || message.term != p.led_term();
+  };
+  if (std::ranges::any_of(messages.messages, is_news)) p.Wake();
   const Instant now = context.Now();
   if (messages.shard_clock.has_value()) host_.shard_clock->Merge(*messages.shard_clock, now);
   for (raft::Message& message : messages.messages) {
@@ -262,7 +266,9 @@ void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& cont
       return reply(std::move(admitted));
   }
   if (!linearizable && p.IsFresh(batch.freshness, context.Now())) {
-    p.reader.ReadMany(std::move(batch), std::move(reply), context, ReadErrorHandler(context));
+    replica::KeyBatchReads fresh;
+    fresh.emplace_back(std::move(batch), std::move(reply));
+    p.reads.AddReady({}, std::move(fresh));
   } else if (linearizable || p.leads()) {
     p.reads.Add(std::move(batch), std::move(reply));
   } else {

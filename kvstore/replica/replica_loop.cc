@@ -20,6 +20,7 @@ void Replica::Advance(Context& context) {
     p.reader.locked().RejectAll(replica::NotLeaderError(shard_));
   }
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
+  p.parked.Wake(context.Now());
   p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   RequestReadIndex(context);
   DriveRaft(context);

@@ -29,7 +29,7 @@ struct Replica::Parts {
       : proposals(shard, host.tracer),
         reads(shard),
         state(shard, slots, host),
-        parked(shard, host, state.locks(), proposals),
+        parked(shard, host, state, proposals),
         barrier(shard, state, parked),
         reader(shard, slots, host, state),
         changes(shard, host, state, reads),

@@ -246,6 +246,11 @@ ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& requ
   return answer;
 }
 
+bool ShardStateMachine::HasAnswered(const RequestId& id) const {
+  std::vector<WriteOutcome> unused;
+  return id.given() && answered_.Find(id, applied_.clock, unused) != AnsweredRequests::Known::kNew;
+}
+
 void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
   for (const KeyWrite& write : change.writes) may_have_ttls_ |= IsTtl(write.expires);
   change.applied->forgotten = answered_.forgotten();

@@ -82,6 +82,8 @@ class ShardStateMachine {
   raft::LogIndex applied_index() const { return applied_.point.index; }
   // Whether changes were deferred, so that more ticks are needed to have them written.
   bool defers() const { return defer_ticks_left_.has_value(); }
+  // Whether a request with this ID would only get its stored outcomes, or an error.
+  bool HasAnswered(const RequestId& id) const;
   bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.
   bool backlogged() const { return backlog_bytes_ > host_.max_unapplied_bytes; }

@@ -128,11 +128,13 @@ absl::StatusOr<std::vector<StateReader::LoadedKey>> StateReader::LoadMany(const 
 
 absl::StatusOr<std::vector<StateReader::LoadedKey>> StateReader::LoadManyFromMemory(const ReadKeyBatch& batch) {
   constexpr size_t kBytesPerLookup = 64;
-  return LoadMany(batch, [this](const std::vector<RowKey>& some) -> absl::StatusOr<StateReading> {
-    if (bytes_in_turn_ > kMaxBytesInTurn) return absl::UnavailableError("too much to read in one turn");
-    bytes_in_turn_ += some.size() * kBytesPerLookup;
-    return ReadFromMemory(some);
-  });
+  return LoadMany(batch,
+                  [this, before = bytes_in_turn_](const std::vector<RowKey>& some) -> absl::StatusOr<StateReading> {
+                    if (bytes_in_turn_ - before > kMaxBytesInTurn)
+                      return absl::UnavailableError("too much to read in one turn");
+                    bytes_in_turn_ += some.size() * kBytesPerLookup;
+                    return ReadFromMemory(some);
+                  });
 }
 
 bool StateReader::FinishKey(const ReadKey& read, LoadedKey& key, uint64_t lock_changes, uint64_t clock) {

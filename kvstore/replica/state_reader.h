@@ -20,6 +20,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/replica/locked_reads.h"
 #include "kvstore/replica/read_queue.h"
+#include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/state_machine.h"
 
 namespace troupe::replica {
@@ -38,34 +39,6 @@ class StateReader {
       if (!ServeBatch(*std::move(batch), queue, term, context, on_error)) return false;
     }
     return true;
-  }
-
-  template <typename Context, typename OnError>
-  void ReadMany(ReadKeyBatch read, Reply<KeyReadings> reply, Context& context, OnError on_error) {
-    const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
-    auto finish = [this, context, on_error, batch, state = state_.id(), index = state_.applied_index(),
-                   lock_changes = state_.locks().changes(),
-                   reply = std::move(reply)](absl::StatusOr<std::vector<LoadedKey>> keys) mutable {
-      ReadBatch again;
-      if (state == state_.id()) {
-        if (!keys.ok()) return reply(on_error(keys.status()));
-        std::optional<KeyReadings> readings = FinishMany(*batch, *keys, index, lock_changes, context.Now());
-        if (readings.has_value()) return reply(*std::move(readings));
-      }
-      if (reply.awaited()) again.key_batches.emplace_back(std::move(*batch), std::move(reply));
-      locked_.TakeFrom(again);
-      for (auto& [next, its_reply] : again.key_batches)
-        ReadMany(std::move(next), std::move(its_reply), context, on_error);
-    };
-    absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
-    if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
-    context.RunBlocking(
-        [&states = host_.disk.states, state = state_.id(), batch] {
-          return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
-            return states.Read(state, some, StateStore::ReadFrom::kDisk);
-          });
-        },
-        std::move(finish));
   }
 
   // Opens a view and holds it under this ID. The state must be paused.
@@ -138,6 +111,7 @@ class StateReader {
  private:
   // Without a limit, other requests would wait while a hundred large replies are written.
   static constexpr size_t kMaxBytesInTurn = 256 << 10;
+  static constexpr size_t kMaxRunningBatches = 256;
 
   struct LoadedKey {
     // Takes the record at `index` out of `found`.
@@ -164,13 +138,18 @@ class StateReader {
       reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
     }
     std::ranges::move(batch.changes, std::back_inserter(confirmed_changes_));
-    for (auto& [read, reply] : batch.key_batches) ReadMany(std::move(read), std::move(reply), context, on_error);
-    while (!batch.keys.empty()) {
+    while (!batch.keys.empty() || !batch.key_batches.empty()) {
       if (bytes_in_turn_ > kMaxBytesInTurn) {
-        queue.AddReady(std::move(batch.keys));
+        queue.AddReady(std::move(batch.keys), std::move(batch.key_batches));
         return false;
       }
-      ReadKeys(TakeSome(batch.keys), context, on_error);
+      if (!batch.keys.empty()) {
+        ReadKeys(TakeSome(batch.keys), context, on_error);
+      } else {
+        ReadMany(std::move(batch.key_batches.back().first), std::move(batch.key_batches.back().second), context,
+                 on_error);
+        batch.key_batches.pop_back();
+      }
     }
     return true;
   }
@@ -198,11 +177,42 @@ class StateReader {
                         std::move(finish));
   }
 
+  template <typename Context, typename OnError>
+  void ReadMany(ReadKeyBatch read, Reply<KeyReadings> reply, Context& context, OnError on_error) {
+    if (batches_ >= kMaxRunningBatches) return reply(BusyError(shard_));
+    ++batches_;
+    const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
+    auto finish = [this, context, on_error, batch, state = state_.id(), index = state_.applied_index(),
+                   lock_changes = state_.locks().changes(),
+                   reply = std::move(reply)](absl::StatusOr<std::vector<LoadedKey>> keys) mutable {
+      --batches_;
+      ReadBatch again;
+      if (state == state_.id()) {
+        if (!keys.ok()) return reply(on_error(keys.status()));
+        std::optional<KeyReadings> readings = FinishMany(*batch, *keys, index, lock_changes, context.Now());
+        if (readings.has_value()) return reply(*std::move(readings));
+      }
+      if (reply.awaited()) again.key_batches.emplace_back(std::move(*batch), std::move(reply));
+      locked_.TakeFrom(again);
+      for (auto& [next, its_reply] : again.key_batches)
+        ReadMany(std::move(next), std::move(its_reply), context, on_error);
+    };
+    absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
+    if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
+    context.RunBlocking(
+        [&states = host_.disk.states, state = state_.id(), batch] {
+          return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
+            return states.Read(state, some, StateStore::ReadFrom::kDisk);
+          });
+        },
+        std::move(finish));
+  }
+
   static KeyReads TakeSome(KeyReads& reads);
   absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
   using LoadSome = absl::FunctionRef<absl::StatusOr<StateReading>(const std::vector<RowKey>&)>;
   static absl::StatusOr<std::vector<LoadedKey>> LoadMany(const ReadKeyBatch& batch, LoadSome load);
-  // kUnavailable if it needs the disk, or more than this turn's budget.
+  // kUnavailable if it needs the disk, or more than a turn's budget.
   absl::StatusOr<std::vector<LoadedKey>> LoadManyFromMemory(const ReadKeyBatch& batch);
   // Fills in the reading, or returns false if the read must be repeated. `lock_changes` is from before it began.
   bool FinishKey(const ReadKey& read, LoadedKey& key, uint64_t lock_changes, uint64_t clock);
@@ -227,6 +237,7 @@ class StateReader {
   LockedReads locked_;
   size_t bytes_in_turn_ = 0;
   size_t scans_ = 0;
+  size_t batches_ = 0;
   uint64_t reads_served_ = 0;
   std::map<uint64_t, HeldView> views_;
   uint64_t last_view_ = 0;

@@ -87,6 +87,14 @@ class FormatsTest(node.NodeTest):
     def test_format_11_resolves_the_transactions_that_a_kill_left_unfinished(self):
         self.assert_resolves_transactions(*self.unpack(11))
 
+    def test_format_12_keeps_its_lease_its_lock_its_history_and_its_counters(self):
+        n1, root = self.unpack(12)
+        self.assert_keeps_coordination(n1.start(), root)
+        self.assert_has_counters(n1)
+
+    def test_format_12_resolves_the_transactions_that_a_kill_left_unfinished(self):
+        self.assert_resolves_transactions(*self.unpack(12))
+
     def test_a_directory_of_release_0_4_keeps_all_through_an_upgrade(self):
         n1, root = self.unpack("release-0.4")
         self.assert_lists_keys_of("release-0.4", n1.start())

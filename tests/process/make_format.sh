@@ -3,7 +3,7 @@
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
 # Run it once for each new format, and once with the programs of each release:
 #
-#   ./run build && tests/process/make_format.sh 11
+#   ./run build && tests/process/make_format.sh 12
 #   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.4
 #
 # An old directory is never made again: it stands for those that users have.
@@ -39,8 +39,10 @@ kill_node() {
 interrupt_transfers() {
   rm -rf "$work/unfinished" "$work/probe"
   start unfinished --replicas=1 --shards=4
+  "$bin/troupe" set open yes --ttl=240000h >/dev/null
   for ((i = 0; i < 16; i += 2)); do
-    yes "txn --then 'incr account:$i -1' --then 'incr account:$((i + 1)) 1'" | "$bin/troupe" >/dev/null 2>&1 &
+    yes "txn --if 'exists open' --then 'incr account:$i -1' --then 'incr account:$((i + 1)) 1'" |
+      "$bin/troupe" >/dev/null 2>&1 &
     tellers+=($!)
   done
   timeout 30 sh -c "until [ \"\$('$bin/troupe' count account:)\" = 16 ]; do sleep 0.1; done"

@@ -81,6 +81,13 @@ TEST_F(LockOrderTest, AClientsRetryKeepsItsPlace) {
   EXPECT_EQ(FirstResult(later), "2");
 }
 
+TEST_F(LockOrderTest, ARetryOfACommittedRequestDoesNotQueue) {
+  StartOne();
+  ASSERT_TRUE(Txn(Transfer(1)).ok());
+  Block(b_);
+  EXPECT_EQ(FirstResult(Queue(Transfer(1), Milliseconds(300))), "-1");
+}
+
 TEST_F(LockOrderTest, ReadersShareAKeyAndQueueBehindAWaitingWriter) {
   StartOne();
   Set(a_, "held");

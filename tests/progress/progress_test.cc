@@ -28,9 +28,11 @@ TEST(ProgressTest, EveryWorkloadFinishesInEveryEnvironment) {
   }
 }
 
+const Workload& WorkloadNamed(std::string_view name) { return *std::ranges::find(Workloads(), name, &Workload::name); }
+
 // The locking of release 0.4 stalls here, which also shows that the checks work.
 void ExpectProgressOnlyByAge(std::string_view name, Environment environment) {
-  const Workload& workload = *std::ranges::find(Workloads(), name, &Workload::name);
+  const Workload& workload = WorkloadNamed(name);
   EXPECT_EQ(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
   environment.cluster_version = kTransactionsVersion;
   EXPECT_NE(CheckProgress(/*seed=*/1, environment, workload), absl::OkStatus());
@@ -41,15 +43,21 @@ TEST(ProgressTest, ThreeWritersOfTheSameKeysTakeTurns) {
 }
 
 TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
-  ExpectProgressOnlyByAge("wide write", {.round_trip_ms = 40, .shards = 24, .callers = 4, .keys = 20, .width = 2});
+  ExpectProgressOnlyByAge("wide write",
+                          {.round_trip_ms = 40, .shards = 24, .callers = 8, .keys = 40, .width = 2, .timeout_s = 15});
 }
 
 TEST(ProgressTest, FencedWritesRunTogether) {
   ExpectProgressOnlyByAge("fenced writes", {.round_trip_ms = 40, .callers = 32});
 }
 
+TEST(ProgressTest, AHotKeyServesAllCallersInTurn) {
+  ExpectProgressOnlyByAge("hot key", {.round_trip_ms = 40, .callers = 24, .timeout_s = 15});
+}
+
 TEST(ProgressTest, AHotKeyKeepsItsThroughputUnderOverload) {
-  ExpectProgressOnlyByAge("hot key", {.round_trip_ms = 40, .callers = 64, .timeout_s = 3});
+  const Environment environment{.round_trip_ms = 40, .callers = 128, .timeout_s = 3};
+  EXPECT_EQ(CheckProgress(/*seed=*/1, environment, WorkloadNamed("hot key")), absl::OkStatus());
 }
 
 }  // namespace

@@ -83,11 +83,11 @@ class ProgressTrial {
   void RunCalm() {
     const uint64_t entries_before = CountEntries();
     const Instant began = Now();
-    const int least = env_.callers + 30, most = 3 * least;
+    const int least = env_.callers + 30, most = least + 500;
     phase_ = Phase::kCalm;
     calm_.clear();
     // Fast callers go on while others may be starving.
-    Await("the callers complete too little", Seconds(10) + 3 * least * env_.Step() * workload_.each.steps,
+    Await("the callers complete too little", Seconds(10) + most * env_.Step() * workload_.each.steps,
           [&] { return completed_ >= most || (completed_ >= least && std::cmp_equal(served_.size(), running_)); });
     time_per_operation_ = (Now() - began) / std::max(completed_, 1);
     phase_ = Phase::kStopping;

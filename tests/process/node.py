@@ -142,10 +142,10 @@ class Node:
         self.channel = None
 
     def start(self, *flags, program=None, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True,
-              descriptors=None, **popen):
+              descriptors=None, sync_ms=None, **popen):
         """Starts the node, under the command `tracer` if one is given, and waits until it serves. Its syncs can be held
         only with a `slow_disk`. `program` is an application to run in place of troupe-node. `descriptors` limits its
-        open files."""
+        open files. With `sync_ms`, a sync takes that long and does not reach the disk."""
         assert self.process is None or self.process.poll() is not None, "it runs already"
         self.disconnect()
         self.address = self.pid = None
@@ -158,7 +158,9 @@ class Node:
         if tracer:
             # The leak checker is a tracer itself, and a process can have only one.
             environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
-        if slow_disk:
+        if sync_ms is not None:
+            environment["SYNC_MICROSECONDS"] = str(1000 * sync_ms)
+        if slow_disk or sync_ms is not None:
             environment.update(LD_PRELOAD=HOLD_SYNCS, HOLD_SYNCS_WHILE=self._hold)
             environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         with open(self._output, "wb") as output, open(self._log, "ab") as log:

@@ -14,7 +14,9 @@ from unittest import mock
 import claims
 import node
 import tls_peers
-from coordination_client import DirectClient, calls_of_version_11, increment
+from bank_workloads import Bank
+from coordination_client import DirectClient, FailoverClient, Txn, calls_of_version_11, increment
+from coordination_workloads import WorkloadTest
 from links_test import await_connections, connections, write_through_each
 
 import grpc
@@ -419,6 +421,51 @@ class Release04Test(SinceRelease03Test):
             self.assert_features_work(members, 2)
 
 
+class TransfersOfRelease04Test(WorkloadTest):
+    def kill_during_transactions(self, member: node.Node, keys: list[bytes]) -> None:
+        """Kills a coordinator of transfers between `keys`. The other nodes must resolve what it leaves."""
+        def resolved() -> float:
+            return sum(each.metric("troupe_txn_resolved_total") for each in self.nodes if each is not member)
+
+        before, first_ended = resolved(), threading.Event()
+        transfers = [Txn(success=[increment(source, -1), increment(target)])
+                     for source, target in zip(keys[::2], keys[1::2], strict=True)]
+        # They all arrive at once, so most are unfinished when the first one ends.
+        member.pause()
+        calls = [member.kv.Txn.future(each, timeout=node.DEADLINE) for each in transfers * 8]
+        for call in calls:
+            call.add_done_callback(lambda _: first_ended.set())
+        member.resume()
+        first_ended.wait()
+        member.kill()
+        self.await_condition("its transactions are resolved", lambda: resolved() > before)
+
+    def test_an_upgrade_with_unfinished_transactions_keeps_the_sum_of_contended_transfers(self) -> None:
+        with mock.patch.object(node, "NODE", OLD):
+            members = self.create_cluster(3, shards=4)
+        for member in members:
+            self.add_channel(member)
+        client = FailoverClient(*self.client_arguments())
+        bank, keys = Bank(self, client, tellers=8), client.keys_in_shards(b"interrupted/", 32, 4)
+
+        def crash_and_start_new(member: node.Node) -> None:
+            bank.await_progress()
+            self.kill_during_transactions(member, keys)
+            self.await_copies(self.restart(member))
+            self.assertEqual(sum(int(each.value or 0) for each in client.get_together(keys)), 0)
+
+        for member in members:
+            crash_and_start_new(member)
+        bank.await_progress()
+        self.assertEqual(self.status().cluster_version, Release04Test.OLD_VERSION)
+        self.troupe("upgrade", "finalize")
+        self.await_condition("the version is raised", lambda: self.status().cluster_version == node.NEWEST_VERSION)
+        crash_and_start_new(members[0])
+        bank.await_progress()
+        bank.close()
+        self.troupe("verify", "--full")
+
+
 class TransitionalTlsTest(tls_peers.OpenSslTest):
     def test_a_transitional_node_works_with_old_nodes_also_while_they_start(self):
         n1, n2, n3 = members = [self.node(name) for name in ("n1", "n2", "n3")]
@@ -436,8 +483,8 @@ class TransitionalTlsTest(tls_peers.OpenSslTest):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Selects the cases for OLD_RELEASE. unittest calls this function by its name."""
-    release_test = {"0.2": Release02Test, "0.3": Release03Test, "0.4": Release04Test}[OLD_RELEASE]
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (release_test, TransitionalTlsTest)))
+    tests = {"0.2": [Release02Test], "0.3": [Release03Test], "0.4": [Release04Test, TransfersOfRelease04Test]}
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (*tests[OLD_RELEASE], TransitionalTlsTest)))
 
 
 if __name__ == "__main__":

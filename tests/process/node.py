@@ -240,9 +240,13 @@ class Node:
         return {member.name: cluster_pb2.MemberState.Name(member.state).replace("MEMBER_STATE_", "")
                 for member in listed.members}
 
+    def metric(self, name):
+        """The value of a metric without labels."""
+        return float(re.search(rf"^{name} (\S+)$", self.http("/metrics")[2].decode(), re.MULTILINE)[1])
+
     def unconverted_replicas(self):
         """How many of the node's replicas do not have the row layout of format 9 yet."""
-        return int(re.search(rb"^troupe_replicas_unconverted (\d+)$", self.http("/metrics")[2], re.MULTILINE)[1])
+        return int(self.metric("troupe_replicas_unconverted"))
 
     def await_conversion(self):
         wait_until("%s has converted its replicas" % self.name, lambda: self.unconverted_replicas() == 0)

@@ -6,7 +6,7 @@ import time
 
 import claims
 import node
-from slow_cluster import Callers, SlowClusterTest, metric
+from slow_cluster import Callers, SlowClusterTest
 
 
 class ManyCallersTest(SlowClusterTest):
@@ -55,7 +55,7 @@ class DistantReplicaTest(SlowClusterTest):
             time.sleep(max(0, next_write - time.monotonic()))
 
         def in_sync():
-            self.assertLessEqual(metric(n3, "troupe_raft_snapshots_fetched_total"), 2, "the transfer starts over")
+            self.assertLessEqual(n3.metric("troupe_raft_snapshots_fetched_total"), 2, "the transfer starts over")
             return self.status().nodes_may_fail == 1
 
         self.links.round_trip = 0.08

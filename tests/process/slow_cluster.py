@@ -8,7 +8,6 @@ import contextlib
 import functools
 import os
 import random
-import re
 import shutil
 import tempfile
 import threading
@@ -63,10 +62,6 @@ def transact(client, *operations, **fields):
     assert client.txn(*operations, request_id=new_request_id(), **fields).succeeded
 
 
-def metric(asked, name):
-    return float(re.search(rf"^{name} (\S+)$", asked.http("/metrics")[2].decode(), re.MULTILINE)[1])
-
-
 class SlowClusterTest(unittest.TestCase):
     NODES = 3
     FLAGS = ()
@@ -115,7 +110,7 @@ class SlowClusterTest(unittest.TestCase):
         return [f"{self._testMethodName}/{kind}/{i}".encode() for i in range(count)]
 
     def total(self, name):
-        return sum(metric(each, name) for each in self.nodes[: self.NODES])
+        return sum(each.metric(name) for each in self.nodes[: self.NODES])
 
     def values(self, keys):
         return [int(each.value or 0) for each in self.client(0).get_together(keys)]
@@ -153,7 +148,10 @@ class SlowClusterTest(unittest.TestCase):
         with self.committing(calls) as callers:
             callers.await_calls(rounds)
         self.assertEqual(self.values([hot, *keys]), [sum(callers.counts), *callers.counts])
-        self.assertLessEqual(max(callers.counts), 2 * min(callers.counts) + 1)
+        # A transaction within the hot key's shard takes no lock, so it fits between the turns of the others.
+        hot_shard, *shards = (each.shard for each in self.client(0).get_together([hot, *keys]))
+        locking = [count for count, shard in zip(callers.counts, shards, strict=True) if shard != hot_shard]
+        self.assertLessEqual(max(locking), 2 * min(callers.counts) + 1)
 
     def check_wide_writers_take_turns(self, writers, width, rounds):
         keys = self.keys(width)

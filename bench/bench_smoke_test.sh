@@ -181,6 +181,11 @@ for pair in transfer_64.transfer_64_tag atomic_get_64.batch_get_64 set_64_snapsh
     fail "the workloads $pair exited with $?"
   grep -qF "kv3.${pair}_ratio" pair.jsonl || fail "the ratio $pair is missing: $(cat pair.jsonl)"
 done
+"$bench" kv --nodes=3 --json --seconds=0.05 --runs=1 --round-trip=2 --only=kv3.contention.fenced >fenced.jsonl ||
+  fail "the fenced writers exited with $?"
+for result in ratio failed min_commits; do
+  grep -qF "kv3.contention.fenced.$result" fenced.jsonl || fail "$result is missing: $(cat fenced.jsonl)"
+done
 # shellcheck disable=SC2016  # the script expands its own arguments
 printf '#!/bin/sh\necho "$@" >>%q\nexec %q "$@"\n' "$PWD/started" "$(realpath "${bench%/*}/troupe-node")" >other-node
 chmod +x other-node

@@ -49,7 +49,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
-                    kv3.get_512, kv3.values_10kb or kv3.beyond_memory;
+                    kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
                     production: any of tls,memory; virtual: any of ask,durable,hot,memory,failover
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
@@ -62,6 +62,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
+--round-trip=MS     kv with --nodes=3: delay the links between the nodes, and measure only kv3.contention
 --endpoint=HOST:PORT  writes 100,000 keys "bench:..." there and leaves them; skips the disk baseline
 --tls-ca=FILE --tls-cert=FILE --tls-key=FILE --token-file=FILE
                     with --endpoint: as for troupe; the role needs --monitor --read=bench: --write=bench:
@@ -73,10 +74,10 @@ logs stay.
 )";
 
 const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production", "virtual", "load"};
-const std::vector<std::string> kFlags = {"--json",       "--seconds",    "--runs",   "--endpoint", "--quick",
-                                         "--only",       "--peers",      "--nodes",  "--down",     "--watched",
-                                         "--etcd",       "--help",       "--tls-ca", "--tls-cert", "--tls-key",
-                                         "--token-file", "--troupe-node"};
+const std::vector<std::string> kFlags = {"--json",       "--seconds",     "--runs",      "--endpoint", "--quick",
+                                         "--only",       "--peers",       "--nodes",     "--down",     "--watched",
+                                         "--etcd",       "--help",        "--tls-ca",    "--tls-cert", "--tls-key",
+                                         "--token-file", "--troupe-node", "--round-trip"};
 
 absl::Status SetSeconds(const std::string& flag, const std::string& value, absl::Duration& duration) {
   double seconds = 0;
@@ -121,6 +122,7 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
   if (flag == "--seconds") return SetSeconds(flag, value, config.seconds);
   if (flag == "--down") return SetSeconds(flag, value, config.down);
   if (flag == "--runs") return bench::SetNumber(flag, value, 1, 1000, config.runs);
+  if (flag == "--round-trip") return bench::SetNumber(flag, value, 1, 1000, config.round_trip_ms);
   if (flag == "--peers") return SetPeers(value, config);
   if (flag == "--troupe-node") return SetTroupeNode(value, config);
   if (flag == "--nodes") {
@@ -198,6 +200,9 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   }
   if (config.nodes == 1 && config.down > absl::ZeroDuration()) {
     return absl::InvalidArgumentError("--down: belongs to --nodes=3");
+  }
+  if (config.round_trip_ms > 0 && (config.nodes == 1 || config.watched || config.down > absl::ZeroDuration())) {
+    return absl::InvalidArgumentError("--round-trip: belongs to --nodes=3, without --watched and --down");
   }
   if (config.nodes == 1 && !config.etcd.empty()) return absl::InvalidArgumentError("--etcd: belongs to --nodes=3");
   if (!config.etcd.empty() && (config.watched || config.down > absl::ZeroDuration())) {

@@ -35,6 +35,8 @@ struct BenchConfig {
   std::string troupe_node = "troupe-node";
   // For kv with three nodes only: measures nothing but how one of them catches up that was down for so long under load.
   absl::Duration down;
+  // For kv with three nodes only: delays the links between them, and measures only the contended transactions.
+  int round_trip_ms = 0;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
   // For all but raft and kv with one node: keeps everything small, to see that the programs work.

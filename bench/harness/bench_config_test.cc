@@ -48,6 +48,7 @@ TEST(BenchConfigTest, NamesWhatItDoesNotKnow) {
             "no such benchmark: \"disk\"; there is: kv raft actors remote scale production virtual load");
   EXPECT_EQ(ErrorOf({"kv", "--second=1"}), "no such flag: \"--second\"; nearest: --seconds");
   EXPECT_EQ(ErrorOf({"kv", "--down=3"}), "--down: belongs to --nodes=3");
+  EXPECT_THAT(ErrorOf({"kv", "--round-trip=40"}), HasSubstr("--round-trip: belongs to --nodes=3"));
   EXPECT_EQ(ErrorOf({"kv", "kv"}), "one benchmark at a time: \"kv\"");
   EXPECT_EQ(ErrorOf({"raft", "--endpoint=[::1]:7101"}),
             "--endpoint: belongs to kv; raft measures the core in this process");

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
+#include "bench/harness/delayed_links.h"
 #include "clients/cpp/channel_factory.h"
 #include "clients/cpp/placement_client.h"
 
@@ -95,6 +96,12 @@ absl::Status TroupeCluster::AddNodes(size_t count) {
       settings.shards = setup_.shards;
     } else {
       settings.join = endpoint(0);
+    }
+    if (setup_.links != nullptr) {
+      const absl::StatusOr<DelayedLinks::Route> route = setup_.links->AddRoute();
+      if (!route.ok()) return route.status();
+      settings.listen = route->target;
+      settings.flags.insert(settings.flags.end(), {"--advertise=" + route->relay, "--http=127.0.0.1:0"});
     }
     const auto start = [this, settings](const Node& node) mutable {
       settings.listen = node.endpoint;

@@ -21,6 +21,8 @@
 
 namespace troupe {
 
+class DelayedLinks;
+
 // The nodes of any system, numbered from 0. Everything that waits returns kCancelled once `stop` is set.
 class ProcessCluster {
  public:
@@ -74,6 +76,7 @@ struct ClusterSetup {
   int shards = 0;                       // 0 for the default
   std::vector<std::string> flags;       // "{name}" stands for the node's name
   ClientOptions admin = {.ordered_endpoints = true};
+  DelayedLinks* links = nullptr;  // if set, the nodes advertise its relays; it must outlive the cluster
 };
 
 // Starting or restarting one of these nodes returns when it serves.

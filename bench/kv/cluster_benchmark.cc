@@ -86,11 +86,16 @@ std::vector<std::string> FirstClusterWorkloads() {
   return workloads;
 }
 
-absl::Status CheckWorkloadNames(const std::vector<std::string>& names) {
+std::vector<std::string> AllWorkloads() {
   std::vector<std::string> known = FirstClusterWorkloads();
   for (const ComparedPart& part : ComparedParts())
     known.insert(known.end(), part.workloads.begin(), part.workloads.end());
   known.insert(known.end(), {"idle", "idle_1000"});
+  std::ranges::copy(ContentionWorkloads(), std::back_inserter(known));
+  return known;
+}
+
+absl::Status CheckWorkloadNames(const std::vector<std::string>& names, std::vector<std::string> known) {
   for (std::string& workload : known) workload.insert(0, "kv3.");
   for (const std::string& name : names) {
     if (std::ranges::any_of(known, [&](const std::string& workload) { return NamesFigure(name, workload); })) continue;
@@ -108,11 +113,17 @@ class ClusterBenchmark {
   }
 
   absl::Status Run() {
+    if (config_.round_trip_ms > 0) {
+      const absl::Status known = CheckWorkloadNames(config_.only, ContentionWorkloads());
+      run_.report.Describe(absl::StrCat(", round trip ", config_.round_trip_ms, " ms"));
+      return known.ok() ? run_.InNewDirectory(MeasureContention) : known;
+    }
     if (IsFullRun()) {
-      if (absl::Status known = CheckWorkloadNames(config_.only); !known.ok()) return known;
+      if (absl::Status known = CheckWorkloadNames(config_.only, AllWorkloads()); !known.ok()) return known;
     }
     absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here); });
     if (!IsFullRun()) return status;
+    if (status.ok() && WantsAny(ContentionWorkloads())) status = run_.InNewDirectory(MeasureContention);
     const auto found = std::ranges::find(programs_, "etcd", &PeerProgram::name);
     const std::string etcd = found == programs_.end() ? "" : found->path;
     for (const ComparedPart& part : ComparedParts()) {

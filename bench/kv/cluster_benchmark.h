@@ -4,6 +4,7 @@
 #define TROUPE_BENCH_KV_CLUSTER_BENCHMARK_H_
 
 #include <string>
+#include <vector>
 
 #include "bench/harness/bench_run.h"
 #include "bench/harness/cluster.h"
@@ -24,6 +25,10 @@ absl::Status MeasureIdleNodes(const BenchRun& run);
 // watched.cc: kv3.get_watched and kv3.set_watched. Each is the share of the throughput that is left while every node's
 // metrics are read once a second and a page of the console is open.
 absl::Status MeasureWatched(const BenchRun& run, TroupeCluster& nodes);
+
+// contention.cc: transactions that share keys, on a cluster of their own, whose links take config.round_trip_ms.
+std::vector<std::string> ContentionWorkloads();
+absl::Status MeasureContention(const BenchRun& run);
 
 // These start clusters of their own. `etcd` is the path of the server to compare with, or empty.
 

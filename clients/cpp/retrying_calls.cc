@@ -34,7 +34,8 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
       return rpc(connection, context);
     };
     absl::Status status = connections_.Send(send, absl::Ceil(end - now, absl::Milliseconds(1)), *cancel);
-    if (status.ok() || cancel->stop_requested()) return status;
+    // A refusal for overload is no result yet, so a cancelled call ends in the pause below.
+    if (status.ok() || (cancel->stop_requested() && !absl::IsResourceExhausted(status))) return status;
 
     const Recovery recovery = policy.OnFailure(status, absl::Now());
     if (recovery.disconnect) connections_.Disconnect(used);

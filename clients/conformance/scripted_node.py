@@ -1,10 +1,11 @@
-"""A node whose replies to reads and to workers a scenario scripts, on the transport of the SDK under test."""
+"""A node whose replies to reads, sets and workers a scenario scripts, on the transport of the SDK under test."""
 
 import asyncio
 import concurrent.futures
 import contextlib
 import json
 import threading
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -14,15 +15,29 @@ import websockets.server
 from google.protobuf import json_format
 from google.protobuf.message import Message
 from sdk_profile import SDK
+from standard.health.v1 import health_pb2
 
 from troupe.actor.v1 import host_pb2
+from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import kv_pb2
 
 REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": kv_pb2.BatchGetRequest,
-            "GetLimits": kv_pb2.GetLimitsRequest, "Host": host_pb2.HostRequest}
-# A response, the error that ends the call, or STAY_OPEN, which waits for `end_open_call`.
-Step = Message | grpc.StatusCode | None
+            "GetLimits": kv_pb2.GetLimitsRequest, "Host": host_pb2.HostRequest, "Set": kv_pb2.SetRequest,
+            "Check": health_pb2.HealthCheckRequest}
+# A response, the error that ends the call, a pause in seconds, or STAY_OPEN, which waits for `end_open_call`.
+Step = Message | grpc.StatusCode | float | None
 STAY_OPEN = None
+
+
+def details_of(code: grpc.StatusCode) -> list[str]:
+    """RESOURCE_EXHAUSTED stands for overload: nothing was done, and a retry may succeed."""
+    names = ["troupe.kv.v1.NotApplied", "google.rpc.RetryInfo"] if code == grpc.StatusCode.RESOURCE_EXHAUSTED else []
+    return ["type.googleapis.com/" + name for name in names]
+
+
+def encode_status(code: grpc.StatusCode) -> bytes:
+    details = [{"type_url": url} for url in details_of(code)]
+    return peer_pb2.StatusDetails(code=code.value[0], message="scripted", details=details).SerializeToString()
 
 
 class ScriptedNode(grpc.GenericRpcHandler):
@@ -35,6 +50,10 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self._calls = calls
         self._cleanup = contextlib.ExitStack()
         self.requests: list[Message] = []
+        # The seconds that the node was given for each call that has a deadline.
+        self.timeouts: list[float] = []
+        # The answer to health checks, which are neither scripted nor recorded.
+        self.serving = True
         # Set when the client cancels a call that has stayed open.
         self.cancelled = threading.Event()
         self._ending: concurrent.futures.Future[grpc.StatusCode] = concurrent.futures.Future()
@@ -52,7 +71,12 @@ class ScriptedNode(grpc.GenericRpcHandler):
     def end_open_call(self, code: grpc.StatusCode) -> None:
         self._ending.set_result(code)
 
-    def _steps(self, request: Message) -> list[Step]:
+    def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
+        if isinstance(request, health_pb2.HealthCheckRequest):
+            serving = self.serving or request.service != "troupe.kv.v1.KvService"
+            return [health_pb2.HealthCheckResponse(status="SERVING" if serving else "NOT_SERVING")]
+        if timeout is not None:
+            self.timeouts.append(timeout)
         self.requests.append(request)
         return self._calls[min(len(self.requests), len(self._calls)) - 1]
 
@@ -74,14 +98,19 @@ class ScriptedNode(grpc.GenericRpcHandler):
         return None
 
     def _serve_call(self, request: Message, context: grpc.ServicerContext) -> Iterator[bytes]:
-        steps = self._steps(request)
+        steps = self._steps(request, context.time_remaining())
         if STAY_OPEN in steps:
             context.add_callback(self.cancelled.set)
         for step in steps:
             if isinstance(step, Message):
                 yield step.SerializeToString()
+            elif isinstance(step, float):
+                time.sleep(step)
             else:
-                context.abort(step or self._ending.result(), "scripted")
+                code = step or self._ending.result()
+                if details_of(code):
+                    context.set_trailing_metadata([("grpc-status-details-bin", encode_status(code))])
+                context.abort(code, "scripted")
 
     def _serve_host(self, requests: Iterator[Message], context: grpc.ServicerContext) -> Iterator[bytes]:
         yield from self._serve_call(next(requests), context)
@@ -90,8 +119,15 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def _serve_session(self, requests: Iterator[Any], _: grpc.ServicerContext) -> Iterator[bytes]:
         for request in requests:
-            answers = [{"id": call.id, "batch_get": self._steps(call.batch_get)[0]} for call in request.calls]
-            yield kv_pb2.SessionResponse(answers=answers).SerializeToString()
+            yield kv_pb2.SessionResponse(answers=map(self._answer, request.calls)).SerializeToString()
+
+    def _answer(self, call: Any) -> dict[str, Any]:
+        kind = call.WhichOneof("request")
+        *pauses, last = self._steps(getattr(call, kind), call.timeout_ms / 1000)
+        time.sleep(sum(pauses))
+        if isinstance(last, Message):
+            return {"id": call.id, kind: last}
+        return {"id": call.id, "error": encode_status(last or self._ending.result())}
 
     def _start_websocket(self) -> int:
         async def start() -> websockets.server.WebSocketServer:
@@ -115,13 +151,17 @@ class ScriptedNode(grpc.GenericRpcHandler):
         async def answer(frame: dict[str, Any]) -> None:
             name = frame["method"].rpartition("/")[2]
             request = json_format.ParseDict(frame["message"], REQUESTS[name]())
-            for step in self._steps(request) + ([] if name == "Host" else [grpc.StatusCode.OK]):
+            timeout = frame["timeout_ms"] / 1000 if "timeout_ms" in frame else None
+            for step in self._steps(request, timeout) + ([] if name == "Host" else [grpc.StatusCode.OK]):
                 if isinstance(step, Message):
                     message = json_format.MessageToDict(step, preserving_proto_field_name=True)
                     await socket.send(json.dumps({"id": frame["id"], "message": message}))
+                elif isinstance(step, float):
+                    await asyncio.sleep(step)
                 else:
                     code = step or await asyncio.to_thread(self._ending.result)
-                    status = {"code": code.value[0], "message": "scripted"}
+                    details = [{"@type": url} for url in details_of(code)]
+                    status = {"code": code.value[0], "message": "scripted", "details": details}
                     return await socket.send(json.dumps({"id": frame["id"], "status": status}))
 
         try:

@@ -326,6 +326,27 @@ TEST(ClientTest, WhenANodeFreezesAnotherGetsTheSameWrite) {
             other.calls()[0].set().request_id().SerializeAsString());
 }
 
+TEST(ClientTest, AWaitingCallHasItsWholeTimeoutAndOneAttemptAtEachNode) {
+  FakeNode a(SaysNothing), b(SaysNothing);
+  Client client({a.endpoint(), b.endpoint()}, {.ordered_endpoints = true});
+  EXPECT_TRUE(OutcomeUnknown(client.Set("k", "v", {}, absl::Seconds(2)).Wait().status()));
+  ASSERT_EQ(a.calls().size(), 1);
+  EXPECT_EQ(b.calls().size(), 1);
+  EXPECT_GT(a.calls()[0].timeout_ms(), 1000);
+}
+
+TEST(ClientTest, AWriteThatWaitedAndWasRefusedEverywhereHasAKnownOutcome) {
+  const absl::Status overloaded = WithRetryHint(absl::ResourceExhaustedError("nothing was done"));
+  FakeNode other([&](const Call&) { return ErrorOf(overloaded); });
+  FakeNode slow([&](const Call&) {
+    other.AwaitCalls(1);
+    return ErrorOf(overloaded);
+  });
+  Client client({slow.endpoint(), other.endpoint()}, {.ordered_endpoints = true});
+  const absl::Status status = client.Set("k", "v", {}, absl::Seconds(2)).Wait().status();
+  EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted) << status;
+}
+
 TEST(ClientTest, CallsGoToTheNodeThatLeads) {
   FakeNode leader(Serves("of the leader")), other(Serves("of another"));
   other.TellLeader(leader.endpoint());

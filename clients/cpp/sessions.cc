@@ -288,6 +288,7 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
     const auto call = calls_.find(sent->second.call);
     sent_.erase(sent);
     if (call == calls_.end()) continue;  // it has ended, by its deadline or through another node
+    call->second.CloseAt(&node);
     if (answer.response_case() != Answer::kError) {
       const bool rest = answer.has_batch_write() && MayTryRestAgain(call->second, *answer.mutable_batch_write(), now);
       if (!rest) End(call, std::move(answer), ended);
@@ -332,8 +333,10 @@ void Sessions::Lost(Node& node, Ended& ended) {
       ++sent;
       continue;
     }
-    if (const auto call = calls_.find(sent->second.call); call != calls_.end() && !nothing_done)
-      call->second.maybe_done = true;
+    if (const auto call = calls_.find(sent->second.call); call != calls_.end()) {
+      call->second.CloseAt(&node);
+      call->second.maybe_done |= !nothing_done;
+    }
     sent = sent_.erase(sent);
   }
   node.calls = node.writes = 0;
@@ -370,7 +373,7 @@ void Sessions::Send(Node& node) {
   size_t bytes = 0;
   while (!node.outbox.empty() && request.calls_size() < kMaxCallsInMessage) {
     const auto found = calls_.find(node.outbox.front());
-    if (found == calls_.end() || found->second.node != &node) {
+    if (found == calls_.end() || found->second.node != &node || found->second.IsOpenAt(&node)) {
       node.outbox.pop_front();
       continue;
     }
@@ -382,6 +385,7 @@ void Sessions::Send(Node& node) {
     sent_[id] = {found->first, &node, call.writes};
     ++node.calls;
     node.writes += call.writes;
+    call.open_at.push_back(&node);
     call.asked = node.address;
     call.last_error = absl::OkStatus();
     call.look_at = now + call.patience;

@@ -3,6 +3,7 @@
 //   Retries: a call is sent again, within its deadline, when its node refuses it for now, does not answer, or goes
 //            away. A write has an id, so it is done once all the same. Shards forget ids after a while, so a write ends
 //            after kWritesComeAgain at the latest. A node that has too much to do says when the next try makes sense.
+//            An unanswered attempt stays open, since it may be waiting for a locked key, and its node gets no second.
 //   Nodes:   the endpoints, and all that the nodes' answers name (see node_check.h). A call goes to the node that leads
 //            its shard if that is known and the node answers; otherwise to the one that answered last, or the next that
 //            can be reached. A node that is no longer named is the last resort.
@@ -25,6 +26,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
@@ -116,8 +118,13 @@ class Sessions {
     bool partly_done = false;  // some writes of the batch are done
     std::string asked;         // the address of the last node that got it
     absl::Status last_error;
+    absl::InlinedVector<const Node*, 2> open_at;  // the nodes that got it and have not answered
 
-    bool may_have_written() const { return writes && (maybe_done || partly_done); }
+    bool IsOpenAt(const Node* at) const;
+    void CloseAt(const Node* at);
+    // A later attempt might not be answered in time, which would make the outcome of a write unknown.
+    Instant LastStart() const;
+    bool may_have_written() const { return writes && (maybe_done || partly_done || !open_at.empty()); }
   };
   struct Sent {
     uint64_t call = 0;
@@ -143,6 +150,7 @@ class Sessions {
   Node* Choose(const UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
   // Gives the call to a node. Returns false if that makes no sense any more.
   bool Assign(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
+  // Whether the call goes on, with a retry or with the attempts that are open at other nodes.
   bool MayTryAgain(UnderWay& call, const absl::Status& error, Instant now) TROUPE_REQUIRES(mutex_);
   // Whether the call is sent again for the sake of writes that were refused for now.
   bool MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) TROUPE_REQUIRES(mutex_);

@@ -21,10 +21,22 @@ constexpr Duration kAvoid = absl::Milliseconds(100);
 constexpr Duration kAvoidAtMost = absl::Seconds(10);
 constexpr Duration kTryAgain = absl::Milliseconds(20);
 constexpr Duration kPauseAtMost = absl::Seconds(1);
+constexpr Duration kMaxTimeForRefusal = absl::Milliseconds(500);
 
 std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(duration, absl::Milliseconds(1))); }
 
 }  // namespace
+
+bool Sessions::UnderWay::IsOpenAt(const Node* at) const { return std::ranges::count(open_at, at) > 0; }
+
+void Sessions::UnderWay::CloseAt(const Node* at) {
+  open_at.erase(std::remove(open_at.begin(), open_at.end(), at), open_at.end());
+}
+
+Instant Sessions::UnderWay::LastStart() const {
+  return deadline +
+         -(writes && !maybe_done ? std::clamp((deadline - begun) / 5, kLastTry, kMaxTimeForRefusal) : kLastTry);
+}
 
 void Sessions::ForgetOtherCluster(const kv::v1::Routes& routes) {
   for (const kv::v1::Routes::Identity& listed : routes.identities()) {
@@ -73,15 +85,17 @@ Sessions::Node* Sessions::Choose(const UnderWay& call, Instant now) {
   Node* const leader = shard == leaders_.end() ? nullptr : shard->second.node;
   std::vector<Node*> candidates = {leader, answered_last_};
   for (const std::unique_ptr<Node>& node : nodes_) candidates.push_back(node.get());
+  std::erase_if(candidates,
+                [&](const Node* node) { return node == nullptr || node == call.node || call.IsOpenAt(node); });
   // A node that is cut off names too few others, so those that seem to have left are not forgotten.
   for (const bool left : {false, true}) {
     for (Node* node : candidates) {
-      if (node != nullptr && node != call.node && node->left == left && now >= node->avoid_until) return node;
+      if (node->left == left && now >= node->avoid_until) return node;
     }
   }
   // All have failed of late, or are silent. Those that the call has not tried yet may still do.
   for (Node* node : candidates) {
-    if (node != nullptr && node != call.node && node->failed < call.begun) return node;
+    if (node->failed < call.begun) return node;
   }
   return nullptr;
 }
@@ -92,7 +106,7 @@ bool Sessions::Assign(uint64_t id, UnderWay& call, Instant now) {
     call.node = nullptr;
     call.look_at = now + kAvoid;
     // What may have been done already is worth all of the time: it would be good to know.
-    return call.may_have_written();
+    return call.may_have_written() || !call.open_at.empty();
   }
   call.node = node;
   node->outbox.push_back(id);
@@ -131,13 +145,12 @@ bool Sessions::LookAt(uint64_t id, UnderWay& call, Instant now) {
     call.look_at = now + call.patience;
     return true;
   }
-  // The node has frozen, or cannot be reached any more.
+  // The node has frozen or is cut off, or the call waits for a locked key.
   node->avoid_until = std::max(node->avoid_until, now + kPauseAtMost);
-  if (Choose(call, now) == nullptr) {
+  if (now > call.LastStart() || Choose(call, now) == nullptr) {
     call.look_at = now + call.patience;
     return true;
   }
-  call.maybe_done |= node->check == Check::kPassed;
   return Assign(id, call, now);
 }
 
@@ -152,10 +165,11 @@ bool Sessions::MayTryAgain(UnderWay& call, const absl::Status& error, Instant no
   if (!IsRetryable(error)) return false;
   call.maybe_done |= !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
   const Duration pause = absl::IsResourceExhausted(error) ? call.backoff.PauseAfter(error) : kTryAgain;
-  if (now + pause + kLastTry > call.deadline) return false;
+  const bool too_late = now + pause > call.LastStart();
+  if (too_late && call.open_at.empty()) return false;
   call.last_error = error;
   call.node = nullptr;
-  call.look_at = now + pause;
+  call.look_at = too_late ? call.deadline : now + pause;
   return true;
 }
 
@@ -192,7 +206,7 @@ absl::Status Sessions::ExplainNoAnswer(const absl::Status& status) {
 
 // The whole batch goes again under its id: the shards that have done their part only answer.
 bool Sessions::MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) {
-  const bool maybe_done = call.maybe_done;
+  const bool maybe_done = call.maybe_done || !call.open_at.empty();
   bool again = false;
   // The outcomes of single writes have no room for a hint. The usual one holds for them, too.
   for (const auto& outcome : response.outcomes()) {
@@ -200,7 +214,8 @@ bool Sessions::MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& respo
     call.partly_done |= status.ok();
     again = again || (!status.ok() && MayTryAgain(call, WithRetryHint(status), now));
   }
-  if (again) return true;
+  // If no retry is left, the outcomes that are known are worth more than waiting for a silent node.
+  if (again && call.look_at < call.deadline) return true;
   if (!maybe_done) return false;
   for (auto& outcome : *response.mutable_outcomes()) {
     const absl::Status status = StatusFromWire(outcome.code(), outcome.message());
@@ -221,17 +236,19 @@ absl::Status Sessions::WhyNoAnswer(const UnderWay& call) {
   const std::string nobody = absl::StrCat("no node answers at ", absl::StrJoin(failures, ", "));
   if (call.asked.empty()) return NoNodeAnsweredError(nobody);
   if (call.may_have_written()) {
-    if (call.node == nullptr) {
+    if (!call.open_at.empty() && !call.last_error.ok()) return AfterUnknown(call.last_error);
+    if (call.node == nullptr && call.open_at.empty()) {
       return ConnectionLostError(
           absl::StrCat("the connection to ", call.asked, " broke before the answer, and ", nobody));
     }
   } else if (!call.last_error.ok()) {
     return call.last_error;
-  } else if (call.node == nullptr) {
+  } else if (call.node == nullptr && call.open_at.empty()) {
     return NoNodeAnsweredError(nobody);
   }
-  return absl::DeadlineExceededError(
-      absl::StrCat("no answer from ", call.asked, " within ", Text(call.deadline - call.begun)));
+  return absl::DeadlineExceededError(absl::StrCat("no answer from ",
+                                                  call.open_at.empty() ? call.asked : call.open_at.back()->address,
+                                                  " within ", Text(call.deadline - call.begun)));
 }
 
 }  // namespace troupe

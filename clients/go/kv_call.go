@@ -9,7 +9,7 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-// A leader that sends nothing for this long may be frozen or cut off, so its calls go through the endpoints.
+// A leader that sends nothing for this long may be frozen or cut off, so its calls also go through the endpoints.
 const leaderPatience = 500 * time.Millisecond
 
 // callKV tries the leader of the key's shard once, and then the endpoints. For a write, id points to the request's
@@ -37,7 +37,15 @@ func (c *Client) callCheckedKV(ctx context.Context, key string, call *kvCall, id
 	var failure *Error
 	leader, remaining := c.router.leader(key), time.Until(deadline)
 	if leader != nil && remaining > 0 && ctx.Err() == nil && !sampled(ctx) {
-		answer, err := leader.kvSession().call(ctx, leader, call, deadline, min(leaderPatience, remaining/2))
+		first, err := leader.startKV(call, deadline)
+		if err != nil {
+			return nil, err
+		}
+		if first.stalls(ctx, deadline, min(leaderPatience, remaining/2)) {
+			c.avoid(leader)
+			return c.hedge(ctx, deadline, policy, first, call, check)
+		}
+		answer, err := first.wait(ctx)
 		responded := err == nil
 		if responded {
 			err = check(answer)
@@ -89,15 +97,68 @@ func (c *Client) callEndpoints(ctx context.Context, deadline time.Time, policy r
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	err = c.retryAfter(ctx, earlier, &c.preferred, policy, func(ctx context.Context, n *node) (err error) {
-		if sampled(ctx) {
-			answer, err = callUnary(ctx, n.conn, call)
-		} else {
-			answer, err = n.kvSession().call(ctx, n, call, deadline, 0)
-		}
-		if err != nil {
+		if answer, err = c.callEndpoint(ctx, n, call, deadline, nil); err != nil {
 			return err
 		}
 		return check(answer)
 	})
 	return answer, err
+}
+
+// hedge tries the endpoints while the first attempt stays open: it may only be waiting for a locked key, and then it
+// keeps its place in the queue.
+func (c *Client) hedge(ctx context.Context, deadline time.Time, policy retryPolicy, first *pendingCall,
+	call *kvCall, check func(*kvAnswer) error) (answer *kvAnswer, err error) {
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	attempt := func(ctx context.Context, n *node) (err error) {
+		if answer, err = c.callEndpoint(ctx, n, call, deadline, first); err != nil {
+			return err
+		}
+		return check(answer)
+	}
+	if policy == exactlyOnce {
+		attempt = unlessSuspended(attempt)
+	}
+	err = c.retryAfter(ctx, nil, &c.preferred, policy, attempt)
+	first.withdraw(context.Canceled)
+	if err == nil || classify(err).progress == answered || first.progress() == refused {
+		return answer, err
+	}
+	if first.progress() == answered && (first.err != nil || check(first.answer) == nil) {
+		return first.answer, first.err
+	}
+	failure := classify(err)
+	failure.OutcomeUnknown = policy != readOnly
+	return nil, failure
+}
+
+// callEndpoint makes one attempt. If an earlier one is still open, its answer counts too.
+func (c *Client) callEndpoint(ctx context.Context, n *node, call *kvCall, deadline time.Time,
+	earlier *pendingCall) (*kvAnswer, error) {
+	ctx, cancel := c.untilCutOff(ctx, n)
+	defer cancel()
+	if sampled(ctx) {
+		return callUnary(ctx, n.conn, call)
+	}
+	open := earlier != nil && !earlier.ended()
+	if open && earlier.node == n {
+		return earlier.wait(ctx)
+	}
+	p, err := n.startKV(call, deadline)
+	if err != nil {
+		return nil, err
+	}
+	if open {
+		select {
+		case <-p.done:
+		case <-ctx.Done():
+		case <-earlier.done:
+			if earlier.progress() == answered {
+				p.withdraw(context.Canceled)
+				return earlier.answer, earlier.err
+			}
+		}
+	}
+	return p.wait(ctx)
 }

@@ -39,7 +39,11 @@ type kvSession struct {
 	failure *Error
 }
 
+// pendingCall is one attempt.
 type pendingCall struct {
+	session *kvSession
+	node    *node
+	id      uint64
 	// An encoded SessionRequest with this one call; nil once it is sent.
 	encoded []byte
 	done    chan struct{}
@@ -72,10 +76,9 @@ func (s *kvSession) failed() bool {
 	return s.failure != nil
 }
 
-// call makes one attempt. It encodes the call at once, so the caller's buffers are free whenever it returns.
-// Without patience, ctx must end at the deadline. With it, the attempt also ends if the node sends nothing for so long.
-func (s *kvSession) call(ctx context.Context, n *node, call *kvCall, deadline time.Time,
-	patience time.Duration) (*kvAnswer, error) {
+// startKV encodes the call at once, so the caller's buffers are free when it returns.
+func (n *node) startKV(call *kvCall, deadline time.Time) (*pendingCall, error) {
+	s := n.kvSession()
 	id := s.lastID.Add(1)
 	call.Id, call.TimeoutMs = id, max(1, millis32(time.Until(deadline)))
 	encoded, err := proto.Marshal(&kvv1.SessionRequest{Calls: []*kvCall{call}})
@@ -85,37 +88,57 @@ func (s *kvSession) call(ctx context.Context, n *node, call *kvCall, deadline ti
 	if err := checkRequestSize(len(encoded)); err != nil {
 		return nil, err
 	}
-	p := &pendingCall{encoded: encoded, done: make(chan struct{})}
+	p := &pendingCall{session: s, node: n, id: id, encoded: encoded, done: make(chan struct{})}
 	s.enqueue(id, p)
-	if why := s.await(ctx, p, deadline, patience); why != nil {
-		s.withdraw(id, n, why)
+	return p, nil
+}
+
+// wait withdraws the attempt if ctx ends first.
+func (p *pendingCall) wait(ctx context.Context) (*kvAnswer, error) {
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		p.withdraw(ctx.Err())
 	}
 	return p.answer, p.err
 }
 
-func (s *kvSession) await(ctx context.Context, p *pendingCall, deadline time.Time, patience time.Duration) error {
-	var timer *time.Timer
-	var check <-chan time.Time
-	if patience > 0 {
-		timer = time.NewTimer(patience)
-		defer timer.Stop()
-		check = timer.C
-	}
+// stalls waits for the attempt or ctx to end, unless the node sends nothing for the time of patience.
+func (p *pendingCall) stalls(ctx context.Context, deadline time.Time, patience time.Duration) bool {
+	timer := time.NewTimer(patience)
+	defer timer.Stop()
 	for {
-		received := s.received.Load()
+		received := p.session.received.Load()
 		select {
 		case <-p.done:
-			return nil
+			return false
 		case <-ctx.Done():
-			return ctx.Err()
-		case <-check:
+			return false
+		case <-timer.C:
 		}
 		// A call that a busy leader has not answered is still left some time elsewhere.
-		if s.received.Load() == received || time.Until(deadline) < 2*patience {
-			return context.DeadlineExceeded
+		if p.session.received.Load() == received || time.Until(deadline) < 2*patience {
+			return true
 		}
 		timer.Reset(patience)
 	}
+}
+
+func (p *pendingCall) ended() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// progress may be called once the attempt has ended.
+func (p *pendingCall) progress() progress {
+	if p.err == nil {
+		return answered
+	}
+	return classify(p.err).progress
 }
 
 func (s *kvSession) enqueue(id uint64, p *pendingCall) {
@@ -133,14 +156,15 @@ func (s *kvSession) enqueue(id uint64, p *pendingCall) {
 	}
 }
 
-func (s *kvSession) withdraw(id uint64, n *node, why error) {
+// withdraw ends the attempt, unless it has ended.
+func (p *pendingCall) withdraw(why error) {
+	s, n := p.session, p.node
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
-	p := s.pending[id]
-	if p == nil {
+	if s.pending[p.id] == nil {
 		return
 	}
-	delete(s.pending, id)
+	delete(s.pending, p.id)
 	if p.encoded == nil {
 		p.fail(classify(status.Errorf(status.FromContextError(why).Code(), "no answer from %s: %v", n.endpoint, why)))
 		return

@@ -49,6 +49,7 @@ type node struct {
 	// Who must answer at a discovered address. It is nil for an endpoint.
 	expected     atomic.Pointer[kvv1.Routes_Identity]
 	reachability reachability
+	health       storeHealth
 
 	sessionMutex sync.Mutex
 	session      *kvSession

@@ -17,6 +17,9 @@ const maxWriteTime = time.Minute
 // How long a call may linger after its deadline, to learn its outcome or to clean up.
 const deadlineGrace = 50 * time.Millisecond
 
+// A write that is retried this close to its deadline would only replace a refusal with an unknown outcome.
+const maxFinalStretch = 500 * time.Millisecond
+
 // retryPolicy says what follows an attempt that may have had an effect.
 type retryPolicy int
 
@@ -47,10 +50,12 @@ func (c *Client) retryVia(ctx context.Context, route *atomic.Int32, policy retry
 	return c.retryAfter(ctx, nil, route, policy, attempt)
 }
 
-// retryAfter continues a call until ctx ends. failure is that of an earlier attempt, or nil.
+// retryAfter continues a call until the deadline of ctx. failure is that of an earlier attempt, or nil.
 func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.Int32, policy retryPolicy,
 	attempt func(context.Context, *node) error) error {
 	var pauses retryBackoff
+	deadline, _ := ctx.Deadline()
+	lastStart := deadline.Add(-min(time.Until(deadline)/5, maxFinalStretch))
 	maybeDone := failure != nil && failure.progress == unanswered && policy != readOnly
 	for index, count := route.Load(), 1; !expired(ctx) && c.lifetime.Err() == nil; count++ {
 		next := attempt
@@ -83,6 +88,9 @@ func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.I
 		}
 		if count%len(c.nodes) == 0 {
 			sleep(ctx, pauses.next(latest.retryAfter))
+		}
+		if policy != readOnly && !maybeDone && time.Now().After(lastStart) {
+			<-ctx.Done()
 		}
 	}
 	return c.giveUp(ctx, failure, maybeDone)

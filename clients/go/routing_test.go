@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/genproto/googleapis/rpc/errdetails"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
@@ -161,6 +162,39 @@ func TestWriteThatItsLeaderLostIsRetriedUnderItsID(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+func TestCallThatWaitsAtItsLeaderStaysOpenThere(t *testing.T) {
+	overloaded := statusWith(codes.ResourceExhausted, &errdetails.RetryInfo{})
+	hedged := make(chan struct{}, 100)
+	leader := routingNode(t, nil, func(call *kvCall) (*kvAnswer, error) {
+		key := string(call.GetSet().Key)
+		if key != "k" {
+			<-hedged
+		}
+		if key == "refused" {
+			return errorAnswer(overloaded)
+		}
+		return setAnswer(byLeader)
+	})
+	c := clientOf(t, routingNode(t, ledBy(1, 1, leader), func(call *kvCall) (*kvAnswer, error) {
+		key := string(call.GetSet().Key)
+		if key == "k" {
+			return setAnswer(byEndpoint)
+		}
+		if hedged <- struct{}{}; key == "refused" {
+			return errorAnswer(overloaded)
+		}
+		return nil, nil
+	}))
+	awaitLeader(t, c, "k")
+	if version, err := c.Set(within(t, 10*time.Second), "served", nil); err != nil || version != byLeader {
+		t.Error(version, err)
+	}
+	awaitLeader(t, c, "k")
+	if _, err := c.Set(within(t, 2*time.Second), "refused", nil); !errors.Is(err, ErrOverloaded) {
+		t.Error(err)
 	}
 }
 

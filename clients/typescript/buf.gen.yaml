@@ -9,6 +9,7 @@ inputs:
       - ../../proto/troupe/kv/v1/coordination.proto
       - ../../proto/troupe/kv/v1/kv.proto
       - ../../proto/troupe/messaging/v1
+  - directory: ../../third_party/grpc/health
 plugins:
   - local: protoc-gen-es
     out: src/gen

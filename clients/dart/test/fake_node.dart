@@ -114,6 +114,8 @@ final class FakeNode {
       if (frame.json.containsKey('hello')) {
         tokens.add(frame.message('hello')!.string('token'));
         if (greeting != null) socket.add(jsonEncode(greeting));
+      } else if (frame.string('method').startsWith('/grpc.health.')) {
+        continue;
       } else if (frame.json.containsKey('method')) {
         callCount++;
         _calls.add(calls[frame.number('id')] = FakeCall(frame, socket));

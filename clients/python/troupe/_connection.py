@@ -17,6 +17,7 @@ from ._proto import kv_pb2
 from ._relay import RelayedChannel
 from ._retry import Failure, RequestIds, Retry, classify, pauses
 from ._tracing import trace, with_traceparent
+from ._watchdog import Watchdog
 from .errors import (
     ClosedError,
     Code,
@@ -37,6 +38,10 @@ _MIN_CHANNEL_AGE = 1.0
 _CONNECT_TIMEOUT = 2.0
 # A node that is cut off from the others answers pings, but not calls. The limit grows with each round of attempts.
 _ATTEMPT_TIMEOUT = 3.0
+# Its calls may wait for a locked key. So an attempt gets all the time that is left, and the limit applies to silence.
+_KV_SERVICE = "/troupe.kv.v1.KvService/"
+# Encoded messages of grpc.health.v1. A generated module would clash with a program's own.
+_CHECK_KV_SERVICE, _SERVING = b"\x0a\x16troupe.kv.v1.KvService", b"\x08\x01"
 # The cluster remembers a request ID for this long.
 _MAX_RETRY_TIME = 60.0
 
@@ -105,6 +110,7 @@ class Connection:
         self._links: set[Link] = set()
         self._ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
+        self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
 
     @classmethod
     def _after_fork(cls) -> None:
@@ -204,6 +210,14 @@ class Connection:
         if not link.users and not self._closed and link in self._links and link not in self._current.values():
             self.spawn(close())
 
+    async def _serves(self, node: int) -> bool:
+        link = await self.channel(node, math.inf)
+        try:
+            response = await link.channel.call("/grpc.health.v1.Health/Check", _CHECK_KV_SERVICE, _ATTEMPT_TIMEOUT, ())
+        finally:
+            self.release(link)
+        return response == _SERVING
+
     async def require_version(self, version: int, feature: str, timeout: float | None) -> float:
         """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""
         deadline = time.monotonic() + self.budget(timeout)
@@ -286,10 +300,12 @@ class Connection:
             if time.time() > send_before:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
-            timeout = min(limit, deadline - time.monotonic())
+            queues = rpc.path.startswith(_KV_SERVICE)
+            timeout = min(_MAX_RETRY_TIME if queues else limit, deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)
-            return rpc.parse(await link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata))
+            call = link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata)
+            return rpc.parse(await (self._watchdog.guard(node, limit, call) if queues else call))
         except StatusError as status:
             if self._closed:
                 return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=True)

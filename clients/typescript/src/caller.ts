@@ -3,6 +3,7 @@ import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape 
 import { type CallChain, callersOf } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
 import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
+import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
 import { onAbort } from "./time.js";
 import type { Transport } from "./transport.js";
@@ -116,7 +117,7 @@ export class Caller {
     policy: Policy = { kind: "read" },
   ): Promise<MessageShape<O>> {
     const traceparent = this.traceparentOf(options);
-    return this.run(policy, options, (attempt) => unary(attempt, method, request, traceparent));
+    return this.run(policyOf(method, policy), options, (attempt) => unary(attempt, method, request, traceparent));
   }
 
   /** Makes a call that carries a request ID, and so takes effect once. An RpcError from `check` fails the attempt. */
@@ -130,7 +131,7 @@ export class Caller {
     const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
     const traceparent = this.traceparentOf(options);
     return this.ids.use((id) =>
-      this.run(policy, capped, async (attempt) => {
+      this.run(policyOf(method, policy), capped, async (attempt) => {
         const response = await unary(attempt, method, request(id, attempt.retry), traceparent);
         check?.(response);
         return response;
@@ -144,6 +145,10 @@ export class Caller {
     for (const scope of this.scopes) scope.abort(reason);
     for (const transport of this.transports) transport.close();
   }
+}
+
+function policyOf(method: Method<DescMessage, DescMessage>, policy: Policy): Policy {
+  return { ...policy, queues: method.parent.typeName === KvService.typeName };
 }
 
 export async function unary<I extends DescMessage, O extends DescMessage>(

@@ -2,6 +2,7 @@ import { TroupeError, UnknownOutcomeError } from "./errors.js";
 import { classify, type Failure } from "./retry-rules.js";
 import { backoffMs, msSince, now, sleep } from "./time.js";
 import { NotSentError, RpcError, type Transport } from "./transport.js";
+import { Watchdog } from "./watchdog.js";
 
 export interface Policy {
   /**
@@ -13,6 +14,8 @@ export interface Policy {
   kind: "read" | "write" | "virtual" | "once";
   /** How long a node may rightly hold the request. With Infinity, a slow attempt is never abandoned. */
   holdMs?: number;
+  /** It may wait for a locked key, so an attempt lasts as long as its node serves. */
+  queues?: boolean;
 }
 
 export interface Attempt {
@@ -35,8 +38,11 @@ const MAX_FINAL_STRETCH_MS = 500;
 /** Runs the attempts of calls, and stays with a node until it fails. */
 export class Failover {
   private current = 0;
+  private readonly watchdog: Watchdog;
 
-  constructor(private readonly transports: readonly Transport[]) {}
+  constructor(private readonly transports: readonly Transport[]) {
+    this.watchdog = new Watchdog(transports);
+  }
 
   /** Makes later calls start at the next node, unless they have left this one already. */
   leave(transport: Transport): void {
@@ -45,7 +51,7 @@ export class Failover {
 
   /** `send` is called only on a connected transport. An error of it that is no RpcError ends the call. */
   async run<T>(
-    { kind, holdMs = 0 }: Policy,
+    { kind, holdMs = 0, queues }: Policy,
     timeoutMs: number,
     signal: AbortSignal,
     send: (attempt: Attempt) => Promise<T>,
@@ -69,8 +75,10 @@ export class Failover {
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
         if (cancelled() || (unknown && msSince(startedAt) >= timeoutMs)) break;
         sent = true;
-        const limit = kind === "once" ? Infinity : patience + holdMs;
-        return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });
+        const limit = kind === "once" || queues ? Infinity : patience + holdMs;
+        const attempt = { transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown };
+        if (!queues || attempt.timeoutMs <= patience) return await send(attempt);
+        return await this.watchdog.guard(transport, patience, signal, (signal) => send({ ...attempt, signal }));
       } catch (thrown) {
         if (!(thrown instanceof RpcError)) throw thrown;
         if (thrown instanceof NotSentError) sent = false;

@@ -4,6 +4,7 @@ import 'log.dart';
 import 'node.dart';
 import 'request_ids.dart';
 import 'scope.dart';
+import 'watchdog.dart';
 import 'wire.dart';
 
 /// The options that every call takes.
@@ -30,6 +31,7 @@ final class Caller {
   final scope = Scope();
   final Duration _defaultTimeout;
   final _ids = RequestIds();
+  late final _watchdog = Watchdog(nodes, scope);
   var _calls = 0;
 
   Duration timeoutOf(CallOptions? options) {
@@ -96,15 +98,17 @@ final class Caller {
     if (_calls >= _maxCalls) {
       throw const UnavailableException(Code.resourceExhausted, '$_maxCalls calls are in progress; await some first');
     }
+    // It may wait for a locked key, so an attempt lasts as long as its node serves.
+    final queues = method.startsWith('/$kvService/');
+    Future<Fields> send(Attempt attempt) {
+      Future<Fields> call([Scope? watched]) =>
+          attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent, watched);
+      return queues ? _watchdog.guard(attempt.node, attempt.patience, call) : call();
+    }
+
     _calls++;
     try {
-      return await failover.run(
-        retry,
-        timeout,
-        scope,
-        (attempt) => attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent),
-        hold: hold,
-      );
+      return await failover.run(retry, timeout, scope, send, hold: queues ? forever : hold);
     } finally {
       _calls--;
     }

@@ -5,6 +5,7 @@ import 'dart:io';
 import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
+import 'scope.dart';
 import 'wire.dart';
 
 const heartbeatInterval = Duration(seconds: 2);
@@ -85,7 +86,8 @@ final class Connection {
     _calls.remove(id)?.onEnd(failure);
   }
 
-  Future<Fields> unary(String method, Json request, Duration timeout, String? traceparent) async {
+  /// Cancelling [watched] abandons the call.
+  Future<Fields> unary(String method, Json request, Duration timeout, String? traceparent, [Scope? watched]) async {
     final call = _UnaryCall();
     final timeoutMs = milliseconds('timeout', timeout);
     final id = start({
@@ -97,6 +99,9 @@ final class Connection {
     final timer = Timer(
       timeout,
       () => cancel(id, Failure.lost('$_uri did not answer within $timeoutMs ms', Code.deadlineExceeded)),
+    );
+    watched?.onCancel(
+      () => cancel(id, Failure.lost('$_uri is silent, or cut off from its cluster', Code.deadlineExceeded)),
     );
     return call.result.future.whenComplete(timer.cancel);
   }

@@ -19,8 +19,8 @@ enum Retry {
   never,
 }
 
-/// `repeated` says that an earlier attempt may have had an effect.
-typedef Attempt = ({Node node, Connection connection, Duration timeout, bool repeated});
+/// `repeated` says that an earlier attempt may have had an effect. `patience` is how long the node may be silent.
+typedef Attempt = ({Node node, Connection connection, Duration timeout, Duration patience, bool repeated});
 
 const forever = Duration(days: 36500);
 
@@ -84,7 +84,7 @@ final class Failover {
         if (scope.cancelled || (inDoubt && overdue())) break;
         connected = true;
         final limit = within(retry == Retry.never ? forever : patience + hold);
-        return await send((node: node, connection: connection, timeout: limit, repeated: inDoubt));
+        return await send((node: node, connection: connection, timeout: limit, patience: patience, repeated: inDoubt));
       } on Failure catch (thrown) {
         failure = thrown;
       }

@@ -1,0 +1,87 @@
+import { fromBinary } from "@bufbuild/protobuf";
+
+import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import { Health, HealthCheckResponse_ServingStatus } from "./gen/v1/health_pb.js";
+import { after, onAbort } from "./time.js";
+import { RpcError, type Transport } from "./transport.js";
+import { encode } from "./wire.js";
+
+const TICK_MS = 100;
+const PROBE_INTERVAL_MS = 250;
+const PROBE_TIMEOUT_MS = 3000;
+// Another node counts as an alternative for this long after it has said that it serves.
+const FRESH_MS = 1000;
+
+interface NodeHealth {
+  serving: boolean;
+  answeredAt: number;
+  /** When the last probe ended; Infinity while one is running. */
+  probedAt: number;
+}
+
+/** Tells a call that waits for a locked key from one whose node is frozen or cut off. Slow calls share the probes. */
+export class Watchdog {
+  private readonly health = new Map<Transport, NodeHealth>();
+
+  constructor(private readonly transports: readonly Transport[]) {}
+
+  /** Cancels the call if its node is silent for `patienceMs`, or does not serve while another one does. */
+  async guard<T>(
+    transport: Transport,
+    patienceMs: number,
+    signal: AbortSignal,
+    call: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const startedAt = performance.now();
+    const attempt = new AbortController();
+    const check = () => {
+      if (this.shouldLeave(transport, startedAt, patienceMs, signal)) attempt.abort();
+      else stop = after(Math.min(TICK_MS, patienceMs / 3), check);
+    };
+    let stop = after(patienceMs / 3, check);
+    const detach = onAbort(signal, () => attempt.abort(signal.reason));
+    try {
+      return await call(attempt.signal);
+    } catch (error) {
+      if (signal.aborted || !attempt.signal.aborted) throw error;
+      throw new RpcError("DEADLINE_EXCEEDED", "the node is silent, or cut off from its cluster");
+    } finally {
+      stop();
+      detach();
+    }
+  }
+
+  private shouldLeave(transport: Transport, startedAt: number, patienceMs: number, signal: AbortSignal): boolean {
+    const now = performance.now();
+    const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
+    if (now - Math.max(startedAt, own.answeredAt) >= patienceMs) return true;
+    if (own.serving || own.answeredAt < startedAt) return false;
+    // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
+    const all = this.transports.map((each) => this.latest(each, signal, PROBE_INTERVAL_MS));
+    return all.some(({ serving, answeredAt }) => serving && now - answeredAt < FRESH_MS);
+  }
+
+  /** Also starts a probe, unless one is running or has ended within `intervalMs`. */
+  private latest(transport: Transport, signal: AbortSignal, intervalMs: number): NodeHealth {
+    const health = this.health.get(transport) ?? { serving: false, answeredAt: -Infinity, probedAt: -Infinity };
+    this.health.set(transport, health);
+    if (performance.now() - health.probedAt >= intervalMs) void probe(transport, health, signal);
+    return health;
+  }
+}
+
+async function probe(transport: Transport, health: NodeHealth, signal: AbortSignal): Promise<void> {
+  const { check } = Health.method;
+  health.probedAt = Infinity;
+  try {
+    await transport.ready(PROBE_TIMEOUT_MS, signal);
+    const request = encode(check.input, { service: KvService.typeName });
+    const response = await transport.unary(check, request, { timeoutMs: PROBE_TIMEOUT_MS, signal });
+    health.serving = fromBinary(check.output, response).status === HealthCheckResponse_ServingStatus.SERVING;
+    health.answeredAt = performance.now();
+  } catch {
+    // That counts as silence.
+  }
+  // A probe ends with the call that started it. Another call then takes over at once.
+  health.probedAt = signal.aborted ? -Infinity : performance.now();
+}

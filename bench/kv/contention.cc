@@ -118,7 +118,7 @@ class ContentionBenchmark {
   const BenchRun& run_;
   const TroupeCluster& nodes_;
   std::vector<std::unique_ptr<Client>> clients_;
-  // Of the last Repeat.
+  // Each Repeat replaces these.
   std::vector<int> commits_;  // by caller
   uint64_t failed_ = 0;
 };

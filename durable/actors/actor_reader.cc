@@ -12,6 +12,7 @@
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/journal_rows.h"
+#include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -38,6 +39,15 @@ constexpr size_t kMaxVacantHeadBytes = kMaxInlineReceiptBytes + 1024;
 bool RowHoldsData(const KeyRecord& row) {
   pb::ActorHead head;
   return row.left_out_bytes != 0 || !head.ParseFromString(row.record.value) || HoldsData(head);
+}
+
+RowFilter NamesOfStoredActors(bool with_reserved_types) {
+  return [with_reserved_types](ShardId, KeyRecord& row) {
+    const bool listed = (with_reserved_types || !IsReservedActorType(TypeOfKey(row.key))) && RowHoldsData(row);
+    std::string().swap(row.record.value);
+    row.left_out_bytes = 0;
+    return listed;
+  };
 }
 
 bool DecodeNumberedRow(const std::string& value, std::vector<pb::QueuedMessage>& messages) {
@@ -147,42 +157,56 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
   }
 }
 
-// A token is the number of a shard, a slash, and the last actor that was listed of it, if any.
-Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline) {
+// A token is the number of a shard, a slash, and the last actor that was visited in it, if any. Nodes of all releases
+// exchange tokens, and projections store them.
+absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string& type, const std::string& token,
+                                        size_t limit) {
   const auto shards = static_cast<uint32_t>(router.map().size());
   const size_t slash = token.find('/');
   uint32_t shard = 0;
   if (!token.empty() && (slash == std::string::npos || !absl::SimpleAtoi(token.substr(0, slash), &shard) ||
                          shard >= shards || token.size() > kMaxKeyBytes || !IsUtf8(token))) {
-    co_return absl::InvalidArgumentError("invalid page token: pass that of the previous page, or none");
+    return absl::InvalidArgumentError("invalid page token: pass that of the previous page, or none");
   }
-  std::string last = token.substr(slash + 1);
-  const Instant half_time = router.executor().Now() + (deadline - router.executor().Now()) / 2;
-  ActorNamePage names;
-  do {
-    ScanShard scan = ScanOfActorRows(HeadPrefix(type), std::nullopt, limit - names.actors.size());
-    scan.request.max_value_bytes = kMaxVacantHeadBytes;
-    if (!last.empty()) scan.request.after = ActorKeys(last).Head();
-    const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, static_cast<ShardId>(shard), scan, deadline);
-    if (!page.ok()) co_return page.status();
-    for (const KeyRecord& entry : page->entries) {
-      const std::optional<std::string> name = ActorOfKey(entry.key);
-      if (!name.has_value()) co_return UnparsableRow(entry.key);
-      if (RowHoldsData(entry)) names.actors.push_back(*name);
-      last = *name;
-    }
-    if (page->more) continue;
-    last.clear();
-    ++shard;
-  } while (shard < shards && names.actors.size() < limit && router.executor().Now() < half_time);
-  if (shard < shards) names.next_token = absl::StrCat(shard, "/", last);
+  const std::string last = token.substr(slash + 1);
+  return PageRequest{.prefix = HeadPrefix(type),
+                     .after = last.empty() ? std::nullopt : std::optional(ActorKeys(last).Head()),
+                     .max_entries = limit,
+                     .kind = SystemKind::kActor,
+                     .shards = ShardsFrom(shard, router.map()),
+                     .max_chunk_value_bytes = kMaxVacantHeadBytes};
+}
+
+absl::StatusOr<std::string> TokenAfterHeads(const Page& page) {
+  if (!page.next_after.has_value()) return std::string();
+  const std::optional<std::string> last = ActorOfKey(*page.next_after);
+  if (!last.has_value() && !page.next_after->empty()) return UnparsableRow(*page.next_after);
+  return absl::StrCat(page.next_shard, "/", last.value_or(""));
+}
+
+Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline,
+                               bool with_reserved_types) {
+  absl::StatusOr<PageRequest> request = PageOfHeads(router, type, token, limit);
+  if (!request.ok()) co_return request.status();
+  request->filter = NamesOfStoredActors(with_reserved_types);
+  Future<Page> pending = router.List(*std::move(request), deadline - router.executor().Now());
+  const absl::StatusOr<Page> page = co_await std::move(pending);
+  if (!page.ok()) co_return page.status();
+  const absl::StatusOr<std::string> next_token = TokenAfterHeads(*page);
+  if (!next_token.ok()) co_return next_token.status();
+  ActorNamePage names{.next_token = *next_token};
+  for (const PageEntry& entry : page->entries) {
+    std::optional<std::string> name = ActorOfKey(entry.key);
+    if (!name.has_value()) co_return UnparsableRow(entry.key);
+    names.actors.push_back(*std::move(name));
+  }
   co_return names;
 }
 
 Task<std::string> FindStoredActor(Router& router, std::string type, Instant deadline) {
   std::string token;
   do {
-    const absl::StatusOr<ActorNamePage> page = co_await ListActors(router, type, token, kDefaultPageEntries, deadline);
+    const absl::StatusOr<ActorNamePage> page = co_await ListActors(router, type, token, /*limit=*/1, deadline);
     if (!page.ok()) co_return page.status();
     if (!page->actors.empty()) co_return page->actors.front();
     token = page->next_token;

@@ -9,12 +9,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/loaded_actor.h"
 #include "durable/actors/turn_context.h"
 #include "kvstore/replica/requests.h"
+#include "kvstore/service/key_listing.h"
 
 namespace troupe {
 
@@ -24,6 +26,13 @@ namespace durable {
 
 ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, size_t limit);
 absl::Status UnparsableRow(const std::string& key);
+
+// For Router::List: the heads of a type in shard order, from a token on. An empty type stands for all. The filter will
+// see the value of each head that holds little or no data.
+absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string& type, const std::string& token,
+                                        size_t limit);
+// Empty after the last page.
+absl::StatusOr<std::string> TokenAfterHeads(const Page& page);
 
 // Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router.
@@ -37,7 +46,8 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline);
 // Actors that hold data, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
 // is the last, or half of the time is used.
-Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline);
+Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline,
+                               bool with_reserved_types = true);
 // Any of those; empty if there is none.
 Task<std::string> FindStoredActor(Router& router, std::string type, Instant deadline);
 

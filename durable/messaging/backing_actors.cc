@@ -1,5 +1,8 @@
 #include "durable/messaging/backing_actors.h"
 
+#include <algorithm>
+#include <optional>
+
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
@@ -16,8 +19,15 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxBackingTasks = 65536;
-// A topic's description may have 140 KB, and gRPC clients accept 4 MiB.
-constexpr size_t kBackingPageEntries = 25;
+
+// What cannot be judged here stays in the page: a value that was left out for its size, or a malformed one.
+RowFilter WithoutDeleted(BackingActors::StatePredicate is_deleted) {
+  return [is_deleted](ShardId, const KeyRecord& row) {
+    internal::v1::ActorHead head;
+    if (row.left_out_bytes != 0 || !head.ParseFromString(row.record.value)) return true;
+    return head.has_state() && !is_deleted(head.state().protobuf());
+  };
+}
 
 // "The message was delivered" would mislead in an error about a topic or pool. The CallError stays.
 absl::Status WithoutDeliveryText(const absl::Status& error) {
@@ -62,18 +72,27 @@ Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t fro
   return durable::ReadEvents(node_.router, absl::StrCat(type_, ":", name), from, limit, deadline);
 }
 
-Task<BackingPage> BackingActors::List(std::string token, Instant deadline) const {
+Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_deleted, Instant deadline) const {
   const absl::Status version = CheckVersion(kActorsVersion, "durable topics and state pools");
   if (!version.ok()) co_return version;
-  const absl::StatusOr<ActorNamePage> names =
-      co_await durable::ListActors(node_.router, type_, std::move(token), kBackingPageEntries, deadline);
-  if (!names.ok()) co_return names.status();
-  BackingPage page{.next_token = names->next_token};
-  for (const std::string& actor : names->actors) {
-    const absl::StatusOr<durable::StoredHead> stored = co_await durable::ReadHead(node_.router, actor, deadline);
-    if (!stored.ok()) co_return stored.status();
-    if (stored->head.has_state()) page.states.emplace_back(IdOfActor(actor), stored->head.state().protobuf());
+  absl::StatusOr<PageRequest> request = durable::PageOfHeads(node_.router, type_, token, kMaxPageEntries);
+  if (!request.ok()) co_return request.status();
+  request->filter = WithoutDeleted(is_deleted);
+  request->min_chunk_entries = kMaxPageEntries;
+  Future<Page> pending = node_.router.List(*std::move(request), deadline - executor().Now());
+  const absl::StatusOr<Page> heads = co_await std::move(pending);
+  if (!heads.ok()) co_return heads.status();
+  const absl::StatusOr<std::string> next_token = durable::TokenAfterHeads(*heads);
+  if (!next_token.ok()) co_return next_token.status();
+  BackingPage page{.next_token = *next_token};
+  for (const PageEntry& row : heads->entries) {
+    const std::optional<std::string> actor = durable::ActorOfKey(row.key);
+    internal::v1::ActorHead head;
+    if (!actor.has_value() || !head.ParseFromString(row.record.value)) co_return durable::UnparsableRow(row.key);
+    const std::string& state = head.state().protobuf();
+    if (head.has_state() && !is_deleted(state)) page.states.emplace_back(IdOfActor(*actor), state);
   }
+  std::ranges::sort(page.states);
   co_return page;
 }
 

@@ -31,7 +31,7 @@ struct BackingNode {
 };
 
 struct BackingPage {
-  // The name and the serialized state of each actor that has one.
+  // The name and the serialized state of each actor, sorted by name within the page.
   std::vector<std::pair<std::string, std::string>> states;
   std::string next_token;
 };
@@ -79,7 +79,9 @@ class BackingActors {
   Future<RecallProbe::Result> Recall(const std::string& name) const { return notifier_.Ask(RecallProbe{name}); }
   // These two activate no actor.
   Task<EventPage> ReadJournal(const std::string& name, uint64_t from, size_t limit, Instant deadline) const;
-  Task<BackingPage> List(std::string token, Instant deadline) const;
+  // A deleted topic or pool keeps a small state, which `is_deleted` recognizes. It takes no room in a page.
+  using StatePredicate = bool (*)(const std::string& state);
+  Task<BackingPage> List(std::string token, StatePredicate is_deleted, Instant deadline) const;
 
  private:
   template <typename M>

@@ -163,15 +163,20 @@ Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest 
   }
 }
 
+bool IsDeletedTopic(const std::string& state) {
+  api::TopicInfo topic;
+  return topic.ParseFromString(state) && !TopicExists(topic);
+}
+
 Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string token, Instant deadline) {
-  const absl::StatusOr<BackingPage> page = co_await topics.List(std::move(token), deadline);
+  const absl::StatusOr<BackingPage> page = co_await topics.List(std::move(token), &IsDeletedTopic, deadline);
   if (!page.ok()) co_return page.status();
   api::ListTopicsResponse response;
   response.set_next_page_token(page->next_token);
   for (const auto& [name, state] : page->states) {
     api::TopicInfo topic;
     if (!topic.ParseFromString(state)) co_return absl::DataLossError("cannot parse the topic " + QuotedExcerpt(name));
-    if (TopicExists(topic)) *response.add_topics() = PublicTopicInfo(std::move(topic));
+    *response.add_topics() = PublicTopicInfo(std::move(topic));
   }
   co_return response;
 }

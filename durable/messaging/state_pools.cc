@@ -57,15 +57,19 @@ Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest reque
                         "the watcher has stopped reading, or this node has too many watches: start a new one");
 }
 
+bool IsDeletedPool(const std::string& state) {
+  pb::StoredPool pool;
+  return pool.ParseFromString(state) && !StatePoolExists(pool);
+}
+
 Task<api::ListStatePoolsResponse> ListPoolsFrom(BackingActors pools, std::string token, Instant deadline) {
-  const absl::StatusOr<BackingPage> page = co_await pools.List(std::move(token), deadline);
+  const absl::StatusOr<BackingPage> page = co_await pools.List(std::move(token), &IsDeletedPool, deadline);
   if (!page.ok()) co_return page.status();
   api::ListStatePoolsResponse response;
   response.set_next_page_token(page->next_token);
   for (const auto& [name, state] : page->states) {
     pb::StoredPool stored;
     if (!stored.ParseFromString(state)) co_return absl::DataLossError("cannot parse the pool " + QuotedExcerpt(name));
-    if (!StatePoolExists(stored)) continue;
     api::ListStatePoolsResponse::Pool& pool = *response.add_pools();
     pool.set_pool(name);
     pool.set_version(stored.version());

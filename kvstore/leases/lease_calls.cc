@@ -6,13 +6,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
 #include "proto/rpc_status.h"
@@ -36,31 +35,6 @@ WriteKey StampedLease(uint64_t lease, const LeaseTerms& terms, Condition conditi
   WriteKey write = LeaseRowWrite(LeaseRowKey(lease), EncodeLeaseTerms(terms), std::move(condition));
   write.stamped = true;
   return write;
-}
-
-void FillInfo(uint64_t id, const StoredLease& lease, uint64_t clock, kv::v1::LeaseInfo& info) {
-  info.set_lease(id);
-  info.set_ttl_ms(lease.terms.ttl_ms);
-  info.set_remaining_ms(lease.RemainingMs(clock));
-  info.set_owner(lease.terms.owner);
-}
-
-// Where a listing continues: in this shard, after this lease. The page token is "SHARD.LEASE". Knowing an ID is
-// enough to attach keys to a lease, so LEASE is 0 or one that the caller has been given.
-struct ListPosition {
-  uint32_t shard = 0;
-  uint64_t after = 0;
-};
-
-absl::StatusOr<ListPosition> ParsePosition(const std::string& token, int shards) {
-  ListPosition position;
-  if (token.empty()) return position;
-  const std::pair<std::string, std::string> parts = absl::StrSplit(token, absl::MaxSplits('.', 1));
-  if (absl::SimpleAtoi(parts.first, &position.shard) && absl::SimpleAtoi(parts.second, &position.after) &&
-      std::cmp_less(position.shard, shards)) {
-    return position;
-  }
-  return absl::InvalidArgumentError("the page token is not one that a listing of leases returned; start without one");
 }
 
 }  // namespace
@@ -176,44 +150,7 @@ Task<absl::Status> LeaseCalls::AddKeys(uint64_t lease, kv::v1::DescribeLeaseResp
 
 Task<kv::v1::ListLeasesResponse> LeaseCalls::List(kv::v1::ListLeasesRequest request, Instant deadline) const {
   if (absl::Status supported = CheckSupported(); !supported.ok()) co_return supported;
-  const int shards = table_.router().map().size();
-  absl::StatusOr<ListPosition> next = ParsePosition(request.page_token(), shards);
-  if (!next.ok()) co_return next.status();
-  const Instant half_time = table_.Now() + (deadline - table_.Now()) / 2;
-  kv::v1::ListLeasesResponse response;
-  ScanShard scan = LeaseRowScan(kHomeRowsPrefix);
-  for (uint64_t scanned = next->after;;) {
-    const int listed = response.leases_size();
-    scan.request.after = LeaseRowKey(scanned) + "~";  // also after that lease's shard records
-    scan.request.max_entries = kMaxPageEntries - static_cast<size_t>(listed);
-    const absl::StatusOr<ScanResult> page =
-        co_await ScanWithRetry(table_.router(), static_cast<ShardId>(next->shard), scan, deadline);
-    if (!page.ok()) co_return page.status();
-    AddLeases(*page, request.owner(), response);
-    const std::optional<LeaseRowName> last = page->more ? ParseLeaseRowKey(page->entries.back().key) : std::nullopt;
-    if (last.has_value()) {
-      if (response.leases_size() > listed) next->after = response.leases().rbegin()->lease();
-      if (!response.leases().empty()) break;
-      scanned = last->lease;
-      continue;
-    }
-    scanned = next->after = 0;
-    if (std::cmp_equal(++next->shard, shards)) co_return std::move(response);
-    if (std::cmp_equal(response.leases_size(), kMaxPageEntries) || table_.Now() >= half_time) break;
-  }
-  response.set_next_page_token(absl::StrCat(next->shard, ".", next->after));
-  co_return std::move(response);
-}
-
-void LeaseCalls::AddLeases(const ScanResult& page, const std::string& owner,
-                           kv::v1::ListLeasesResponse& response) const {
-  const std::string cluster_id = table_.cluster_id();
-  for (const KeyRecord& row : page.entries) {
-    const std::optional<LeaseRowName> name = ParseLeaseRowKey(row.key);
-    if (!name.has_value() || name->type != LeaseRowName::Type::kLease) continue;
-    const StoredLease lease = DecodeLease(row.record.value);
-    if (lease.IsLiveFor(cluster_id, owner)) FillInfo(name->lease, lease, page.clock, *response.add_leases());
-  }
+  co_return co_await ListLeases(table_.router(), table_.cluster_id(), std::move(request), deadline);
 }
 
 }  // namespace troupe::leases

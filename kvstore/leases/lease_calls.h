@@ -32,7 +32,6 @@ class LeaseCalls {
   absl::Status CheckCall(uint64_t lease) const;
   uint64_t NewLeaseId(const RequestId& id);
   Task<absl::Status> AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response, Instant deadline) const;
-  void AddLeases(const ScanResult& page, const std::string& owner, kv::v1::ListLeasesResponse& response) const;
 
   const LeaseTable& table_;
   const LeaseCleaner& cleaner_;

@@ -58,45 +58,65 @@ void BeginRange(Router& router, const kv::v1::DeleteRangeRequest& request, Durat
   }
 }
 
-// Gives the deletes for the next chunk, and moves the token past it.
-WriteKeys TakeChunk(ScanResult listed, ShardId shard, DeleteRangeToken& token) {
-  WriteKeys deletes;
-  size_t value_bytes = 0;
-  for (KeyRecord& entry : listed.entries) {
-    if (value_bytes > kChunkValueBytes) return deletes;
-    token.set_after(entry.key);
-    if (entry.record.version > token.revisions(shard)) continue;
-    value_bytes += entry.left_out_bytes;
-    deletes.writes.push_back({.key = std::move(entry.key), .condition = Condition::IfVersion(entry.record.version)});
+PageRequest NextChunkOf(const DeleteRangeToken& token) {
+  PageRequest request{.prefix = token.prefix(),
+                      .after = token.has_after() ? std::optional(token.after()) : std::nullopt,
+                      .max_entries = kMaxBatchKeys,
+                      .max_bytes = kChunkValueBytes,
+                      .max_chunk_value_bytes = 0,
+                      .reads_large_values = false};
+  for (ShardId shard = 0; shard < token.revisions_size(); ++shard) {
+    if (token.revisions(shard) != 0) request.shards.push_back(shard);
   }
-  if (!listed.more) {
-    token.set_revisions(shard, 0);
-    token.clear_after();
+  request.filter = [revisions = token.revisions()](ShardId shard, KeyRecord& row) {
+    // A page has one limit of bytes. With this weight, it also keeps the keys within theirs.
+    row.left_out_bytes = std::max(row.left_out_bytes, row.key.size() * (kChunkValueBytes / kChunkKeyBytes));
+    return row.record.version <= revisions[shard];
+  };
+  return request;
+}
+
+DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token) {
+  const int shards_done = chunk.next_after.has_value() ? chunk.next_shard : token.revisions_size();
+  for (int shard = 0; shard < shards_done; ++shard) token.set_revisions(shard, 0);
+  token.set_after(chunk.next_after.value_or(""));
+  if (token.after().empty()) token.clear_after();
+  return token;
+}
+
+// If only some shards fail, the caller gets the count of the others, and repeats the chunk.
+absl::StatusOr<DeleteRangeResponse> ResponseToDeletes(const Router::Ends& outcomes, const DeleteRangeToken& current,
+                                                      const DeleteRangeToken& next) {
+  uint64_t deleted = 0;
+  absl::Status failure;
+  for (const absl::StatusOr<WriteOutcome>& outcome : outcomes) {
+    if (outcome.ok() && outcome->condition_held) ++deleted;
+    // The other errors say that nothing was done.
+    const bool maybe_done = absl::IsUnknown(outcome.status()) || absl::IsDeadlineExceeded(outcome.status());
+    if (failure.ok() || maybe_done) failure = outcome.status();
   }
-  return deletes;
+  if (!failure.ok() && deleted == 0) return failure;
+  return ResponseWith(failure.ok() ? next : current, deleted);
 }
 
 void DeleteChunk(Router& router, DeleteRangeToken token, Instant deadline, Done<DeleteRangeResponse> done) {
-  const auto next = std::ranges::find_if(token.revisions(), [](uint64_t revision) { return revision != 0; });
-  if (next == token.revisions().end()) return done(ResponseWith(token, 0));
-  const auto shard = static_cast<ShardId>(next - token.revisions().begin());
-  ScanShard scan{.request = {.prefix = token.prefix(),
-                             .after = token.has_after() ? std::optional(token.after()) : std::nullopt,
-                             .max_entries = kMaxBatchKeys,
-                             .max_bytes = kChunkKeyBytes,
-                             .max_value_bytes = 0}};
-  router.Scan(shard, std::move(scan), deadline - router.executor().Now())
-      .Then([&router, shard, token = std::move(token), deadline,
-             done = std::move(done)](absl::StatusOr<ScanResult> listed) mutable {
-        if (!listed.ok()) return done(AsReadError(listed.status()));
-        WriteKeys deletes = TakeChunk(*std::move(listed), shard, token);
-        if (token.dry_run() || deletes.writes.empty()) return done(ResponseWith(token, deletes.writes.size()));
-        router.Write(std::move(deletes), deadline - router.executor().Now())
-            .Then([token = std::move(token),
-                   done = std::move(done)](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
+  PageRequest request = NextChunkOf(token);
+  if (request.shards.empty()) return done(ResponseWith(token, 0));
+  router.List(std::move(request), deadline - router.executor().Now())
+      .Then([&router, token = std::move(token), deadline, done = std::move(done)](absl::StatusOr<Page> chunk) mutable {
+        if (!chunk.ok()) return done(chunk.status());
+        DeleteRangeToken next = TokenAfter(*chunk, token);
+        if (token.dry_run() || chunk->entries.empty()) return done(ResponseWith(next, chunk->entries.size()));
+        WriteKeys deletes;
+        for (PageEntry& entry : chunk->entries) {
+          deletes.writes.push_back(
+              {.key = std::move(entry.key), .condition = Condition::IfVersion(entry.record.version)});
+        }
+        router.WriteEach(std::move(deletes), deadline - router.executor().Now())
+            .Then([token = std::move(token), next = std::move(next),
+                   done = std::move(done)](const absl::StatusOr<Router::Ends>& outcomes) mutable {
               if (!outcomes.ok()) return done(outcomes.status());
-              const auto deleted = std::ranges::count_if(*outcomes, &WriteOutcome::condition_held);
-              done(ResponseWith(token, static_cast<uint64_t>(deleted)));
+              done(ResponseToDeletes(*outcomes, token, next));
             });
       });
 }

@@ -1,7 +1,8 @@
 // One call of KvService.DeleteRange. The token holds all progress, so any node can continue.
 //
-// The first call records each shard's revision. Every later one lists a chunk of keys in one shard, and deletes those
-// that are no newer, each on the condition that it has not changed. A repeated call therefore deletes nothing new.
+// The first call records each shard's revision. Every later one lists a page of the keys that are no newer, and deletes
+// them in all their shards at once, each on the condition that it has not changed. A repeated call therefore deletes
+// nothing new.
 #ifndef TROUPE_KVSTORE_SERVICE_DELETE_RANGE_H_
 #define TROUPE_KVSTORE_SERVICE_DELETE_RANGE_H_
 

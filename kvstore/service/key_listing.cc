@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <iterator>
+#include <numeric>
 #include <utility>
 
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/kv_wire.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/fan_in.h"
 
@@ -15,26 +17,36 @@ namespace {
 // The bytes that one shard reads ahead for a page. Most of what 64 shards read for a page is thrown away, so a chunk is
 // small; a shard whose chunk is used up is asked again.
 constexpr size_t kChunkBytes = 64 << 10;
-// Larger values are read one by one, and only those that the page has room for. Otherwise each of 64 shards would send
-// a mebibyte for a page that takes two.
-constexpr size_t kMaxChunkValue = 4 << 10;
-// With 64 shards, about one page of 20 keys in 50 needs more than this from some shard.
-constexpr size_t kMinChunkEntries = 4;
+// The chunks of all shards for one page.
+constexpr size_t kRoundBytes = 64 * kChunkBytes;
+// In shard order, nothing that the first shard gives is read in vain.
+constexpr size_t kFirstShardChunkBytes = 512 << 10;
+// For a shard that has kMaxScans others.
+constexpr Duration kBusyShardPause = absl::Milliseconds(20);
 
 }  // namespace
+
+std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map) {
+  std::vector<ShardId> shards(static_cast<size_t>(map.size()) - first);
+  std::iota(shards.begin(), shards.end(), static_cast<ShardId>(first));
+  return shards;
+}
 
 KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void> place)
     : router_(router),
       request_(std::move(request)),
       place_(std::move(place)),
-      merger_(router.map().size(), request_.max_entries, kMaxPageBytes, request_.range.reverse) {
+      merger_(router.map().size(), request_.max_entries, request_.max_bytes, request_.range.reverse) {
   for (ShardId shard = 0; shard < request_.pinned_views.size(); ++shard) views_[shard] = request_.pinned_views[shard];
-  if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
-    merger_.RestrictTo(router.map().ShardOfSlot(*slot));
+  if (in_shard_order()) {
+    merger_.OrderByShard(request_.shards);
+  } else if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
+    merger_.OrderByShard({router.map().ShardOfSlot(*slot)});
   }
 }
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {
+  started_ = router_.executor().Now();
   deadline_ = deadline;
   page_ = Page();
   {
@@ -49,14 +61,16 @@ void KeyListing::Next(Instant deadline, Reply<Page> reply) {
 }
 
 void KeyListing::AskNodes() {
-  std::map<uint32_t, ScanShards> by_node;
+  // In shard order, the first shard has a request of its own.
+  std::map<std::pair<uint32_t, bool>, ScanShards> by_node;
   {
     MutexLock lock(mutex_);
-    for (const ShardId shard : merger_.Wanted()) {
+    const std::vector<ShardId> wanted = merger_.Wanted();
+    for (const ShardId shard : wanted) {
       const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
       if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
-      ScanShards& scan = by_node[NodeOf(leader)];
-      if (scan.shards.empty()) scan.request = QuestionTo(shard).request;
+      ScanShards& scan = by_node[{NodeOf(leader), in_shard_order() && shard == wanted.front()}];
+      if (scan.shards.empty()) scan.request = QuestionTo(shard, wanted).request;
       scan.shards.push_back(shard);
     }
   }
@@ -64,8 +78,8 @@ void KeyListing::AskNodes() {
       ShardScans(), [self = shared_from_this()](ShardScans scans) { self->TakeScans(std::move(scans)); });
   // Half of the time is left for the shards that do not answer this way.
   const Duration timeout = std::min(kNodeScanTimeout, (deadline_ - router_.executor().Now()) / 2);
-  for (auto& [node, scan] : by_node) {
-    router_.ScanNode(node, std::move(scan), timeout).Then([answers](absl::StatusOr<ShardScans> scans) {
+  for (auto& [target, scan] : by_node) {
+    router_.ScanNode(target.first, std::move(scan), timeout).Then([answers](absl::StatusOr<ShardScans> scans) {
       if (scans.ok()) answers->Update([&](ShardScans& all) { std::ranges::move(*scans, std::back_inserter(all)); });
     });
   }
@@ -76,29 +90,35 @@ void KeyListing::TakeScans(ShardScans scans) {
     MutexLock lock(mutex_);
     const int shards = router_.map().size();
     for (auto& [shard, chunk] : scans) {
-      if (shard < shards) merger_.Add(shard, std::move(chunk));
+      if (shard < shards) merger_.Add(shard, std::move(chunk), request_.filter);
     }
   }
   Advance();
 }
 
-ScanShard KeyListing::QuestionTo(ShardId shard) const {
-  const std::optional<std::string>& after = merger_.After(shard);
-  // A page takes about as much from each shard. What a scan has left over is for its next page.
-  size_t entries =
-      request_.holds_views
-          ? request_.max_entries
-          : std::max(kMinChunkEntries, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
-  // With a tag, one shard has all keys. The merger needs one more to see that the page is full.
-  if (SlotOfPrefix(request_.prefix).has_value()) entries = request_.max_entries + 1;
+ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& round) const {
+  std::optional<std::string> after = merger_.After(shard);
+  // What a scan has left over is for its next page.
+  size_t entries = request_.max_entries, bytes = kChunkBytes;
+  if (in_shard_order() && shard == round.front()) {
+    bytes = std::min(request_.max_bytes, kFirstShardChunkBytes);
+  } else if (!request_.holds_views) {
+    // A page takes about as much from each shard. One that is asked again has more than its share.
+    if (!after.has_value()) entries = std::min(entries, 2 * entries / round.size());
+    bytes = std::min(bytes, kRoundBytes / static_cast<size_t>(router_.map().size()));
+  }
+  entries = std::max(entries, request_.min_chunk_entries);
+  if (after.has_value() && request_.filter != nullptr) entries = kMaxPageEntries;
+  if (!after.has_value() && (!in_shard_order() || shard == request_.shards.front())) after = request_.after;
   const auto view = views_.find(shard);
   return {.request = {.shard = shard,
                       .prefix = request_.prefix,
-                      .after = after.has_value() ? after : request_.after,
+                      .after = std::move(after),
                       .max_entries = entries,
-                      .max_bytes = kChunkBytes,
+                      .max_bytes = bytes,
                       .keys_only = request_.keys_only,
-                      .max_value_bytes = kMaxChunkValue,
+                      .max_value_bytes = request_.max_chunk_value_bytes,
+                      .kind = request_.kind,
                       .range = request_.range},
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
@@ -114,16 +134,32 @@ void KeyListing::Advance() {
     lock.Unlock();
     return reply(absl::DeadlineExceededError("the listing did not end before its deadline"));
   }
-  const std::vector<ShardId> wanted = merger_.Wanted();
+  std::vector<ShardId> wanted = merger_.Wanted();
+  if (wanted.empty() && merger_.more()) {
+    page_.next_shard = merger_.page().back().shard;
+    page_.next_after = merger_.page().back().key;
+  } else if (!wanted.empty() && in_shard_order()) {
+    // A filter may reject more rows than one call can read. A token keeps only the progress of the first shard, so the
+    // second quarter of the time is for that alone.
+    const ShardId first = wanted.front();
+    const Duration timeout = deadline_ - started_;
+    const bool has_advanced = first != request_.shards.front() || merger_.After(first).has_value();
+    if (has_advanced && left < timeout / 2) {
+      page_.next_shard = first;
+      page_.next_after = merger_.After(first).value_or("");
+      wanted.clear();
+    } else if (merger_.After(first).has_value() && left < timeout * 3 / 4) {
+      wanted.resize(1);
+    }
+  }
   if (wanted.empty()) {
     page_.entries = merger_.page();
-    if (merger_.more()) page_.next_after = page_.entries.back().key;
     lock.Unlock();
-    return ReadLargeValues();
+    return request_.reads_large_values ? ReadLargeValues() : Answer();
   }
   outstanding_ = wanted.size();
   std::vector<std::pair<ShardId, ScanShard>> questions;
-  for (const ShardId shard : wanted) questions.emplace_back(shard, QuestionTo(shard));
+  for (const ShardId shard : wanted) questions.emplace_back(shard, QuestionTo(shard, wanted));
   lock.Unlock();
   for (auto& [shard, question] : questions) {
     router_.Scan(shard, std::move(question), left)
@@ -134,22 +170,23 @@ void KeyListing::Advance() {
 }
 
 void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
-  absl::Status failure;
-  Reply<Page> reply;
-  {
-    MutexLock lock(mutex_);
-    if (!chunk.ok()) {
-      if (failure_.ok()) failure_ = chunk.status();
-    } else {
-      views_[shard] = chunk->view;
-      merger_.Add(shard, *std::move(chunk));
-    }
-    if (--outstanding_ > 0) return;
-    failure = failure_;
-    if (!failure.ok()) reply = std::move(reply_);
+  const Instant retry = router_.executor().Now() + kBusyShardPause;
+  ReleasableMutexLock lock(mutex_);
+  if (chunk.ok()) {
+    views_[shard] = chunk->view;
+    merger_.Add(shard, *std::move(chunk), request_.filter);
+  } else if (absl::IsResourceExhausted(chunk.status()) && !request_.holds_views &&
+             retry < started_ + (deadline_ - started_) * 3 / 4) {
+    shard_was_busy_ = true;
+  } else {
+    failure_.Update(chunk.status());
   }
-  if (!failure.ok()) return reply(std::move(failure));
-  Advance();
+  if (--outstanding_ > 0) return;
+  const bool failed = !failure_.ok(), pauses = std::exchange(shard_was_busy_, false);
+  lock.Unlock();
+  if (failed) return Answer();
+  if (!pauses) return Advance();
+  (void)router_.executor().RunAt(retry, [self = shared_from_this()] { self->Advance(); });
 }
 
 void KeyListing::ReadLargeValues() {
@@ -166,7 +203,9 @@ void KeyListing::ReadLargeValues() {
   const Duration left = deadline_ - router_.executor().Now();
   std::vector<ReadKey> reads;
   for (const size_t i : missing) {
-    reads.push_back({.key = page_.entries[i].key, .freshness = request_.consistency.Of(page_.entries[i].shard)});
+    reads.push_back({.key = page_.entries[i].key,
+                     .freshness = request_.consistency.Of(page_.entries[i].shard),
+                     .kind = request_.kind});
   }
   for (size_t i = 0; i < missing.size(); ++i) {
     router_.Read(std::move(reads[i]), left)
@@ -235,7 +274,7 @@ void KeyListing::Answer() {
   absl::Status failure = failure_;
   Reply<Page> reply = std::move(reply_);
   lock.Unlock();
-  if (!failure.ok()) return reply(std::move(failure));
+  if (!failure.ok()) return reply(AsReadError(failure));
   reply(std::move(page_));
 }
 

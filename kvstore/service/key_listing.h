@@ -1,4 +1,7 @@
-// Lists keys over all shards in byte order, a page at a time.
+// The walk over the shards behind every listing and prefix delete. It gives keys or system rows, a page at a time.
+//
+// Each round asks all shards that the page may need in parallel, so most pages take one or two rounds, whatever the
+// number of shards. Start one with Router::List. Read next: page_merger.h.
 #ifndef TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 #define TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 
@@ -11,6 +14,7 @@
 
 #include "actor/base/mutex.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/consistency.h"
 #include "kvstore/service/page_merger.h"
@@ -33,12 +37,33 @@ struct PageRequest {
   ScanRange range = {};
   // The views of a snapshot, by shard; empty for none.
   std::vector<uint64_t> pinned_views = {};
+  SystemKind kind = SystemKind::kNone;
+  // Empty for all shards in key order. Otherwise these, ascending, are listed in shard order, and `after` is in the
+  // first. Such a page also ends when half of its time is used, so it may be short or empty.
+  std::vector<ShardId> shards = {};
+  // Runs on any thread, also after the deadline. The rows that it rejects take no room in the page.
+  RowFilter filter = nullptr;
+  // Counts the values that were left out, too.
+  size_t max_bytes = kMaxPageBytes;
+  // Larger values are left out of the chunks, so the filter does not see them. Otherwise each of 64 shards would send a
+  // mebibyte for a page that takes two.
+  size_t max_chunk_value_bytes = 4 << 10;
+  // Whether those that the page has room for are then read, in one more round.
+  bool reads_large_values = true;
+  // With 64 shards, about one page of 20 keys in 50 needs more than this from some shard. Raise it if the filter
+  // rejects most rows.
+  size_t min_chunk_entries = 4;
 };
 struct Page {
   std::vector<PageEntry> entries;
   // If keys remain: the one after which the next page begins. It may have been removed meanwhile.
   std::optional<std::string> next_after;
+  // In shard order, the next page begins in this shard, and at its start if `next_after` is the empty string.
+  ShardId next_shard = 0;
 };
+
+// For PageRequest::shards: this shard, which must exist, and all later ones.
+std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map);
 
 // Answers of shards come on many threads; the mutex lets them in one at a time.
 class KeyListing : public std::enable_shared_from_this<KeyListing> {
@@ -56,7 +81,9 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   // Asks every shard that the page waits for, or answers when there is none.
   void Advance();
   void Take(ShardId shard, absl::StatusOr<ScanResult> chunk);
-  ScanShard QuestionTo(ShardId shard) const TROUPE_REQUIRES(mutex_);
+  bool in_shard_order() const { return !request_.shards.empty(); }
+  // `round` has all shards that are asked together.
+  ScanShard QuestionTo(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
   void TakeValue(size_t entry, absl::StatusOr<KeyReading> reading);
@@ -67,6 +94,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   Router& router_;
   const PageRequest request_;
   const std::shared_ptr<void> place_;
+  Instant started_;
   Instant deadline_;
   bool begun_ = false;
 
@@ -74,6 +102,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   PageMerger merger_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, uint64_t> views_ TROUPE_GUARDED_BY(mutex_);
   size_t outstanding_ TROUPE_GUARDED_BY(mutex_) = 0;
+  bool shard_was_busy_ TROUPE_GUARDED_BY(mutex_) = false;
   absl::Status failure_ TROUPE_GUARDED_BY(mutex_);
   Reply<Page> reply_ TROUPE_GUARDED_BY(mutex_);
   Page page_;  // as it is merged; one thread at a time fills it

@@ -1,13 +1,14 @@
-// Merges the keys that the shards give for a listing into one page, in byte order or its reverse. It is pure.
+// Merges the keys that the shards give for a listing into one page, and says which shards to ask next. It is pure.
 //
-// Each shard gives its keys in order, a chunk at a time. The page may take an entry only when no shard can still give a
-// smaller key, that is while each shard that has more on its disk has an entry here to compare with.
+// Each shard gives its keys in order, a chunk at a time. The page may take an entry only when no shard can still give
+// an earlier one. All shards that the page may still need are asked together, so that it takes few rounds.
 #ifndef TROUPE_KVSTORE_SERVICE_PAGE_MERGER_H_
 #define TROUPE_KVSTORE_SERVICE_PAGE_MERGER_H_
 
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -25,7 +26,11 @@ struct PageEntry {
   // As in KeyRecord: such a value must still be read.
   size_t left_out_bytes = 0;
   uint64_t ttl_ms = 0;  // the time that the key has left; 0 if it has no end
+  uint64_t clock = 0;   // the shard's, when the key was listed
 };
+
+// Says whether a row belongs in a listing. It may shrink the row, or raise its key to skip the keys up to that.
+using RowFilter = std::function<bool(ShardId, KeyRecord&)>;
 
 class PageMerger {
  public:
@@ -33,40 +38,42 @@ class PageMerger {
   // least one entry if there is any.
   PageMerger(int shards, size_t max_entries, size_t max_bytes, bool reverse = false);
 
-  // Says that no other shard has keys to list.
-  void RestrictTo(ShardId shard);
+  // Lists only these shards, the lowest first, instead of interleaving the keys of all.
+  void OrderByShard(const std::vector<ShardId>& shards);
 
   // Begins the next page, with what is left over.
   void BeginPage();
 
-  // Returns the shards whose next chunk is needed before the page can grow; none when the page is done.
+  // Returns the shards whose next chunk the page may need, ascending; none when the page is done.
   std::vector<ShardId> Wanted() const;
 
   // The key after which a wanted shard's next chunk begins; none when it begins where the listing does.
   const std::optional<std::string>& After(ShardId shard) const { return sources_[shard].after; }
 
   // Takes the next chunk of a shard that is wanted, and moves into the page what may go there.
-  void Add(ShardId shard, ScanResult chunk);
+  void Add(ShardId shard, ScanResult chunk, const RowFilter& filter = nullptr);
 
   const std::vector<PageEntry>& page() const { return page_; }
-  // Whether keys remain after the page's last one. May be asked only when nothing is wanted.
+  // Whether keys may remain after the page's last one. In key order and without a filter, they do.
   bool more() const;
 
  private:
   struct Source {
-    std::deque<KeyRecord> entries;
-    uint64_t revision = 0;
-    uint64_t clock = 0;
+    std::deque<PageEntry> entries;
     bool more = true;  // whether the shard has more keys after `entries`
     std::optional<std::string> after;
   };
 
+  // The shard with the earliest entry, apart from the first `skipped[shard]` of each.
+  std::optional<ShardId> Earliest(const std::vector<size_t>& skipped) const;
   void Merge();
 
   const size_t max_entries_;
   const size_t max_bytes_;
   const bool reverse_;
+  bool by_shard_ = false;
   std::vector<Source> sources_;
+  size_t buffered_bytes_ = 0;
   std::vector<PageEntry> page_;
   size_t bytes_ = 0;
   bool full_ = false;

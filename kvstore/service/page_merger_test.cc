@@ -60,6 +60,45 @@ TEST(PageMergerTest, AFullPageThatTookEverythingIsTheLast) {
   EXPECT_FALSE(merger.more());
 }
 
+TEST(PageMergerTest, WantsAllShardsThatThePageMayNeedTogether) {
+  PageMerger merger(3, 4, 1000);
+  merger.Add(0, Chunk({"a"}, /*more=*/true));
+  merger.Add(1, Chunk({"b"}, /*more=*/true));
+  merger.Add(2, Chunk({"c", "d", "e"}, /*more=*/true));
+  EXPECT_THAT(merger.Wanted(), ElementsAre(0, 1));
+}
+
+TEST(PageMergerTest, InShardOrderItWantsNoShardBeyondThePage) {
+  PageMerger merger(5, 3, 1000);
+  merger.OrderByShard({1, 2, 3, 4});
+  merger.Add(2, Chunk({"m"}, /*more=*/true));
+  merger.Add(3, Chunk({"a", "b"}, /*more=*/true));
+  EXPECT_THAT(merger.Wanted(), ElementsAre(1, 2));
+  merger.Add(1, Chunk({"x"}, /*more=*/false));
+  merger.Add(2, Chunk({}, /*more=*/false));
+  EXPECT_THAT(Keys(merger.page()), ElementsAre("x", "m", "a"));
+  EXPECT_THAT(merger.Wanted(), IsEmpty());
+  EXPECT_TRUE(merger.more());
+}
+
+TEST(PageMergerTest, AFilterRejectsAndSkipsRows) {
+  PageMerger merger(1, 10, 1000);
+  merger.Add(0, Chunk({"a1", "a2", "b1"}, /*more=*/true), [](ShardId, KeyRecord& row) {
+    row.key.back() = '~';
+    return row.key.front() == 'a';
+  });
+  EXPECT_THAT(Keys(merger.page()), ElementsAre("a~"));
+  EXPECT_EQ(merger.After(0), "b~");
+}
+
+TEST(PageMergerTest, AnEntryKeepsTheRevisionOfItsChunk) {
+  PageMerger merger(2, 10, 1000);
+  merger.Add(0, Chunk({"a"}, /*more=*/true, /*revision=*/5));
+  merger.Add(0, Chunk({"b"}, /*more=*/false, /*revision=*/6));
+  merger.Add(1, Chunk({}, /*more=*/false));
+  EXPECT_EQ(merger.page().at(0).revision, 5U);
+}
+
 // The model is dumb: all keys in one sorted map.
 TEST(PageMergerTest, PagesTogetherAreTheWholeListingInOrder) {
   for (uint64_t seed = 1; seed <= 200; ++seed) {

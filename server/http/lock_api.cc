@@ -1,8 +1,11 @@
 #include "server/http/lock_api.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
+#include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -13,12 +16,13 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
-#include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
+#include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
+#include "kvstore/store/fan_in.h"
 #include "server/http/answers.h"
 #include "server/http/lease_api.h"
 #include "server/http/request_options.h"
@@ -30,6 +34,8 @@ namespace {
 
 // A page visits no further lease after this many calls, or after kDefaultTimeout / 2.
 constexpr int kMaxCallsOfLockPage = 250;
+// The keys of a lease may have 2 MiB.
+constexpr int kParallelCallsOfLockPage = 16;
 
 // The lock in whose queue `key` is the place of `lease`, if any.
 std::optional<std::string> LockNameIn(const std::string& key, uint64_t lease) {
@@ -39,110 +45,126 @@ std::optional<std::string> LockNameIn(const std::string& key, uint64_t lease) {
   return name;
 }
 
-// A page token is "AFTER:TOKEN": the leases with a higher ID than AFTER, in the page of leases that has TOKEN.
+// A page token is "0:" and a token of LeaseService.List. Release 0.4 may put a lease in place of the 0, to skip a part
+// of its page of leases. This node's page may be another, so it skips nothing, and at worst repeats some locks.
 class LockListing : public std::enable_shared_from_this<LockListing> {
  public:
-  LockListing(TroupeNode& node, Principal principal, uint64_t after, std::string token, HttpServer::Respond respond)
-      : node_(node),
-        principal_(std::move(principal)),
-        respond_(std::move(respond)),
-        started_(Now()),
-        token_(std::move(token)),
-        after_(after) {}
+  LockListing(TroupeNode& node, Principal principal, HttpServer::Respond respond)
+      : node_(node), principal_(std::move(principal)), respond_(std::move(respond)), started_(Now()) {}
 
-  void Start() {
+  void Start(const std::string& token) {
     kv::v1::ListLeasesRequest list;
     list.set_owner(VisibleLeaseOwner(principal_));
-    list.set_page_token(token_);
-    node_.leases().List(list, kDefaultTimeout, Then(&LockListing::TakeLeases));
+    list.set_page_token(token);
+    node_.leases().List(list, kDefaultTimeout, Then<kv::v1::ListLeasesResponse>(NewRound(), &LockListing::TakeLeases));
   }
 
  private:
   Instant Now() const { return node_.system().executor().Now(); }
   Duration TimeLeft() const { return started_ + kMaxHttpTimeout - Now(); }
 
-  // A lease may end between the listing and its visit.
-  template <typename Response>
-  Done<Response> Then(void (LockListing::*take)(const Response&)) {
-    return [self = shared_from_this(), take](const absl::StatusOr<Response>& response) {
-      if (response.ok()) return std::invoke(take, *self, *response);
-      if (absl::IsNotFound(response.status())) return self->Continue();
-      RespondWith(self->respond_, JsonFailure(response.status()));
+  // Calls that run in parallel. Their responses are taken one at a time, and the listing continues after the last.
+  using Round = std::shared_ptr<FanIn<absl::Status>>;
+
+  Round NewRound() {
+    return std::make_shared<FanIn<absl::Status>>(absl::OkStatus(),
+                                                 [self = shared_from_this()](const absl::Status& status) {
+                                                   if (!status.ok())
+                                                     return RespondWith(self->respond_, JsonFailure(status));
+                                                   // A node that stops drops its calls.
+                                                   if (self->unanswered_ == 0) self->Continue();
+                                                 });
+  }
+
+  template <typename Response, typename Take>
+  Done<Response> Then(Round round, Take take) {
+    ++unanswered_;
+    return [this, round = std::move(round), take = std::move(take)](const absl::StatusOr<Response>& response) mutable {
+      --unanswered_;
+      std::exchange(round, nullptr)->Update([&](absl::Status& status) {
+        if (response.ok()) std::invoke(take, *this, *response);
+        // A lease may end between the listing and its visit.
+        if (!absl::IsNotFound(response.status())) status.Update(response.status());
+      });
     };
   }
 
   void TakeLeases(const kv::v1::ListLeasesResponse& page) {
-    for (const kv::v1::LeaseInfo& info : page.leases()) {
-      if (info.lease() > after_) leases_.insert(info.lease());
-    }
+    for (const kv::v1::LeaseInfo& info : page.leases()) leases_.push_back(info.lease());
     next_token_ = page.next_page_token();
-    Continue();
   }
 
   void TakeKeys(const kv::v1::DescribeLeaseResponse& lease) {
     for (const std::string& key : lease.keys()) {
-      std::optional<std::string> name = LockNameIn(key, after_);
+      std::optional<std::string> name = LockNameIn(key, lease.info().lease());
       if (!name.has_value() || !principal_.user->permissions.CanRead(LockPrefix(*name))) continue;
       if (found_.insert(*name).second) unobserved_.push_back(*std::move(name));
     }
-    Continue();
   }
 
-  void TakeHolder(const kv::v1::ObserveLockResponse& lock) {
-    if (lock.has_holder()) {
-      JsonObject json;
-      json.Text("name", absl::Base64Escape(observed_)).Raw("holder", ToJson(lock.holder()));
-      locks_.push_back(json.Number("waiters", lock.waiters()).ToString());
-    }
-    Continue();
+  void TakeHolder(const std::string& name, const kv::v1::ObserveLockResponse& lock) {
+    if (!lock.has_holder()) return;
+    JsonObject json;
+    json.Text("name", absl::Base64Escape(name)).Raw("holder", ToJson(lock.holder()));
+    locks_[name] = json.Number("waiters", lock.waiters()).ToString();
   }
 
   void Continue() {
-    if (!unobserved_.empty()) return ObserveLock();
-    if (leases_.empty()) return Finish(next_token_.empty() ? "" : "0:" + next_token_);
+    if (!unobserved_.empty()) return ObserveLocks();
+    if (leases_.empty()) return Finish(next_token_);
     if (calls_ >= kMaxCallsOfLockPage || (calls_ > 0 && Now() - started_ > kDefaultTimeout / 2)) {
-      return Finish(absl::StrCat(after_, ":", token_));
+      return Finish(leases::PageTokenAfter(last_visited_, node_.kv().router().map()));
     }
-    VisitLease();
+    VisitLeases();
   }
 
-  void VisitLease() {
-    ++calls_;
-    after_ = leases_.extract(leases_.begin()).value();
-    kv::v1::DescribeLeaseRequest describe;
-    describe.set_lease(after_);
-    describe.set_keys(true);
-    describe.set_owner(VisibleLeaseOwner(principal_));
-    node_.leases().Describe(describe, std::min(TimeLeft(), kDefaultTimeout), Then(&LockListing::TakeKeys));
+  void VisitLeases() {
+    const Round round = NewRound();
+    for (int i = 0; i < kParallelCallsOfLockPage && calls_ < kMaxCallsOfLockPage && !leases_.empty(); ++i, ++calls_) {
+      last_visited_ = leases_.front();
+      leases_.pop_front();
+      kv::v1::DescribeLeaseRequest describe;
+      describe.set_lease(last_visited_);
+      describe.set_keys(true);
+      describe.set_owner(VisibleLeaseOwner(principal_));
+      node_.leases().Describe(describe, std::min(TimeLeft(), kDefaultTimeout),
+                              Then<kv::v1::DescribeLeaseResponse>(round, &LockListing::TakeKeys));
+    }
   }
 
-  void ObserveLock() {
-    ++calls_;
-    observed_ = std::move(unobserved_.back());
-    unobserved_.pop_back();
-    kv::v1::ObserveLockRequest observe;
-    observe.set_name(observed_);
-    node_.locks().Observe(observe, std::min(TimeLeft(), kDefaultTimeout), Then(&LockListing::TakeHolder));
+  void ObserveLocks() {
+    const Round round = NewRound();
+    for (int i = 0; i < kParallelCallsOfLockPage && !unobserved_.empty(); ++i, ++calls_) {
+      kv::v1::ObserveLockRequest observe;
+      observe.set_name(std::move(unobserved_.back()));
+      unobserved_.pop_back();
+      auto take = [name = observe.name()](LockListing& self, const auto& lock) { self.TakeHolder(name, lock); };
+      node_.locks().Observe(observe, std::min(TimeLeft(), kDefaultTimeout),
+                            Then<kv::v1::ObserveLockResponse>(round, std::move(take)));
+    }
   }
 
-  void Finish(const std::string& token) const {
+  void Finish(const std::string& lease_token) const {
+    std::vector<std::string> sorted;
+    sorted.reserve(locks_.size());
+    for (const auto& [name, json] : locks_) sorted.push_back(json);
+    const std::string token = lease_token.empty() ? "" : "0:" + lease_token;
     RespondWith(respond_,
-                JsonAnswer(JsonObject().Raw("locks", JsonArray(locks_)).Text("next_page_token", token).ToString()));
+                JsonAnswer(JsonObject().Raw("locks", JsonArray(sorted)).Text("next_page_token", token).ToString()));
   }
 
   TroupeNode& node_;
   const Principal principal_;
   const HttpServer::Respond respond_;
   const Instant started_;
-  const std::string token_;
   std::string next_token_;
-  uint64_t after_;  // the lease that was visited last
+  uint64_t last_visited_ = 0;
+  std::atomic<int> unanswered_ = 0;
   int calls_ = 0;
-  std::set<uint64_t> leases_;  // those to visit
+  std::deque<uint64_t> leases_;  // those to visit
   std::set<std::string> found_;
   std::vector<std::string> unobserved_;
-  std::string observed_;
-  std::vector<std::string> locks_;  // as JSON
+  std::map<std::string, std::string> locks_;  // as JSON, by name
 };
 
 }  // namespace
@@ -153,14 +175,14 @@ void AnswerLocks(TroupeNode& node, const Principal& principal, const HttpRequest
     return RespondWith(respond, JsonFailure(known));
   }
   const std::string text = request.Query("page_token");
-  std::pair<std::string, std::string> token = absl::StrSplit(text, absl::MaxSplits(':', 1));
+  const std::pair<std::string, std::string> token = absl::StrSplit(text, absl::MaxSplits(':', 1));
   uint64_t after = 0;
   if (!text.empty() && (!IsUtf8(text) || !absl::SimpleAtoi(token.first, &after))) {
     return RespondWith(
         respond,
         JsonFailure(absl::InvalidArgumentError("page_token must be the next_page_token of an earlier response")));
   }
-  std::make_shared<LockListing>(node, principal, after, std::move(token.second), std::move(respond))->Start();
+  std::make_shared<LockListing>(node, principal, std::move(respond))->Start(token.second);
 }
 
 }  // namespace troupe

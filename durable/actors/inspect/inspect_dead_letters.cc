@@ -16,7 +16,6 @@
 #include "durable/actors/inspect/inspection.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/leases/shard_scan.h"
 
 namespace troupe::durable {
 namespace {
@@ -26,7 +25,7 @@ namespace api = actor::v1;
 // One actor's dead letters are moved one by one, so this many commits must fit into the rest of a request.
 constexpr size_t kLettersPerReplayStep = 32;
 
-// A position among the dead letters of a type, which are visited shard by shard.
+// A position among the dead letters of a type, which are listed in shard order.
 struct LetterCursor {
   uint32_t shard = 0;
   std::string after;  // the last key that was visited in this shard
@@ -34,7 +33,10 @@ struct LetterCursor {
   // fails again gets a higher number, and is left alone.
   uint64_t through = 0;
 
-  void NextShard() { *this = {.shard = shard + 1}; }
+  void MovePast(const Page& page, const Inspection& inspection) {
+    shard = page.next_after.has_value() ? page.next_shard : inspection.shards();
+    after = page.next_after.value_or("");
+  }
   std::string Token(const Inspection& inspection) const {
     if (shard == inspection.shards()) return "";
     return absl::WebSafeBase64Escape(absl::StrCat(shard, "/", through, "/", after));
@@ -57,9 +59,16 @@ absl::StatusOr<LetterCursor> ParseLetterCursor(const Inspection& inspection, con
   return cursor;
 }
 
-ScanShard ScanOfLetters(const std::string& type, const LetterCursor& cursor, size_t limit) {
-  const std::string prefix = absl::StrCat(kDeadLetterRows, type, ":");
-  return ScanOfActorRows(prefix, cursor.after.empty() ? prefix : cursor.after, limit);
+Future<Page> ListLetterRows(const Inspection& inspection, const std::string& type, const LetterCursor& cursor,
+                            size_t limit, bool keys_only) {
+  return inspection.router.List({.prefix = absl::StrCat(kDeadLetterRows, type, ":"),
+                                 .after = cursor.after,
+                                 .max_entries = limit,
+                                 .keys_only = keys_only,
+                                 .kind = SystemKind::kActor,
+                                 .shards = ShardsFrom(cursor.shard, inspection.router.map()),
+                                 .max_bytes = kMaxInspectedBytes},
+                                inspection.TimeLeft());
 }
 
 Task<std::vector<pb::QueuedMessage>> ReadDeadLetters(const Inspection& inspection, const std::string& name,
@@ -105,27 +114,16 @@ Task<api::ListDeadLettersResponse> ListLettersOfActor(Inspection inspection, api
 Task<api::ListDeadLettersResponse> ListLettersOfType(Inspection inspection, api::ListDeadLettersRequest request) {
   absl::StatusOr<LetterCursor> cursor = ParseLetterCursor(inspection, request.type(), request.page_token());
   if (!cursor.ok()) co_return cursor.status();
-  const Instant half_time = inspection.Now() + inspection.TimeLeft() / 2;
+  const absl::StatusOr<Page> page =
+      co_await ListLetterRows(inspection, request.type(), *cursor, EntriesOf(request.page_size()), /*keys_only=*/false);
+  if (!page.ok()) co_return page.status();
   api::ListDeadLettersResponse response;
-  size_t left = EntriesOf(request.page_size()), bytes = 0;
-  do {
-    ScanShard scan = ScanOfLetters(request.type(), *cursor, left);
-    scan.request.max_bytes = kMaxInspectedBytes - bytes;
-    const absl::StatusOr<ScanResult> page =
-        co_await ScanWithRetry(inspection.router, static_cast<ShardId>(cursor->shard), scan, inspection.deadline);
-    if (!page.ok()) co_return page.status();
-    for (const KeyRecord& row : page->entries) {
-      pb::QueuedMessage letter;
-      if (!letter.ParseFromString(row.record.value)) co_return UnparsableRow(row.key);
-      AddDeadLetter(ActorOfKey(row.key).value_or(""), letter, response);
-      cursor->after = row.key;
-      bytes += row.key.size() + row.record.value.size();
-      --left;
-    }
-    if (page->more) break;
-    cursor->NextShard();
-  } while (cursor->shard < inspection.shards() && left > 0 && bytes < kMaxInspectedBytes &&
-           inspection.Now() < half_time);
+  for (const PageEntry& row : page->entries) {
+    pb::QueuedMessage letter;
+    if (!letter.ParseFromString(row.record.value)) co_return UnparsableRow(row.key);
+    AddDeadLetter(ActorOfKey(row.key).value_or(""), letter, response);
+  }
+  cursor->MovePast(*page, inspection);
   response.set_next_page_token(cursor->Token(inspection));
   co_return response;
 }
@@ -214,9 +212,9 @@ Task<LetterRun> ReplayRun(Inspection inspection, LetterRun run, bool discard) {
   co_return run;
 }
 
-std::vector<LetterRun> RunsOf(const ScanResult& page, const LetterCursor& cursor) {
+std::vector<LetterRun> RunsOf(const Page& page, const LetterCursor& cursor) {
   std::vector<LetterRun> runs;
-  for (const KeyRecord& row : page.entries) {
+  for (const PageEntry& row : page.entries) {
     const std::optional<std::string> name = ActorOfKey(row.key);
     if (!name.has_value()) continue;
     if (runs.empty() || runs.back().actor != *name) {
@@ -238,10 +236,8 @@ Task<api::ReplayDeadLettersResponse> ReplayLettersOfType(Inspection inspection, 
   const Instant last_step = inspection.Now() + inspection.TimeLeft() / 4;
   api::ReplayDeadLettersResponse response;
   do {
-    ScanShard scan = ScanOfLetters(request.type(), *cursor, kLettersPerReplayStep);
-    scan.request.keys_only = true;
-    const absl::StatusOr<ScanResult> page =
-        co_await ScanWithRetry(inspection.router, static_cast<ShardId>(cursor->shard), scan, inspection.deadline);
+    const absl::StatusOr<Page> page =
+        co_await ListLetterRows(inspection, request.type(), *cursor, kLettersPerReplayStep, /*keys_only=*/true);
     if (!page.ok()) co_return ReplayFailure(page.status(), response.count());
     std::vector<Future<LetterRun>> runs;
     for (LetterRun& run : RunsOf(*page, *cursor)) {
@@ -258,11 +254,7 @@ Task<api::ReplayDeadLettersResponse> ReplayLettersOfType(Inspection inspection, 
       cursor->through = run->through;
     }
     if (!failure.ok()) co_return ReplayFailure(failure, response.count());
-    if (page->more) {
-      cursor->after = page->entries.back().key;
-    } else {
-      cursor->NextShard();
-    }
+    cursor->MovePast(*page, inspection);
   } while (cursor->shard < inspection.shards() && response.count() < kMaxPageEntries && inspection.Now() < last_step);
   response.set_next_page_token(cursor->Token(inspection));
   co_return response;

@@ -20,7 +20,6 @@
 #include "durable/actors/inspect/inspection.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/leases/shard_scan.h"
 
 namespace troupe::durable {
 namespace {
@@ -39,61 +38,40 @@ std::string SkipReservedType(const std::string& token) {
   return token.substr(0, colon) + ';';
 }
 
-// The first `count` hash tags after `last` of a shard's rows with this prefix, in key order.
-Task<std::vector<std::string>> FirstTags(Inspection inspection, ShardId shard, std::string prefix, std::string last,
-                                         size_t count) {
-  std::vector<std::string> tags;
-  for (bool more = true; more && tags.size() < count;) {
-    ScanShard scan = ScanOfActorRows(prefix, std::nullopt, count);
-    scan.request.keys_only = true;
-    // This sorts after all rows of that actor.
-    if (!last.empty()) scan.request.after = absl::StrCat(prefix.substr(0, 1), last, "~");
-    const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(inspection.router, shard, scan, inspection.deadline);
-    if (!page.ok()) co_return page.status();
-    for (const KeyRecord& row : page->entries) {
-      std::string tag = row.key.substr(1, row.key.find('}'));
-      if (tag != last) tags.push_back(last = std::move(tag));
-    }
-    more = page->more;
-  }
-  co_return tags;
-}
+struct SummaryPage {
+  std::vector<api::ListVirtualActorsResponse::Summary> summaries;
+  std::string last_tag;  // empty on the last page
+};
 
-// The first `count` tags of all shards.
-Task<std::vector<std::string>> MergeFirstTags(Inspection inspection, api::ListVirtualActorsRequest request,
-                                              std::string last, size_t count) {
+std::string TagOfActorRow(const std::string& key) { return key.substr(1, key.find('}')); }
+
+// Sorts after all rows of one kind that the actor with this hash tag has.
+std::string KeyAfterRows(const std::string& kind, const std::string& tag) { return kind.front() + tag + '~'; }
+
+// The rows of one kind in key order, for the actors after the hash tag `last`.
+PageRequest SortedRows(const api::ListVirtualActorsRequest& request, const std::string& kind, const std::string& last) {
   std::string start = ActorKeys(request.type() + ":" + request.id_prefix()).tag().substr(1);
   start.pop_back();
-  std::vector<std::string> kinds = {HeadPrefix("")};
-  if (request.needing_attention()) kinds.assign(kCountedRows.begin(), kCountedRows.end());
-  std::set<std::string> tags;
-  for (const std::string& kind : kinds) {
-    std::vector<Future<std::vector<std::string>>> scans;
-    scans.reserve(inspection.shards());
-    for (size_t shard = 0; shard < inspection.shards(); ++shard) {
-      scans.push_back(inspection.runtime.runner().Start(
-          FirstTags(inspection, static_cast<ShardId>(shard), kind + start, last, count), inspection.deadline));
-    }
-    for (Future<std::vector<std::string>>& scan : scans) {
-      const absl::StatusOr<std::vector<std::string>> found = co_await std::move(scan);
-      if (!found.ok()) co_return found.status();
-      tags.insert(found->begin(), found->end());
-      while (tags.size() > count) tags.erase(std::prev(tags.end()));
-    }
-  }
-  co_return std::vector<std::string>(tags.begin(), tags.end());
+  return {.prefix = kind + start,
+          .after = last.empty() ? std::nullopt : std::optional(KeyAfterRows(kind, last)),
+          .max_entries = std::min(EntriesOf(request.page_size()), kMaxSummaries),
+          .kind = SystemKind::kActor};
+}
+
+bool SkipOtherRowsOfActor(ShardId, KeyRecord& row) {
+  row.key = std::max(row.key, KeyAfterRows(row.key, TagOfActorRow(row.key)));
+  return true;
 }
 
 // Without `actor` if it has nothing stored.
-Task<api::ListVirtualActorsResponse::Summary> Summarize(Inspection inspection, std::string name) {
-  const absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
-  if (!stored.ok() && !absl::IsDataLoss(stored.status())) co_return stored.status();
+api::ListVirtualActorsResponse::Summary Summarize(const Inspection& inspection, const std::string& name,
+                                                  const absl::StatusOr<StoredHead>& stored) {
   api::ListVirtualActorsResponse::Summary summary;
   if (!stored.ok() || HoldsData(stored->head)) summary.set_actor(name);
   if (!stored.ok()) {
     summary.set_suspended(true);
     summary.set_last_error(std::string(stored.status().message()));
-    co_return summary;
+    return summary;
   }
   const pb::ActorHead& head = stored->head;
   summary.set_backlog(head.inbox().size() + CountOverdueReminders(head, inspection.WallMillis()));
@@ -103,7 +81,60 @@ Task<api::ListVirtualActorsResponse::Summary> Summarize(Inspection inspection, s
   summary.set_suspended(head.has_suspension());
   summary.set_blocked(head.inbox().blocked());
   summary.set_last_error(head.has_suspension() ? head.suspension().error() : head.inbox().error());
-  co_return summary;
+  return summary;
+}
+
+Task<SummaryPage> SummarizeAll(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
+  Future<Page> pending = inspection.router.List(SortedRows(request, HeadPrefix(""), last), inspection.TimeLeft());
+  const absl::StatusOr<Page> heads = co_await std::move(pending);
+  if (!heads.ok()) co_return heads.status();
+  SummaryPage page;
+  if (heads->next_after.has_value()) page.last_tag = TagOfActorRow(*heads->next_after);
+  for (const PageEntry& row : heads->entries) {
+    absl::StatusOr<StoredHead> stored = StoredHead();
+    if (!stored->head.ParseFromString(row.record.value)) stored = UnparsableRow(row.key);
+    page.summaries.push_back(Summarize(inspection, ActorOfKey(row.key).value_or(""), stored));
+  }
+  co_return page;
+}
+
+// Only the actors that have one of kCountedRows.
+Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
+  std::vector<Future<Page>> listings;
+  size_t limit = 0;
+  for (const char* kind : kCountedRows) {
+    PageRequest rows = SortedRows(request, kind, last);
+    limit = rows.max_entries++;  // one more shows whether this page is the last
+    rows.keys_only = true;
+    rows.filter = &SkipOtherRowsOfActor;
+    listings.push_back(inspection.router.List(std::move(rows), inspection.TimeLeft()));
+  }
+  std::set<std::string> tags;
+  for (Future<Page>& listing : listings) {
+    const absl::StatusOr<Page> rows = co_await std::move(listing);
+    if (!rows.ok()) co_return rows.status();
+    for (const PageEntry& row : rows->entries) tags.insert(TagOfActorRow(row.key));
+  }
+  SummaryPage page;
+  if (tags.size() > limit) {
+    while (tags.size() > limit) tags.erase(std::prev(tags.end()));
+    page.last_tag = *tags.rbegin();
+  }
+  for (auto next = tags.begin(); next != tags.end();) {
+    std::vector<std::pair<std::string, Future<StoredHead>>> reads;
+    for (; next != tags.end() && reads.size() < kConcurrentSummaries; ++next) {
+      const std::optional<std::string> name = ActorOfKey(*next);
+      if (!name.has_value()) continue;
+      Task<StoredHead> read = ReadHead(inspection.router, *name, inspection.deadline);
+      reads.emplace_back(*name, inspection.runtime.runner().Start(std::move(read), inspection.deadline));
+    }
+    for (auto& read : reads) {
+      const absl::StatusOr<StoredHead> stored = co_await std::move(read.second);
+      if (!stored.ok() && !absl::IsDataLoss(stored.status())) co_return stored.status();
+      page.summaries.push_back(Summarize(inspection, read.first, stored));
+    }
+  }
+  co_return page;
 }
 
 // A token is the hash tag of the last actor that was visited.
@@ -116,31 +147,17 @@ Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::List
   if (!token.empty() && (!token.starts_with("{" + request.type() + ":") || token.size() >= kMaxKeyBytes / 2)) {
     co_return InvalidPageTokenError();
   }
-  const size_t limit = std::min(EntriesOf(request.page_size()), kMaxSummaries);
-  absl::StatusOr<std::vector<std::string>> tags = co_await MergeFirstTags(inspection, request, token, limit + 1);
-  if (!tags.ok()) co_return tags.status();
+  const auto summarize = request.needing_attention() ? &SummarizeCounted : &SummarizeAll;
+  absl::StatusOr<SummaryPage> page = co_await summarize(inspection, request, token);
+  if (!page.ok()) co_return page.status();
+  std::ranges::sort(page->summaries, {}, &api::ListVirtualActorsResponse::Summary::actor);
   api::ListVirtualActorsResponse response;
-  if (tags->size() > limit) {
-    tags->pop_back();
-    response.set_next_page_token(absl::WebSafeBase64Escape(tags->back()));
-  }
-  std::set<std::string> names;
-  for (const std::string& tag : *tags) {
-    if (std::optional<std::string> name = ActorOfKey(tag)) names.insert(*std::move(name));
-  }
-  for (auto next = names.begin(); next != names.end();) {
-    std::vector<Future<api::ListVirtualActorsResponse::Summary>> reads;
-    for (; next != names.end() && reads.size() < kConcurrentSummaries; ++next) {
-      reads.push_back(inspection.runtime.runner().Start(Summarize(inspection, *next), inspection.deadline));
-    }
-    for (auto& read : reads) {
-      absl::StatusOr<api::ListVirtualActorsResponse::Summary> summary = co_await std::move(read);
-      if (!summary.ok()) co_return summary.status();
-      const bool needs_attention = summary->backlog() + summary->dead_letters() > 0 || summary->suspended();
-      if (summary->actor().empty() || (request.needing_attention() && !needs_attention)) continue;
-      response.add_actors(summary->actor());
-      *response.add_summaries() = *std::move(summary);
-    }
+  response.set_next_page_token(absl::WebSafeBase64Escape(page->last_tag));
+  for (api::ListVirtualActorsResponse::Summary& summary : page->summaries) {
+    const bool needs_attention = summary.backlog() + summary.dead_letters() > 0 || summary.suspended();
+    if (summary.actor().empty() || (request.needing_attention() && !needs_attention)) continue;
+    response.add_actors(summary.actor());
+    *response.add_summaries() = std::move(summary);
   }
   co_return response;
 }
@@ -159,8 +176,9 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
     co_return absl::InvalidArgumentError("id_prefix and needing_attention need `sorted`");
   }
   if (absl::Status ready = inspection.CheckVersion(); !ready.ok()) co_return ready;
-  absl::StatusOr<ActorNamePage> page = co_await ListActors(inspection.router, request.type(), token,
-                                                           EntriesOf(request.page_size()), inspection.deadline);
+  absl::StatusOr<ActorNamePage> page =
+      co_await ListActors(inspection.router, request.type(), token, EntriesOf(request.page_size()), inspection.deadline,
+                          /*with_reserved_types=*/!request.type().empty());
   if (!page.ok()) co_return page.status();
   api::ListVirtualActorsResponse response;
   for (std::string& name : page->actors) {

@@ -65,8 +65,8 @@ PageRequest NextChunkOf(const DeleteRangeToken& token) {
                       .max_bytes = kChunkValueBytes,
                       .max_chunk_value_bytes = 0,
                       .reads_large_values = false};
-  for (ShardId shard = 0; shard < token.revisions_size(); ++shard) {
-    if (token.revisions(shard) != 0) request.shards.push_back(shard);
+  for (int shard = 0; shard < token.revisions_size(); ++shard) {
+    if (token.revisions(shard) != 0) request.shards.push_back(static_cast<ShardId>(shard));
   }
   request.filter = [revisions = token.revisions()](ShardId shard, KeyRecord& row) {
     // A page has one limit of bytes. With this weight, it also keeps the keys within theirs.

@@ -37,7 +37,9 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
       request_(std::move(request)),
       place_(std::move(place)),
       merger_(router.map().size(), request_.max_entries, request_.max_bytes, request_.range.reverse) {
-  for (ShardId shard = 0; shard < request_.pinned_views.size(); ++shard) views_[shard] = request_.pinned_views[shard];
+  for (size_t shard = 0; shard < request_.pinned_views.size(); ++shard) {
+    views_[static_cast<ShardId>(shard)] = request_.pinned_views[shard];
+  }
   if (in_shard_order()) {
     merger_.OrderByShard(request_.shards);
   } else if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
@@ -159,6 +161,7 @@ void KeyListing::Advance() {
   }
   outstanding_ = wanted.size();
   std::vector<std::pair<ShardId, ScanShard>> questions;
+  questions.reserve(wanted.size());
   for (const ShardId shard : wanted) questions.emplace_back(shard, QuestionTo(shard, wanted));
   lock.Unlock();
   for (auto& [shard, question] : questions) {
@@ -202,6 +205,7 @@ void KeyListing::ReadLargeValues() {
   }
   const Duration left = deadline_ - router_.executor().Now();
   std::vector<ReadKey> reads;
+  reads.reserve(missing.size());
   for (const size_t i : missing) {
     reads.push_back({.key = page_.entries[i].key,
                      .freshness = request_.consistency.Of(page_.entries[i].shard),

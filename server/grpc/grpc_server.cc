@@ -332,6 +332,9 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
                               kDurableTopicService, kStatePoolService, kVirtualActorService}) {
     health_.SetServing(service, node.health().store_serves());
   }
+  // For clients that choose among nodes. A node in a minority may still serve some shards, and so stays ready.
+  health_.SetServing("troupe.majority",
+                     node.health().store_serves() && node.quorum_contact() == QuorumContact::kAtLeastHalf);
 }
 
 void GrpcServer::Impl::Look() {

@@ -64,7 +64,6 @@ class FullDiskActorsTest(node.NodeTest):
         self.ask("start", '"UTC"')
         node.wait_until("it ticks", lambda: int(self.ask("get")) > 0)
 
-    @claims.timed
     def test_a_topic_that_filled_the_disk_is_counted_and_can_be_deleted(self):
         self.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="t"), timeout=DEADLINE)
 

@@ -1,5 +1,6 @@
 """A node sizes itself from its CPU affinity, --threads and --memory, and survives requests that time out."""
 
+import contextlib
 import glob
 import os
 import re
@@ -27,6 +28,13 @@ class ResourcesTest(node.NodeTest):
         one_processor = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
         self.assertEqual(workers(self.start_node(tracer=one_processor)), 1)
         self.assertEqual(workers(self.start_node("--threads=9", name="n2", tracer=one_processor)), 9)
+
+    def test_no_thread_has_a_lower_priority_at_which_other_programs_would_starve_it(self):
+        n1 = self.start_node()
+        n1.kv.Set(kv_pb2.SetRequest(key=b"a"), timeout=DEADLINE)
+        for thread in os.listdir(f"/proc/{n1.pid}/task"):
+            with contextlib.suppress(ProcessLookupError):
+                self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(thread)), os.getpriority(os.PRIO_PROCESS, n1.pid))
 
     def test_the_smallest_memory_shrinks_the_budgets_and_serves_the_largest_requests(self):
         n1 = self.start_node("--memory=256MiB")

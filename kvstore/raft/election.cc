@@ -122,6 +122,9 @@ void Raft::OnVoteRequest(const Message& m) {
     election_elapsed_ = 0;
     if (role_ == Role::kPreCandidate) role_ = Role::kFollower;
   }
+  // Two replicas whose pre-votes cross would both become candidates, split the vote, and wait for another timeout. The
+  // longer the link, the more often they cross. So the one with the higher ID gives way.
+  if (granted && pre && role_ == Role::kPreCandidate && m.from < options_.id) role_ = Role::kFollower;
   SendAfter({.kind = pre ? MessageKind::kPreVoteReply : MessageKind::kVoteReply,
              .to = m.from,
              .term = pre && granted ? m.term : term_,

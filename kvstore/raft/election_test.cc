@@ -38,6 +38,19 @@ TEST(PreVoteTest, AskingAndAnsweringPromisesNothing) {
   EXPECT_EQ(c.vote("bob"), "nobody");
 }
 
+TEST(PreVoteTest, CrossingPreVotesDoNotSplitTheVote) {
+  TestCluster c;
+  c.Isolate("cid");
+  for (auto name : {"ann", "bob"}) c.LoseTouch(name);
+  for (auto name : {"ann", "bob"}) c.Campaign(name);
+  c.Deliver("ann", "bob");
+  c.Deliver("bob", "ann");
+  EXPECT_EQ(c.role("bob"), Role::kFollower);
+  c.Stabilise();
+  EXPECT_EQ(c.role("ann"), Role::kLeader);
+  EXPECT_EQ(c.term("ann"), 1);
+}
+
 TEST(PreVoteTest, AnOlderLogIsRefused) {
   TestCluster c;
   c.Begin("bob", {.term = 2, .log = {1, 2}});

@@ -21,10 +21,21 @@ void LogTruncator::Release(size_t bytes) {
   *host_.uncut_bytes -= bytes;
 }
 
+// Each log gives up its share of the node's excess, oldest entries first. A follower that is catching up may be past
+// those, and dropping more would cost it another snapshot.
+raft::LogIndex LogTruncator::LastOverBudget(const raft::Log& log) const {
+  const size_t total = *host_.uncut_bytes, budget = 3 * host_.max_log_bytes;
+  raft::LogIndex last = log.start().index;
+  if (total <= budget) return last;
+  const double share = static_cast<double>(bytes_) / static_cast<double>(total);
+  const auto excess = static_cast<size_t>(share * static_cast<double>(total - budget));
+  for (size_t bytes = 0; bytes < excess && last < log.last_index();) bytes += log.At(++last)->bytes();
+  return last;
+}
+
 void LogTruncator::Truncate(raft::Raft& raft, raft::LogIndex flushed, const std::vector<FollowerPosition>& followers) {
   const raft::LogIndex start = raft.log().start().index;
-  const bool over_budget = *host_.uncut_bytes > 3 * host_.max_log_bytes;
-  const raft::LogIndex point = TruncationPoint(start, flushed, followers, over_budget);
+  const raft::LogIndex point = TruncationPoint(start, flushed, followers, LastOverBudget(raft.log()));
   if (point == start) return;
   size_t bytes = 0;
   for (const raft::EntryPtr& entry : raft.log().From(start + 1, point - start, SIZE_MAX)) bytes += entry->bytes();

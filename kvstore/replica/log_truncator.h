@@ -27,6 +27,7 @@ class LogTruncator {
 
  private:
   void Release(size_t bytes);
+  raft::LogIndex LastOverBudget(const raft::Log& log) const;
 
   const ShardId shard_;
   const ReplicaHost& host_;

@@ -9,7 +9,7 @@
 namespace troupe::replica {
 namespace {
 
-constexpr uint64_t kProbeValidTicks = 2;
+constexpr uint64_t kFirstProbeValidTicks = 2;
 
 bool HasExactly(const raft::Configuration& members, std::span<const raft::ReplicaId> voters) {
   return members.learners.empty() && std::ranges::is_permutation(members.voters, voters);
@@ -83,12 +83,15 @@ raft::ReplicaId MembershipChanger::Advance(raft::Raft& raft, const AppliedPoint&
 // With two voters, losing either stops the shard. So the second is added only when the next step can follow at once:
 // when all learners have acknowledged an entry that was proposed a moment ago.
 bool MembershipChanger::LearnersPassedProbe(raft::Raft& raft) {
-  if (probe_.has_value() && peers_.ticks() - probe_->tick <= kProbeValidTicks) {
+  if (probe_.has_value() && peers_.ticks() - probe_->tick <= probe_->valid_ticks) {
     return std::ranges::all_of(raft.configuration().learners,
                                [&](raft::ReplicaId id) { return raft.progress().at(id).match >= probe_->index; });
   }
+  // The round trip may be longer than the last probe was valid.
+  const uint64_t valid_ticks =
+      probe_.has_value() ? std::min(2 * probe_->valid_ticks, PeerTracker::kResponsiveTicks) : kFirstProbeValidTicks;
   const raft::Proposed proposed = ProposeEmptyEntry(raft);
-  if (proposed.refusal == raft::Refusal::kNone) probe_ = Probe{peers_.ticks(), proposed.index};
+  if (proposed.refusal == raft::Refusal::kNone) probe_ = Probe{peers_.ticks(), proposed.index, valid_ticks};
   return false;
 }
 

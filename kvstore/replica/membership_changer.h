@@ -39,6 +39,7 @@ class MembershipChanger {
   struct Probe {
     uint64_t tick = 0;
     raft::LogIndex index;
+    uint64_t valid_ticks = 0;
   };
 
   bool HasNewerTarget(const AppliedPoint& applied) const;

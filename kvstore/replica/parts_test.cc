@@ -391,6 +391,17 @@ TEST_F(ReplicaPartsTest, TruncationReleasesTheNodesLogBudget) {
   EXPECT_EQ(*host_.uncut_bytes, 0);
 }
 
+TEST_F(ReplicaPartsTest, ALogOverItsBudgetKeepsItsNewestEntriesForASnapshot) {
+  Lead();
+  LogTruncator truncator(kId, host_);
+  truncator.OnApplied(raft_.log().At(LogIndex(1))->bytes());
+  for (int i = 0; i < 4; ++i) truncator.OnApplied(Commit(Encode({"k", "v"})).at(0).bytes);
+  host_.max_log_bytes = raft_.log().At(LogIndex(5))->bytes();
+  truncator.Truncate(raft_, LogIndex(5), {{.needs_snapshot = true}});
+  EXPECT_EQ(raft_.log().start().index, LogIndex(2));
+  EXPECT_EQ(*host_.uncut_bytes, 3 * host_.max_log_bytes);
+}
+
 TEST_F(ReplicaPartsTest, RepeatedOffersShareOneTransferWhichMayBeNewer) {
   int transfers = 0, done = 0;
   host_.fetch = [&](const FetchState&) {
@@ -512,7 +523,7 @@ TEST_F(ReplicaPartsTest, AFailedTransferDoesNotBlockWritesAgainAtOnce) {
     blocked += raft_.Propose(EncodeCommand(0, {})).refusal == raft::Refusal::kTransferring ? 'x' : '.';
     CommitAndApply();
     raft_.Tick();
-    peers_.Tick();
+    peers_.Tick(raft_);
   }
   EXPECT_EQ(blocked, "xxxxxxxxxx..........xxxxx");
 }

@@ -5,11 +5,20 @@ namespace {
 
 // A replica that lacks no more entries than this catches up within a moment.
 constexpr uint64_t kMaxEntriesBehind = 64;
+// So does one that has all but the entries of these last ticks, which a long link keeps in flight.
+constexpr size_t kMaxTicksBehind = 8;
 // A node vouches this long for a silent replica, whose replies may be queued behind a lot of data. After that, another
 // leader may have a better connection.
 constexpr uint64_t kVouchedTicks = 60;
 
 }  // namespace
+
+void PeerTracker::Tick(const raft::Raft& raft) {
+  ++ticks_;
+  if (raft.role() != raft::Role::kLeader) return recent_ends_.clear();
+  if (recent_ends_.size() > kMaxTicksBehind) recent_ends_.erase(recent_ends_.begin());
+  recent_ends_.push_back(raft.log().last_index());
+}
 
 void PeerTracker::OnWake(const raft::Raft& raft) {
   quiescent_ = false;
@@ -35,8 +44,9 @@ bool PeerTracker::IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Insta
   if (found == raft.progress().end() || !IsResponsive(peer, now)) return false;
   const raft::Progress& progress = found->second;
   // In a short log, even an empty replica lacks only a few entries.
-  return progress.match != raft::LogIndex() && progress.state != raft::Progress::State::kSnapshot &&
-         progress.match + kMaxEntriesBehind >= raft.log().last_index();
+  if (progress.match == raft::LogIndex() || progress.state == raft::Progress::State::kSnapshot) return false;
+  return progress.match + kMaxEntriesBehind >= raft.log().last_index() ||
+         (!recent_ends_.empty() && progress.match >= recent_ends_.front());
 }
 
 Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {

@@ -19,7 +19,7 @@ class PeerTracker {
 
   explicit PeerTracker(const ReplicaHost& host) : host_(host) {}
 
-  void Tick() { ++ticks_; }
+  void Tick(const raft::Raft& raft);
   uint64_t ticks() const { return ticks_; }
   void OnMessage(raft::ReplicaId from, bool legacy_clock) { peers_[from] = {ticks_, legacy_clock}; }
   // While the shard is quiescent, a peer's silence means nothing.
@@ -52,6 +52,7 @@ class PeerTracker {
   const ReplicaHost& host_;
   uint64_t ticks_ = 0;
   bool quiescent_ = false;
+  std::vector<raft::LogIndex> recent_ends_;  // a leader's last index at each of the latest ticks, the oldest first
   std::map<raft::ReplicaId, Peer> peers_;
 };
 

@@ -124,13 +124,13 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
 }
 
 raft::LogIndex TruncationPoint(raft::LogIndex start, raft::LogIndex flushed,
-                               const std::vector<FollowerPosition>& followers, bool over_budget) {
+                               const std::vector<FollowerPosition>& followers, raft::LogIndex over_budget) {
   raft::LogIndex point = flushed;
   for (const FollowerPosition& follower : followers) {
     // A follower that is fetching a snapshot will need the entries after it.
-    if (follower.responsive && !over_budget) point = std::min(point, follower.needs_snapshot ? start : follower.match);
+    if (follower.responsive) point = std::min(point, follower.needs_snapshot ? start : follower.match);
   }
-  return std::max(point, start);
+  return std::max({point, start, std::min(over_budget, flushed)});
 }
 
 }  // namespace troupe::replica

@@ -17,7 +17,7 @@ struct MemberStatus {
   raft::ReplicaId id;
   bool voter = true;  // otherwise a learner
   bool responsive = true;
-  bool caught_up = true;       // it is responsive, and lacks at most a few entries
+  bool caught_up = true;       // it is responsive, and lacks only a few entries or very recent ones
   bool fit = true;             // its node should lead shards (Beats::DiskNews::fit)
   bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
 };
@@ -75,9 +75,9 @@ struct FollowerPosition {
   raft::LogIndex match;
 };
 // The last index that may be dropped from a log that begins after `start`. Entries that responsive followers need are
-// kept, unless the node's logs are `over_budget`.
+// kept, except those up to `over_budget`.
 raft::LogIndex TruncationPoint(raft::LogIndex start, raft::LogIndex flushed,
-                               const std::vector<FollowerPosition>& followers, bool over_budget);
+                               const std::vector<FollowerPosition>& followers, raft::LogIndex over_budget);
 
 }  // namespace troupe::replica
 

@@ -141,15 +141,17 @@ TEST(DiskSpaceTest, AccessCanBeRevokedOnAFullDisk) {
 }
 
 TEST(TruncationPointTest, KeepsWhatResponsiveFollowersNeedWithinTheBudget) {
-  const auto point = [](FollowerPosition follower, bool over_budget) {
-    return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, over_budget).value();
+  const auto point = [](FollowerPosition follower, uint64_t over_budget) {
+    return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, raft::LogIndex(over_budget)).value();
   };
-  EXPECT_EQ(point({.match = raft::LogIndex(60)}, false), 50);
-  EXPECT_EQ(point({.match = raft::LogIndex(30)}, false), 30);
-  EXPECT_EQ(point({.match = raft::LogIndex(5)}, false), 10);
-  EXPECT_EQ(point({.needs_snapshot = true, .match = raft::LogIndex(30)}, false), 10);
-  EXPECT_EQ(point({.responsive = false}, false), 50);
-  EXPECT_EQ(point({.needs_snapshot = true}, true), 50);
+  EXPECT_EQ(point({.match = raft::LogIndex(60)}, 0), 50);
+  EXPECT_EQ(point({.match = raft::LogIndex(30)}, 0), 30);
+  EXPECT_EQ(point({.match = raft::LogIndex(5)}, 0), 10);
+  EXPECT_EQ(point({.needs_snapshot = true, .match = raft::LogIndex(30)}, 0), 10);
+  EXPECT_EQ(point({.responsive = false}, 0), 50);
+  EXPECT_EQ(point({.needs_snapshot = true}, 60), 50);
+  EXPECT_EQ(point({.needs_snapshot = true}, 20), 20);
+  EXPECT_EQ(point({.match = raft::LogIndex(30)}, 20), 30);
 }
 
 }  // namespace

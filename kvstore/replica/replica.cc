@@ -118,7 +118,7 @@ void Replica::Handle(RaftTick, Context& context) {
   const Instant now = context.Now();
   p.quiescence.SetStall(p.progress.Tick(*p.raft, p.state.applied_index()));
   p.quiescence.Tick(*p.raft, p.IsIdle(now), p.expiry.next(), now);
-  p.peers.Tick();
+  p.peers.Tick(*p.raft);
   p.state.Tick();
   p.reader.Tick(now);
   p.notifier.Tick(p.state.locks(), now);

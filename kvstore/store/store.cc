@@ -19,6 +19,8 @@ constexpr Duration kTickAtRest = absl::Milliseconds(150);
 constexpr int kElectionTicks = 10;
 constexpr Duration kPatienceForLeaders = absl::Seconds(2);
 constexpr int kHeartbeatTicks = 2;
+// A shard that proposes more entries than this in a round trip makes its writes wait for a second one.
+constexpr size_t kAppendsInFlight = 512;
 constexpr Duration kToldAgainAfter = absl::Seconds(1);
 constexpr int kTicksToHear = 2;
 
@@ -75,6 +77,7 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .members_changed = [this](ShardId of, const raft::Configuration& now) { TellOfMembers(of, now); },
       .options = {.election_ticks = kElectionTicks,
                   .heartbeat_ticks = kHeartbeatTicks,
+                  .max_window_appends = kAppendsInFlight,
                   .max_uncommitted_bytes = around_.budget.uncommitted_bytes,
                   .seed = around_.seed},
       .state_failed = [this](const absl::Status& error) { health_.Failed(error); },

@@ -20,6 +20,8 @@ struct StoreBudget {
   size_t unapplied_bytes = 8 << 20;
   // An incoming snapshot is written in parts of this size.
   size_t snapshot_import_bytes = 8 << 20;
+  // What all incoming snapshots have in flight, and likewise all outgoing ones. It is half of a lane's queue.
+  size_t snapshot_window_bytes = 16 << 20;
   // How many run at once (service/router.h).
   size_t listings = 16;
   size_t scans = 32;

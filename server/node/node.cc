@@ -166,9 +166,11 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   durable::TypeReporter::Start(cluster_, *virtual_actors_);
   kv_.txn_writer().UseLeases(leases_->guards());
   const auto leads_map = std::make_shared<std::atomic<bool>>(false);
-  const Address<Snapshots> snapshots =
-      system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk, env.snapshot_rate,
-                                env.random.Split("snapshots"), env.budget.snapshot_import_bytes);
+  const SnapshotLimits snapshot_limits{.rate = env.snapshot_rate,
+                                       .import_bytes = env.budget.snapshot_import_bytes,
+                                       .window_bytes = env.budget.snapshot_window_bytes};
+  const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk,
+                                                                 snapshot_limits, env.random.Split("snapshots"));
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   const auto listener = std::make_shared<ShardListeners>(

@@ -48,6 +48,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.store.uncommitted_bytes, 512, kMaxPageBytes + memory / 1024);
   scale(budgets.store.unapplied_bytes, 1024);
   scale(budgets.store.snapshot_import_bytes, 128);
+  scale(budgets.store.snapshot_window_bytes, 64);
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);
   scale(budgets.store.active_actor_bytes, 8);

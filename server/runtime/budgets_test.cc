@@ -18,6 +18,7 @@ std::vector<size_t> LimitsIn(const MemoryBudgets& budgets) {
                                 budgets.store.queued_log_bytes,
                                 budgets.store.raft_inbox_bytes,
                                 budgets.store.snapshot_import_bytes,
+                                budgets.store.snapshot_window_bytes,
                                 budgets.store.uncommitted_bytes,
                                 budgets.store.unapplied_bytes,
                                 budgets.store.listings,

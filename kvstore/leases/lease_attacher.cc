@@ -1,6 +1,7 @@
 #include "kvstore/leases/lease_attacher.h"
 
 #include <limits>
+#include <optional>
 #include <string>
 
 #include "absl/status/statusor.h"
@@ -10,7 +11,6 @@
 namespace troupe::leases {
 namespace {
 
-constexpr size_t kGuardsPerGeneration = 16384;
 // No row has this version.
 constexpr uint64_t kImpossibleVersion = std::numeric_limits<uint64_t>::max();
 
@@ -24,28 +24,46 @@ absl::Status NotAttached(uint64_t lease, const absl::Status& why) {
 }  // namespace
 
 Future<WriteKey> LeaseAttacher::GuardFor(uint64_t lease, ShardId shard, Duration timeout) {
-  if (const std::optional<uint64_t> version = Cached({lease, shard})) {
+  const Participant participant(lease, shard);
+  if (const std::optional<uint64_t> version = versions_.Find(participant)) {
     return ResolvedFuture<WriteKey>(Guard(lease, shard, *version));
   }
   const Instant deadline = table_.Now() + timeout;
-  return runner_.Start(JoinAndGuard(lease, shard, deadline), deadline);
+  auto [guard, reply] = MakeFuture<WriteKey>();
+  {
+    // Concurrent callers share a Join that ends in the second half of their own time.
+    MutexLock lock(mutex_);
+    auto join = joins_.lower_bound({participant, deadline + -absl::AbsDuration(timeout / 2)});
+    const bool shares = join != joins_.end() && join->first <= std::pair(participant, deadline);
+    (shares ? join->second : joins_[{participant, deadline}]).push_back(std::move(reply));
+    if (shares) return std::move(guard);
+  }
+  runner_.Start(Join(lease, shard, deadline), deadline)
+      .Then([this, participant, deadline](const absl::StatusOr<uint64_t>& version) {
+        FinishJoin(participant, deadline, version);
+      });
+  return std::move(guard);
 }
 
-Task<WriteKey> LeaseAttacher::JoinAndGuard(uint64_t lease, ShardId shard, Instant deadline) {
-  const absl::StatusOr<uint64_t> version = co_await Join(lease, shard, deadline);
-  if (absl::IsNotFound(version.status())) co_return Guard(lease, shard, kImpossibleVersion);
-  if (!version.ok()) co_return NotAttached(lease, version.status());
-  MutexLock lock(mutex_);
-  Remember({lease, shard}, *version);
-  co_return Guard(lease, shard, *version);
+void LeaseAttacher::FinishJoin(Participant participant, Instant deadline, const absl::StatusOr<uint64_t>& version) {
+  const auto [lease, shard] = participant;
+  if (version.ok()) versions_.Put(participant, *version);
+  absl::StatusOr<WriteKey> guard = Guard(lease, shard, version.value_or(kImpossibleVersion));
+  if (!version.ok() && !absl::IsNotFound(version.status())) guard = NotAttached(lease, version.status());
+  ReleasableMutexLock lock(mutex_);
+  const Joins::node_type join = joins_.extract({participant, deadline});
+  lock.Unlock();
+  for (Reply<WriteKey>& reply : join.mapped()) reply(guard);
 }
 
 Task<uint64_t> LeaseAttacher::Join(uint64_t lease, ShardId shard, Instant deadline) const {
-  // This spares the writes for a lease that never existed.
-  const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
-  if (!live.ok()) co_return live.status();
+  // This spares the writes for a lease that never existed, and rejects one from before a recovery.
+  if (!table_.seen().Find(lease).has_value()) {
+    const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
+    if (!live.ok()) co_return live.status();
+  }
 
-  const std::string& cluster_id = live->lease.terms.cluster_id;
+  const std::string cluster_id = table_.cluster_id();
   WriteKey create = LeaseRowWrite(table_.ParticipantIn(shard, lease), cluster_id, Condition::IfAbsent());
   const absl::StatusOr<WriteOutcome> row = co_await table_.Write(std::move(create), deadline);
   if (!row.ok()) co_return row.status();
@@ -62,20 +80,6 @@ WriteKey LeaseAttacher::Guard(uint64_t lease, ShardId shard, uint64_t version) c
   WriteKey guard = LeaseRowWrite(table_.ParticipantIn(shard, lease), std::nullopt, Condition::IfVersion(version));
   guard.step.role = TxnStep::Role::kGuard;
   return guard;
-}
-
-std::optional<uint64_t> LeaseAttacher::Cached(Participant participant) {
-  MutexLock lock(mutex_);
-  if (const auto found = recent_.find(participant); found != recent_.end()) return found->second;
-  const Versions::node_type old = older_.extract(participant);
-  if (old.empty()) return std::nullopt;
-  Remember(participant, old.mapped());
-  return old.mapped();
-}
-
-void LeaseAttacher::Remember(Participant participant, uint64_t version) {
-  if (recent_.size() == kGuardsPerGeneration) older_ = std::exchange(recent_, {});
-  recent_[participant] = version;
 }
 
 }  // namespace troupe::leases

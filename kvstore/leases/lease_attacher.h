@@ -11,12 +11,14 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <utility>
+#include <vector>
 
+#include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "kvstore/leases/lease_cleaner.h"
 #include "kvstore/leases/lease_table.h"
+#include "kvstore/leases/recent_cache.h"
 #include "kvstore/service/lease_guards.h"
 #include "kvstore/store/task_runner.h"
 
@@ -31,23 +33,21 @@ class LeaseAttacher final : public LeaseGuards {
 
  private:
   using Participant = std::pair<uint64_t, ShardId>;
-  using Versions = std::map<Participant, uint64_t>;
+  // The callers that wait for one Join, by its deadline. The limits on their requests bound them.
+  using Joins = std::map<std::pair<Participant, Instant>, std::vector<Reply<WriteKey>>>;
 
-  Task<WriteKey> JoinAndGuard(uint64_t lease, ShardId shard, Instant deadline);
+  void FinishJoin(Participant participant, Instant deadline, const absl::StatusOr<uint64_t>& version);
   // Gives the version of the participant row; kNotFound if the lease has ended.
   Task<uint64_t> Join(uint64_t lease, ShardId shard, Instant deadline) const;
   WriteKey Guard(uint64_t lease, ShardId shard, uint64_t version) const;
-  std::optional<uint64_t> Cached(Participant participant);
-  void Remember(Participant participant, uint64_t version) TROUPE_REQUIRES(mutex_);
 
   const LeaseTable& table_;
   const LeaseCleaner& cleaner_;
   const TaskRunner& runner_;
 
+  RecentCache<Participant, uint64_t> versions_;
   Mutex mutex_;
-  // When `recent_` is full it replaces `older_`, which evicts what was not used in between.
-  Versions recent_ TROUPE_GUARDED_BY(mutex_);
-  Versions older_ TROUPE_GUARDED_BY(mutex_);
+  Joins joins_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe::leases

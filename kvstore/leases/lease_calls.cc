@@ -32,10 +32,27 @@ absl::Status CheckGrant(const kv::v1::GrantLeaseRequest& request) {
   return absl::InvalidArgumentError(absl::StrCat("a lease's owner has at most ", kMaxOwnerBytes, " bytes"));
 }
 
+absl::Status AnotherOwner() { return absl::PermissionDeniedError("the lease has another owner"); }
+
 WriteKey StampedLease(uint64_t lease, const LeaseTerms& terms, Condition condition) {
   WriteKey write = LeaseRowWrite(LeaseRowKey(lease), EncodeLeaseTerms(terms), std::move(condition));
   write.stamped = true;
   return write;
+}
+
+// Returns false if the response is full. `bytes` counts its keys.
+bool AddAttachedKeys(ScanResult& page, size_t& bytes, kv::v1::DescribeLeaseResponse& response) {
+  if (page.more) response.set_more_keys(true);
+  for (KeyRecord& entry : page.entries) {
+    if (entry.record.version == 0) continue;
+    bytes += entry.key.size();
+    if (std::cmp_equal(response.keys_size(), kMaxPageEntries) || bytes > kMaxPageBytes) {
+      response.set_more_keys(true);
+      return false;
+    }
+    response.add_keys(std::move(entry.key));
+  }
+  return true;
 }
 
 void FillInfo(uint64_t id, const StoredLease& lease, uint64_t clock, kv::v1::LeaseInfo& info) {
@@ -75,9 +92,9 @@ absl::Status LeaseCalls::CheckCall(uint64_t lease) const {
 }
 
 // A retry must reach the same home shard, through any node, to be recognized there.
-uint64_t LeaseCalls::NewLeaseId(const RequestId& id) {
+uint64_t LeaseCalls::NewLeaseId(const RequestId& id, const std::string& owner) {
   if (!id.given()) return 1 + random_.Below(kMaxLeaseId);
-  return 1 + Random(id.sequence).Split(EncodeClientId(id.client) + table_.cluster_id()).Below(kMaxLeaseId);
+  return 1 + Random(id.sequence).Split(EncodeClientId(id.client) + table_.cluster_id() + owner).Below(kMaxLeaseId);
 }
 
 Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) {
@@ -86,7 +103,9 @@ Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest req
   valid.Update(id.status());
   valid.Update(CheckSupported());
   if (!valid.ok()) co_return valid;
-  const uint64_t lease = NewLeaseId(*id);
+  // Whoever repeats a request ID gets the first outcome, so that proves the owner only if the lease's ID depends on it.
+  const bool id_has_owner = request.owner().empty() || table_.router().CheckClusterVersion(kProgressVersion, "").ok();
+  const uint64_t lease = NewLeaseId(*id, id_has_owner ? request.owner() : "");
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
   WriteKeys grant = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
   grant.id = *id;
@@ -96,6 +115,7 @@ Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest req
   if (!outcomes->front().condition_held) {
     co_return absl::AlreadyExistsError("the lease's ID is in use; nothing was done; call again with a new request_id");
   }
+  if (id_has_owner) table_.seen().Put(lease, {outcomes->front().version, terms.owner});
   kv::v1::GrantLeaseResponse response;
   response.set_lease(lease);
   response.set_ttl_ms(terms.ttl_ms);
@@ -111,26 +131,51 @@ Task<kv::v1::KeepLeaseAliveResponse> LeaseCalls::KeepAlive(kv::v1::KeepLeaseAliv
   const absl::StatusOr<WriteOutcome> renewed = co_await table_.Write(std::move(renewal), deadline);
   if (!renewed.ok()) co_return renewed.status();
   if (!renewed->condition_held) co_return LeaseEnded(request.lease());
+  table_.seen().Put(request.lease(), {renewed->version, live->lease.terms.owner});
   kv::v1::KeepLeaseAliveResponse response;
   response.set_ttl_ms(live->lease.terms.ttl_ms);
   co_return std::move(response);
 }
 
+Task<LeaseTable::WrittenAndScanned> LeaseCalls::End(uint64_t lease, std::string owner, Instant deadline) const {
+  const auto remove = [&](uint64_t version) {
+    table_.seen().Erase(lease);
+    const Condition condition = version == 0 ? Condition::IfPresent() : Condition::IfVersion(version);
+    return table_.WriteAndScan(OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, condition)),
+                               ShardRecordScan(lease), deadline);
+  };
+  const std::optional<LeaseTable::SeenLease> seen = table_.seen().Find(lease);
+  if (seen.has_value() && (owner.empty() || (owner == seen->owner && seen->version != 0))) {
+    // An ID can be granted again, so the owner is certain only for the version that was seen.
+    const uint64_t version = owner.empty() ? 0 : seen->version;
+    absl::StatusOr<LeaseTable::WrittenAndScanned> removed = co_await remove(version);
+    if (!removed.ok() || removed->outcome.condition_held || !removed->outcome.before.has_value())
+      co_return std::move(removed);
+  }
+  const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
+  if (!live.ok()) co_return live.status();
+  if (!live->lease.IsLiveFor(table_.cluster_id(), owner)) co_return AnotherOwner();
+  co_return co_await remove(0);
+}
+
 Task<kv::v1::RevokeLeaseResponse> LeaseCalls::Revoke(kv::v1::RevokeLeaseRequest request, Instant deadline) const {
   const uint64_t lease = request.lease();
   if (absl::Status valid = CheckCall(lease); !valid.ok()) co_return valid;
-  const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
-  if (!live.ok() && !absl::IsNotFound(live.status())) co_return AsRefusal(live.status());
+  absl::StatusOr<LeaseTable::WrittenAndScanned> ended = co_await End(lease, request.owner(), deadline);
   kv::v1::RevokeLeaseResponse response;
-  if (live.ok()) {
-    // Another owner's lease gets the answer of one that does not exist.
-    if (!live->lease.IsLiveFor(table_.cluster_id(), request.owner())) co_return std::move(response);
-    WriteKey removal = LeaseRowWrite(LeaseRowKey(lease), std::nullopt, Condition::IfPresent());
-    const absl::StatusOr<WriteOutcome> removed = co_await table_.Write(std::move(removal), deadline);
-    if (!removed.ok()) co_return AsRefusal(removed.status());
-    response.set_revoked(removed->condition_held);
+  // Another owner's lease gets the answer of one that does not exist.
+  if (ended.status() == AnotherOwner()) co_return std::move(response);
+  absl::StatusOr<std::vector<ShardId>> shards;
+  if (ended.ok()) {
+    response.set_revoked(ended->outcome.condition_held);
+    shards = co_await table_.RecordedShards(lease, std::move(ended->page), deadline);
+  } else if (absl::IsNotFound(ended.status())) {
+    shards = co_await table_.RecordedShards(lease, deadline);
+  } else {
+    co_return AsRefusal(ended.status());
   }
-  const absl::Status cleaned = co_await cleaner_.CleanUp(lease, deadline);
+  absl::Status cleaned = shards.status();
+  if (shards.ok()) cleaned = co_await cleaner_.DeleteKeys(lease, *std::move(shards), deadline);
   if (cleaned.ok()) co_return std::move(response);
   co_return absl::UnavailableError(absl::StrCat(
       "lease ", FormatLeaseId(lease),
@@ -151,24 +196,37 @@ Task<kv::v1::DescribeLeaseResponse> LeaseCalls::Describe(kv::v1::DescribeLeaseRe
   co_return std::move(response);
 }
 
+// The shards are read at once, and share the limits of a few pages. If only some exceed their share, those are read
+// again with a larger one. If most do, that fills the response.
 Task<absl::Status> LeaseCalls::AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response,
                                        Instant deadline) const {
-  const absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
+  constexpr size_t kPagesAtOnce = 4;
+  absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
   if (!shards.ok()) co_return shards.status();
-  const ScanShard scan{.request = {.max_entries = kMaxPageEntries, .max_bytes = kMaxPageBytes}, .lease = lease};
   size_t bytes = 0;
-  for (const ShardId shard : *shards) {
-    absl::StatusOr<ScanResult> page = co_await ScanWithRetry(table_.router(), shard, scan, deadline);
-    if (!page.ok()) co_return page.status();
-    if (page->more) response.set_more_keys(true);
-    for (KeyRecord& entry : page->entries) {
-      if (entry.record.version == 0) continue;
-      bytes += entry.key.size();
-      if (std::cmp_equal(response.keys_size(), kMaxPageEntries) || bytes > kMaxPageBytes) {
-        response.set_more_keys(true);
+  while (!shards->empty()) {
+    const std::vector<ShardId> asked = std::exchange(*shards, {});
+    const size_t shares = (asked.size() + kPagesAtOnce - 1) / kPagesAtOnce;
+    const ScanShard scan{.request = {.max_entries = kMaxPageEntries / shares, .max_bytes = kMaxPageBytes / shares},
+                         .lease = lease};
+    std::vector<Future<ScanResult>> scans;
+    scans.reserve(asked.size());
+    for (const ShardId shard : asked) {
+      scans.push_back(shard_runner_.Start(ScanWithRetry(table_.router(), shard, scan, deadline), deadline));
+    }
+    std::vector<ScanResult> pages;
+    for (Future<ScanResult>& scanning : scans) {
+      absl::StatusOr<ScanResult> page = co_await std::move(scanning);
+      if (!page.ok()) co_return page.status();
+      pages.push_back(*std::move(page));
+    }
+    const bool reads_again = shares > 1 && std::ranges::count_if(pages, &ScanResult::more) <= std::ssize(pages) / 2;
+    for (size_t i = 0; i < pages.size(); ++i) {
+      if (reads_again && pages[i].more) {
+        shards->push_back(asked[i]);
+      } else if (!AddAttachedKeys(pages[i], bytes, response)) {
         co_return absl::OkStatus();
       }
-      response.add_keys(std::move(entry.key));
     }
   }
   co_return absl::OkStatus();

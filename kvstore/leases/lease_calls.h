@@ -11,6 +11,7 @@
 #include "actor/message/task.h"
 #include "kvstore/leases/lease_cleaner.h"
 #include "kvstore/leases/lease_table.h"
+#include "kvstore/store/task_runner.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe::leases {
@@ -18,8 +19,8 @@ namespace troupe::leases {
 // The tasks must all run in one actor.
 class LeaseCalls {
  public:
-  LeaseCalls(const LeaseTable& table, const LeaseCleaner& cleaner, Random random)
-      : table_(table), cleaner_(cleaner), random_(random) {}
+  LeaseCalls(const LeaseTable& table, const LeaseCleaner& cleaner, const TaskRunner& shard_runner, Random random)
+      : table_(table), cleaner_(cleaner), shard_runner_(shard_runner), random_(random) {}
 
   Task<kv::v1::GrantLeaseResponse> Grant(kv::v1::GrantLeaseRequest request, Instant deadline);
   Task<kv::v1::KeepLeaseAliveResponse> KeepAlive(kv::v1::KeepLeaseAliveRequest request, Instant deadline) const;
@@ -30,12 +31,16 @@ class LeaseCalls {
  private:
   absl::Status CheckSupported() const;
   absl::Status CheckCall(uint64_t lease) const;
-  uint64_t NewLeaseId(const RequestId& id);
+  // Deletes the lease row, and reads the first page of shard records. kNotFound if the lease has ended, and
+  // kPermissionDenied if it is another owner's.
+  Task<LeaseTable::WrittenAndScanned> End(uint64_t lease, std::string owner, Instant deadline) const;
+  uint64_t NewLeaseId(const RequestId& id, const std::string& owner);
   Task<absl::Status> AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response, Instant deadline) const;
   void AddLeases(const ScanResult& page, const std::string& owner, kv::v1::ListLeasesResponse& response) const;
 
   const LeaseTable& table_;
   const LeaseCleaner& cleaner_;
+  const TaskRunner& shard_runner_;
   Random random_;
 };
 

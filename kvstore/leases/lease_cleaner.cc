@@ -5,13 +5,12 @@
 #include <vector>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/leases/shard_scan.h"
 
 namespace troupe::leases {
 namespace {
 
-constexpr size_t kMaxReleases = 4096;
-// Waiting longer for a shard that seems to have no quorum would hold up the cleanup of other leases.
+// Waiting longer for the first answer of a shard that seems to have no quorum would hold up the cleanup of other
+// leases.
 constexpr Duration kTimeoutWithoutQuorum = absl::Milliseconds(500);
 
 WriteKeys ReleaseSteps(uint64_t lease, std::vector<KeyRecord> keys) {
@@ -25,55 +24,67 @@ WriteKeys ReleaseSteps(uint64_t lease, std::vector<KeyRecord> keys) {
 
 }  // namespace
 
-LeaseCleaner::LeaseCleaner(ActorSystem& system, const LeaseTable& table)
-    : table_(table), runner_(system, kMaxReleases) {}
-
 Task<absl::Status> LeaseCleaner::CleanUp(uint64_t lease, Instant deadline) const {
-  const absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
+  absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
   if (!shards.ok()) co_return shards.status();
-  std::vector<Future<WriteOutcome>> releases;
-  for (const ShardId shard : *shards) {
-    releases.push_back(runner_.Start(ReleaseAndForget(lease, shard, deadline), deadline));
+  co_return co_await ReleaseAll(lease, *std::move(shards), Until::kRecordDeleted, deadline);
+}
+
+Task<absl::Status> LeaseCleaner::DeleteKeys(uint64_t lease, std::vector<ShardId> shards, Instant deadline) const {
+  return ReleaseAll(lease, std::move(shards), Until::kKeysDeleted, deadline);
+}
+
+Task<absl::Status> LeaseCleaner::ReleaseAll(uint64_t lease, std::vector<ShardId> shards, Until until,
+                                            Instant deadline) const {
+  std::vector<Future<void>> releases;
+  releases.reserve(shards.size());
+  for (const ShardId shard : shards) {
+    releases.push_back(runner_.Start(ReleaseAndForget(lease, shard, until, deadline), deadline));
   }
   absl::Status status;
-  for (Future<WriteOutcome>& release : releases) {
-    const absl::StatusOr<WriteOutcome> released = co_await std::move(release);
-    status.Update(released.status());
+  for (Future<void>& release : releases) {
+    const absl::Status released = co_await std::move(release);
+    status.Update(released);
   }
   co_return status;
 }
 
-Task<WriteOutcome> LeaseCleaner::ReleaseAndForget(uint64_t lease, ShardId shard, Instant deadline) const {
+Task<absl::Status> LeaseCleaner::ReleaseAndForget(uint64_t lease, ShardId shard, Until until, Instant deadline) const {
   const absl::Status released = co_await Release(lease, shard, deadline);
   if (!released.ok()) co_return released;
-  WriteKey forget = LeaseRowWrite(ShardRecordKey(lease, shard), std::nullopt);
-  co_return co_await table_.Write(std::move(forget), deadline);
+  WriteKeys forget = OneWrite(LeaseRowWrite(ShardRecordKey(lease, shard), std::nullopt));
+  Future<std::vector<WriteOutcome>> forgetting = table_.router().Write(std::move(forget), deadline - table_.Now());
+  if (until == Until::kKeysDeleted) co_return absl::OkStatus();
+  const absl::StatusOr<std::vector<WriteOutcome>> forgotten = co_await std::move(forgetting);
+  co_return forgotten.status();
 }
 
 Task<absl::Status> LeaseCleaner::Release(uint64_t lease, ShardId shard, Instant deadline) const {
   Router& router = table_.router();
-  if (!router.routes().MissingForQuorum(shard).empty()) {
-    deadline = std::min(deadline, table_.Now() + kTimeoutWithoutQuorum);
-  }
-  const std::string participant = table_.ParticipantIn(shard, lease);
-  WriteKey close = LeaseRowWrite(participant, kClosedParticipant, Condition::IfPresent());
-  const absl::StatusOr<WriteOutcome> closed = co_await table_.Write(std::move(close), deadline);
-  // Without a participant row there are no keys.
-  if (!closed.ok() || !closed->condition_held) co_return closed.status();
-
+  const bool has_quorum = router.routes().MissingForQuorum(shard).empty();
+  const Instant close_by = has_quorum ? deadline : std::min(deadline, table_.Now() + kTimeoutWithoutQuorum);
   // One step is for the row, and a scan may exceed its bytes by one key.
   const ScanShard scan{
       .request = {.max_entries = kMaxTxnRangeKeys - 1, .max_bytes = kMaxTxnRangeKeyBytes - kMaxKeyBytes},
       .lease = lease};
-  while (true) {
-    absl::StatusOr<ScanResult> keys = co_await ScanWithRetry(router, shard, scan, deadline);
-    if (!keys.ok()) co_return keys.status();
-    WriteKeys request = ReleaseSteps(lease, std::move(keys->entries));
-    if (!keys->more) request.writes.push_back(LeaseRowWrite(participant, std::nullopt));
-    const absl::StatusOr<std::vector<WriteOutcome>> released =
-        co_await router.Write(std::move(request), deadline - table_.Now());
-    if (!released.ok() || !keys->more) co_return released.status();
+  const std::string participant = table_.ParticipantIn(shard, lease);
+  WriteKeys close = OneWrite(LeaseRowWrite(participant, kClosedParticipant, Condition::IfPresent()));
+  absl::StatusOr<LeaseTable::WrittenAndScanned> step = co_await table_.WriteAndScan(std::move(close), scan, close_by);
+  // Without a participant row there are no keys.
+  if (!step.ok() || !step->outcome.condition_held) co_return step.status();
+
+  while (step->page.ok() && step->page->more) {
+    WriteKeys some = ReleaseSteps(lease, std::move(step->page->entries));
+    if (some.writes.empty()) co_return absl::InternalError("a shard has more keys of a lease, but lists none");
+    step = co_await table_.WriteAndScan(std::move(some), scan, deadline);
+    if (!step.ok()) co_return step.status();
   }
+  if (!step->page.ok()) co_return step->page.status();
+  WriteKeys last = ReleaseSteps(lease, std::move(step->page->entries));
+  last.writes.push_back(LeaseRowWrite(participant, std::nullopt));
+  const absl::StatusOr<std::vector<WriteOutcome>> released =
+      co_await router.Write(std::move(last), deadline - table_.Now());
+  co_return released.status();
 }
 
 }  // namespace troupe::leases

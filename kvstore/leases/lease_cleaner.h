@@ -8,6 +8,7 @@
 #define TROUPE_KVSTORE_LEASES_LEASE_CLEANER_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "actor/base/time.h"
@@ -20,18 +21,24 @@ namespace troupe::leases {
 // Thread-safe. The caller must know that the lease has ended.
 class LeaseCleaner {
  public:
-  LeaseCleaner(ActorSystem& system, const LeaseTable& table);
+  LeaseCleaner(const LeaseTable& table, const TaskRunner& shard_runner) : table_(table), runner_(shard_runner) {}
 
   // Works on all recorded shards at once, so one that is unavailable does not delay the others.
   Task<absl::Status> CleanUp(uint64_t lease, Instant deadline) const;
+  // The same for the recorded `shards`, but it ends as soon as the keys are gone. If the records then fail to be
+  // deleted, the home's leader does that.
+  Task<absl::Status> DeleteKeys(uint64_t lease, std::vector<ShardId> shards, Instant deadline) const;
   // Deletes the keys and the participant row in one shard.
   Task<absl::Status> Release(uint64_t lease, ShardId shard, Instant deadline) const;
 
  private:
-  Task<WriteOutcome> ReleaseAndForget(uint64_t lease, ShardId shard, Instant deadline) const;
+  enum class Until { kKeysDeleted, kRecordDeleted };
+
+  Task<absl::Status> ReleaseAll(uint64_t lease, std::vector<ShardId> shards, Until until, Instant deadline) const;
+  Task<absl::Status> ReleaseAndForget(uint64_t lease, ShardId shard, Until until, Instant deadline) const;
 
   const LeaseTable& table_;
-  const TaskRunner runner_;
+  const TaskRunner& runner_;
 };
 
 }  // namespace troupe::leases

@@ -16,13 +16,15 @@ namespace troupe {
 
 struct LeaseService::Parts {
   static constexpr size_t kMaxCalls = 8192;
+  static constexpr size_t kMaxShardTasks = 4096;
 
   Parts(Cluster& cluster, Router& router, Random random)
       : table(cluster, router),
         runner(cluster.system(), kMaxCalls),
-        cleaner(cluster.system(), table),
+        shard_runner(cluster.system(), kMaxShardTasks),
+        cleaner(table, shard_runner),
         attacher(table, cleaner, runner),
-        calls(table, cleaner, random),
+        calls(table, cleaner, shard_runner, random),
         agenda(std::make_shared<leases::ReaperAgenda>(router.executor())) {}
 
   template <typename Method, typename Request, typename Response>
@@ -33,6 +35,7 @@ struct LeaseService::Parts {
 
   const leases::LeaseTable table;
   const TaskRunner runner;
+  const TaskRunner shard_runner;  // for the parts of a call that run in parallel, one for each shard
   const leases::LeaseCleaner cleaner;
   leases::LeaseAttacher attacher;
   leases::LeaseCalls calls;

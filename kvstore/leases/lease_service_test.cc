@@ -210,6 +210,41 @@ TEST_F(LeaseServiceTest, OtherOwnersLeasesDoNotExist) {
   EXPECT_TRUE(Revoke(ada, "ada"));
 }
 
+TEST_F(LeaseServiceTest, RepeatingAGrantDoesNotMakeAnOwner) {
+  for (const uint32_t version : {kCoordinationVersion, kProgressVersion}) {
+    SetClusterVersion(version);
+    kv::v1::GrantLeaseRequest grant;
+    grant.set_ttl_ms(60'000);
+    grant.set_owner("ada");
+    *grant.mutable_request_id() = IdOfWrite(version);
+    const uint64_t lease = Call(leases_, &LeaseService::Grant, grant).value().lease();
+    grant.set_owner("bob");
+    ASSERT_TRUE(Call(leases_, &LeaseService::Grant, grant).ok());
+    EXPECT_FALSE(Revoke(lease, "bob"));
+    EXPECT_TRUE(Revoke(lease, "ada"));
+  }
+}
+
+TEST_F(LeaseServiceTest, RevokeChecksTheOwnerOfARowThatAnotherNodeHasWritten) {
+  for (const std::string owner : {"ada", "bob"}) {
+    const uint64_t lease = Grant(absl::Hours(1), "ada");
+    ASSERT_TRUE(KeepAlive(lease).ok());
+    Plant({.key = LeaseRowKey(lease),
+           .value = EncodeLeaseTerms({60'000, owner, cluster_.self().cluster_id}),
+           .kind = SystemKind::kLease,
+           .stamped = true});
+    EXPECT_EQ(Revoke(lease, "ada"), owner == "ada");
+  }
+}
+
+TEST_F(LeaseServiceTest, DescribeListsAllKeysIfOneShardHasMost) {
+  const uint64_t lease = Grant();
+  for (int i = 0; i < 700; ++i) ASSERT_TRUE(Set(absl::StrCat(i < 50 ? "key" : "{t}", i), lease).ok());
+  const kv::v1::DescribeLeaseResponse described = Describe(lease).value();
+  EXPECT_EQ(described.keys_size(), 700);
+  EXPECT_FALSE(described.more_keys());
+}
+
 TEST_F(LeaseServiceTest, ListGivesEachLeaseOnce) {
   std::multiset<uint64_t> granted;
   for (int i = 0; i < 2100; ++i) {

@@ -22,6 +22,8 @@ ScanShard LeaseRowScan(std::string prefix) {
                       .kind = SystemKind::kLease}};
 }
 
+ScanShard ShardRecordScan(uint64_t lease) { return LeaseRowScan(LeaseRowKey(lease) + "/"); }
+
 absl::Status LeaseEnded(uint64_t lease) {
   return absl::NotFoundError(
       absl::StrCat("lease ", FormatLeaseId(lease), " has ended or never existed; grant a new one"));
@@ -41,21 +43,48 @@ Task<WriteOutcome> LeaseTable::Write(WriteKey write, Instant deadline) const {
   co_return std::move(outcomes->front());
 }
 
+Task<LeaseTable::WrittenAndScanned> LeaseTable::WriteAndScan(WriteKeys request, ScanShard scan,
+                                                             Instant deadline) const {
+  const ShardId shard = router_.map().ShardOf(request.writes.front().key);
+  Future<std::vector<WriteOutcome>> writing = router_.Write(std::move(request), deadline - Now());
+  scan.after_proposals = true;
+  Future<ScanResult> scanning = router_.Scan(shard, scan, deadline - Now());
+  absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await std::move(writing);
+  if (!outcomes.ok()) co_return outcomes.status();
+  WrittenAndScanned result;
+  result.outcome = std::move(outcomes->front());
+  result.page = co_await std::move(scanning);
+  if (!result.page.ok() || result.page->revision < result.outcome.revision) {
+    scan.after_proposals = false;
+    result.page = co_await ScanWithRetry(router_, shard, scan, deadline);
+  }
+  co_return std::move(result);
+}
+
 Task<LeaseTable::LiveLease> LeaseTable::Find(uint64_t lease, std::string owner, Instant deadline) const {
   const absl::StatusOr<KeyReading> row = co_await Read(LeaseRowKey(lease), deadline);
   if (!row.ok()) co_return row.status();
-  if (!row->record.has_value()) co_return LeaseEnded(lease);
+  if (!row->record.has_value()) {
+    seen_.Erase(lease);
+    co_return LeaseEnded(lease);
+  }
   LiveLease found{DecodeLease(row->record->value), row->clock};
   if (!found.lease.IsLiveFor(cluster_id(), owner)) co_return LeaseEnded(lease);
+  seen_.Put(lease, {row->record->version, found.lease.terms.owner});
   co_return std::move(found);
 }
 
 Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, Instant deadline) const {
-  ScanShard scan = LeaseRowScan(LeaseRowKey(lease) + "/");
+  // An empty page before the first.
+  return RecordedShards(lease, ScanResult{.more = true}, deadline);
+}
+
+Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, absl::StatusOr<ScanResult> page,
+                                                      Instant deadline) const {
+  ScanShard scan = ShardRecordScan(lease);
   const ShardId home = router_.map().ShardOf(scan.request.prefix);
   std::vector<ShardId> shards;
   while (true) {
-    const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router_, home, scan, deadline);
     if (!page.ok()) co_return page.status();
     for (const KeyRecord& row : page->entries) {
       const std::optional<LeaseRowName> name = ParseLeaseRowKey(row.key);
@@ -63,6 +92,7 @@ Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, Instant de
       scan.request.after = row.key;
     }
     if (!page->more) co_return std::move(shards);
+    page = co_await ScanWithRetry(router_, home, scan, deadline);
   }
 }
 
@@ -73,7 +103,9 @@ Task<absl::Status> LeaseTable::RecordShard(uint64_t lease, ShardId shard, Instan
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
       co_await router_.Write(std::move(request), deadline - Now());
   if (!outcomes.ok()) co_return outcomes.status();
-  co_return outcomes->front().refusal == TxnRefusal::kNone ? absl::OkStatus() : LeaseEnded(lease);
+  if (outcomes->front().refusal == TxnRefusal::kNone) co_return absl::OkStatus();
+  seen_.Erase(lease);
+  co_return LeaseEnded(lease);
 }
 
 }  // namespace troupe::leases

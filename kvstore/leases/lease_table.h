@@ -8,10 +8,12 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "cluster/cluster.h"
 #include "kvstore/leases/lease_rows.h"
+#include "kvstore/leases/recent_cache.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::leases {
@@ -20,6 +22,7 @@ namespace troupe::leases {
 WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condition condition = {});
 // A request for a page of such rows.
 ScanShard LeaseRowScan(std::string prefix);
+ScanShard ShardRecordScan(uint64_t lease);
 
 // Thread-safe. Reads are linearizable.
 class LeaseTable {
@@ -29,6 +32,13 @@ class LeaseTable {
   Task<KeyReading> Read(std::string key, Instant deadline) const;
   Task<WriteOutcome> Write(WriteKey write, Instant deadline) const;
 
+  struct WrittenAndScanned {
+    WriteOutcome outcome;  // of the first write
+    absl::StatusOr<ScanResult> page;
+  };
+  // Writes, and scans the same shard at that write's revision or later. Both usually share their round trips.
+  Task<WrittenAndScanned> WriteAndScan(WriteKeys request, ScanShard scan, Instant deadline) const;
+
   struct LiveLease {
     StoredLease lease;
     uint64_t clock = 0;  // the home shard's, at the read
@@ -37,8 +47,18 @@ class LeaseTable {
   Task<LiveLease> Find(uint64_t lease, std::string owner, Instant deadline) const;
   // The shards that may have keys of the lease. After the lease has ended, none is added.
   Task<std::vector<ShardId>> RecordedShards(uint64_t lease, Instant deadline) const;
+  // The same for a caller who has the result of ShardRecordScan.
+  Task<std::vector<ShardId>> RecordedShards(uint64_t lease, absl::StatusOr<ScanResult> page, Instant deadline) const;
   // kNotFound if the lease has ended.
   Task<absl::Status> RecordShard(uint64_t lease, ShardId shard, Instant deadline) const;
+
+  // The leases of this cluster that this node has seen alive. They may have ended since, so an entry only saves the
+  // read before a conditional write.
+  struct SeenLease {
+    uint64_t version = 0;  // of its row
+    std::string owner;
+  };
+  RecentCache<uint64_t, SeenLease>& seen() const { return seen_; }
 
   std::string ParticipantIn(ShardId shard, uint64_t lease) const {
     return ParticipantKey(lease, router_.map().RangeOf(shard));
@@ -50,6 +70,7 @@ class LeaseTable {
  private:
   Cluster& cluster_;
   Router& router_;
+  mutable RecentCache<uint64_t, SeenLease> seen_;
 };
 
 absl::Status LeaseEnded(uint64_t lease);

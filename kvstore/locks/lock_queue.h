@@ -2,13 +2,18 @@
 #ifndef TROUPE_KVSTORE_LOCKS_LOCK_QUEUE_H_
 #define TROUPE_KVSTORE_LOCKS_LOCK_QUEUE_H_
 
+#include <cstddef>
 #include <cstdint>
+#include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "actor/base/mutex.h"
 #include "actor/base/time.h"
-#include "actor/message/task.h"
+#include "actor/message/future.h"
+#include "kvstore/store/task_runner.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {
@@ -18,9 +23,35 @@ class Router;
 // Whether a key that is attached to `lease` is a place in the queue. Users may write other keys under its prefix.
 bool IsLockEntry(std::string_view name, std::string_view key, uint64_t lease);
 
-// The entries in the order of their tokens. The first held the lock at some moment during the call.
-using LockQueue = std::vector<kv::v1::LockEntry>;
-Task<LockQueue> ReadLockQueue(Router& router, std::string name, Instant deadline);
+struct LockQueue {
+  // In the order of their tokens. The first held the lock at some moment during the read.
+  std::vector<kv::v1::LockEntry> entries;
+  // The read has seen the shard's writes up to this one.
+  uint64_t revision = 0;
+};
+
+// Runs one read of a lock at a time. The callers who arrive meanwhile share the next, so a crowd costs few scans.
+// Thread-safe.
+class QueueReader {
+ public:
+  using Result = std::shared_ptr<const LockQueue>;
+
+  QueueReader(ActorSystem& system, Router& router, size_t max_locks) : router_(router), runner_(system, max_locks) {}
+
+  // Linearizable. It usually also sees a write that this node has just sent (ScanShard::after_proposals).
+  Future<Result> Read(const std::string& name, Instant deadline);
+
+ private:
+  using Callers = std::vector<Reply<Result>>;
+
+  void ReadNext(const std::string& name);
+
+  Router& router_;
+  const TaskRunner runner_;
+  Mutex mutex_;
+  // A lock has an entry while it is being read.
+  std::map<std::string, Callers> waiting_ TROUPE_GUARDED_BY(mutex_);
+};
 
 }  // namespace troupe
 

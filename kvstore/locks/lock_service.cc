@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <atomic>
+#include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
@@ -37,8 +39,16 @@ struct CallTimes {
   Instant wait_until;  // leaves time to read the queue once more
 };
 
-LockQueue::const_iterator FindLease(const LockQueue& queue, uint64_t lease) {
-  return std::ranges::find(queue, lease, &kv::v1::LockEntry::lease);
+// The number of entries before the lease's, or of all if it has none.
+size_t PlaceOfLease(const LockQueue& queue, uint64_t lease) {
+  return static_cast<size_t>(std::ranges::find(queue.entries, lease, &kv::v1::LockEntry::lease) -
+                             queue.entries.begin());
+}
+
+void SetPlace(size_t ahead, const kv::v1::LockEntry& holder, kv::v1::AcquireLockResponse& response) {
+  response.set_acquired(ahead == 0);
+  response.set_ahead(static_cast<uint32_t>(ahead));
+  *response.mutable_holder() = holder;
 }
 
 kv::v1::TxnRequest JoinTxn(const kv::v1::AcquireLockRequest& request) {
@@ -87,29 +97,39 @@ absl::Status StillQueued(absl::Status status) {
 class LockService::Calls {
  public:
   Calls(Cluster& cluster, KvService& kv, WatchService& watch, size_t max_waiters)
-      : kv_(kv), watch_(watch), max_waiters_(max_waiters), runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
+      : kv_(kv),
+        watch_(watch),
+        max_waiters_(max_waiters),
+        reader_(cluster.system(), kv.router(), max_waiters + kMaxWorkingCalls),
+        runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
 
   Task<kv::v1::AcquireLockResponse> Acquire(kv::v1::AcquireLockRequest request, CallTimes times) {
+    std::shared_ptr<QueueWatch> watch = FindWatch(request.name());
+    const absl::Status admitted = co_await Admit(request, watch.get(), times.deadline);
+    if (!admitted.ok()) co_return AsRefusal(admitted);
     uint64_t own_token = 0;
-    absl::StatusOr<LockQueue> queue = co_await Join(request, times, own_token);
+    Instant read_at = Now();
+    absl::StatusOr<QueueReader::Result> queue = co_await Join(request, times, own_token);
     if (!queue.ok()) co_return queue.status();
     kv::v1::AcquireLockResponse response;
     while (true) {
-      const auto own = FindLease(*queue, request.lease());
-      if (own == queue->end()) co_return PlaceLost(request);
-      response.set_acquired(own == queue->begin());
-      response.set_ahead(static_cast<uint32_t>(own - queue->begin()));
-      response.set_joined_earlier(request.has_request_id() && own->token() != own_token);
-      *response.mutable_entry() = *own;
-      *response.mutable_holder() = queue->front();
+      const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries;
+      const size_t ahead = PlaceOfLease(**queue, request.lease());
+      if (ahead == entries.size()) co_return PlaceLost(request);
+      *response.mutable_entry() = entries[ahead];
+      response.set_joined_earlier(request.has_request_id() && response.entry().token() != own_token);
+      SetPlace(ahead, entries.front(), response);
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
-      // The caller's own entry vanishes when its lease ends.
-      LockQueue watched(own - 1, own + 1);
-      const absl::Status waited = co_await Wait(request.name(), std::move(watched), times.wait_until);
-      if (!waited.ok()) co_return StillQueued(waited);
+      queue->reset();
+      const QueueWatch::Goal goal{QueueWatch::Until::kFirstOrGone, response.entry().token()};
+      const absl::StatusOr<QueueWatch::Wakeup> wakeup =
+          co_await Wait(request.name(), watch, goal, read_at, times.wait_until);
+      if (!wakeup.ok()) co_return StillQueued(wakeup.status());
+      if (*wakeup == QueueWatch::Wakeup::kFirst) SetPlace(0, response.entry(), response);
       // "Not acquired" is safe even if it is stale, and a long queue is expensive to read.
-      if (Now() >= times.wait_until) co_return std::move(response);
-      queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
+      if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
+      read_at = Now();
+      queue = co_await reader_.Read(request.name(), times.read_until);
       if (!queue.ok() && Now() >= times.wait_until) co_return std::move(response);
       if (!queue.ok()) co_return StillQueued(queue.status());
     }
@@ -126,20 +146,27 @@ class LockService::Calls {
 
   Task<kv::v1::ObserveLockResponse> Observe(kv::v1::ObserveLockRequest request, CallTimes times) {
     if (absl::Status valid = CheckCall(request.name()); !valid.ok()) co_return valid;
+    std::shared_ptr<QueueWatch> watch = FindWatch(request.name());
     while (true) {
-      absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
+      const Instant read_at = Now();
+      absl::StatusOr<QueueReader::Result> queue = co_await reader_.Read(request.name(), times.read_until);
       if (!queue.ok()) co_return queue.status();
       kv::v1::ObserveLockResponse response;
-      if (!queue->empty()) {
-        *response.mutable_holder() = queue->front();
-        response.set_waiters(static_cast<uint32_t>(queue->size() - 1));
-        queue->resize(1);
+      QueueWatch::Goal goal{QueueWatch::Until::kLaterEntry, (*queue)->revision};
+      if (const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries; !entries.empty()) {
+        *response.mutable_holder() = entries.front();
+        response.set_waiters(static_cast<uint32_t>(entries.size() - 1));
+        goal = {QueueWatch::Until::kGone, entries.front().token()};
       }
+      queue->reset();
+      // The last read must end in time on slow links too, where it may first wait for another.
+      times.wait_until = std::min(times.wait_until, times.read_until + -3 * (Now() - read_at));
       if (response.holder().token() != request.known_token() || Now() >= times.wait_until) {
         co_return std::move(response);
       }
-      const absl::Status waited = co_await Wait(request.name(), *std::move(queue), times.wait_until);
-      if (!waited.ok()) co_return waited;
+      const absl::StatusOr<QueueWatch::Wakeup> wakeup =
+          co_await Wait(request.name(), watch, goal, read_at, times.wait_until);
+      if (!wakeup.ok()) co_return wakeup.status();
     }
   }
 
@@ -164,47 +191,80 @@ class LockService::Calls {
     return std::move(future);
   }
 
-  // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier
-  // attempt with its ID, has created the entry.
-  Task<LockQueue> Join(const kv::v1::AcquireLockRequest& request, CallTimes times, uint64_t& own_token) {
-    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return AsRefusal(valid);
+  // Checks the request and the length of the queue. Meanwhile it gets the lease's guard, so that Join writes at once.
+  Task<absl::Status> Admit(const kv::v1::AcquireLockRequest& request, const QueueWatch* watch, Instant deadline) {
+    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return valid;
     if (request.value().size() > kMaxLockValueBytes) {
       co_return absl::InvalidArgumentError(
           absl::StrCat("a lock's value has at most ", kMaxLockValueBytes, " bytes, not ", request.value().size()));
     }
-    absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), times.deadline);
-    if (!queue.ok()) co_return AsRefusal(queue.status());
-    const bool was_queued = FindLease(*queue, request.lease()) != queue->end();
-    if (!was_queued && queue->size() >= kMaxLockQueue) co_return AsRefusal(QueueFull(request.name()));
+    const ShardId shard = kv_.router().map().ShardOf(LockPrefix(request.name()));
+    Future<WriteKey> attaching = kv_.txn_writer().lease_guards().GuardFor(request.lease(), shard, deadline - Now());
+    if (watch == nullptr || !watch->HasPlaceFor(request.lease())) {
+      const absl::StatusOr<QueueReader::Result> queue = co_await reader_.Read(request.name(), deadline);
+      if (!queue.ok()) co_return queue.status();
+      const size_t length = (*queue)->entries.size();
+      if (length >= kMaxLockQueue && PlaceOfLease(**queue, request.lease()) == length)
+        co_return QueueFull(request.name());
+    }
+    const absl::StatusOr<WriteKey> guard = co_await std::move(attaching);
+    co_return guard.status();
+  }
+
+  // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier
+  // attempt with its ID, has created the entry.
+  Task<QueueReader::Result> Join(const kv::v1::AcquireLockRequest& request, CallTimes times, uint64_t& own_token) {
     // Also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the lease.
-    const absl::StatusOr<kv::v1::TxnResponse> joined = co_await Commit(JoinTxn(request), times.deadline);
+    Future<kv::v1::TxnResponse> joining = Commit(JoinTxn(request), times.deadline);
+    Future<QueueReader::Result> reading = reader_.Read(request.name(), times.read_until);
+    const absl::StatusOr<kv::v1::TxnResponse> joined = co_await std::move(joining);
     if (!joined.ok()) co_return AsRefusal(joined.status());
     if (joined->succeeded() && !joined->results().empty()) own_token = joined->results(0).version();
-    if (was_queued && !joined->succeeded()) co_return std::move(queue);
-    queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
+    absl::StatusOr<QueueReader::Result> queue = co_await std::move(reading);
+    if (queue.ok() && (*queue)->revision < joined->revision())
+      queue = co_await reader_.Read(request.name(), times.read_until);
     if (!queue.ok()) co_return StillQueued(queue.status());
     co_return std::move(queue);
   }
 
-  // Ends at `until`, or when one of the entries changes. Without entries, it ends when the queue has one.
-  Task<absl::Status> Wait(std::string name, LockQueue entries, Instant until) {
+  std::shared_ptr<QueueWatch> FindWatch(const std::string& name) const {
+    const auto found = watches_.find(name);
+    const std::shared_ptr<QueueWatch> watch = found == watches_.end() ? nullptr : found->second.lock();
+    return watch == nullptr || watch->ended() ? nullptr : watch;
+  }
+
+  std::shared_ptr<QueueWatch> FindOrStartWatch(const std::string& name) {
+    if (std::shared_ptr<QueueWatch> watch = FindWatch(name)) return watch;
+    if (watches_.size() >= sweep_watches_at_) {
+      std::erase_if(watches_, [](const auto& entry) { return entry.second.expired(); });
+      sweep_watches_at_ = 2 * watches_.size();
+    }
+    std::shared_ptr<QueueWatch> watch = QueueWatch::Start(watch_, kv_.router().executor(), name);
+    watches_[name] = watch;
+    return watch;
+  }
+
+  // As QueueWatch::Wait. The call keeps `watch` for its next wait.
+  Task<QueueWatch::Wakeup> Wait(const std::string& name, std::shared_ptr<QueueWatch>& watch, QueueWatch::Goal goal,
+                                Instant read_at, Instant until) {
     if (waiters_ >= max_waiters_) {
       co_return absl::ResourceExhaustedError(
           absl::StrCat(max_waiters_, " calls wait for locks on this node already; use another node, or retry later"));
     }
     ++waiters_;
     const absl::Cleanup leave = [this] { --waiters_; };
-    QueueWatch watch(watch_, kv_.router().executor(), until);
-    if (entries.empty()) watch.WatchEmptyQueue(name);
-    for (const kv::v1::LockEntry& entry : entries) watch.WatchEntry(entry);
-    const absl::Status changed = co_await watch.Changed();
-    co_return absl::IsDeadlineExceeded(changed) ? absl::OkStatus() : changed;
+    watch = FindOrStartWatch(name);
+    co_return co_await watch->Wait(goal, read_at, until);
   }
 
   KvService& kv_;
   WatchService& watch_;
   const size_t max_waiters_;
   std::atomic<size_t> waiters_ = 0;
+  // The calls own the watches. Entries without one are erased when the map has doubled.
+  std::map<std::string, std::weak_ptr<QueueWatch>> watches_;
+  size_t sweep_watches_at_ = 0;
+  QueueReader reader_;
   const TaskRunner runner_;
 };
 

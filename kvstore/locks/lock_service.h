@@ -1,8 +1,8 @@
 // The logic of troupe.kv.v1.LockService, below gRPC.
 //
 // A lock is a queue of ordinary keys in one shard, each attached to a lease and ordered by version. The service keeps
-// no state of its own, so any node can answer any call. A waiter watches only the key before its own, and therefore a
-// release wakes one waiter.
+// no durable state of its own, so any node can answer any call. A node's calls for one lock share their reads and one
+// watch, and a release wakes only the next waiter.
 //
 // Read next: ../keyspace/lock_keys.h, lock_queue.h, queue_watch.h.
 #ifndef TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_

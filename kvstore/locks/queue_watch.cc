@@ -1,71 +1,136 @@
 #include "kvstore/locks/queue_watch.h"
 
 #include <algorithm>
+#include <cstddef>
+#include <functional>
+#include <iterator>
 
-#include "absl/status/status.h"
-#include "actor/base/mutex.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/locks/lock_queue.h"
 
 namespace troupe {
+namespace {
 
-// Lets the first of several watches answer.
-class QueueWatch::Alarm {
- public:
-  explicit Alarm(Reply<void> reply) : reply_(std::move(reply)) {}
+// Joins that race can exceed kMaxLockQueue, and so can keys that are written directly.
+constexpr size_t kMaxEntriesCopied = 16 * kMaxLockQueue;
 
-  void Ring(absl::Status status) {
-    ReleasableMutexLock lock(mutex_);
-    Reply<void> reply = std::exchange(reply_, Reply<void>());
-    lock.Unlock();
-    reply(std::move(status));
-  }
+}  // namespace
 
- private:
-  Mutex mutex_;
-  Reply<void> reply_ TROUPE_GUARDED_BY(mutex_);
-};
-
-QueueWatch::QueueWatch(WatchService& watch, Executor& executor, Instant until)
-    : watch_(watch),
-      changed_(MakeFuture<void>(executor, until)),
-      alarm_(std::make_shared<Alarm>(std::move(changed_.second))) {}
-
-void QueueWatch::WatchEntry(const kv::v1::LockEntry& entry) {
-  Watch(entry.key(), /*prefix=*/false,
-        [token = entry.token(), seen = false](const kv::v1::WatchResponse& response) mutable {
-          for (const kv::v1::WatchEvent& event : response.events()) {
-            if (event.type() != kv::v1::WatchEvent::PUT || event.version() != token) return true;
-            seen = true;
-          }
-          return response.synced() && !seen;
-        });
-}
-
-void QueueWatch::WatchEmptyQueue(const std::string& name) {
-  Watch(LockPrefix(name), /*prefix=*/true, [name](const kv::v1::WatchResponse& response) {
-    return std::ranges::any_of(response.events(), [&name](const kv::v1::WatchEvent& event) {
-      return IsLockEntry(name, event.key(), event.lease());
-    });
-  });
-}
-
-void QueueWatch::Watch(const std::string& key, bool prefix,
-                       std::function<bool(const kv::v1::WatchResponse&)> shows_change) {
+std::shared_ptr<QueueWatch> QueueWatch::Start(WatchService& service, Executor& executor, const std::string& name) {
+  auto watch = std::make_shared<QueueWatch>(executor, name);
+  const std::weak_ptr<QueueWatch> weak = watch;
   kv::v1::WatchRequest request;
-  request.set_key(key);
-  request.set_prefix(prefix);
+  request.set_key(LockPrefix(name));
+  request.set_prefix(true);
   request.set_initial_state(true);
   request.set_keys_only(true);
-  auto take = [alarm = alarm_, shows_change = std::move(shows_change)](const kv::v1::WatchResponse& response,
-                                                                       const std::function<void()>& next) {
-    shows_change(response) ? alarm->Ring(absl::OkStatus()) : next();
+  auto take = [weak](const kv::v1::WatchResponse& response, const std::function<void()>& next) {
+    const std::shared_ptr<QueueWatch> self = weak.lock();
+    if (self == nullptr) return;
+    if (self->OnChanges(response)) return next();
+    self->OnEnd(absl::ResourceExhaustedError("the lock's queue is too long to wait in"));
   };
-  // A watch that has fallen behind the history may have missed the change.
-  auto end = [alarm = alarm_](const absl::Status& status) {
-    alarm->Ring(absl::IsOutOfRange(status) ? absl::OkStatus() : status);
+  auto end = [weak](const absl::Status& status) {
+    if (const std::shared_ptr<QueueWatch> self = weak.lock()) self->OnEnd(status);
   };
-  handles_.push_back(watch_.Watch(request, {std::move(take), std::move(end)}));
+  watch->handle_ = service.Watch(request, {std::move(take), std::move(end)});
+  return watch;
+}
+
+Task<QueueWatch::Wakeup> QueueWatch::Wait(Goal goal, Instant read_at, Instant deadline) {
+  uint64_t number = 0;
+  Future<Wakeup> waiting = Add(goal, read_at, deadline, number);
+  absl::StatusOr<Wakeup> wakeup = co_await std::move(waiting);
+  Remove(goal, number);
+  if (absl::IsDeadlineExceeded(wakeup.status())) co_return Wakeup::kReadAgain;
+  co_return std::move(wakeup);
+}
+
+Future<QueueWatch::Wakeup> QueueWatch::Add(Goal goal, Instant read_at, Instant deadline, uint64_t& number) {
+  MutexLock lock(mutex_);
+  if (end_.has_value()) return ResolvedFuture<Wakeup>(*end_);
+  if (const std::optional<Wakeup> now = Check(goal, synced_at_ < read_at)) return ResolvedFuture<Wakeup>(*now);
+  auto [wakeup, reply] = MakeFuture<Wakeup>(executor_, deadline);
+  number = ++last_number_;
+  waiters_[{goal, number}] = std::move(reply);
+  return std::move(wakeup);
+}
+
+void QueueWatch::Remove(Goal goal, uint64_t number) {
+  MutexLock lock(mutex_);
+  waiters_.erase({goal, number});
+}
+
+bool QueueWatch::HasPlaceFor(uint64_t lease) const {
+  MutexLock lock(mutex_);
+  return synced_at_ != Instant::Never() &&
+         (tokens_.size() < kMaxLockQueue || token_of_key_.contains(LockKey(name_, lease)));
+}
+
+bool QueueWatch::ended() const {
+  MutexLock lock(mutex_);
+  return end_.has_value();
+}
+
+std::optional<QueueWatch::Wakeup> QueueWatch::Check(Goal goal, bool may_lag) const {
+  if (synced_at_ == Instant::Never()) return std::nullopt;
+  if (goal.until == Until::kLaterEntry) {
+    if (tokens_.upper_bound(goal.token) != tokens_.end()) return Wakeup::kReadAgain;
+  } else if (!tokens_.contains(goal.token)) {
+    if (!may_lag || last_version_ >= goal.token) return Wakeup::kReadAgain;
+  } else if (goal.until == Until::kFirstOrGone && *tokens_.begin() == goal.token) {
+    return Wakeup::kFirst;
+  }
+  return std::nullopt;
+}
+
+void QueueWatch::Wake(Goal first, Goal last, Woken& woken) {
+  const auto end = waiters_.upper_bound({last, UINT64_MAX});
+  for (auto next = waiters_.lower_bound({first, 0}); next != end;) {
+    const std::optional<Wakeup> wakeup = Check(next->first.first, /*may_lag=*/false);
+    if (wakeup.has_value()) woken.emplace_back(std::move(next->second), *wakeup);
+    next = wakeup.has_value() ? waiters_.erase(next) : std::next(next);
+  }
+}
+
+bool QueueWatch::OnChanges(const kv::v1::WatchResponse& response) {
+  Woken woken;
+  ReleasableMutexLock lock(mutex_);
+  for (const kv::v1::WatchEvent& event : response.events()) {
+    last_version_ = std::max(last_version_, event.version());
+    if (const auto left = token_of_key_.extract(event.key()); !left.empty()) {
+      tokens_.erase(left.mapped());
+      for (const Until until : {Until::kFirstOrGone, Until::kGone})
+        Wake({until, left.mapped()}, {until, left.mapped()}, woken);
+    }
+    if (event.type() != kv::v1::WatchEvent::PUT || !IsLockEntry(name_, event.key(), event.lease())) continue;
+    token_of_key_[event.key()] = event.version();
+    tokens_.insert(event.version());
+  }
+  // The lock is granted only here, because a message has whole transactions.
+  if (response.synced() && synced_at_ == Instant::Never()) {
+    synced_at_ = executor_.Now();
+    Wake({Until::kFirstOrGone, 0}, {Until::kLaterEntry, UINT64_MAX}, woken);
+  } else if (!tokens_.empty()) {
+    const Goal first{Until::kFirstOrGone, *tokens_.begin()};
+    Wake(first, first, woken);
+    Wake({Until::kLaterEntry, 0}, {Until::kLaterEntry, *tokens_.rbegin()}, woken);
+  }
+  const bool fits = tokens_.size() <= kMaxEntriesCopied;
+  lock.Unlock();
+  for (auto& [reply, wakeup] : woken) reply(wakeup);
+  return fits;
+}
+
+void QueueWatch::OnEnd(const absl::Status& status) {
+  // A watch that has fallen behind the history is replaced.
+  absl::StatusOr<Wakeup> end = status;
+  if (absl::IsOutOfRange(status)) end = Wakeup::kReadAgain;
+  ReleasableMutexLock lock(mutex_);
+  end_ = end;
+  Waiters waiters = std::exchange(waiters_, {});
+  lock.Unlock();
+  for (auto& [key, reply] : waiters) reply(end);
 }
 
 }  // namespace troupe

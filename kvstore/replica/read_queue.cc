@@ -46,12 +46,17 @@ void ReadQueue::AddReady(KeyReads reads) {
 
 std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& raft,
                                                                   const BeginReadRound& begin_shared) {
+  if (raft.role() != raft::Role::kLeader) {
+    // Those proposals may never be applied.
+    for (ReadBatch& held : after_proposals_) held.last_proposed = {};
+  }
   DropAbandoned(waiting_);
   if (waiting_.empty()) return std::nullopt;
   if (raft.role() != raft::Role::kLeader) {
     if (raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
     return std::nullopt;
   }
+  waiting_.last_proposed = raft.log().last_index();
   if (Planted(ReplicaMutant::kReadsWithoutRound)) {
     confirmed_.emplace_back(raft::LogIndex(), std::exchange(waiting_, {}));
     return std::nullopt;
@@ -89,11 +94,25 @@ void ReadQueue::Retry(ReadBatch batch) {
   std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
 }
 
+void ReadQueue::HoldScansAfterProposals(ReadBatch& batch) {
+  ReadBatch held{.last_proposed = batch.last_proposed};
+  for (auto& scan : std::exchange(batch.scans, {}))
+    (scan.first.after_proposals ? held : batch).scans.push_back(std::move(scan));
+  if (!held.empty()) after_proposals_.push_back(std::move(held));
+}
+
 std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
+  for (; !after_proposals_.empty(); after_proposals_.pop_front()) {
+    ReadBatch& held = after_proposals_.front();
+    DropAbandoned(held);
+    if (!held.empty() && held.last_proposed > applied) break;
+    confirmed_.emplace_front(raft::LogIndex(), std::move(held));
+  }
   if (confirmed_.empty()) return std::nullopt;
   if (confirmed_.front().first > applied && !Planted(ReplicaMutant::kReadsBeforeApplied)) return std::nullopt;
   ReadBatch batch = std::move(confirmed_.front().second);
   confirmed_.pop_front();
+  if (batch.last_proposed > applied) HoldScansAfterProposals(batch);
   DropAbandoned(batch);
   keys_ -= batch.keys.size();
   scans_ -= batch.scans.size() + batch.confirmations.size();

@@ -29,6 +29,7 @@ struct ReadBatch {
   std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
   ChangeReads changes;
   std::vector<std::pair<ConfirmRead, Reply<ConfirmedState>>> confirmations;  // these count as scans
+  raft::LogIndex last_proposed = {};                                         // when the round began
 
   bool empty() const { return keys.empty() && scans.empty() && changes.empty() && confirmations.empty(); }
 };
@@ -65,7 +66,7 @@ class ReadQueue {
 
   size_t scans() const { return scans_; }
   // Reads in shared rounds do not count: they need no ticks, so the shard may be quiescent.
-  bool idle() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty(); }
+  bool idle() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty() && after_proposals_.empty(); }
 
  private:
   struct SharedReads {
@@ -76,6 +77,8 @@ class ReadQueue {
 
   // Reads have no effect, so those of a failed round can be retried, also under the next leader.
   void Retry(ReadBatch batch);
+  // Sets aside the scans that wait for `last_proposed`, so that they delay no other read.
+  void HoldScansAfterProposals(ReadBatch& batch);
   void DropAbandoned(ReadBatch& batch);
   // Removes the reads for which `remove` is true, whatever their kind.
   template <typename Predicate>
@@ -87,7 +90,8 @@ class ReadQueue {
   std::map<uint64_t, ReadBatch> rounds_;
   std::map<uint64_t, SharedReads> shared_rounds_;
   std::deque<std::pair<raft::LogIndex, ReadBatch>> confirmed_;  // with the index that must be applied first
-  // Totals over all three stages.
+  std::deque<ReadBatch> after_proposals_;
+  // Totals over all stages.
   size_t keys_ = 0;
   size_t scans_ = 0;
   size_t changes_ = 0;

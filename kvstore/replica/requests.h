@@ -217,6 +217,9 @@ struct ScanShard {
   // Lists the first keys that the expiry index has for this lease instead, without values and within the request's two
   // limits. A key that has since been detached or deleted has version 0.
   uint64_t lease = 0;
+  // Also waits for the writes that the leader has proposed, so that a write and a scan that should see it can be sent
+  // together. This is a hint, which release 0.4 ignores: the caller must check the result's revision.
+  bool after_proposals = false;
 };
 
 // One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.

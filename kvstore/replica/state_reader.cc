@@ -22,12 +22,12 @@ constexpr size_t kMaxLeaseValueBytes = 8 << 20;
 
 absl::StatusOr<ScanResult> ListLeaseKeys(StateStore& states, StateId state, const ScanShard& scan) {
   const uint64_t expires = ExpiresWithLease(scan.lease);
-  absl::StatusOr<std::vector<Expiry>> index = states.Expiries(state, expires, scan.request.max_entries + 1);
+  absl::StatusOr<std::vector<Expiry>> index =
+      states.ExpiriesBetween(state, expires, expires, scan.request.max_entries + 1);
   if (!index.ok()) return index.status();
   ScanResult result;
   size_t bytes = 0, value_bytes = 0;
   for (Expiry& row : *index) {
-    if (row.at != expires) break;
     result.more = result.entries.size() == scan.request.max_entries || bytes > scan.request.max_bytes ||
                   value_bytes > kMaxLeaseValueBytes;
     if (result.more) break;
@@ -143,6 +143,7 @@ absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, State
   absl::StatusOr<ScanResult> result =
       scan.lease == 0 ? view->Scan(slots, scan.request) : ListLeaseKeys(states, state, scan);
   if (!result.ok()) return result.status();
+  if (scan.lease != 0) result->revision = view->applied().revision;  // the keys were read at this revision or later
   if (scan.checks_system_rows) {
     const absl::StatusOr<StateView::Piece> first = view->Read(SystemPlace(), /*max_bytes=*/1);
     if (!first.ok()) return first.status();

@@ -12,6 +12,7 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/command.h"
+#include "kvstore/store/fan_in.h"
 
 namespace troupe {
 namespace {
@@ -84,41 +85,42 @@ void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<Writ
                                ? router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease")
                                : CrossShard("a transaction or atomic batch whose keys have no common {tag}").status();
   if (!supported.ok()) return done(std::move(supported));
-  std::set<LeaseInShard> unguarded;
+  if (leases.empty()) return Commit(std::move(request), timeout, std::move(done));
+  CHECK(guards_ != nullptr);
+  const Instant deadline = router_.executor().Now() + timeout;
+  std::set<std::pair<uint64_t, ShardId>> unguarded;
   for (const WriteKey& write : request.writes) {
     if (write.lease != 0) unguarded.emplace(write.lease, router_.map().ShardOf(write.key));
   }
-  GuardAndCommit(std::move(request), {unguarded.begin(), unguarded.end()}, router_.executor().Now() + timeout,
-                 std::move(done));
+  std::vector<Future<WriteKey>> guards;
+  guards.reserve(unguarded.size());
+  for (const auto& [lease, shard] : unguarded) guards.push_back(guards_->GuardFor(lease, shard, timeout));
+  auto commit = [this, request = std::move(request), deadline,
+                 done = std::move(done)](absl::StatusOr<std::vector<absl::StatusOr<WriteKey>>> all) mutable {
+    if (!all.ok()) return done(all.status());
+    for (absl::StatusOr<WriteKey>& guard : *all) {
+      if (!guard.ok()) return done(guard.status());
+      request.writes.push_back(*std::move(guard));
+    }
+    Commit(std::move(request), deadline - router_.executor().Now(), std::move(done));
+  };
+  AllOf(std::move(guards)).Then(std::move(commit));
 }
 
-void TxnWriter::GuardAndCommit(WriteKeys request, std::vector<LeaseInShard> unguarded, Instant deadline,
-                               Done<std::vector<WriteOutcome>> done) {
-  const Duration left = deadline - router_.executor().Now();
-  if (unguarded.empty()) {
-    auto finish = [leases = LeasesOf(request),
-                   done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-      absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
-      status.ok() ? done(std::move(outcomes)) : done(std::move(status));
-    };
-    if (IsInOneShard(request, router_.map())) return router_.Write(std::move(request), left).Then(std::move(finish));
-    // A shard stores its part in one row.
-    if (const size_t bytes = PayloadBytesOf(request); request.all_or_none && bytes > kMaxPageBytes) {
-      return finish(absl::InvalidArgumentError(
-          absl::StrCat("the batch has ", bytes, " bytes including its conditions; at most ", kMaxPageBytes,
-                       " are allowed across shards: compare versions instead of values")));
-    }
-    return cross_shard_->Commit(std::move(request), left).Then(std::move(finish));
+void TxnWriter::Commit(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done) {
+  auto finish = [leases = LeasesOf(request),
+                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+    absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
+    status.ok() ? done(std::move(outcomes)) : done(std::move(status));
+  };
+  if (IsInOneShard(request, router_.map())) return router_.Write(std::move(request), timeout).Then(std::move(finish));
+  // A shard stores its part in one row.
+  if (const size_t bytes = PayloadBytesOf(request); request.all_or_none && bytes > kMaxPageBytes) {
+    return finish(absl::InvalidArgumentError(
+        absl::StrCat("the batch has ", bytes, " bytes including its conditions; at most ", kMaxPageBytes,
+                     " are allowed across shards: compare versions instead of values")));
   }
-  CHECK(guards_ != nullptr);
-  Future<WriteKey> next = guards_->GuardFor(unguarded.back().first, unguarded.back().second, left);
-  unguarded.pop_back();
-  std::move(next).Then([this, request = std::move(request), unguarded = std::move(unguarded), deadline,
-                        done = std::move(done)](absl::StatusOr<WriteKey> guard) mutable {
-    if (!guard.ok()) return done(guard.status());
-    request.writes.push_back(*std::move(guard));
-    GuardAndCommit(std::move(request), std::move(unguarded), deadline, std::move(done));
-  });
+  cross_shard_->Commit(std::move(request), timeout).Then(std::move(finish));
 }
 
 }  // namespace troupe

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -28,6 +27,7 @@ class TxnWriter {
 
   // Must be called before any write names a lease.
   void UseLeases(LeaseGuards& guards) { guards_ = &guards; }
+  LeaseGuards& lease_guards() const { return *guards_; }
   // Must be called before the cluster version is 11.
   void UseCrossShardCalls(CrossShardCalls& calls) { cross_shard_ = &calls; }
   // kFailedPrecondition says that `what` needs an upgrade.
@@ -38,11 +38,8 @@ class TxnWriter {
   void Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
 
  private:
-  using LeaseInShard = std::pair<uint64_t, ShardId>;
-
-  // Adds the guards of `unguarded` one after the other, and then commits.
-  void GuardAndCommit(WriteKeys request, std::vector<LeaseInShard> unguarded, Instant deadline,
-                      Done<std::vector<WriteOutcome>> done);
+  // The request has its guards.
+  void Commit(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
 
   Router& router_;
   LeaseGuards* guards_ = nullptr;

@@ -49,8 +49,9 @@ class BufferedStateStore final : public StateStore {
   // These need no buffer. pending_bytes leaves the buffers out, since they are small.
   absl::Status Import(StateId state, const StateChange& change) override { return store_->Import(state, change); }
   bool IsOrdered(StateId state) const override { return store_->IsOrdered(state); }
-  absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override {
-    return store_->Expiries(state, from, most);
+  absl::StatusOr<std::vector<Expiry>> ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                      size_t most) override {
+    return store_->ExpiriesBetween(state, from, last, most);
   }
   absl::StatusOr<std::optional<AppliedPoint>> Flushed(StateId state) override { return store_->Flushed(state); }
   absl::Status CheckFiles() override { return store_->CheckFiles(); }

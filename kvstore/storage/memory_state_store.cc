@@ -172,10 +172,12 @@ absl::StatusOr<std::vector<AnswersRow>> MemoryStateStore::Answers(StateId state)
   return RowsOf(Find(disk_->now(), state));
 }
 
-absl::StatusOr<std::vector<Expiry>> MemoryStateStore::Expiries(StateId state, uint64_t from, size_t most) {
+absl::StatusOr<std::vector<Expiry>> MemoryStateStore::ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                                      size_t most) {
   const auto& all = Find(disk_->now(), state).expiries;
   std::vector<Expiry> found;
-  for (auto next = all.lower_bound({from, ""}); next != all.end() && found.size() < most; ++next) {
+  for (auto next = all.lower_bound({from, ""}); next != all.end() && next->first <= last && found.size() < most;
+       ++next) {
     found.push_back({next->first, next->second});
   }
   return found;

@@ -47,7 +47,8 @@ class MemoryStateStore : public StateStore {
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
   bool IsOrdered(StateId state) const override;
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
-  absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;
+  absl::StatusOr<std::vector<Expiry>> ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                      size_t most) override;
   absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) override;
   absl::StatusOr<std::optional<AppliedPoint>> Flushed(StateId state) override;
   absl::Status Flush() override;

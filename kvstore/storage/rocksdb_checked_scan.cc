@@ -11,12 +11,11 @@ namespace {
 constexpr uint64_t kMinSlowTombstones = 512;
 constexpr uint64_t kMinSlowTombstonesPerRow = 2;
 
-// By all iterators of this thread.
-uint64_t SkippedTombstones() { return rocksdb::get_perf_context()->internal_delete_skipped_count; }
-
 rocksdb::Status Mismatch() { return rocksdb::Status::TryAgain("two reads of the same rows gave different results"); }
 
 }  // namespace
+
+uint64_t SkippedTombstones() { return rocksdb::get_perf_context()->internal_delete_skipped_count; }
 
 CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string end, const CheckedScanOptions& options)
     : db_(db), slow_ranges_(options.slow_ranges), max_confirmed_deletions_(options.max_confirmed_deletions) {

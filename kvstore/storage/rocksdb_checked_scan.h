@@ -40,6 +40,9 @@ struct CheckedScanOptions {
 
 inline constexpr CheckedScanOptions kHousekeepingScan = {.fill_cache = false, .max_confirmed_deletions = 16};
 
+// By all iterators of this thread. A CheckedScan has two.
+uint64_t SkippedTombstones();
+
 class CheckedScan {
  public:
   // Starts at the first row of [begin, end).

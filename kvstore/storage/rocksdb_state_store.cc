@@ -247,6 +247,7 @@ absl::StatusOr<RowLayout> RocksDbStateStore::LayoutFor(StateId state, const Stat
 }
 
 void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
+  sparse_prefixes_.Record(state, change);
   key_counter_.Record(state, change);
   actor_row_counter_.Record(state, change);
   if (!change.layout.has_value()) return;
@@ -368,7 +369,7 @@ absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::MakeView(std::shar
   absl::StatusOr<RowLayout> layout = ordered ? RowLayout::Ordered() : layouts_.Read(state, snapshot->options());
   if (!layout.ok()) return layout.status();
   return std::make_unique<RocksDbStateView>(std::move(snapshot), state, std::move(*applied).value_or(AppliedPoint()),
-                                            *std::move(layout));
+                                            *std::move(layout), sparse_prefixes_);
 }
 
 absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId state) {
@@ -397,9 +398,11 @@ absl::StatusOr<std::vector<AnswersRow>> RocksDbStateStore::Answers(StateId state
   return rows;
 }
 
-absl::StatusOr<std::vector<Expiry>> RocksDbStateStore::Expiries(StateId state, uint64_t from, size_t most) {
+absl::StatusOr<std::vector<Expiry>> RocksDbStateStore::ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                                       size_t most) {
   std::vector<Expiry> found;
-  CheckedScan scan(*db_, ExpiryKey(state, from, ""), StateKey(kExpiry, state + 1), {.slow_ranges = &slow_ranges_});
+  std::string end = last == UINT64_MAX ? StateKey(kExpiry, state + 1) : ExpiryKey(state, last + 1, "");
+  CheckedScan scan(*db_, ExpiryKey(state, from, ""), std::move(end), {.slow_ranges = &slow_ranges_});
   for (; scan.Valid() && found.size() < most; scan.Next()) found.push_back(DecodeExpiry(scan.key()));
   if (!scan.status().ok()) return scan.status();
   return found;
@@ -437,6 +440,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
     written = db_->Write(WithoutLog(), writer.batch());
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
+  sparse_prefixes_.Forget(state);
   key_counter_.Forget(state);
   actor_row_counter_.Forget(state);
   layouts_.Forget(state);

@@ -25,6 +25,7 @@
 #include "kvstore/storage/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb_support.h"
+#include "kvstore/storage/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
 
 namespace rocksdb {
@@ -56,7 +57,8 @@ class RocksDbStateStore final : public StateStore {
   absl::StatusOr<std::vector<std::unique_ptr<StateView>>> OpenViews(const std::vector<StateId>& states) override;
   bool IsOrdered(StateId state) const override { return layouts_.IsOrdered(state); }
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
-  absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;
+  absl::StatusOr<std::vector<Expiry>> ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                      size_t most) override;
   absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) override;
   absl::StatusOr<std::optional<AppliedPoint>> Flushed(StateId state) override;
   absl::Status Flush() override;
@@ -95,6 +97,7 @@ class RocksDbStateStore final : public StateStore {
   KeyCounter actor_row_counter_;
   DeletedRanges dropped_;
   DeletedRanges slow_ranges_;
+  SparsePrefixes sparse_prefixes_;
   std::atomic<int> ingestions_ = 0;  // those in progress
 };
 

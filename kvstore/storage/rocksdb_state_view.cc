@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -13,6 +14,10 @@ namespace troupe {
 namespace {
 
 using namespace state_rows;
+
+// With fewer skipped tombstones, iterating is about as cheap as looking the keys up.
+constexpr uint64_t kMinSparseTombstones = 32;
+constexpr uint64_t kMinSparseTombstonesPerRow = 8;
 
 // The records that a scan merges are those under these prefixes: the ordered rows and each bucket that is not
 // converted, or one kind of system rows.
@@ -79,7 +84,62 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
   return piece;
 }
 
+// Collects the rows of a scan until its result has `more`.
+class RocksDbStateView::PageBuilder {
+ public:
+  PageBuilder(const ScanRequest& request, const AppliedPoint& applied)
+      : request_(request), result_{.revision = applied.revision, .clock = applied.clock} {}
+
+  absl::Status Add(std::string_view key, std::string_view row) {
+    ++rows_;
+    const size_t left_out = !request_.keys_only && row.size() > request_.max_value_bytes ? row.size() : 0;
+    absl::StatusOr<Record> record = DecodeRecord(row, !request_.keys_only && left_out == 0);
+    if (!record.ok() || record->HasEnded(result_.clock)) return record.status();
+    bytes_ += key.size() + record->value.size();
+    std::vector<KeyRecord>& entries = result_.entries;
+    result_.more = entries.size() >= request_.max_entries || (!entries.empty() && bytes_ > request_.max_bytes);
+    if (!result_.more) entries.push_back({std::string(key), *std::move(record), left_out, request_.kind});
+    return absl::OkStatus();
+  }
+
+  bool has_every_row() const { return rows_ == result_.entries.size(); }
+  ScanResult& result() { return result_; }
+
+ private:
+  const ScanRequest& request_;
+  ScanResult result_;
+  size_t rows_ = 0;
+  size_t bytes_ = 0;
+};
+
 absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanRequest& request) {
+  const bool cacheable = request.kind == SystemKind::kNone && layout_.ordered() && !request.after.has_value() &&
+                         request.range == ScanRange() && SlotOfPrefix(request.prefix).has_value();
+  const std::optional<std::set<std::string>> keys =
+      cacheable ? sparse_.KeysOf(state_, applied_, request.prefix) : std::nullopt;
+  PageBuilder page(request, applied_);
+  const uint64_t skipped = SkippedTombstones();
+  if (absl::Status read = keys.has_value() ? LookUp(*keys, page) : Iterate(slots, request, page); !read.ok())
+    return read;
+  const std::vector<KeyRecord>& rows = page.result().entries;
+  const bool sparse = SkippedTombstones() - skipped >= kMinSparseTombstones + kMinSparseTombstonesPerRow * rows.size();
+  if (cacheable && sparse && page.has_every_row()) sparse_.Add(state_, applied_, request.prefix, rows);
+  return std::move(page.result());
+}
+
+absl::Status RocksDbStateView::LookUp(const std::set<std::string>& keys, PageBuilder& page) {
+  rocksdb::DB& db = snapshot_->db();
+  for (const std::string& key : keys) {
+    rocksdb::PinnableSlice row;
+    const rocksdb::Status found = db.Get(snapshot_->options(), db.DefaultColumnFamily(), OrderedKey(state_, key), &row);
+    if (found.IsNotFound()) continue;
+    if (!found.ok()) return ToStatus(found, "read", db.GetName());
+    if (absl::Status added = page.Add(key, View(row)); !added.ok() || page.result().more) return added;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status RocksDbStateView::Iterate(SlotRange slots, const ScanRequest& request, PageBuilder& page) {
   const KeyBounds bounds = BoundsOf(request);
   const bool reverse = request.range.reverse;
   std::vector<std::shared_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the next key in front
@@ -107,32 +167,14 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
     if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
 
-  ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
-  size_t bytes = 0;
-  const auto pass_least = [&] {
-    cursors.back()->Next();
-    return settle_last();
-  };
   while (!cursors.empty()) {
     std::pop_heap(cursors.begin(), cursors.end(), is_later);
-    const CheckedScan& least = *cursors.back();
-    const std::string_view row = least.value();
-    const size_t left_out = !request.keys_only && row.size() > request.max_value_bytes ? row.size() : 0;
-    absl::StatusOr<Record> record = DecodeRecord(row, !request.keys_only && left_out == 0);
-    if (!record.ok()) return record.status();
-    if (record->HasEnded(applied_.clock)) {
-      if (absl::Status passed = pass_least(); !passed.ok()) return passed;
-      continue;
-    }
-    bytes += UserKey(least).size() + record->value.size();
-    if (result.entries.size() >= request.max_entries || (!result.entries.empty() && bytes > request.max_bytes)) {
-      result.more = true;
-      break;
-    }
-    result.entries.push_back({std::string(UserKey(least)), *std::move(record), left_out, request.kind});
-    if (absl::Status passed = pass_least(); !passed.ok()) return passed;
+    CheckedScan& least = *cursors.back();
+    if (absl::Status added = page.Add(UserKey(least), least.value()); !added.ok() || page.result().more) return added;
+    least.Next();
+    if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
-  return result;
+  return absl::OkStatus();
 }
 
 }  // namespace troupe

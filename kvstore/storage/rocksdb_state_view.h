@@ -6,11 +6,13 @@
 #include <rocksdb/snapshot.h>
 
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "kvstore/storage/rocksdb_checked_scan.h"
+#include "kvstore/storage/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe {
@@ -22,6 +24,7 @@ class ViewSnapshot {
   ViewSnapshot(rocksdb::DB& db, DeletedRanges& slow_ranges, bool keeps_cursor)
       : db_(db), slow_ranges_(slow_ranges), keeps_cursor_(keeps_cursor), snapshot_(&db) {}
 
+  rocksdb::DB& db() { return db_; }
   rocksdb::ReadOptions options();
   std::shared_ptr<CheckedScan> Seek(std::string_view begin, std::string end, bool fill_cache = true,
                                     bool reverse = false);
@@ -36,8 +39,13 @@ class ViewSnapshot {
 
 class RocksDbStateView final : public StateView {
  public:
-  RocksDbStateView(std::shared_ptr<ViewSnapshot> snapshot, StateId state, AppliedPoint applied, RowLayout layout)
-      : snapshot_(std::move(snapshot)), state_(state), applied_(std::move(applied)), layout_(std::move(layout)) {}
+  RocksDbStateView(std::shared_ptr<ViewSnapshot> snapshot, StateId state, AppliedPoint applied, RowLayout layout,
+                   SparsePrefixes& sparse)
+      : snapshot_(std::move(snapshot)),
+        state_(state),
+        applied_(std::move(applied)),
+        layout_(std::move(layout)),
+        sparse_(sparse) {}
 
   const AppliedPoint& applied() const override { return applied_; }
   const RowLayout& layout() const override { return layout_; }
@@ -45,10 +53,15 @@ class RocksDbStateView final : public StateView {
   absl::StatusOr<Piece> Read(const std::string& from, size_t max_bytes) override;
 
  private:
+  class PageBuilder;
+  absl::Status Iterate(SlotRange slots, const ScanRequest& request, PageBuilder& page);
+  absl::Status LookUp(const std::set<std::string>& keys, PageBuilder& page);
+
   const std::shared_ptr<ViewSnapshot> snapshot_;
   const StateId state_;
   const AppliedPoint applied_;
   const RowLayout layout_;
+  SparsePrefixes& sparse_;
 };
 
 }  // namespace troupe

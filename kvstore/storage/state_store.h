@@ -147,7 +147,12 @@ class StateStore {
   // The rows of SystemKind::kTxn, in any order, from which a replica rebuilds its locks.
   virtual absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateId state);
   // The earliest ends of keys that are not before `from`.
-  virtual absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) = 0;
+  absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) {
+    return ExpiriesBetween(state, from, UINT64_MAX, most);
+  }
+  // The same up to and including `last`. Later rows cost nothing, whether they exist or were deleted.
+  virtual absl::StatusOr<std::vector<Expiry>> ExpiriesBetween(StateId state, uint64_t from, uint64_t last,
+                                                              size_t most) = 0;
 
   // How far the state has got; none for a state that has no applied point.
   virtual absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) = 0;

@@ -31,6 +31,7 @@ struct WireFormat<ScanShard> {
     out.set_kind(static_cast<uint32_t>(scan.request.kind));
     out.set_checks_system_rows(scan.checks_system_rows);
     out.set_lease(scan.lease);
+    out.set_after_proposals(scan.after_proposals);
     out.set_from_key(std::move(scan.request.range.from));
     out.set_to_key(std::move(scan.request.range.to));
     out.set_reverse(scan.request.range.reverse);
@@ -51,6 +52,7 @@ struct WireFormat<ScanShard> {
                    shard_wire::FromProto(proto.freshness()),
                    proto.checks_system_rows(),
                    std::min(proto.lease(), kMaxLeaseId)};
+    scan.after_proposals = proto.after_proposals();
     if (proto.has_after()) scan.request.after = std::move(*proto.mutable_after());
     return scan;
   }

@@ -27,6 +27,14 @@ namespace {
 
 // Beyond those that wait for a change.
 constexpr size_t kMaxWorkingCalls = 4096;
+// A caller whose wait has ended usually calls again at once.
+constexpr Duration kWatchLinger = absl::Seconds(1);
+
+Task<absl::Status> HoldWatch(std::shared_ptr<QueueWatch> watch, Executor& executor, Instant until) {
+  co_await SleepUntil(executor, until);
+  watch.reset();
+  co_return absl::OkStatus();
+}
 
 struct CallTimes {
   CallTimes(Instant now, Duration timeout, uint32_t wait_ms)
@@ -101,6 +109,7 @@ class LockService::Calls {
         watch_(watch),
         max_waiters_(max_waiters),
         reader_(cluster.system(), kv.router(), max_waiters + kMaxWorkingCalls),
+        lingering_(cluster.system(), kMaxWaiters),
         runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
 
   Task<kv::v1::AcquireLockResponse> Acquire(kv::v1::AcquireLockRequest request, CallTimes times) {
@@ -254,7 +263,12 @@ class LockService::Calls {
     ++waiters_;
     const absl::Cleanup leave = [this] { --waiters_; };
     watch = FindOrStartWatch(name);
-    co_return co_await watch->Wait(goal, read_at, until);
+    absl::StatusOr<QueueWatch::Wakeup> wakeup = co_await watch->Wait(goal, read_at, until);
+    if (Now() >= until) {
+      const Instant end = Now() + kWatchLinger;
+      (void)lingering_.Start(HoldWatch(watch, kv_.router().executor(), end), end + kWatchLinger);
+    }
+    co_return std::move(wakeup);
   }
 
   KvService& kv_;
@@ -265,6 +279,7 @@ class LockService::Calls {
   std::map<std::string, std::weak_ptr<QueueWatch>> watches_;
   size_t sweep_watches_at_ = 0;
   QueueReader reader_;
+  const TaskRunner lingering_;
   const TaskRunner runner_;
 };
 

@@ -127,6 +127,30 @@ TEST_F(LockServiceTest, AReleaseJustBeforeTheWatchIsNotMissed) {
   }
 }
 
+TEST_F(LockServiceTest, ARemovalJustBeforeTheWatchIsNotMissed) {
+  ASSERT_TRUE(Acquire(Request(Grant())).value().acquired());
+  for (const bool shared : {false, true}) {
+    if (shared) Queue(Grant());
+    for (Duration delay; delay < Milliseconds(8); delay += absl::Microseconds(200)) {
+      const uint64_t lease = Grant();
+      const auto waiting = Begin(locks_, &LockService::Acquire, Request(lease, kLongWait));
+      simulator_.RunFor(delay);
+      Release(lease);
+      ASSERT_TRUE(Revoke(lease));
+      ASSERT_TRUE(absl::IsNotFound(Soon(waiting).status())) << delay;
+    }
+  }
+}
+
+TEST_F(LockServiceTest, WaitersShareOneWatchWhichEndsSoonAfterThem) {
+  ASSERT_TRUE(Acquire(Request(Grant())).value().acquired());
+  for (int i = 0; i < 5; ++i) Queue(Grant());
+  simulator_.RunFor(Seconds(1));
+  EXPECT_EQ(watch_.stats().watchers, 1);
+  simulator_.RunFor(kTimeout);
+  EXPECT_EQ(watch_.stats().watchers, 0);
+}
+
 TEST_F(LockServiceTest, ACallAnswersBeforeItsDeadlineAndKeepsItsPlace) {
   const uint64_t holder = Grant(), next = Grant();
   ASSERT_TRUE(Acquire(Request(holder, 0, "n1:80")).value().acquired());

@@ -31,6 +31,8 @@ class RoundTripFixture : public ClusterFixture {
     // The leaders spread over the nodes.
     cluster_.simulator().RunFor(absl::Seconds(20));
     cluster_.SetRoundTrip(kRoundTrip);
+    // Each node's next read finds out that its links have become slow.
+    ASSERT_TRUE(Call(entry().kv(), &KvService::List, {}).ok());
   }
 
   TroupeNode& entry() { return *cluster_.node("entry"); }

@@ -180,14 +180,19 @@ TEST_F(LockRoundTripsTest, AHandoverInALongQueueReadsNothing) {
   const uint64_t reads = ReadsOfLockShard();
   for (int i = 0; i < 10; ++i) EXPECT_EQ(HandOverByRelease(), 2);
   EXPECT_EQ(ReadsOfLockShard(), reads);
-  for (int i = 0; i < 10; ++i) EXPECT_EQ(HandOverByRevoke(), 6);
+  for (int i = 0; i < 5; ++i) {
+    cluster_.simulator().RunFor(absl::Seconds(1));
+    EXPECT_EQ(HandOverByRevoke(), 6);
+  }
+  // A change that comes just as the watch renews its poll takes one more.
+  for (int i = 0; i < 5; ++i) EXPECT_LE(HandOverByRevoke(), 7);
 }
 
 TEST_F(LockRoundTripsTest, WaitersThatCallAgainDelayAHandoverByOneCallAtMost) {
   for (const uint64_t lease : Grant(kCrowd + 1)) Contend(lease, 3000);
   cluster_.simulator().RunFor(absl::Seconds(2));
   ASSERT_EQ(holders_.size(), 1U);
-  for (int i = 0; i < 20; ++i) EXPECT_LE(HandOverByRevoke(), 6 + 4);
+  for (int i = 0; i < 20; ++i) EXPECT_LE(HandOverByRevoke(), 7 + 4);
 }
 
 TEST_F(LockRoundTripsTest, ObserversShareTheirReads) {

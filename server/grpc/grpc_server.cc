@@ -52,6 +52,7 @@ constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr char kPubSubService[] = "troupe.messaging.v1.PubSubService";
 constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
 constexpr char kTraceService[] = "troupe.tracing.v1.TraceService";
+constexpr char kMajority[] = "troupe.majority";
 constexpr Duration kLook = CutOffGuard::kInterval;
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -206,8 +207,8 @@ class GrpcServer::Impl {
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                          kDurableTopicService, kStatePoolService, kVirtualActorService,
                          "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService,
-                         kTraceService}};
+                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService,
+                         kMajority}};
   std::map<std::string, RpcMethod> added_methods_;
   ClientMethods client_methods_;
   bool started_ = false;
@@ -333,8 +334,7 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
     health_.SetServing(service, node.health().store_serves());
   }
   // For clients that choose among nodes. A node in a minority may still serve some shards, and so stays ready.
-  health_.SetServing("troupe.majority",
-                     node.health().store_serves() && node.quorum_contact() == QuorumContact::kAtLeastHalf);
+  health_.SetServing(kMajority, node.health().store_serves() && node.quorum_contact() == QuorumContact::kAtLeastHalf);
 }
 
 void GrpcServer::Impl::Look() {

@@ -27,6 +27,7 @@ REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": 
 # A response, the error that ends the call, a pause in seconds, or STAY_OPEN, which waits for `end_open_call`.
 Step = Message | grpc.StatusCode | float | None
 STAY_OPEN = None
+KV_SERVICE, MAJORITY = "troupe.kv.v1.KvService", "troupe.majority"
 
 
 def details_of(code: grpc.StatusCode) -> list[str]:
@@ -52,8 +53,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self.requests: list[Message] = []
         # The seconds that the node was given for each call that has a deadline.
         self.timeouts: list[float] = []
-        # The answer to health checks, which are neither scripted nor recorded.
-        self.serving = True
+        # Whether each name is SERVING. Health checks are neither scripted nor recorded.
+        self.health = {"": True, KV_SERVICE: True, MAJORITY: True}
         # Set when the client cancels a call that has stayed open.
         self.cancelled = threading.Event()
         self._ending: concurrent.futures.Future[grpc.StatusCode] = concurrent.futures.Future()
@@ -73,7 +74,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
         if isinstance(request, health_pb2.HealthCheckRequest):
-            serving = self.serving or request.service != "troupe.kv.v1.KvService"
+            if (serving := self.health.get(request.service)) is None:
+                return [grpc.StatusCode.NOT_FOUND]
             return [health_pb2.HealthCheckResponse(status="SERVING" if serving else "NOT_SERVING")]
         if timeout is not None:
             self.timeouts.append(timeout)

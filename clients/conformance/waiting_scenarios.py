@@ -5,7 +5,7 @@ import time
 import grpc
 from google.protobuf.message import Message
 from scenario import Scenario
-from scripted_node import STAY_OPEN, ScriptedNode, Step
+from scripted_node import KV_SERVICE, MAJORITY, STAY_OPEN, ScriptedNode, Step
 from sdk_driver import Command, Driver
 from sdk_profile import slow
 
@@ -43,12 +43,28 @@ class WaitingTest(Scenario):
         self.assertEqual((len(a.requests), len(b.requests)), (1, 0))
         self.assertGreater(a.timeouts[0], 15)
 
-    def test_a_call_leaves_a_node_that_is_cut_off(self):
+    def test_a_call_leaves_a_node_in_a_minority(self):
         a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
-        a.serving = False
+        a.health[MAJORITY] = False
         self.assertEqual(self.write(driver).result().int64("version"), 2)
         self.assertEqual(a.requests, b.requests)
         self.assertGreater(b.timeouts[0], 15)
+
+    def test_a_node_of_release_0_4_is_an_alternative(self):
+        a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
+        a.health[MAJORITY] = False
+        del b.health[MAJORITY]
+        self.assertEqual(self.write(driver).result().int64("version"), 2)
+        self.assertGreater(b.timeouts[0], 15)
+
+    @slow
+    def test_a_call_leaves_a_node_of_release_0_4_that_is_cut_off(self):
+        a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])
+        del a.health[MAJORITY], b.health[MAJORITY]
+        a.health[KV_SERVICE] = False
+        self.assertEqual(self.write(driver).result().int64("version"), 2)
+        self.assertEqual(a.requests, b.requests)
+        self.assertGreater(b.timeouts[0], 10)
 
     @slow
     def test_a_call_leaves_a_node_that_is_silent(self):
@@ -62,7 +78,7 @@ class WaitingTest(Scenario):
     @slow
     def test_a_call_gets_its_refusal_if_no_node_serves(self):
         a, b, driver = self.two_nodes([LONG_WAIT, OVERLOADED], [OVERLOADED])
-        a.serving = b.serving = False
+        a.health[MAJORITY] = b.health[MAJORITY] = False
         self.assert_fails(self.write(driver, timeout_ms=5000), "RESOURCE_EXHAUSTED")
 
     def test_no_retry_starts_too_late_to_be_refused(self):

@@ -6,7 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -39,13 +41,17 @@ func (n *node) probeStore() {
 	defer n.health.probing.Store(false)
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
-	request := &grpc_health_v1.HealthCheckRequest{Service: kvv1.KvService_ServiceDesc.ServiceName}
-	response, _ := grpc_health_v1.NewHealthClient(n.conn).Check(ctx, request) // A failure gives UNKNOWN.
-	n.health.latest.Store(&healthAnswer{response.GetStatus(), time.Now()})
+	health := grpc_health_v1.NewHealthClient(n.conn)
+	response, err := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: "troupe.majority"})
+	if status.Code(err) == codes.NotFound {
+		// Release 0.4 and older only tell whether they reach any shard.
+		response, _ = health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: kvv1.KvService_ServiceDesc.ServiceName})
+	}
+	n.health.latest.Store(&healthAnswer{response.GetStatus(), time.Now()}) // A failure gives UNKNOWN.
 	sleep(ctx, healthInterval)
 }
 
-// untilCutOff gives a context that ends when n does not serve keys while another endpoint does. If none does, the
+// untilCutOff gives a context that ends when n is in a minority while another endpoint is not. If all are, the
 // refusal of n is worth waiting for: it says that nothing was done.
 func (c *Client) untilCutOff(ctx context.Context, n *node) (context.Context, context.CancelFunc) {
 	if len(c.nodes) == 1 {

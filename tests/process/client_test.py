@@ -355,6 +355,8 @@ class StandardServicesTest(ClientTest):
     def test_health_is_serving_for_the_node_and_for_the_store(self):
         self.assertEqual(self.health(""), health_pb2.HealthCheckResponse.SERVING)
         self.assertEqual(self.health(KV_SERVICE), health_pb2.HealthCheckResponse.SERVING)
+        node.wait_until("n1 is a majority",
+                        lambda: self.health("troupe.majority") == health_pb2.HealthCheckResponse.SERVING)
 
     def test_health_of_a_service_that_is_not_is_not_found(self):
         stub = health_pb2_grpc.HealthStub(self.n1.channel)

@@ -8,6 +8,7 @@ from typing import Any
 import claims
 import grpc
 import node
+from standard.health.v1 import health_pb2, health_pb2_grpc
 from troupe.actor.v1 import host_pb2, host_pb2_grpc
 from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
@@ -20,6 +21,12 @@ NOT_APPLIED = "type.googleapis.com/troupe.kv.v1.NotApplied"
 def detail_types(call: grpc.Call) -> list[str]:
     encoded = dict(call.trailing_metadata()).get("grpc-status-details-bin", b"")
     return [detail.type_url for detail in peer_pb2.StatusDetails.FromString(encoded).details]
+
+
+def in_majority(at: node.Node) -> bool:
+    request = health_pb2.HealthCheckRequest(service="troupe.majority")
+    response = health_pb2_grpc.HealthStub(at.channel).Check(request, timeout=node.DEADLINE)
+    return response.status == health_pb2.HealthCheckResponse.SERVING
 
 
 class Stream:
@@ -92,12 +99,14 @@ class CutOffTest(node.NodeTest):
         # Four heartbeats take 8 s. A failed node and the elections after it move nobody.
         n3.kill()
         self.assertTrue(all(stream.lasts(4) for stream in streams))
+        node.wait_until("n1 and n4 are in the majority", lambda: in_majority(n1) and in_majority(n4))
 
         n2.pause()
         for stream in streams:
             node.wait_until("the stream ends", stream.call.done)
             self.assertEqual((stream.call.code(), detail_types(stream.call)), (UNAVAILABLE, []))
             self.assertIn("this node is cut off", stream.call.details())
+        self.assertEqual((in_majority(n1), in_majority(n4)), (False, False))
         for refused in (host(n1), work(n1), host(n4), work(n4)):
             self.assertFalse(refused.opens())
             self.assertEqual((refused.call.code(), detail_types(refused.call)), (UNAVAILABLE, [NOT_APPLIED]))
@@ -128,6 +137,7 @@ class CutOffTest(node.NodeTest):
         n2.resume()
         for at in (n1, n4):
             self.await_open(host, at)
+        node.wait_until("n1 and n4 are in the majority again", lambda: in_majority(n1) and in_majority(n4))
         self.assertFalse(worker.call.done())
 
     def assert_not_applied(self, call: grpc.UnaryUnaryMultiCallable, request: Any) -> None:

@@ -41,7 +41,7 @@ _ATTEMPT_TIMEOUT = 3.0
 # Its calls may wait for a locked key. So an attempt gets all the time that is left, and the limit applies to silence.
 _KV_SERVICE = "/troupe.kv.v1.KvService/"
 # Encoded messages of grpc.health.v1. A generated module would clash with a program's own.
-_CHECK_KV_SERVICE, _SERVING = b"\x0a\x16troupe.kv.v1.KvService", b"\x08\x01"
+_CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 # The cluster remembers a request ID for this long.
 _MAX_RETRY_TIME = 60.0
 
@@ -213,7 +213,7 @@ class Connection:
     async def _serves(self, node: int) -> bool:
         link = await self.channel(node, math.inf)
         try:
-            response = await link.channel.call("/grpc.health.v1.Health/Check", _CHECK_KV_SERVICE, _ATTEMPT_TIMEOUT, ())
+            response = await link.channel.call("/grpc.health.v1.Health/Check", _CHECK_MAJORITY, _ATTEMPT_TIMEOUT, ())
         finally:
             self.release(link)
         return response == _SERVING

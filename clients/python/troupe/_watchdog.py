@@ -21,6 +21,7 @@ _FRESH = 1.0
 class _Health:
     serving: bool = False
     answered: float = -math.inf
+    alternative_until: float = -math.inf
     next_probe: float = -math.inf
 
 
@@ -63,7 +64,7 @@ class Watchdog:
             return False
         # If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
         nodes = map(self._latest, range(len(self._health)))
-        return any(each.serving and now - each.answered < _FRESH for each in nodes)
+        return any(now < each.alternative_until for each in nodes)
 
     def _latest(self, node: int) -> _Health:
         """Also starts a probe, if one is due."""
@@ -76,7 +77,12 @@ class Watchdog:
 
     async def _probe(self, node: int) -> None:
         health = self._health[node]
-        with contextlib.suppress(StatusError, TroupeError):
+        try:
             health.serving = await self._serves(node)
             health.answered = time.monotonic()
+            health.alternative_until = health.answered + _FRESH if health.serving else -math.inf
+        except (StatusError, TroupeError) as error:
+            # Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
+            if error.code == Code.NOT_FOUND:
+                health.alternative_until = time.monotonic() + _FRESH
         health.next_probe = time.monotonic() + _PROBE_INTERVAL

@@ -1,6 +1,5 @@
 import { fromBinary } from "@bufbuild/protobuf";
 
-import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { Health, HealthCheckResponse_ServingStatus } from "./gen/v1/health_pb.js";
 import { after, onAbort } from "./time.js";
 import { RpcError, type Transport } from "./transport.js";
@@ -15,6 +14,7 @@ const FRESH_MS = 1000;
 interface NodeHealth {
   serving: boolean;
   answeredAt: number;
+  alternativeUntil: number;
   /** When the last probe ended; Infinity while one is running. */
   probedAt: number;
 }
@@ -58,12 +58,17 @@ export class Watchdog {
     if (own.serving || own.answeredAt < startedAt) return false;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     const all = this.transports.map((each) => this.latest(each, signal, PROBE_INTERVAL_MS));
-    return all.some(({ serving, answeredAt }) => serving && now - answeredAt < FRESH_MS);
+    return all.some(({ alternativeUntil }) => now < alternativeUntil);
   }
 
   /** Also starts a probe, unless one is running or has ended within `intervalMs`. */
   private latest(transport: Transport, signal: AbortSignal, intervalMs: number): NodeHealth {
-    const health = this.health.get(transport) ?? { serving: false, answeredAt: -Infinity, probedAt: -Infinity };
+    const health = this.health.get(transport) ?? {
+      serving: false,
+      answeredAt: -Infinity,
+      alternativeUntil: -Infinity,
+      probedAt: -Infinity,
+    };
     this.health.set(transport, health);
     if (performance.now() - health.probedAt >= intervalMs) void probe(transport, health, signal);
     return health;
@@ -75,12 +80,14 @@ async function probe(transport: Transport, health: NodeHealth, signal: AbortSign
   health.probedAt = Infinity;
   try {
     await transport.ready(PROBE_TIMEOUT_MS, signal);
-    const request = encode(check.input, { service: KvService.typeName });
+    const request = encode(check.input, { service: "troupe.majority" });
     const response = await transport.unary(check, request, { timeoutMs: PROBE_TIMEOUT_MS, signal });
     health.serving = fromBinary(check.output, response).status === HealthCheckResponse_ServingStatus.SERVING;
     health.answeredAt = performance.now();
-  } catch {
-    // That counts as silence.
+    health.alternativeUntil = health.serving ? health.answeredAt + FRESH_MS : -Infinity;
+  } catch (error) {
+    // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
+    if (error instanceof RpcError && error.code === "NOT_FOUND") health.alternativeUntil = performance.now() + FRESH_MS;
   }
   // A probe ends with the call that started it. Another call then takes over at once.
   health.probedAt = signal.aborted ? -Infinity : performance.now();

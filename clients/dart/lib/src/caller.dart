@@ -99,7 +99,7 @@ final class Caller {
       throw const UnavailableException(Code.resourceExhausted, '$_maxCalls calls are in progress; await some first');
     }
     // It may wait for a locked key, so an attempt lasts as long as its node serves.
-    final queues = method.startsWith('/$kvService/');
+    final queues = method.startsWith('/troupe.kv.v1.KvService/');
     Future<Fields> send(Attempt attempt) {
       Future<Fields> call([Scope? watched]) =>
           attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent, watched);

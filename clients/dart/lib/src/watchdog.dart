@@ -1,10 +1,11 @@
 import 'dart:async';
 
+import 'errors.dart';
+import 'failure.dart';
 import 'node.dart';
 import 'scope.dart';
 
-const kvService = 'troupe.kv.v1.KvService';
-
+const _majority = 'troupe.majority';
 const _maxTick = Duration(milliseconds: 100);
 const _probeTimeout = Duration(seconds: 3);
 // Another node counts as an alternative for this long after it has said that it serves.
@@ -14,6 +15,7 @@ final class _Health {
   var serving = false;
   var probing = false;
   Duration answered = -_fresh;
+  Duration alternativeUntil = Duration.zero;
   Duration probed = -_fresh;
 }
 
@@ -45,7 +47,7 @@ final class Watchdog {
     if (own.serving || own.answered < started) return false;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     final all = _health.keys.map((each) => _latest(each, interval));
-    return all.any((each) => each.serving && now - each.answered < _fresh);
+    return all.any((each) => now < each.alternativeUntil);
   }
 
   /// Also starts a probe, unless one is running or has ended within [interval].
@@ -59,10 +61,14 @@ final class Watchdog {
     health.probing = true;
     try {
       final connection = await node.connect(_probeTimeout, _scope);
-      final reply = await connection.unary('/grpc.health.v1.Health/Check', {'service': kvService}, _probeTimeout, null);
+      final reply = await connection.unary('/grpc.health.v1.Health/Check', {'service': _majority}, _probeTimeout, null);
       health
         ..serving = reply.json['status'] == 'SERVING'
-        ..answered = _clock.elapsed;
+        ..answered = _clock.elapsed
+        ..alternativeUntil = health.serving ? health.answered + _fresh : Duration.zero;
+    } on Failure catch (failure) {
+      // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
+      if (failure.error.code == Code.notFound) health.alternativeUntil = _clock.elapsed + _fresh;
     } on Exception {
       // That counts as silence.
     }

@@ -66,9 +66,9 @@ absl::Status LeaseCalls::CheckCall(uint64_t lease) const {
 }
 
 // A retry must reach the same home shard, through any node, to be recognized there.
-uint64_t LeaseCalls::NewLeaseId(const RequestId& id, const std::string& owner) {
+uint64_t LeaseCalls::NewLeaseId(const RequestId& id) {
   if (!id.given()) return 1 + random_.Below(kMaxLeaseId);
-  return 1 + Random(id.sequence).Split(EncodeClientId(id.client) + table_.cluster_id() + owner).Below(kMaxLeaseId);
+  return 1 + Random(id.sequence).Split(EncodeClientId(id.client) + table_.cluster_id()).Below(kMaxLeaseId);
 }
 
 Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest request, Instant deadline) {
@@ -77,9 +77,7 @@ Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest req
   valid.Update(id.status());
   valid.Update(CheckSupported());
   if (!valid.ok()) co_return valid;
-  // Whoever repeats a request ID gets the first outcome, so that proves the owner only if the lease's ID depends on it.
-  const bool id_has_owner = request.owner().empty() || table_.router().CheckClusterVersion(kProgressVersion, "").ok();
-  const uint64_t lease = NewLeaseId(*id, id_has_owner ? request.owner() : "");
+  const uint64_t lease = NewLeaseId(*id);
   const LeaseTerms terms{request.ttl_ms(), request.owner(), table_.cluster_id()};
   WriteKeys grant = OneWrite(StampedLease(lease, terms, Condition::IfAbsent()));
   grant.id = *id;
@@ -89,7 +87,9 @@ Task<kv::v1::GrantLeaseResponse> LeaseCalls::Grant(kv::v1::GrantLeaseRequest req
   if (!outcomes->front().condition_held) {
     co_return absl::AlreadyExistsError("the lease's ID is in use; nothing was done; call again with a new request_id");
   }
-  if (id_has_owner) table_.seen().Put(lease, {outcomes->front().version, terms.owner});
+  // Whoever repeats a request ID gets the first outcome, so only a read proves the owner. Revoke will need that.
+  table_.seen().Put(lease, {});
+  if (!terms.owner.empty()) (void)shard_runner_.Start(table_.Find(lease, "", deadline), deadline);
   kv::v1::GrantLeaseResponse response;
   response.set_lease(lease);
   response.set_ttl_ms(terms.ttl_ms);

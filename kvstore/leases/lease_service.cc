@@ -22,9 +22,10 @@ struct LeaseService::Parts {
       : table(cluster, router),
         runner(cluster.system(), kMaxCalls),
         shard_runner(cluster.system(), kMaxShardTasks),
+        read_runner(cluster.system(), kMaxShardTasks),
         cleaner(table, shard_runner),
         attacher(table, cleaner, runner),
-        calls(table, cleaner, shard_runner, random),
+        calls(table, cleaner, read_runner, random),
         agenda(std::make_shared<leases::ReaperAgenda>(router.executor())) {}
 
   template <typename Method, typename Request, typename Response>
@@ -36,6 +37,7 @@ struct LeaseService::Parts {
   const leases::LeaseTable table;
   const TaskRunner runner;
   const TaskRunner shard_runner;  // for the parts of a call that run in parallel, one for each shard
+  const TaskRunner read_runner;   // the same for reads, which must not crowd out a cleanup
   const leases::LeaseCleaner cleaner;
   leases::LeaseAttacher attacher;
   leases::LeaseCalls calls;

@@ -15,9 +15,6 @@
 namespace troupe {
 namespace {
 
-// Joins that race can exceed kMaxLockQueue, and so can keys that are written directly. Later entries are left out.
-constexpr size_t kMaxEntriesRead = 4 * kMaxLockQueue;
-
 struct QueueListing {
   LockQueue queue;
   uint64_t last_revision = 0;  // the last page's
@@ -80,6 +77,9 @@ bool IsLockEntry(std::string_view name, std::string_view key, uint64_t lease) {
 }
 
 Future<QueueReader::Result> QueueReader::Read(const std::string& name, Instant deadline) {
+  // The router explains an outage just before a read's deadline, so each caller then needs a read of its own.
+  if (router_.routes().LeaderOf(router_.map().ShardOf(LockPrefix(name))) == raft::kNobody)
+    return runner_.Start(ReadLockQueue(router_, name, deadline), deadline);
   auto [queue, reply] = MakeFuture<Result>(router_.executor(), deadline);
   ReleasableMutexLock lock(mutex_);
   const bool idle = !waiting_.contains(name);

@@ -13,6 +13,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/store/task_runner.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
@@ -22,6 +23,9 @@ class Router;
 
 // Whether a key that is attached to `lease` is a place in the queue. Users may write other keys under its prefix.
 bool IsLockEntry(std::string_view name, std::string_view key, uint64_t lease);
+
+// Joins that race can exceed kMaxLockQueue, and so can keys that are written directly. Later entries are left out.
+inline constexpr size_t kMaxEntriesRead = 4 * kMaxLockQueue;
 
 struct LockQueue {
   // In the order of their tokens. The first held the lock at some moment during the read.

@@ -124,6 +124,8 @@ class LockService::Calls {
     while (true) {
       const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries;
       const size_t ahead = PlaceOfLease(**queue, request.lease());
+      if (ahead == kMaxEntriesRead)
+        co_return StillQueued(absl::ResourceExhaustedError("the queue is too long to read"));
       if (ahead == entries.size()) co_return PlaceLost(request);
       *response.mutable_entry() = entries[ahead];
       response.set_joined_earlier(request.has_request_id() && response.entry().token() != own_token);
@@ -169,7 +171,8 @@ class LockService::Calls {
       }
       queue->reset();
       // The last read must end in time on slow links too, where it may first wait for another.
-      times.wait_until = std::min(times.wait_until, times.read_until + -3 * (Now() - read_at));
+      const Duration margin = std::min(3 * (Now() - read_at), absl::Seconds(2));
+      times.wait_until = std::min(times.wait_until, times.read_until + -margin);
       if (response.holder().token() != request.known_token() || Now() >= times.wait_until) {
         co_return std::move(response);
       }

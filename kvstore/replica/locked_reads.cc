@@ -18,7 +18,8 @@ bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon) const {
          std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon); });
 }
 
-// A lease's keys are listed only after its participant row was written, which has waited for the lock on that row.
+// Whoever deletes a lease's keys checks that the scan's revision follows the write of its participant row, which has
+// waited for the lock on that row.
 bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon) const {
   return scan.freshness.linearizable() && scan.view == 0 && scan.lease == 0 &&
          locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon);

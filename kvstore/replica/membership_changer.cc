@@ -88,8 +88,9 @@ bool MembershipChanger::LearnersPassedProbe(raft::Raft& raft) {
                                [&](raft::ReplicaId id) { return raft.progress().at(id).match >= probe_->index; });
   }
   // The round trip may be longer than the last probe was valid.
+  const bool just_expired = probe_.has_value() && peers_.ticks() - probe_->tick <= 2 * probe_->valid_ticks;
   const uint64_t valid_ticks =
-      probe_.has_value() ? std::min(2 * probe_->valid_ticks, PeerTracker::kResponsiveTicks) : kFirstProbeValidTicks;
+      just_expired ? std::min(2 * probe_->valid_ticks, PeerTracker::kResponsiveTicks) : kFirstProbeValidTicks;
   const raft::Proposed proposed = ProposeEmptyEntry(raft);
   if (proposed.refusal == raft::Refusal::kNone) probe_ = Probe{peers_.ticks(), proposed.index, valid_ticks};
   return false;

@@ -67,12 +67,16 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
   GroupStatus group{.leader = raft.options().id};
   const auto add = [&](raft::ReplicaId id, bool voter) {
     const bool self = id == group.leader;
+    const auto progress = raft.progress().find(id);
+    const bool lags =
+        progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
     group.members.push_back({.id = id,
                              .voter = voter,
                              .responsive = self || IsResponsive(id, now),
                              .caught_up = self || IsCaughtUp(raft, id, now),
                              .fit = IsFit(raft, id, now),
-                             .shortens_ttls = ShortensTtls(id, now)});
+                             .shortens_ttls = ShortensTtls(id, now),
+                             .lags = lags});
   };
   const raft::Configuration& members = raft.configuration();
   group.members.reserve(members.voters.size() + members.learners.size());

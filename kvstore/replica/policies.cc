@@ -92,7 +92,7 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
   };
   const auto drawbacks = [&](const MemberStatus& member) {
     return std::tuple(!member.fit, desired.IsDrained(member.id), !desired.Wants(member.id), member.shortens_ttls,
-                      member.id != desired.leader);
+                      member.lags, member.id != desired.leader);
   };
   const MemberStatus* best = nullptr;
   for (const MemberStatus& member : group.members) {

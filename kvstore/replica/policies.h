@@ -20,6 +20,7 @@ struct MemberStatus {
   bool caught_up = true;       // it is responsive, and lacks only a few entries or very recent ones
   bool fit = true;             // its node should lead shards (Beats::DiskNews::fit)
   bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
+  bool lags = false;           // it lacks more than a few entries, however recent
 };
 
 struct GroupStatus {

@@ -84,7 +84,7 @@ DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token) {
   return token;
 }
 
-// If only some shards fail, the caller gets the count of the others, and repeats the chunk.
+// If only some shards refuse, the caller gets the count of the others, and repeats the chunk.
 absl::StatusOr<DeleteRangeResponse> ResponseToDeletes(const Router::Ends& outcomes, const DeleteRangeToken& current,
                                                       const DeleteRangeToken& next) {
   uint64_t deleted = 0;
@@ -92,8 +92,8 @@ absl::StatusOr<DeleteRangeResponse> ResponseToDeletes(const Router::Ends& outcom
   for (const absl::StatusOr<WriteOutcome>& outcome : outcomes) {
     if (outcome.ok() && outcome->condition_held) ++deleted;
     // The other errors say that nothing was done.
-    const bool maybe_done = absl::IsUnknown(outcome.status()) || absl::IsDeadlineExceeded(outcome.status());
-    if (failure.ok() || maybe_done) failure = outcome.status();
+    if (absl::IsUnknown(outcome.status()) || absl::IsDeadlineExceeded(outcome.status())) return outcome.status();
+    failure.Update(outcome.status());
   }
   if (!failure.ok() && deleted == 0) return failure;
   return ResponseWith(failure.ok() ? next : current, deleted);

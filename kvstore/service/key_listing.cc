@@ -24,6 +24,8 @@ constexpr size_t kFirstShardChunkBytes = 512 << 10;
 // For a shard that has kMaxScans others.
 constexpr Duration kBusyShardPause = absl::Milliseconds(20);
 
+absl::Status LeftForNextPage() { return absl::CancelledError("the shard is left for the next page"); }
+
 }  // namespace
 
 std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map) {
@@ -137,6 +139,8 @@ void KeyListing::Advance() {
     return reply(absl::DeadlineExceededError("the listing did not end before its deadline"));
   }
   std::vector<ShardId> wanted = merger_.Wanted();
+  const Duration timeout = deadline_ - started_;
+  bool has_advanced = false;
   if (wanted.empty() && merger_.more()) {
     page_.next_shard = merger_.page().back().shard;
     page_.next_after = merger_.page().back().key;
@@ -144,8 +148,7 @@ void KeyListing::Advance() {
     // A filter may reject more rows than one call can read. A token keeps only the progress of the first shard, so the
     // second quarter of the time is for that alone.
     const ShardId first = wanted.front();
-    const Duration timeout = deadline_ - started_;
-    const bool has_advanced = first != request_.shards.front() || merger_.After(first).has_value();
+    has_advanced = first != request_.shards.front() || merger_.After(first).has_value();
     if (has_advanced && left < timeout / 2) {
       page_.next_shard = first;
       page_.next_after = merger_.After(first).value_or("");
@@ -165,8 +168,12 @@ void KeyListing::Advance() {
   for (const ShardId shard : wanted) questions.emplace_back(shard, QuestionTo(shard, wanted));
   lock.Unlock();
   for (auto& [shard, question] : questions) {
-    router_.Scan(shard, std::move(question), left)
-        .Then([self = shared_from_this(), shard = shard](absl::StatusOr<ScanResult> chunk) {
+    // The page can end before such a shard, so that its outage does not hold up the shards before it.
+    const bool optional = in_shard_order() && (has_advanced || shard != wanted.front());
+    const Instant gives_up = optional ? started_ + timeout / 2 : Instant::Never();
+    router_.Scan(shard, std::move(question), optional ? left - timeout * 3 / 8 : left)
+        .Then([self = shared_from_this(), shard = shard, gives_up](absl::StatusOr<ScanResult> chunk) {
+          if (!chunk.ok() && self->router_.executor().Now() > gives_up) chunk = LeftForNextPage();
           self->Take(shard, std::move(chunk));
         });
   }
@@ -181,7 +188,7 @@ void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
   } else if (absl::IsResourceExhausted(chunk.status()) && !request_.holds_views &&
              retry < started_ + (deadline_ - started_) * 3 / 4) {
     shard_was_busy_ = true;
-  } else {
+  } else if (chunk.status() != LeftForNextPage()) {
     failure_.Update(chunk.status());
   }
   if (--outstanding_ > 0) return;

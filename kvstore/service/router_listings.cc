@@ -10,6 +10,8 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxListingsWaiting = 1024;
+// Listings of all shards may hold every place while one shard is down.
+constexpr size_t kPlacesForOneShard = 4;
 
 }  // namespace
 
@@ -21,6 +23,7 @@ Future<Page> Router::List(PageRequest request, Duration timeout) {
   if (!routes_.knows_shards()) return ResolvedFuture<Page>(ShardsUnknown());
   const Instant deadline = executor().Now() + timeout;
   auto [page, reply] = MakeFuture<Page>(executor(), deadline);
+  const bool one_shard = request.shards.size() == 1 || SlotOfPrefix(request.prefix).has_value();
   // A function that is kept must be one that can be copied.
   auto shared_reply = std::make_shared<Reply<Page>>(std::move(reply));
   auto begin = [this, deadline, request = std::move(request), shared_reply] {
@@ -28,7 +31,7 @@ Future<Page> Router::List(PageRequest request, Duration timeout) {
   };
   {
     MutexLock lock(mutex_);
-    if (listings_ == budget_.listings) {
+    if (listings_ >= budget_.listings + (one_shard ? kPlacesForOneShard : 0)) {
       if (listings_waiting_.size() == kMaxListingsWaiting) {
         return ResolvedFuture<Page>(absl::ResourceExhaustedError("too many listings wait here; try again in a moment"));
       }
@@ -45,7 +48,7 @@ void Router::ListingEnded() {
   std::function<void()> next;
   {
     MutexLock lock(mutex_);
-    if (listings_waiting_.empty()) {
+    if (listings_waiting_.empty() || listings_ > budget_.listings) {
       --listings_;
       return;
     }

@@ -69,6 +69,7 @@ Task<absl::Status> ScanSnapshot(Caller& caller) {
   Future<void> scanned = caller.AtNode([&caller](TroupeNode& node, const Caller::Finish& finish) {
     kv::v1::ScanRequest request;
     request.set_snapshot(true);
+    request.set_message_timeout_ms(caller.environment().timeout_s * 1000);
     node.kv().Scan(request, caller.environment().Timeout(),
                    {[](const kv::v1::ScanResponse&, const std::function<void()>& next) { next(); },
                     [finish](const absl::Status& status) { finish(status, nullptr); }});

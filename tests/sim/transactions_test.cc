@@ -480,6 +480,19 @@ TEST_F(CrossShardTest, TransactionsAndSnapshotsWorkOnASlowNetwork) {
   EXPECT_EQ(Scan(Parse<kv::v1::ScanRequest>("snapshot: true message_timeout_ms: 20000")).value().size(), 2);
 }
 
+TEST_F(CrossShardTest, APageInShardOrderEndsBeforeAShardThatIsAway) {
+  StartUnreplicated();
+  Set(a_, "v");
+  const ShardId away = ShardElsewhere();
+  Router& router = RouterOn(LeaderOf(0));
+  cluster_.Isolate(LeaderOf(away));
+  const Page page = Await(router.List({.max_entries = 10, .shards = {0, away}}, kTimeout)).value();
+  EXPECT_EQ(page.entries.at(0).key, a_);
+  EXPECT_EQ(page.next_shard, away);
+  EXPECT_EQ(page.next_after, "");
+  EXPECT_FALSE(Await(router.List({.max_entries = 10, .shards = {away}}, kTimeout)).ok());
+}
+
 TEST_F(CrossShardTest, AHomeThatIsAwayDoesNotKeepOtherKeysLockedBeforeACommit) {
   StartUnreplicated();
   b_ = KeyIn(ShardElsewhere());

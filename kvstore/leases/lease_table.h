@@ -33,7 +33,7 @@ class LeaseTable {
   Task<WriteOutcome> Write(WriteKey write, Instant deadline) const;
 
   struct WrittenAndScanned {
-    WriteOutcome outcome;  // of the first write
+    WriteOutcome outcome;  // that of the first write
     absl::StatusOr<ScanResult> page;
   };
   // Writes, and scans the same shard at that write's revision or later. Both usually share their round trips.
@@ -55,7 +55,7 @@ class LeaseTable {
   // The leases of this cluster that this node has seen alive. They may have ended since, so an entry only saves the
   // read before a conditional write.
   struct SeenLease {
-    uint64_t version = 0;  // of its row
+    uint64_t version = 0;  // that of its row
     std::string owner;
   };
   RecentCache<uint64_t, SeenLease>& seen() const { return seen_; }

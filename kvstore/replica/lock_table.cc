@@ -103,23 +103,25 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
   }
 }
 
-bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
-  return Delays(kind, bounds, horizon, clock_);
+bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all) const {
+  return Delays(kind, bounds, horizon, clock_, all);
 }
 
-bool LockTable::DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+bool LockTable::DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all) const {
   constexpr uint64_t kAfterAllTtls = ExpiresWithLease(0);
-  return Delays(kind, bounds, horizon, kAfterAllTtls);
+  return Delays(kind, bounds, horizon, kAfterAllTtls, all);
 }
 
-bool LockTable::Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const {
+bool LockTable::Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock,
+                       Blockers* all) const {
   if (Planted(ReplicaMutant::kReadIgnoresLocks)) return false;
   for (auto next = rows_.lower_bound({bounds.begin, kind}); next != rows_.end(); ++next) {
     const auto& [row, lock] = *next;
     if (row.kind != kind || !bounds.EndsAfter(row.key)) break;
     if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) continue;
-    if (lock.holder->serial <= horizon && !AdmitsReaders(lock, clock) && !lock.holder->lock.part->only_reads)
-      return true;
+    if (lock.holder->serial > horizon || AdmitsReaders(lock, clock) || lock.holder->lock.part->only_reads) continue;
+    if (all == nullptr) return true;
+    all->emplace(lock.holder->serial, lock.holder);
   }
   return false;
 }

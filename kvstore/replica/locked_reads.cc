@@ -9,24 +9,24 @@
 
 namespace troupe::replica {
 
-bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon) const {
-  return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon);
+bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon, LockTable::Blockers* all) const {
+  return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon, all);
 }
 
-bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon) const {
+bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon, LockTable::Blockers* all) const {
   return locks_.rows() > 0 &&
-         std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon); });
+         std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon, all); });
 }
 
 // Whoever deletes a lease's keys checks that the scan's revision follows the write of its participant row, which has
 // waited for the lock on that row.
-bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon) const {
+bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon, LockTable::Blockers* all) const {
   return scan.freshness.linearizable() && scan.view == 0 && scan.lease == 0 &&
-         locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon);
+         locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon, all);
 }
 
-bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon) const {
-  return confirm.bounds.has_value() && locks_.DelaysScan(confirm.kind, *confirm.bounds, horizon);
+bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon, LockTable::Blockers* all) const {
+  return confirm.bounds.has_value() && locks_.DelaysScan(confirm.kind, *confirm.bounds, horizon, all);
 }
 
 void LockedReads::TakeFrom(ReadBatch& batch) {
@@ -72,6 +72,19 @@ ReadBatch LockedReads::Sift(Predicate leaves) {
 ReadBatch LockedReads::TakeUnlocked() {
   if (std::exchange(seen_changes_, locks_.changes()) == locks_.changes()) return {};
   return Sift([this](const auto& read, uint64_t horizon) { return !MustWait(read.first, horizon); });
+}
+
+LockTable::Blockers LockedReads::OverdueHolders(Instant now) {
+  LockTable::Blockers holders;
+  for (auto& [horizon, reads] : waiting_) {
+    reads.since = std::min(reads.since, now);
+    if (now - reads.since < kPatienceWithHolders) continue;
+    reads.since = now;
+    for (const auto& read : reads.keys) MustWait(read.first, horizon, &holders);
+    for (const auto& read : reads.key_batches) MustWait(read.first, horizon, &holders);
+    for (const auto& read : reads.scans) MustWait(read.first, horizon, &holders);
+  }
+  return holders;
 }
 
 void LockedReads::RejectNearDeadline(Instant now) {

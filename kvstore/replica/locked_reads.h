@@ -26,24 +26,30 @@ class LockedReads {
   void TakeFrom(ReadBatch& batch);
   // The reads whose locks are gone.
   ReadBatch TakeUnlocked();
+  // Those that have kept a read waiting for kPatienceWithHolders. Call it on each tick.
+  LockTable::Blockers OverdueHolders(Instant now);
   void RejectNearDeadline(Instant now);
   // Must be called before a snapshot replaces the locks, after which the horizons mean nothing.
   void RejectAll(const absl::Status& error);
 
-  bool MustWait(const ReadKeyBatch& batch, uint64_t horizon) const;
+  bool MustWait(const ReadKeyBatch& batch, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
   size_t size() const { return keys_ + scans_; }
 
  private:
-  bool MustWait(const ReadKey& read, uint64_t horizon) const;
-  bool MustWait(const ScanShard& scan, uint64_t horizon) const;
-  bool MustWait(const ConfirmRead& confirm, uint64_t horizon) const;
+  struct Waiting : ReadBatch {
+    Instant since = Instant::Never();
+  };
+
+  bool MustWait(const ReadKey& read, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
+  bool MustWait(const ScanShard& scan, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
+  bool MustWait(const ConfirmRead& confirm, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
   // Removes the reads for which `leaves(read, horizon)` is true, and returns those that it has not answered.
   template <typename Predicate>
   ReadBatch Sift(Predicate leaves);
 
   const ShardId shard_;
   const LockTable& locks_;
-  std::map<uint64_t, ReadBatch> waiting_;  // by horizon
+  std::map<uint64_t, Waiting> waiting_;  // by horizon
   size_t keys_ = 0;
   size_t scans_ = 0;
   uint64_t seen_changes_ = 0;

@@ -32,7 +32,7 @@ void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now
   const Duration timeout = reply.deadline() == Instant::Never() ? kMaxTimeout : reply.deadline() - now;
   const Instant gives_up = now + (timeout - std::max(TimeToCommit(timeout), kDeadlineMargin));
   const auto waiter = std::make_shared<LockWaiter>(
-      LockWaiter{std::move(request), std::move(reply), std::move(age), ++arrivals_, gives_up});
+      LockWaiter{std::move(request), std::move(reply), std::move(age), ++arrivals_, now, gives_up});
   MustWait(waiter, now) ? Park(waiter, now) : Pass(waiter);
 }
 
@@ -143,7 +143,7 @@ bool ParkedWrites::WaitsForSpace(const Entry& lock) {
 
 void ParkedWrites::AskToYield(const Intent& holder) {
   const TxnPart& part = *holder.lock.part;
-  if (host_.listener == nullptr || Planted(ReplicaMutant::kNobodyYields)) return;
+  if (host_.listener == nullptr || !holder.lock.HasAge() || Planted(ReplicaMutant::kNobodyYields)) return;
   if (asked_.insert(part.attempt).second) host_.listener->OnYieldWanted({part.attempt, part.age.coordinator});
 }
 
@@ -207,13 +207,32 @@ void ParkedWrites::Tick(Instant now) {
     asks_again_ = now + kAskAgainAfter;
     asked_.clear();
     claims_->changed = true;
+    const uint64_t clock = host_.shard_clock->Now(now), patience = absl::ToInt64Milliseconds(kPatienceWithHolders);
+    for (const Intent* holder : locks_.YoungerThan({})) {
+      if (holder->shares_until != 0 && holder->shares_until <= clock - std::min(clock, patience)) AskToYield(*holder);
+    }
   }
   if (size() == 0) return;
   const auto is_late = [now](const LockWaiter& each) { return !each.reply.awaited() || now >= each.gives_up; };
+  PromoteOverdue(now);
   RefuseBacklog(now);
   DismissIf([&](const LockWaiter& each) { return is_late(each) && IsLegacyLock(each.request); },
             OnlyProgress(TxnProgress::kBusy));
   DismissIf(is_late, LockedError(shard_));
+}
+
+void ParkedWrites::PromoteOverdue(Instant now) {
+  std::vector<Entry> overdue;
+  for (const Entry& each : queue_.entries()) {
+    if (each->request.part == nullptr && each->age != TxnAge() && now - each->since >= kPatienceWithHolders)
+      overdue.push_back(each);
+  }
+  for (const Entry& each : overdue) {
+    queue_.Erase(each);
+    each->age = {};
+    queue_.Insert(each);
+    claims_->changed = true;
+  }
 }
 
 // A client may send a waiting request through a second node too. That takes no turn, and ends with the first.

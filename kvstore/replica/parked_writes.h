@@ -2,7 +2,8 @@
 // costs no log entries. The state machine checks the locks again, so safety does not depend on this class.
 //
 //   Order:     a Lock waits behind the older requests that it conflicts with. Other requests hold nothing, so they pass
-//              whenever their rows are free. A request without an age gets one when it arrives.
+//              whenever their rows are free. They get an age when they arrive, and become the oldest after
+//              kPatienceWithHolders.
 //   Yielding:  a request that only younger holders keep waiting asks them to yield (wound-wait). So the oldest request
 //              of the cluster gets all its locks, and no cycle lasts.
 //   Overload:  a Lock is refused as soon as it cannot expect its turn in time. A full queue refuses its youngest.
@@ -40,6 +41,7 @@ class ParkedWrites {
   bool Wake(Instant now);
   // Refuses the requests that are out of time, and lets Wake repeat the requests to yield.
   void Tick(Instant now);
+  void AskToYield(const Intent& holder);
   void RejectAll(const absl::Status& error);
 
   // While it is set, all holders are asked to yield, and no Lock passes. Those without an age get kBusy.
@@ -70,10 +72,10 @@ class ParkedWrites {
   bool MustWait(const Entry& waiter, Instant now);
   bool WaitsForHolders(const Entry& waiter, Instant now);
   bool WaitsForSpace(const Entry& lock);
-  void AskToYield(const Intent& holder);
   bool IsClaimed(const WriteKeys& request) const;
   bool IsEnding(const Intent& holder) const { return claims_->ending.contains(holder.lock.part->attempt); }
   bool CannotExpectTurn(const LockWaiter& waiter, Instant now) const;
+  void PromoteOverdue(Instant now);
   void RefuseBacklog(Instant now);
   std::shared_ptr<void> Claim(const WriteKeys& lock);
 

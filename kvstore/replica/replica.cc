@@ -122,7 +122,8 @@ void Replica::Handle(RaftTick, Context& context) {
   p.state.Tick();
   p.reader.Tick(now);
   p.notifier.Tick(p.state.locks(), now);
-  p.parked.Tick(now);
+  if (p.leads()) p.parked.Tick(now);
+  for (const auto& [serial, holder] : p.reader.locked().OverdueHolders(now)) p.parked.AskToYield(*holder);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);

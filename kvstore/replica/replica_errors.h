@@ -52,6 +52,9 @@ inline absl::Status ContendedError(ShardId shard) {
                    "timeout, or give the keys one {tag}"));
 }
 
+// A holder may be far back in the queue of another key. What takes no turn itself waits this long for it: a read, a
+// write within the shard, or an expiry. Then the holder is asked to yield, which does not cost it its place.
+inline constexpr Duration kPatienceWithHolders = absl::Milliseconds(750);
 inline constexpr Duration kDeadlineMargin = absl::Milliseconds(120);
 
 // Whether a request that still waits should be rejected now, so that its caller learns that it had no effect, and why.

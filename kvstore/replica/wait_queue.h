@@ -25,6 +25,7 @@ struct LockWaiter {
   Reply<std::vector<WriteOutcome>> reply;
   TxnAge age;
   uint64_t arrival = 0;  // orders equal ages
+  Instant since;
   Instant gives_up;
   TraceSpan span = {};
 

@@ -147,19 +147,19 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const bool unknown = late || absl::IsUnknown(status) || (std::is_same_v<M, WriteKeys> && AnswerWasLost(status));
     if (unknown) maybe_done_ = true;
     --unanswered_;
-    if (refused || (unknown && (!late || patience >= kTimeToAnswer))) {
+    bool may_queue = false;  // then silence says nothing about the leader
+    if constexpr (std::is_same_v<M, WriteKeys>) may_queue = message_.HasAge();
+    if (refused || (unknown && (!late || (patience >= kTimeToAnswer && !may_queue)))) {
       router_.routes_.Refused(shard_, target);  // the next try, or the next request, may find another leader
     }
     if (number != tries_) return;
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
-    bool refused_again = false;
-    if constexpr (std::is_same_v<M, WriteKeys>) {
-      // Nor does it count if a Lock could not get its turn within a try that had only kPatience.
-      const bool hurried = message_.HasAge() && !target.watched && patience == kPatience;
-      refused_again = absl::IsResourceExhausted(status) && (MaybeDone() || hurried);
-    }
+    // Nor does it count if a Lock could not get its turn within a try that had only kPatience.
+    const bool hurried = may_queue && !target.watched && patience == kPatience;
+    const bool refused_again =
+        std::is_same_v<M, WriteKeys> && (MaybeDone() || hurried) && absl::IsResourceExhausted(status);
     if (!refused && !unknown && !refused_again) {
       // A try that another thread begins just now could still carry out the write.
       if (tries_.compare_exchange_strong(number, kGivenUp)) Answer(std::move(outcome));

@@ -21,20 +21,28 @@ class AgeSource {
  public:
   AgeSource(ClusterClock& clock, std::string node) : clock_(clock), node_(std::move(node)) {}
 
-  TxnAge Assign(const RequestId& id, Instant now) {
-    if (const auto kept = kept_.extract({id.client, id.sequence})) return {kept.mapped(), node_};
+  struct Ticket {
+    TxnAge age;
+    Duration timeout;  // that of the first call with this age
+  };
+
+  // A retry with much less time starts over. Under overload, all turns would otherwise go to the retries that are
+  // closest to their deadlines.
+  Ticket Assign(const RequestId& id, Instant now, Instant deadline) {
+    const auto kept = kept_.extract({id.client, id.sequence});
+    if (kept && deadline - now >= kept.mapped().timeout * 3 / 4) return kept.mapped();
     last_ = std::max(last_ + 1, TxnAge::MicrosAt(clock_.Now(now)));
-    return {last_, node_};
+    return {{last_, node_}, deadline - now};
   }
 
   // The call has ended.
-  void KeepForRetry(const RequestId& id, const TxnAge& age) {
+  void KeepForRetry(const RequestId& id, const Ticket& ticket) {
     if (!id.given()) return;
     if (order_.size() == kMaxKept) {
       kept_.erase(order_.front());
       order_.pop_front();
     }
-    kept_.emplace(order_.emplace_back(id.client, id.sequence), age.micros);
+    kept_.emplace(order_.emplace_back(id.client, id.sequence), ticket);
   }
 
  private:
@@ -44,7 +52,7 @@ class AgeSource {
   ClusterClock& clock_;
   const std::string node_;
   uint64_t last_ = 0;
-  std::map<Key, uint64_t> kept_;
+  std::map<Key, Ticket> kept_;
   std::deque<Key> order_;
 };
 

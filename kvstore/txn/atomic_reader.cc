@@ -27,7 +27,7 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
     co_return absl::InvalidArgumentError(
         absl::StrCat("the keys have ", key_bytes, " bytes; at most ", kMaxPageBytes, " can be read atomically"));
   }
-  const TxnAge age = ages_.Assign(RequestId(), router_.executor().Now());
+  const TxnAge age = ages_.Assign(RequestId(), router_.executor().Now(), call.deadline).age;
   absl::StatusOr<std::vector<KeyReading>> without_locks = co_await ReadTwice(reads, call);
   if (!absl::IsAborted(without_locks.status())) co_return std::move(without_locks);
   WriteKeys request;

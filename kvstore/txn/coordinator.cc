@@ -43,11 +43,11 @@ Task<Outcomes> Coordinator::Run(WriteKeys request, TxnCall call) {
   const RequestId clients_id = request.id;
   const std::shared_ptr<void> own_id = router_.AssignId(request);
   const size_t steps = request.writes.size();
-  LockRequest locks{SplitByShard(std::move(request), router_.map()), std::move(call),
-                    ages_.Assign(clients_id, router_.executor().Now())};
+  const AgeSource::Ticket ticket = ages_.Assign(clients_id, router_.executor().Now(), call.deadline);
+  LockRequest locks{SplitByShard(std::move(request), router_.map()), std::move(call), ticket.age};
   absl::StatusOr<std::vector<Outcomes>> answers = co_await RunAttempts(locks);
   if (answers.ok()) co_return InRequestOrder(locks.parts, *std::move(answers), steps);
-  if (!Planted(ReplicaMutant::kRetryLosesAge)) ages_.KeepForRetry(clients_id, locks.age);
+  if (!Planted(ReplicaMutant::kRetryLosesAge)) ages_.KeepForRetry(clients_id, ticket);
   co_return answers.status();
 }
 

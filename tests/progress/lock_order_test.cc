@@ -50,11 +50,12 @@ class LockOrderTest : public CrossShardFixture {
   TxnCounters Counters() { return cluster_.node("n1")->transactions().counters(); }
 
   // Each also writes a key of its own in another shard.
-  std::vector<Pending<kv::v1::TxnResponse>> CrowdOnB(int count, const std::string& node, Duration timeout) {
+  std::vector<Pending<kv::v1::TxnResponse>> CrowdOnB(int count, const std::string& node, Duration timeout,
+                                                     const std::string& condition = "") {
     std::vector<Pending<kv::v1::TxnResponse>> crowd;
     crowd.reserve(count);
     for (int i = 0; i < count; ++i)
-      crowd.push_back(Begin(&KvService::Txn, Add(b_) + Add(KeyIn(0, absl::StrCat(i, "-"))), node, timeout));
+      crowd.push_back(Begin(&KvService::Txn, condition + Add(b_) + Add(KeyIn(0, absl::StrCat(i, "-"))), node, timeout));
     return crowd;
   }
 };
@@ -157,6 +158,38 @@ TEST_F(LockOrderTest, ALongWaitCostsNoRetryAndASnapshotDoesNotWaitForIt) {
   ASSERT_EQ(Scan(Parse<kv::v1::ScanRequest>("snapshot: true message_timeout_ms: 1000")).status(), absl::OkStatus());
   EXPECT_FALSE(crowd.back()->has_value());
   for (size_t i = 0; i < crowd.size(); ++i) ASSERT_EQ(FirstResult(crowd[i]), absl::StrCat(i + 1));
+}
+
+TEST_F(LockOrderTest, ReadsWritesAndExpiriesDoNotWaitForTheQueueOfAnotherKey) {
+  StartOne();
+  Set(c_, "guard");
+  cluster_.sync_times["n1"] = Milliseconds(30);
+  const auto crowd = CrowdOnB(150, "n1", Seconds(30), IfExists(c_));
+  Run(Milliseconds(300));
+  const std::string last = KeyIn(0, "149-");
+  EXPECT_EQ(End(Begin(&KvService::Get, "key: '" + last + "'", "n1", Seconds(2))).status().code(),
+            StatusCode::kNotFound);
+  EXPECT_EQ(End(Begin(&KvService::List, "", "n1", Seconds(2))).status(), absl::OkStatus());
+  EXPECT_EQ(End(Begin(&KvService::Set, "key: '$c' ttl_ms: 500", "n1", Seconds(2))).status(), absl::OkStatus());
+  // Those before the expiry have kept their order, and the others find the guard gone.
+  size_t succeeded = 0;
+  for (size_t i = 0; i < crowd.size(); ++i) {
+    if (!End(crowd[i]).value().succeeded()) continue;
+    ASSERT_EQ(FirstResult(crowd[i]), absl::StrCat(i + 1));
+    ++succeeded;
+  }
+  EXPECT_GT(succeeded, 20);
+  EXPECT_LT(succeeded, 100);
+}
+
+TEST_F(LockOrderTest, ARetryWithLittleTimeDoesNotJumpTheQueue) {
+  StartOne();
+  const std::string blocker = Block(b_);
+  const auto impatient = Queue(Transfer(1), Milliseconds(600)), later = Queue(Add(b_) + Add(c_));
+  EXPECT_EQ(End(impatient).status().code(), StatusCode::kResourceExhausted);
+  const auto retry = Queue(Transfer(1), Milliseconds(300));
+  Do(Phase::kRelease, blocker, 1);
+  EXPECT_EQ(FirstResult(later), "1");
 }
 
 TEST_F(LockOrderTest, WhatCannotFinishInTimeIsRefusedEarly) {

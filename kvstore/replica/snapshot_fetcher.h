@@ -25,7 +25,7 @@ class SnapshotFetcher {
   SnapshotFetcher(Cluster& cluster, Transport& transport, Disk disk, SnapshotLimits limits, Random random)
       : cluster_(cluster),
         transport_(transport),
-        disk_(std::move(disk)),
+        disk_(disk),
         limits_(limits),
         random_(random),
         unfinished_(disk_.logs.Unfinished()) {}

@@ -21,7 +21,7 @@ class SnapshotSender {
   using Frame = internal::v1::SnapshotFrame;
 
   SnapshotSender(Cluster& cluster, Transport& transport, Disk disk, SnapshotLimits limits)
-      : cluster_(cluster), transport_(transport), disk_(std::move(disk)), limits_(limits) {}
+      : cluster_(cluster), transport_(transport), disk_(disk), limits_(limits) {}
 
   void OnRequest(const std::string& peer, const Frame& request, Context& context);
   void Send(PieceToSend piece, Context& context);

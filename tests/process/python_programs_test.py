@@ -188,6 +188,17 @@ class PythonProgramsTest(node.NodeTest):
                 until(lambda: queue() == 1)
         """)
 
+    def test_a_signal_that_does_not_wake_the_main_thread_still_interrupts_its_call(self) -> None:
+        self.run_program("""
+            def interrupt():
+                until(lambda: len(list(client.list("{job}/"))) == 2)
+                signal.pthread_kill(threading.get_ident(), signal.SIGINT)
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            with client.lock("job", ttl=600):
+                threading.Thread(target=interrupt).start()
+                check.assertRaises(KeyboardInterrupt, client.lock, "job", ttl=600)
+        """)
+
     def test_threads_that_share_a_lease_exclude_each_other(self) -> None:
         self.run_program("""
             def count(name):

@@ -148,7 +148,8 @@ INSTANTIATE_TEST_SUITE_P(SenderAndReceiver, SnapshotWindowTest, ::testing::Value
 TEST_F(CatchUpTest, LostRequestsAndPiecesAreRetried) {
   LeaveThirdBehind();
   on_frame_ = [frames = 0](Frame& frame) mutable {
-    if (++frames % 17 == 0 && frames < 140) frame.Clear();
+    ++frames;
+    if (frames % 17 == 0 && frames < 140) frame.Clear();
   };
   ASSERT_TRUE(ThirdCatchesUp(absl::Minutes(1)));
   ExpectEqualReplicas();

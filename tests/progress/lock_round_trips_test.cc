@@ -143,7 +143,9 @@ TEST_F(LockRoundTripsTest, LeaseCalls) {
   EXPECT_EQ(RoundTripsOf(entry().leases(), &LeaseService::KeepAlive, For<kv::v1::KeepLeaseAliveRequest>(lease)), 4);
   EXPECT_EQ(RoundTripsOf(entry().leases(), &LeaseService::Describe, For<kv::v1::DescribeLeaseRequest>(lease)), 2);
   EXPECT_EQ(Revoke(lease), 6);
-  EXPECT_EQ(Revoke(Grant(1).front()), 2);
+  const uint64_t unused = Grant(1).front();
+  EXPECT_EQ(Revoke(Grant(1).front()), 4) << "right after the grant, the node has not read the owner yet";
+  EXPECT_EQ(Revoke(unused), 2);
 }
 
 TEST_F(LockRoundTripsTest, KeysInAllShardsTakeNoLongerThanOne) {

@@ -6,6 +6,7 @@ import contextlib
 import math
 import sys
 import threading
+import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
@@ -117,7 +118,7 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
 
     try:
         shared.loop.call_soon_threadsafe(begin)
-        patience = max(timeout, 0) if timeout < threading.TIMEOUT_MAX else None
+        patience = max(timeout, 0)
         while not _ends_within(future, patience):
             if not shared.responds() and not future.done():
                 if future.cancel():
@@ -132,9 +133,14 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
     return future.result()
 
 
-def _ends_within(future: concurrent.futures.Future[Any], timeout: float | None) -> bool:
+def _ends_within(future: concurrent.futures.Future[Any], timeout: float) -> bool:
+    # A signal does not end a wait if it comes just before it, or to another thread. Its handler runs between two waits.
+    deadline = time.monotonic() + timeout
     # Waiting in Future.exception would confuse its TimeoutError with one from a signal handler.
-    return bool(concurrent.futures.wait([future], timeout).done)
+    while not concurrent.futures.wait([future], min(max(deadline - time.monotonic(), 0), _MAX_LAG)).done:
+        if time.monotonic() >= deadline:
+            return False
+    return True
 
 
 async def _discard(result: Any) -> None:

@@ -218,6 +218,18 @@ TEST_F(LockOrderTest, ADeadCoordinatorHoldsUpAQueueOnlyOnce) {
   EXPECT_EQ(End(Queue(Add(b_) + Add(c_), Seconds(3))).status(), absl::OkStatus());
 }
 
+TEST_F(LockOrderTest, ATransactionHoldsNothingWhileOneOfItsShardsIsAway) {
+  StartUnreplicated();
+  const ShardId healthy = ShardElsewhere();
+  const std::string node = LeaderOf(healthy);
+  b_ = KeyIn(healthy);
+  cluster_.Freeze(LeaderOf(0), Seconds(3));
+  const auto transfer = Begin(&KvService::Txn, Transfer(1), node, Seconds(10));
+  Run(Seconds(2));
+  EXPECT_EQ(Await(RouterOn(node).State(healthy, kTimeout)).value().intents, 0);
+  EXPECT_EQ(FirstResult(transfer), "-1");
+}
+
 // The read sees a write that came after a transaction had committed, so it must see that transaction too.
 TEST_F(LockOrderTest, AnAtomicReadOfOneShardNoticesALockThatCameWhileItWaited) {
   StartOne();

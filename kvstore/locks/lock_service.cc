@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -16,6 +19,7 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
+#include "kvstore/leases/recent_cache.h"
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
@@ -46,6 +50,14 @@ struct CallTimes {
   Instant read_until;  // leaves time for the answer to travel
   Instant wait_until;  // leaves time to read the queue once more
 };
+
+// The lease, a hash of the lock's name, and the request ID.
+using JoinId = std::tuple<uint64_t, size_t, std::string, uint64_t>;
+
+JoinId JoinIdOf(const kv::v1::AcquireLockRequest& request) {
+  return {request.lease(), std::hash<std::string>()(request.name()), request.request_id().client(),
+          request.request_id().sequence()};
+}
 
 // The number of entries before the lease's, or of all if it has none.
 size_t PlaceOfLease(const LockQueue& queue, uint64_t lease) {
@@ -226,6 +238,12 @@ class LockService::Calls {
   // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier
   // attempt with its ID, has created the entry.
   Task<QueueReader::Result> Join(const kv::v1::AcquireLockRequest& request, CallTimes times, uint64_t& own_token) {
+    if (const std::optional<uint64_t> known = waiting_joins_.Find(JoinIdOf(request))) {
+      own_token = *known;
+      absl::StatusOr<QueueReader::Result> again = co_await reader_.Read(request.name(), times.read_until);
+      if (!again.ok()) co_return StillQueued(again.status());
+      co_return std::move(again);
+    }
     // Also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the lease.
     Future<kv::v1::TxnResponse> joining = Commit(JoinTxn(request), times.deadline);
     Future<QueueReader::Result> reading = reader_.Read(request.name(), times.read_until);
@@ -236,6 +254,8 @@ class LockService::Calls {
     if (queue.ok() && (*queue)->revision < joined->revision())
       queue = co_await reader_.Read(request.name(), times.read_until);
     if (!queue.ok()) co_return StillQueued(queue.status());
+    if (request.has_request_id() && PlaceOfLease(**queue, request.lease()) > 0)
+      waiting_joins_.Put(JoinIdOf(request), own_token);
     co_return std::move(queue);
   }
 
@@ -281,6 +301,8 @@ class LockService::Calls {
   // The calls own the watches. Entries without one are erased when the map has doubled.
   std::map<std::string, std::weak_ptr<QueueWatch>> watches_;
   size_t sweep_watches_at_ = 0;
+  // A waiter repeats its request every few seconds. This has its `own_token`, so that waiting costs no writes.
+  leases::RecentCache<JoinId, uint64_t> waiting_joins_;
   QueueReader reader_;
   const TaskRunner lingering_;
   const TaskRunner runner_;

@@ -34,6 +34,14 @@ Task<absl::Status> Caller::BackOff(absl::Status error) {
   co_return absl::OkStatus();
 }
 
+kv::v1::RequestId Caller::NewRequestId() {
+  kv::v1::RequestId id;
+  id.set_client(EncodeClientId({1, static_cast<uint64_t>(number_)}));
+  id.set_sequence(++sequence_);
+  id.set_first_unacked(sequence_);
+  return id;
+}
+
 std::vector<std::string> Caller::SharedKeys(int count) {
   // Floyd's sampling.
   std::set<uint64_t> numbers;

@@ -31,9 +31,7 @@ class Caller {
   Task<Response> Call(Service& (TroupeNode::*service)(),
                       void (Service::*method)(const Request&, Duration, Done<Response>), Request request) {
     if constexpr (requires { request.mutable_request_id(); }) {
-      request.mutable_request_id()->set_client(EncodeClientId({1, static_cast<uint64_t>(number_)}));
-      request.mutable_request_id()->set_sequence(++sequence_);
-      request.mutable_request_id()->set_first_unacked(sequence_);
+      if (!request.has_request_id()) *request.mutable_request_id() = NewRequestId();
     }
     while (true) {
       Response response;
@@ -56,6 +54,7 @@ class Caller {
   Future<void> AtNode(std::function<void(TroupeNode&, const Finish&)> send);
   Task<> Sleep(Duration duration) { return SleepUntil(executor_, executor_.Now() + duration); }
 
+  kv::v1::RequestId NewRequestId();
   // Distinct keys from those that all callers share.
   std::vector<std::string> SharedKeys(int count);
   std::string OwnKey() const { return absl::StrCat("own/", number_); }

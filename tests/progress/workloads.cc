@@ -137,6 +137,7 @@ Task<absl::Status> Acquire(Caller& caller, uint64_t lease) {
   request.set_name(caller.SharedKeys(1).front());
   request.set_lease(lease);
   request.set_wait_ms(30'000);
+  *request.mutable_request_id() = caller.NewRequestId();
   while (true) {
     const auto response = co_await caller.Call(&TroupeNode::locks, &LockService::Acquire, request);
     if (!response.ok() || response->acquired()) co_return response.status();

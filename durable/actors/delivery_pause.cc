@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_limits.h"
-#include "durable/actors/virtual_router.h"
+#include "durable/actors/owner/virtual_router.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/fan_in.h"

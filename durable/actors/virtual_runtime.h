@@ -18,9 +18,9 @@
 #include "cluster/app/app.h"
 #include "cluster/cluster.h"
 #include "cluster/streams/client_stream.h"
-#include "durable/actors/host_directory.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/owner/virtual_router.h"
 #include "durable/actors/type_stats.h"
-#include "durable/actors/virtual_router.h"
 #include "kvstore/replica/shard_listener.h"
 #include "kvstore/store/task_runner.h"
 

@@ -7,7 +7,7 @@
 #include "cluster/app/virtual_calls.h"
 #include "cluster/cluster.h"
 #include "durable/actors/actor_rows.h"
-#include "durable/actors/owner_table.h"
+#include "durable/actors/owner/owner_table.h"
 
 namespace troupe {
 namespace {

@@ -15,7 +15,7 @@ enum class SystemKind : uint8_t {
   kLease = 128,      // kvstore/leases
   kHistory = 129,    // the changes that watches read (replica/history.h)
   kTxn = 130,        // transactions across shards (replica/txn_rows.h)
-  kActorType = 131,  // the declarations of durable types (durable/actors/type_catalog.h)
+  kActorType = 131,  // the declarations of durable types (durable/actors/hosts/type_catalog.h)
 };
 
 constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease; }

@@ -9,9 +9,9 @@
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/workers/worker_pools.h"
-#include "durable/actors/owner_table.h"
+#include "durable/actors/owner/owner_table.h"
+#include "durable/actors/owner/shard_census.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/shard_census.h"
 #include "durable/actors/virtual_runtime.h"
 #include "server/http/metrics.h"
 

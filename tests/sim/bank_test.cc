@@ -9,7 +9,7 @@
 #include <string>
 
 #include "absl/strings/match.h"
-#include "durable/actors/mutants.h"
+#include "durable/actors/activation/mutants.h"
 #include "gtest/gtest.h"
 #include "tests/sim/bank_trial.h"
 

@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
-#include "durable/actors/expiry_sweeper.h"
+#include "durable/actors/owner/expiry_sweeper.h"
 #include "kvstore/service/system_rows.h"
 
 namespace troupe::sim {

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "durable/actors/actor_limits.h"
-#include "durable/actors/due_window.h"
+#include "durable/actors/owner/due_window.h"
 #include "tests/sim/probe_fixture.h"
 
 namespace troupe::sim {

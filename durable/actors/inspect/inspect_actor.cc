@@ -11,8 +11,8 @@
 #include "cluster/app/virtual_calls.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/inspect/inspection.h"
-#include "durable/actors/worker_turns.h"
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {

@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/actor_reader.h"
-#include "durable/actors/catalog_sync.h"
+#include "durable/actors/hosts/catalog_sync.h"
 #include "durable/actors/inspect/inspection.h"
 #include "durable/actors/inspect/type_reporter.h"
 #include "kvstore/keyspace/cluster_version.h"

@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "durable/actors/actor_instance.h"
+#include "durable/actors/hosts/actor_instance.h"
+#include "durable/actors/hosts/virtual_endpoint.h"
+#include "durable/actors/hosts/worker_turns.h"
+#include "durable/actors/owner/shard_census.h"
 #include "durable/actors/reserved_types.h"
-#include "durable/actors/shard_census.h"
-#include "durable/actors/virtual_endpoint.h"
 #include "durable/actors/virtual_runtime.h"
-#include "durable/actors/worker_turns.h"
 
 namespace troupe {
 

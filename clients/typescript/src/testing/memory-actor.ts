@@ -35,7 +35,7 @@ const DEFAULT_IDLE_MS = 120_000;
 const DEFAULT_TURN_MS = 30_000;
 const RECEIPT_MS = 24 * 3_600_000;
 
-/** One actor as its owner sees it. It runs one turn at a time, in the background. See durable/actors/turn_runner.cc. */
+/** One actor as its owner sees it. It runs one turn at a time, in the background. See durable/actors/activation/turn_runner.cc. */
 export class MemoryActor {
   stateJson = "";
   schemaVersion = 0;

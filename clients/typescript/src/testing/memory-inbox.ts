@@ -27,7 +27,7 @@ export function fits(queue: readonly Message[]): boolean {
 
 const fresh = () => ({ failures: 0, stalls: 0, sinceMs: NaN, retryMs: -Infinity, error: "", lacksHandler: false });
 
-/** The queued messages of an actor, and what becomes of those that fail. See durable/actors/inbox.cc. */
+/** The queued messages of an actor, and what becomes of those that fail. See durable/actors/activation/inbox.cc. */
 export class Inbox {
   messages: Queued[] = [];
   deadLetters: (Queued & { error: string })[] = [];

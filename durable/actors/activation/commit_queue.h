@@ -1,0 +1,92 @@
+// An actor's writes on their way to the shard. One batch is in flight while the next one collects, so a busy actor
+// commits many turns at once. Pure.
+#ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_COMMIT_QUEUE_H_
+#define TROUPE_DURABLE_ACTORS_ACTIVATION_COMMIT_QUEUE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/message/future.h"
+#include "durable/actors/wire_messages.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe::durable {
+
+class CommitQueue {
+ public:
+  struct Waiter {
+    Reply<actor::v1::Reply> reply;
+    CallResult result;
+    std::shared_ptr<void> hold;  // kept until the reply
+  };
+
+  // The version of the committed head; 0 if there is none.
+  uint64_t version() const { return version_; }
+  void set_version(uint64_t version) { version_ = version; }
+
+  // These add to the open batch. Without a value, the row is deleted.
+  void Write(RowKey key, std::optional<std::string> value);
+  void MarkHeadChanged() { open_.changed = true; }
+  // Without this, the batch is committed even on a full disk.
+  void MarkAddsData() { open_.adds_data = true; }
+  // Replies once all writes so far are committed, and the head has been checked since this call.
+  void ReplyAfterCommit(Waiter waiter);
+  // Holds a tell until the batch, which must have a change, is committed. Abort drops it.
+  void TellAfterCommit(actor::v1::Call tell);
+  // The tells of the batches that were committed since the last call.
+  std::vector<actor::v1::Call> TakeTells() { return std::exchange(committed_tells_, {}); }
+  // Notes that the batch serves a call with this context, if that is sampled.
+  void AddTrace(const std::string& context);
+
+  // The latest uncommitted write of a row; null if there is none.
+  const std::optional<std::string>* Find(const RowKey& key) const;
+  // Batches are numbered from 1.
+  uint64_t open_batch() const { return committed_ + (in_flight() ? 2 : 1); }
+  bool IsCommitted(uint64_t batch) const { return batch <= committed_; }
+
+  // A batch that is not full has space for one more turn or delivery.
+  bool full() const;
+  bool changed() const { return open_.changed; }
+  bool has_waiters() const { return !open_.waiters.empty(); }
+  bool in_flight() const { return flying_.has_value(); }
+  const std::vector<std::string>& traces_in_flight() const { return flying_->traces; }
+  bool idle() const { return !in_flight() && !changed() && !has_waiters(); }
+
+  // Sends the open batch on its way, while no other is. The first write is that of the head, and is the fence.
+  WriteKeys BeginCommit(std::string head_key, std::optional<std::string> head);
+  // The same for a batch without changes. The driver must find the head at version() by a linearizable read.
+  void BeginCheck();
+  // Replies to the batch's waiters, and gives the rows that it wrote.
+  std::vector<RowKey> Complete(uint64_t version);
+  // `error` is that of an undelivered call. `unknown`: the batch in flight may have been committed, or may still be.
+  void Abort(const absl::Status& error, bool unknown);
+
+ private:
+  struct Batch {
+    std::map<RowKey, std::optional<std::string>> rows;
+    std::vector<Waiter> waiters;
+    std::vector<std::string> traces;
+    std::vector<actor::v1::Call> tells;
+    size_t bytes = 0;
+    size_t reply_bytes = 0;  // with the tells
+    bool changed = false;
+    bool adds_data = false;
+  };
+
+  uint64_t version_ = 0;
+  uint64_t committed_ = 0;
+  Batch open_;
+  std::optional<Batch> flying_;
+  std::vector<actor::v1::Call> committed_tells_;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_ACTIVATION_COMMIT_QUEUE_H_

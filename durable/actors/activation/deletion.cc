@@ -1,0 +1,80 @@
+#include "durable/actors/activation/deletion.h"
+
+#include "cluster/app/call_error.h"
+#include "durable/actors/activation/receipts.h"
+
+namespace troupe::durable {
+namespace {
+
+absl::Status DeletedError(const std::string& actor, bool at_host = false) {
+  if (at_host) return ApplicationFailure(absl::AbortedError(actor + " was deleted, which cancelled the turn"));
+  return WithDelivery(ApplicationFailure(absl::AbortedError(actor + " was deleted")), CallError::NOT_DELIVERED);
+}
+
+}  // namespace
+
+std::optional<CallResult> Deletion::Accept(const pb::OwnerCall& call, const ActorTime& now) {
+  ReceiptSearch receipt = FindReceipt(record_, call, now);
+  if (!receipt.is_new()) return std::move(receipt.result);
+  if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
+  pb::TurnOutcome outcome;
+  outcome.mutable_reply()->set_json(HoldsData(record_.head()) || !calls_.asks().empty() ? "true" : "false");
+  StoreReceipt(record_, call, outcome, now);
+  Begin();
+  return std::nullopt;
+}
+
+void Deletion::Begin() {
+  begun_ = true;
+  turns_.Reset();
+  for (auto ask = calls_.asks().begin(); ask != calls_.asks().end();) {
+    ask = calls_.Fail(ask, DeletedError(record_.name(), ask->at_host));
+  }
+  record_.ClearSuspension();
+  pb::ActorHead& head = record_.mutable_head();
+  head.set_deleting(true);
+  head.clear_state();
+  head.clear_reminders();
+  if (head.journal().last() == 0) return;
+  // A projection would take new events for duplicates if their numbers began at 1 again.
+  pb::ActorJournal& journal = *head.mutable_journal();
+  if (!IsPurging(journal)) journal.set_purged(journal.truncated());
+  journal.set_deleted(journal.last());
+  journal.set_truncated(journal.last());
+  journal.set_snapshot(journal.last());
+}
+
+bool Deletion::Advance(const ActorTime& now) {
+  const bool lists = blocks_calls() && EmptyQueues(now);
+  PurgeJournal();
+  return lists;
+}
+
+bool Deletion::EmptyQueues(const ActorTime& now) {
+  const CommitQueue& commits = record_.commits();
+  while (!inbox_.queue().empty() && !commits.full()) inbox_.OnHandled(DeletedError(record_.name()), now);
+  for (; !dead_letters_.empty() && !commits.full(); dead_letters_.pop_back()) record_.Delete(dead_letters_.back());
+  if (!inbox_.queue().empty() || !dead_letters_.empty()) return false;
+  if (record_.head().dead_letters() == 0) {
+    record_.mutable_head().clear_deleting();
+    return false;
+  }
+  // The listing must see all earlier writes.
+  return !commits.changed() && !std::exchange(listing_, true);
+}
+
+void Deletion::OnDeadLetters(std::vector<std::string> keys) {
+  listing_ = false;
+  dead_letters_ = std::move(keys);
+  if (dead_letters_.empty()) record_.mutable_head().clear_dead_letters();
+}
+
+void Deletion::PurgeJournal() {
+  while (!blocks_calls() && IsPurging(record_.head().journal()) && !record_.commits().full()) {
+    pb::ActorJournal& journal = *record_.mutable_head().mutable_journal();
+    journal.set_purged(journal.purged() + 1);
+    record_.Delete(record_.keys().Event(journal.purged()));
+  }
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,297 @@
+#include "durable/actors/activation/inbox.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "actor/base/log_limit.h"
+#include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/activation/mutants.h"
+#include "durable/actors/activation/receipts.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/retry_policy.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
+// Two actors whose queues are all full would wait for each other forever, so a stall ends after ten minutes.
+constexpr Duration kStallPause = absl::Seconds(1);
+constexpr uint32_t kMaxStalls = 600;
+// Fewer are usual while an application starts, or in a burst of messages.
+constexpr uint32_t kStallsOfBlockedInbox = 3;
+
+// Whether the handler has decided, or the message or its turn is invalid, so that another attempt is pointless.
+bool IsFinalError(const absl::Status& error) {
+  const CallError::Reason reason = ErrorOfCall(error).reason();
+  if (reason == CallError::APPLICATION) return !IsTransientCode(error.code());
+  return reason == CallError::MALFORMED || reason == CallError::TOO_LARGE;
+}
+
+std::string DeadLettersFullText() {
+  return absl::StrCat(kMaxDeadLetters,
+                      " dead letters block the inbox; replay or discard them. Its first message's error: ");
+}
+
+absl::Status DamagedRow(const std::string& actor, const char* what) {
+  return Undelivered(CallError::SUSPENDED, absl::StrCat(actor, " has ", what, " that cannot be parsed"));
+}
+
+}  // namespace
+
+void Inbox::Load(std::vector<pb::QueuedMessage> messages) {
+  queue_.Load(std::move(messages));
+  suspect_through_ = queue_.status().last();
+}
+
+std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTime& now) {
+  if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
+  switch (call.kind()) {
+    case pb::OwnerCall::TELL:
+      return AcceptTell(call, now);
+    case pb::OwnerCall::DELIVER:
+      return AcceptDelivery(call, now);
+    case pb::OwnerCall::REPLAY:
+    case pb::OwnerCall::DISCARD:
+      return ResolveDeadLetter(call, now);
+    default:
+      return Undelivered(CallError::MALFORMED, "the actor's owner does not know this kind of call: upgrade its node");
+  }
+}
+
+absl::Status Inbox::AdmitMessages() {
+  if (queue_.HasSpace(1, 0)) return record_.AdmitChange(/*adds_data=*/true);
+  return Undelivered(CallError::MAILBOX_FULL, absl::StrCat("the inbox of ", record_.name(), " is full, with ",
+                                                           queue_.items().size(), " messages: retry later"));
+}
+
+std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const ActorTime& now) {
+  ReceiptSearch receipt = FindReceipt(record_, tell, now);
+  if (receipt.result.has_value()) ++record_.stats().duplicates;
+  if (!receipt.is_new()) return std::move(receipt.result);
+  if (absl::Status space = AdmitMessages(); !space.ok()) return space;
+  pb::QueuedMessage message;
+  *message.mutable_call() = PayloadOf(tell.call());
+  if (!tell.sender().empty()) message.set_sender(tell.sender());
+  message.set_sent_ms(now.wall_ms);
+  queue_.Push(std::move(message));
+  StoreReceipt(record_, tell, pb::TurnOutcome(), now);
+  return actor::v1::Reply();
+}
+
+std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now) {
+  const std::string key = record_.keys().Mark(delivery.sender());
+  const ActorRecord::Row* const row = record_.Fetch(key);
+  if (row == nullptr) return std::nullopt;
+  pb::ExpiringRow mark;
+  if (row->has_value() && !mark.ParseFromString(**row)) return DamagedRow(record_.name(), "a sender's mark");
+  absl::Status space = AdmitMessages();
+  for (const pb::QueuedMessage& sent : delivery.messages()) {
+    if (sent.sequence() <= mark.mark()) {
+      ++record_.stats().duplicates;
+      continue;
+    }
+    if (!space.ok()) return space;
+    mark.set_mark(sent.sequence());
+    pb::QueuedMessage message = sent;
+    message.mutable_call()->clear_actor();
+    message.set_sender(delivery.sender());
+    record_.commits().AddTrace(TraceContextOf(message.call()));
+    queue_.Push(std::move(message));
+  }
+  *mark.mutable_written() = now.Stamp();
+  if (!Planted(ActorMutant::kLostMark)) record_.Put(key, mark.SerializeAsString());
+  return actor::v1::Reply();
+}
+
+std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now) {
+  const std::string key = record_.keys().DeadLetter(call.number());
+  const ActorRecord::Row* const row = record_.Fetch(key);
+  if (row == nullptr) return std::nullopt;
+  if (!row->has_value()) {
+    return ApplicationFailure(absl::NotFoundError(absl::StrCat(record_.name(), " has no dead letter ", call.number())));
+  }
+  if (call.kind() == pb::OwnerCall::REPLAY) {
+    if (absl::Status space = AdmitMessages(); !space.ok()) return space;
+    pb::QueuedMessage message;
+    if (!message.ParseFromString(**row)) return DamagedRow(record_.name(), "a dead letter");
+    message.clear_error();
+    message.clear_failed_ms();
+    message.set_sent_ms(now.wall_ms);
+    queue_.Push(std::move(message));
+  }
+  record_.Delete(key);
+  record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
+  if (queue_.status().error().starts_with(DeadLettersFullText())) {
+    queue_.mutable_status().clear_error();
+    queue_.mutable_status().clear_retry_ms();
+    queue_.mutable_status().clear_blocked();
+  }
+  return actor::v1::Reply();
+}
+
+std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
+  const ActorRecord::Row* const letter = record_.Fetch(record_.keys().DeadLetter(sequence));
+  if (letter == nullptr) return std::nullopt;
+  actor::v1::Reply is_dead_letter;
+  is_dead_letter.set_json("true");
+  if (letter->has_value()) return is_dead_letter;  // a retry
+  const auto refusal = [&](absl::StatusCode code, const std::string& why) {
+    return ApplicationFailure({code, absl::StrCat("message ", sequence, " of ", record_.name(), " ", why)});
+  };
+  if (queue_.empty() || queue_.front().sequence() != sequence) {
+    return refusal(absl::StatusCode::kNotFound, "is not the first in its inbox; it may have been handled or skipped");
+  }
+  if (!failing()) {
+    return refusal(absl::StatusCode::kFailedPrecondition,
+                   "has not failed, so it is not skipped; it may be waiting for a host that can run the actor");
+  }
+  if (queue_.front().has_tag()) {
+    is_dead_letter.set_json("false");
+  } else if (record_.head().dead_letters() >= kMaxDeadLetters) {
+    return refusal(absl::StatusCode::kFailedPrecondition,
+                   absl::StrCat("cannot become a dead letter: replay or discard some of the ", kMaxDeadLetters));
+  }
+  if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
+  GiveUp(absl::AbortedError("skipped by an operator: " + queue_.status().error()), now);
+  return is_dead_letter;
+}
+
+bool Inbox::HasTick(const std::string& reminder) const {
+  return std::ranges::any_of(queue_.items(),
+                             [&](const auto& item) { return item.second.message.reminder() == reminder; });
+}
+
+void Inbox::RemoveTicks(const std::string& reminder) {
+  for (auto next = queue_.items().begin(); next != queue_.items().end();) {
+    const pb::QueuedMessage& message = (next++)->second.message;
+    if (message.reminder() == reminder) Remove(message.sequence());
+  }
+}
+
+bool Inbox::PrepareSuspect(const ActorTime& now) {
+  if (start_batch_ != 0) return record_.commits().IsCommitted(start_batch_);
+  const uint32_t starts = queue_.status().starts();
+  if (starts >= kMaxTurnAttempts) {
+    const std::string& cause = queue_.status().error();
+    GiveUp(absl::AbortedError(absl::StrCat("its handler was started ", starts, " times, and ",
+                                           cause.empty() ? "its node failed each time" : "never finished: " + cause)),
+           now);
+    return false;
+  }
+  queue_.mutable_status().set_starts(starts + 1);
+  if (starts + 1 == kMaxTurnAttempts) queue_.mutable_status().clear_error();  // so that any error is the last start's
+  start_batch_ = record_.commits().open_batch();
+  return false;
+}
+
+void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
+  const pb::QueuedMessage& message = queue_.front();
+  if (message.has_tag()) outbox_.Respond(message, result, now);
+  record_.stats().queue_millis.Record(static_cast<uint64_t>(std::max<int64_t>(0, now.wall_ms - message.sent_ms())));
+  Remove(message.sequence());
+}
+
+void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
+  pb::ActorQueue& status = queue_.mutable_status();
+  status.clear_starts();
+  status.clear_blocked();
+  if (turn.retry_after_ms() != 0) {
+    status.set_deferrals(status.deferrals() + 1);
+    status.clear_failing_since_ms();
+    return Pause(error, std::clamp(absl::Milliseconds(turn.retry_after_ms()), kMinReminderInterval, kMaxRetryPause),
+                 now);
+  }
+  status.set_failures(status.failures() + 1);
+  if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
+  const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.failures(),
+                                                       absl::Milliseconds(now.wall_ms - status.failing_since_ms()));
+  if (!pause.has_value() || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
+  Pause(error, *pause, now);
+}
+
+void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
+  pb::ActorQueue& status = queue_.mutable_status();
+  status.clear_starts();
+  status.set_stalls(status.stalls() + 1);
+  status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
+  status.stalls() >= kMaxStalls ? GiveUp(error, now) : Pause(error, kStallPause, now);
+}
+
+void Inbox::OnPostponed() {
+  if (queue_.status().starts() > 0 && !record_.shortage().total) queue_.mutable_status().clear_starts();
+  start_batch_ = 0;
+}
+
+void Inbox::OnHostFailed(const absl::Status& error) {
+  if (queue_.empty() || record_.shortage().total) return;
+  const CallError details = ErrorOfCall(error);
+  const bool may_have_run = details.delivery() != CallError::NOT_DELIVERED;
+  if (may_have_run) suspect_through_ = queue_.status().last();
+  if (!may_have_run && start_batch_ != 0) queue_.mutable_status().set_starts(queue_.status().starts() - 1);
+  start_batch_ = 0;
+  // That a host is absent or busy says nothing about this actor.
+  if (details.reason() != CallError::HOST_UNAVAILABLE && details.reason() != CallError::OVERLOADED) NoteError(error);
+}
+
+bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now) {
+  if (queue_.empty() || record_.shortage().total) return true;
+  // The sender of a request can do better than wait.
+  if (queue_.front().has_tag()) {
+    OnFailed(error, pb::TurnResult(), now);
+    return false;
+  }
+  OnHostFailed(error);
+  if (!failing()) queue_.mutable_status().set_deferrals(1);
+  if (!queue_.status().blocked()) queue_.mutable_status().set_blocked(true);
+  if (waited < kMaxWaitForHandler) return true;
+  GiveUp(error, now);
+  return false;
+}
+
+void Inbox::NoteError(const absl::Status& error) {
+  std::string cause = CauseOf(error);
+  if (cause != queue_.status().error()) queue_.mutable_status().set_error(std::move(cause));
+}
+
+void Inbox::Pause(const absl::Status& error, Duration pause, const ActorTime& now) {
+  start_batch_ = 0;
+  NoteError(error);
+  queue_.mutable_status().set_retry_ms(now.After(pause));
+}
+
+void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
+  if (!queue_.front().has_tag()) {
+    if (record_.head().dead_letters() >= kMaxDeadLetters) {
+      // Asks pass an inbox only while it is failing.
+      queue_.mutable_status().set_failures(std::max(queue_.status().failures(), kMaxTurnAttempts));
+      queue_.mutable_status().set_blocked(true);
+      return Pause(absl::ResourceExhaustedError(DeadLettersFullText() + CauseOf(error)), kDeadLettersFullPause, now);
+    }
+    pb::QueuedMessage letter = queue_.front();
+    letter.set_error(CauseOf(error));
+    letter.set_failed_ms(now.wall_ms);
+    record_.Put(record_.keys().DeadLetter(letter.sequence()), StoredBytesOf(letter));
+    record_.mutable_head().set_dead_letters(record_.head().dead_letters() + 1);
+    ++record_.stats().dead_letters;
+    static LogLimit limit;
+    LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << "a message to " << QuotedExcerpt(record_.name())
+                                                   << " became a dead letter: " << QuotedExcerpt(letter.error());
+  }
+  OnHandled(error, now);
+}
+
+void Inbox::Remove(uint64_t sequence) {
+  if (sequence == queue_.front().sequence()) {
+    pb::ActorQueue fresh;
+    fresh.set_last(queue_.status().last());
+    fresh.set_size(queue_.status().size());
+    queue_.mutable_status() = std::move(fresh);
+    start_batch_ = 0;
+  }
+  queue_.Erase(sequence);
+}
+
+}  // namespace troupe::durable

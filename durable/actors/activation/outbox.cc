@@ -1,0 +1,122 @@
+#include "durable/actors/activation/outbox.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/json_messages.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxDeliveries = 64;
+constexpr size_t kMaxDeliveryMessages = 128;
+// A delivery that has this much takes no further message.
+constexpr size_t kFullDeliveryBytes = 128 << 10;
+constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
+
+actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result) {
+  actor::v1::Call call;
+  if (!request.reply_method().empty()) {
+    call.set_message(request.reply_method());
+    call.set_json(OutcomeAsJson(request.context_json(), result));
+    return call;
+  }
+  actor::v1::Response response;
+  response.set_tag(request.tag());
+  response.set_code(result.status().raw_code());
+  response.set_error(CauseOf(result.status()));
+  if (result.ok()) *response.mutable_reply() = *result;
+  call.set_message(response.GetTypeName());
+  call.set_protobuf(response.SerializeAsString());
+  return call;
+}
+
+}  // namespace
+
+void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
+  message.set_sent_ms(now.wall_ms);
+  queue_.Push(std::move(message));
+}
+
+void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now) {
+  pb::QueuedMessage message;
+  *message.mutable_call() = ResponseTo(request, result);
+  message.mutable_call()->set_actor(request.sender());
+  SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
+  Send(std::move(message), now);
+}
+
+void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries) {
+  while (!finished_.empty() && !record_.commits().full()) {
+    Finish(finished_.back().first, finished_.back().second, now);
+    finished_.pop_back();
+  }
+  if (retry_ms_ != 0 && !now.IsWaitingFor(retry_ms_)) {
+    retry_ms_ = 0;
+    failed_.clear();
+    may_deliver_ = true;
+  }
+  if (std::exchange(may_deliver_, false)) BeginDeliveries(deliveries);
+}
+
+void Outbox::Finish(const std::string& target, const absl::Status& status, const ActorTime& now) {
+  const std::vector<uint64_t> sequences = std::move(in_flight_.extract(target).mapped());
+  may_deliver_ = true;
+  if (status.ok()) {
+    for (const uint64_t sequence : sequences) queue_.Erase(sequence);
+    record_.stats().delivered += sequences.size();
+    if (!failed_.empty()) return;
+    queue_.mutable_status().clear_failures();
+    queue_.mutable_status().clear_error();
+    return;
+  }
+  // A wait for a target writes nothing but its first failure.
+  if (queue_.status().failures() == 0) {
+    queue_.mutable_status().set_failures(1);
+    queue_.mutable_status().set_error(absl::StrCat("cannot deliver to ", target, ": ", CauseOf(status)));
+  }
+  failed_.insert(target);
+  if (retry_ms_ == 0) retry_ms_ = now.After(queue_.Backoff(now, kLongestDeliveryBackoff));
+}
+
+std::set<std::string> Outbox::SelectTargets() {
+  const auto& items = queue_.items();
+  std::set<std::string> targets;
+  auto next = items.upper_bound(last_selected_);
+  for (size_t i = 0; i < items.size() && in_flight_.size() + targets.size() < kMaxDeliveries; ++i, ++next) {
+    if (next == items.end()) next = items.begin();
+    const std::string& target = next->second.message.call().actor();
+    if (!record_.commits().IsCommitted(next->second.batch) || in_flight_.contains(target) || failed_.contains(target))
+      continue;
+    if (targets.insert(target).second) last_selected_ = next->first;
+  }
+  return targets;
+}
+
+void Outbox::BeginDeliveries(std::vector<pb::OwnerCall>& deliveries) {
+  for (const std::string& target : SelectTargets()) {
+    pb::OwnerCall& delivery = deliveries.emplace_back();
+    delivery.set_kind(pb::OwnerCall::DELIVER);
+    delivery.mutable_call()->set_actor(target);
+    delivery.set_sender(record_.name());
+    std::vector<uint64_t>& sequences = in_flight_[target];
+    size_t bytes = 0;
+    for (const auto& [sequence, item] : queue_.items()) {
+      const bool full = sequences.size() == kMaxDeliveryMessages || bytes >= kFullDeliveryBytes;
+      if (full || !record_.commits().IsCommitted(item.batch)) break;
+      if (item.message.call().actor() != target) continue;
+      *delivery.add_messages() = item.message;
+      bytes += item.bytes;
+      sequences.push_back(sequence);
+    }
+  }
+}
+
+bool Outbox::active() const {
+  return !in_flight_.empty() || std::ranges::any_of(queue_.items(), [this](const auto& entry) {
+    return !failed_.contains(entry.second.message.call().actor());
+  });
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,113 @@
+#include "durable/actors/activation/reminders.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "actor/timers/cron.h"
+#include "cluster/app/call_error.h"
+#include "durable/actors/actor_limits.h"
+
+namespace troupe::durable {
+namespace {
+
+using ReminderList = google::protobuf::RepeatedPtrField<pb::ActorReminder>;
+
+// Missed ticks of a schedule are counted one by one, up to this.
+constexpr uint64_t kMaxCountedTicks = 1000;
+
+void ChangeReminders(ReminderList& reminders, const ReminderList& changes) {
+  for (const pb::ActorReminder& change : changes) {
+    const auto old = std::ranges::find(reminders, change.name(), &pb::ActorReminder::name);
+    if (old != reminders.end()) reminders.erase(old);
+    if (change.has_call()) *reminders.Add() = change;
+  }
+}
+
+// Moves a repeating reminder to its first time after now, and gives the number of its ticks that were due.
+uint64_t Reschedule(pb::ActorReminder& reminder, const ActorTime& now) {
+  if (reminder.interval_ms() > 0) {
+    const int64_t ticks = (now.wall_ms - reminder.due_ms()) / reminder.interval_ms() + 1;
+    reminder.set_due_ms(reminder.due_ms() + ticks * reminder.interval_ms());
+    return static_cast<uint64_t>(ticks);
+  }
+  const absl::StatusOr<CronSchedule> schedule = CronSchedule::Parse(reminder.cron());
+  const absl::StatusOr<absl::TimeZone> zone = FindTimeZone(reminder.zone());
+  if (!schedule.ok() || !zone.ok()) {
+    LOG_EVERY_N(ERROR, 100) << "the reminder " << QuotedExcerpt(reminder.name()) << " is postponed by a minute: "
+                            << (zone.ok() ? schedule.status() : zone.status()).message();
+    reminder.set_due_ms(now.After(absl::Minutes(1)));
+    return 0;
+  }
+  const absl::Time wall = absl::FromUnixMillis(now.wall_ms);
+  uint64_t ticks = 0;
+  for (absl::Time tick = absl::FromUnixMillis(reminder.due_ms()); tick <= wall && ticks <= kMaxCountedTicks; ++ticks) {
+    tick = schedule->Next(tick, *zone);
+  }
+  reminder.set_due_ms(absl::ToUnixMillis(schedule->Next(wall, *zone)));
+  return ticks;
+}
+
+}  // namespace
+
+absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn) {
+  if (std::ranges::none_of(turn.reminders(), &pb::ActorReminder::has_call)) return absl::OkStatus();
+  // A tick enters even a full inbox, so the limit applies where its reminder is set.
+  if (inbox.queue().items().size() >= 2 * kMaxQueueMessages || inbox.queue().bytes() >= 2 * kMaxQueueBytes) {
+    return Undelivered(CallError::MAILBOX_FULL,
+                       absl::StrCat("the inbox of ", record.name(), " is full of reminders: retry later"));
+  }
+  ReminderList after = record.head().reminders();
+  ChangeReminders(after, turn.reminders());
+  size_t bytes = 0;
+  for (const pb::ActorReminder& reminder : after) bytes += reminder.ByteSizeLong();
+  if (std::cmp_less_equal(after.size(), kMaxReminders) && bytes <= kMaxReminderBytes) return absl::OkStatus();
+  return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
+                     absl::StrCat(record.name(), " would have ", after.size(), " reminders with ", bytes,
+                                  " bytes, and the limits are ", kMaxReminders, " and ", kMaxReminderBytes));
+}
+
+void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn) {
+  if (turn.reminders().empty()) return;
+  ChangeReminders(*record.mutable_head().mutable_reminders(), turn.reminders());
+  for (const pb::ActorReminder& change : turn.reminders()) inbox.RemoveTicks(change.name());
+}
+
+void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {
+  // A tick adds data, since the turn that takes it from the inbox is committed even on a full disk.
+  const auto fires = [&](const pb::ActorReminder& reminder) {
+    return reminder.due_ms() <= now.wall_ms && record.AdmitChange(!record.MayUseDiskReserve(reminder.call())).ok();
+  };
+  if (std::ranges::none_of(record.head().reminders(), fires)) return;
+  ReminderList& reminders = *record.mutable_head().mutable_reminders();
+  for (auto reminder = reminders.begin(); reminder != reminders.end();) {
+    if (!fires(*reminder)) {
+      ++reminder;
+      continue;
+    }
+    const bool repeats = reminder->interval_ms() > 0 || !reminder->cron().empty();
+    const uint64_t ticks = repeats ? Reschedule(*reminder, now) : 1;
+    reminder->set_missed_ticks(reminder->missed_ticks() + ticks);
+    if (ticks > 0 && (!repeats || !inbox.HasTick(reminder->name()))) {
+      pb::QueuedMessage tick;
+      *tick.mutable_call() = reminder->call();
+      tick.set_sent_ms(now.wall_ms);
+      tick.set_reminder(reminder->name());
+      tick.set_missed_ticks(reminder->missed_ticks() - 1);
+      reminder->clear_missed_ticks();
+      inbox.AddTick(std::move(tick));
+      ++record.stats().reminders;
+    }
+    reminder = repeats ? std::next(reminder) : reminders.erase(reminder);
+  }
+}
+
+int64_t NextReminder(const pb::ActorHead& head) {
+  const auto first = std::ranges::min_element(head.reminders(), {}, &pb::ActorReminder::due_ms);
+  return first == head.reminders().end() ? 0 : first->due_ms();
+}
+
+}  // namespace troupe::durable

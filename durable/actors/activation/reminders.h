@@ -1,0 +1,24 @@
+// An actor's reminders. They are part of its head, and a tick is a message that moves into the inbox. Pure.
+#ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_REMINDERS_H_
+#define TROUPE_DURABLE_ACTORS_ACTIVATION_REMINDERS_H_
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "durable/actors/activation/actor_record.h"
+#include "durable/actors/activation/inbox.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+// Whether the actor's reminders would be within their limits after this turn.
+absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn);
+void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn);
+// A reminder has at most one tick in the inbox. The next one reports those that were skipped.
+void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now);
+// 0 if there is none.
+int64_t NextReminder(const pb::ActorHead& head);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_ACTIVATION_REMINDERS_H_

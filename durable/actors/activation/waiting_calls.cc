@@ -1,0 +1,114 @@
+#include "durable/actors/activation/waiting_calls.h"
+
+#include <iterator>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/call_router.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/activation/deletion.h"
+#include "durable/actors/activation/receipts.h"
+#include "durable/actors/activation/turn_runner.h"
+#include "durable/actors/actor_limits.h"
+
+namespace troupe::durable {
+namespace {
+
+bool HasReceipt(const pb::OwnerCall& call) {
+  return call.kind() == pb::OwnerCall::ASK || call.kind() == pb::OwnerCall::TELL ||
+         call.kind() == pb::OwnerCall::DELETE;
+}
+
+}  // namespace
+
+void WaitingCalls::Add(WaitingCall call) {
+  call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
+  call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
+  if (arrivals_.size() + asks_.size() >= kMaxQueueMessages || bytes_ + call.bytes > kMaxQueueBytes) {
+    return call.reply(Undelivered(CallError::MAILBOX_FULL,
+                                  absl::StrCat("too many calls are waiting for ", record_.name(), ": retry later")));
+  }
+  bytes_ += call.bytes;
+  if (call.call.durable()) {
+    ++unprepared_;
+    return arrivals_.push_back(std::move(call));
+  }
+  if (call.call.kind() == pb::OwnerCall::TELL) call.reply(actor::v1::Reply());
+  asks_.push_back(std::move(call));
+}
+
+void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now) {
+  const auto carry_out = [&](const pb::OwnerCall& call) {
+    if (call.kind() == pb::OwnerCall::SKIP) return turns.Skip(call.number(), now);
+    return call.kind() == pb::OwnerCall::DELETE ? deletion.Accept(call, now) : inbox.Accept(call, now);
+  };
+  // The rows of all new calls are read at once, so that each does not wait for a read of its own.
+  const auto first_new = std::prev(arrivals_.end(), static_cast<ptrdiff_t>(std::exchange(unprepared_, 0)));
+  for (auto next = first_new; next != arrivals_.end(); ++next) {
+    if (HasReceipt(next->call)) {
+      FindReceipt(record_, next->call, now);
+    } else {
+      record_.Fetch(RowOf(next->call));
+    }
+  }
+  while (!arrivals_.empty() && !record_.commits().full() && !deletion.blocks_calls()) {
+    const auto next = arrivals_.begin();
+    if (next->abandoned()) {
+      Remove(arrivals_, next);
+    } else if (next->call.kind() == pb::OwnerCall::ASK) {
+      next->after_inbox = inbox.queue().status().last();
+      asks_.splice(asks_.end(), arrivals_, next);
+    } else if (std::optional<CallResult> result = carry_out(next->call)) {
+      Finish(arrivals_, next, *std::move(result));
+    } else {
+      return;
+    }
+  }
+}
+
+std::vector<WaitingCall*> WaitingCalls::NestedAsks() {
+  std::vector<WaitingCall*> nested;
+  for (List* list : {&asks_, &arrivals_}) {
+    for (WaitingCall& each : *list) {
+      if (!each.call.callers().empty()) nested.push_back(&each);
+    }
+  }
+  return nested;
+}
+
+void WaitingCalls::FailAll(const absl::Status& error) {
+  unprepared_ = 0;
+  for (List* list : {&asks_, &arrivals_}) {
+    while (!list->empty()) Fail(*list, list->begin(), error);
+  }
+}
+
+WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator call, CallResult result) {
+  if (call->call.durable()) {
+    record_.commits().AddTrace(TraceContextOf(call->call.call()));
+    record_.commits().ReplyAfterCommit({std::move(call->reply), std::move(result), std::move(call->hold)});
+  } else {
+    call->reply(std::move(result));
+  }
+  return Remove(list, call);
+}
+
+WaitingCalls::List::iterator WaitingCalls::Fail(List& list, List::iterator call, const absl::Status& error) {
+  call->reply(error);
+  return Remove(list, call);
+}
+
+WaitingCalls::List::iterator WaitingCalls::Remove(List& list, List::iterator call) {
+  if (record_.has_fetched()) {
+    HasReceipt(call->call) ? ForgetReceiptRows(record_, call->call.call()) : record_.Forget(RowOf(call->call));
+  }
+  bytes_ -= call->bytes;
+  return list.erase(call);
+}
+
+std::string WaitingCalls::RowOf(const pb::OwnerCall& call) const {
+  return call.kind() == pb::OwnerCall::DELIVER ? record_.keys().Mark(call.sender())
+                                               : record_.keys().DeadLetter(call.number());
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,159 @@
+// Which nodes host which types of virtual actors, and the way to their hosts.
+#ifndef TROUPE_DURABLE_ACTORS_HOSTS_HOST_DIRECTORY_H_
+#define TROUPE_DURABLE_ACTORS_HOSTS_HOST_DIRECTORY_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "actor/base/mutex.h"
+#include "cluster/cluster.h"
+#include "durable/actors/activation/host_backoff.h"
+#include "durable/actors/hosts/batch_scheduler.h"
+#include "durable/actors/hosts/type_catalog.h"
+#include "durable/actors/hosts/worker_table.h"
+#include "durable/actors/virtual_actor.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+class TypeClaim;
+class TypeHost;
+class VirtualEndpoint;
+
+// A node claims the name `type/TYPE@NODE` while it hosts a type, itself or through workers. A durable type without
+// a host is known from the TypeCatalog, so that tells are still accepted.
+//
+// Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
+class HostDirectory {
+ public:
+  explicit HostDirectory(Cluster& cluster)
+      : cluster_(cluster), node_(cluster.self().name), batches_(cluster.system().executor(), node_) {}
+
+  // A type's instances are divided among its hosts, so that they can use several threads.
+  void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
+  // Claims the names of the local types.
+  void Advertise(const Address<VirtualEndpoint>& endpoint);
+  WorkerTable& workers() { return workers_; }
+  const WorkerTable& workers() const { return workers_; }
+  TypeCatalog& catalog() { return catalog_; }
+  const TypeCatalog& catalog() const { return catalog_; }
+  // A shard has the head of such an actor.
+  void NoteStored(std::string_view type);
+  BatchScheduler& batches() { return batches_; }
+  // These claim `type/TYPE@NODE` and `declared/TYPE@NODE` until the holder terminates.
+  absl::Status ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder);
+  absl::Status DeclareDurable(const std::string& type, const Address<TypeClaim>& holder);
+
+  // Null unless this process hosts the type.
+  const VirtualType* FindLocal(std::string_view type) const;
+  std::vector<std::string> LocalTypes() const;
+  // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
+  absl::StatusOr<bool> IsDurable(std::string_view type) const;
+  // MALFORMED for a protobuf message to a type that only workers are known to host.
+  absl::Status CheckEncoding(const actor::v1::Call& call) const;
+  // The live nodes that host the type, ascending.
+  std::vector<std::string> NodesOf(std::string_view type) const;
+  HostsVersion VersionOf(std::string_view type);
+  // For a type that is hosted.
+  void OnWorkerAttached(const std::string& type);
+
+  // These go to this node if it hosts the type, and otherwise to a node that the actor's name selects. So only the
+  // actor's owner is certain to reach the host of its instance. A batch avoids the hosts that have refused it, and a
+  // check fails with UNKNOWN_MESSAGE only if it does on all.
+  Future<pb::TurnResults> Run(pb::TurnBatch batch);
+  Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
+  // For other nodes' requests, too.
+  void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
+  void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
+  // Asks that node, if it hosts the type.
+  Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);
+  // The node that an owner on `owner` selects; empty if no live node hosts the type.
+  std::string HostOf(const std::string& actor, const std::string& owner) const;
+
+  // The live nodes that this one cannot reach. They are selected last, and calls that wait for one of them fail if
+  // another node hosts the type.
+  void SetCutOff(std::set<std::string> nodes);
+
+  void ReleaseLocally(const pb::ReleaseOwner& release);
+  // Also on the other nodes that this one has used.
+  void Release(uint64_t owner);
+  // Passivates the actor on all hosts of its type, unless a message is lost.
+  void DropInstance(const std::string& actor);
+  void DropInstanceHere(const pb::DropInstance& drop);
+
+ private:
+  struct LocalType {
+    std::shared_ptr<const VirtualType> type;
+    std::vector<Address<TypeHost>> hosts;
+  };
+  struct RemoteType {
+    std::optional<Instant> refreshed;
+    std::map<std::string, Address<VirtualEndpoint>> nodes;
+    HostsVersion version = kSomeHosts + 1;
+  };
+  struct Target {
+    std::string node;
+    Address<VirtualEndpoint> endpoint;  // empty for this node
+  };
+
+  struct KnownType {
+    Instant refreshed;
+    bool durable = false;
+    bool in_workers = false;
+  };
+
+  struct RemoteCall {
+    std::string node;
+    std::string type;
+    std::function<void(const absl::Status&)> fail;
+  };
+
+  std::optional<bool> FindDurability(std::string_view type) const;
+  bool RunsInWorkers(std::string_view type) const;
+  std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
+  // Empty unless this process hosts the actor's type.
+  Address<TypeHost> LocalHostOf(const std::string& actor) const;
+  RemoteType& Refresh(std::string_view type) TROUPE_REQUIRES(mutex_);
+  // None if no other live node hosts the type.
+  std::optional<Target> Select(const std::string& actor, const std::set<std::string>& excluded);
+  template <typename M>
+  Future<ResultOf<M>> AskRemote(Target target, M message, Duration timeout);
+  Future<pb::TurnResults> Resume(pb::TurnBatch request);
+  // `error` is the answer if no node is left.
+  void QueryAny(pb::HostQuery query, std::set<std::string> tried, const absl::Status& error,
+                Reply<pb::HostReport> reply);
+  // Lets SetCutOff end the wait.
+  template <typename R>
+  Future<R> Track(Future<R> asked, std::string node, std::string type);
+
+  Cluster& cluster_;
+  const std::string node_;
+  std::map<std::string, LocalType, std::less<>> local_;
+
+  WorkerTable workers_;
+  TypeCatalog catalog_;
+  BatchScheduler batches_;
+
+  mutable Mutex mutex_;
+  mutable std::map<std::string, KnownType, std::less<>> known_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, RemoteType, std::less<>> remote_ TROUPE_GUARDED_BY(mutex_);
+  // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
+  std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);
+  std::set<std::string> cut_off_ TROUPE_GUARDED_BY(mutex_);
+  // Whoever removes a call answers it.
+  std::map<uint64_t, RemoteCall> remote_calls_ TROUPE_GUARDED_BY(mutex_);
+  uint64_t last_call_ TROUPE_GUARDED_BY(mutex_) = 0;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_HOSTS_HOST_DIRECTORY_H_

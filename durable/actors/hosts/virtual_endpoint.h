@@ -1,0 +1,48 @@
+// Where other nodes reach this node's owners and hosts, which have no names of their own.
+#ifndef TROUPE_DURABLE_ACTORS_HOSTS_VIRTUAL_ENDPOINT_H_
+#define TROUPE_DURABLE_ACTORS_HOSTS_VIRTUAL_ENDPOINT_H_
+
+#include <string>
+#include <vector>
+
+#include "actor/actor.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+class HostDirectory;
+class OwnerTable;
+
+inline std::string EndpointName(const std::string& node) { return "virtual/" + node; }
+// Its second name says that it answers CountActors, which release 0.3 would log as junk.
+inline std::string CountingEndpointName(const std::string& node) { return "counts/" + node; }
+
+// `node` has a new worker for these types. Fails with kNotFound until the receiving node knows that it hosts them.
+struct ConfirmHost {
+  std::string node;
+  std::vector<std::string> types;
+};
+
+// It only forwards. A call for a shard or type that is not here gets kUnavailable.
+class VirtualEndpoint : public Actor<VirtualEndpoint> {
+ public:
+  VirtualEndpoint(const OwnerTable* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
+
+  void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(pb::CycleProbe probe, Context& context);
+  void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
+  void Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context& context);
+  void Handle(const pb::ReleaseOwner& release, Context& context);
+  void Handle(const pb::DropInstance& drop, Context& context);
+  void Handle(const pb::CatalogChanged&, Reply<pb::CatalogChanged> reloaded, Context& context);
+  pb::NodeCounts Handle(const pb::CountActors&, Context& context);
+  absl::Status Handle(const ConfirmHost& confirm, Context& context);
+
+ private:
+  const OwnerTable& owners_;
+  HostDirectory& hosts_;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_HOSTS_VIRTUAL_ENDPOINT_H_

@@ -1,0 +1,133 @@
+// Stands for one worker, a process that hosts actor types through HostService. To owners it is a host like TypeHost.
+//
+// It keeps each active actor's state and sends it with every invocation, so a worker never has to undo a turn.
+#ifndef TROUPE_DURABLE_ACTORS_HOSTS_WORKER_HOST_H_
+#define TROUPE_DURABLE_ACTORS_HOSTS_WORKER_HOST_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <unordered_set>
+#include <utility>
+
+#include "actor/actor.h"
+#include "cluster/streams/client_stream.h"
+#include "cluster/tracing/tracer.h"
+#include "durable/actors/hosts/batch_scheduler.h"
+#include "durable/actors/hosts/worker_table.h"
+#include "durable/actors/lru_table.h"
+#include "durable/actors/turn_services.h"
+#include "durable/actors/type_stats.h"
+#include "durable/actors/virtual_actor.h"
+#include "durable/actors/wire_messages.h"
+#include "troupe/actor/v1/host.pb.h"
+
+namespace troupe::durable {
+
+class WorkerRegistry;
+
+struct WorkerEnv {
+  Address<WorkerRegistry> registry;
+  std::string node;
+  TypeStatsTable* stats;
+  TurnServices* services;
+  ActorMemory* memory;
+  Tracer* tracer;
+  BatchScheduler* batches;
+};
+
+struct WorkerRequest {
+  actor::v1::HostRequest request;
+  std::shared_ptr<void> counted;  // towards the session's limit, until the request is handled
+};
+struct FlushToWorker {};
+struct WorkerTick {};
+
+class WorkerHost : public Actor<WorkerHost> {
+ public:
+  using Control = ControlMessages<WorkerRequest, WorkerTick>;
+
+  WorkerHost(WorkerEnv env, std::shared_ptr<ClientSink> sink) : env_(std::move(env)), sink_(std::move(sink)) {}
+
+  void Handle(WorkerRequest message, Context& context);
+  void Handle(HostedBatch hosted, Context& context);
+  absl::StatusOr<pb::HostReport> Handle(const pb::HostQuery& query, Context& context);
+  void Handle(const pb::DropInstance& drop, Context& context);
+  void Handle(FlushToWorker, Context&) { Flush(); }
+  void Handle(WorkerTick, Context& context);
+  void Stopping(Context& context);
+
+ private:
+  struct Instance {
+    uint64_t id = 0;
+    uint64_t owner = 0;
+    uint64_t state_number = 0;  // see TurnBatch
+    uint64_t invocation = 0;    // the one in flight, if any
+    int max_turns = 4;          // per invocation, if the worker reports only whole ones
+    actor::v1::StoredState state;
+  };
+  struct Type {
+    Type(WorkerType declaration, const WorkerEnv& env);
+
+    const WorkerType declared;
+    const Duration idle_timeout;
+    const std::shared_ptr<const TurnRules> rules;
+    TypeStats& stats;
+    LruTable<Instance> instances;
+  };
+  struct Running {
+    Type* type;
+    HostedBatch hosted;  // the turns that were sent, without their payloads
+    Instant began;
+    std::map<int, TraceSpan> spans;  // by the index of each sampled turn
+    int collected = 0;
+    size_t collected_bytes = 0;
+    bool passivates = false;
+  };
+
+  void Open(actor::v1::HostRequest::Open open, Context& context);
+  // Null if the batch must come again with the state.
+  Instance* Activate(Type& type, pb::TurnBatch& batch, Instant now);
+  void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
+  void Complete(actor::v1::InvocationResult result, Context& context);
+  // Passes the turns on to the owner. Returns false if that wants no more of them.
+  bool Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const;
+  // How many invocations the worker can run, besides those that were given up and have not ended.
+  size_t Capacity() const;
+  void UpdateCapacity();
+  absl::Status LostError(const std::string& actor, const char* what) const;
+  static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
+  void Evict(Type& type, Context& context);
+  void Passivate(Type& type, const std::string& actor, PassivationReason reason);
+  // Whether the worker must now be told that requests, tells and read-only asks work on every node.
+  bool AnnouncesRequests();
+  void FlushSoon(Context& context);
+  void Flush();
+  void End(const absl::Status& status, Context& context);
+
+  const WorkerEnv env_;
+  const std::shared_ptr<ClientSink> sink_;
+  std::map<std::string, Type, std::less<>> types_;
+  std::unordered_map<uint64_t, Running> running_;
+  std::unordered_set<uint64_t> abandoned_;  // invocations whose handlers may still be running
+  HostProcess process_ = 0;
+  std::string client_;
+  int64_t connected_ms_ = 0;
+  size_t concurrency_ = 0;  // 0 for a worker of release 0.3
+  size_t leftover_ = 0;
+  int ticks_without_capacity_ = 0;
+  uint64_t last_id_ = 0;
+  actor::v1::HostResponse outgoing_;
+  size_t outgoing_bytes_ = 0;
+  bool flushing_ = false;
+  bool opened_ = false;
+  bool accepts_requests_ = false;
+  bool draining_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_HOSTS_WORKER_HOST_H_

@@ -1,0 +1,104 @@
+#include "durable/actors/hosts/worker_registry.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "durable/actors/hosts/catalog_sync.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/hosts/worker_host.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxWorkerTypes = 256;
+constexpr Duration kClaimRetryPause = absl::Milliseconds(10);
+constexpr Duration kAnnouncementTimeout = absl::Seconds(1);
+
+}  // namespace
+
+Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context& context) {
+  for (const WorkerType& type : attach.open.types()) {
+    if (absl::Status admitted = Admit(type); !admitted.ok()) co_return attached(std::move(admitted));
+  }
+  TypeCatalog& catalog = hosts_.catalog();
+  const auto is_new = [&](const WorkerType& type) { return type.durable() && !catalog.Contains(type.name()); };
+  const auto new_types = static_cast<size_t>(std::ranges::count_if(attach.open.types(), is_new));
+  if (new_types > 0 && catalog.size() + new_types > kMaxDurableTypes) {
+    co_return attached(absl::OutOfRangeError(
+        absl::StrCat("the cluster may have ", kMaxDurableTypes,
+                     " durable actor types; remove those that are no longer used with `troupe actor forget TYPE`")));
+  }
+  ConfirmHost confirm{.node = cluster_.self().name};
+  for (const WorkerType& type : attach.open.types()) {
+    confirm.types.push_back(type.name());
+    known_types_.insert(type.name());
+    hosts_.workers().Add(type, {attach.worker, attach.open.client(), attach.connected_ms});
+    if (type.durable()) catalog.Declare(type.name(), DeclarationOf(type));
+  }
+  UpdateClaims(context);
+  Future<void> saved = catalog.AwaitSaved(kAnnouncementTimeout);
+  co_await AwaitAnnounced(std::move(confirm), context);
+  (co_await std::move(saved)).IgnoreError();
+  attached(absl::OkStatus());
+}
+
+Task<> WorkerRegistry::AwaitAnnounced(ConfirmHost confirm, Context& context) {
+  const Instant deadline = context.Now() + kAnnouncementTimeout;
+  const std::vector<swim::Member> members = cluster_.Members();
+  for (const swim::Member& member : members) {
+    const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
+    while (endpoint.ok() && context.Now() < deadline) {
+      const absl::Status known = co_await endpoint->Ask(confirm, deadline - context.Now());
+      if (!absl::IsNotFound(known)) break;
+      co_await context.Sleep(kClaimRetryPause);
+    }
+  }
+}
+
+absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
+  const auto taken = [&](const char* why) {
+    return absl::FailedPreconditionError(absl::StrCat("the actor type ", type.name(), why, ": choose another name"));
+  };
+  if (hosts_.FindLocal(type.name()) != nullptr) return taken(" is built into the node");
+  if (hosts_.IsDurable(type.name()).value_or(type.durable()) != type.durable()) {
+    return taken(type.durable() ? " is already in use without durable state"
+                                : " is already in use with durable state, until `troupe actor forget` removes it");
+  }
+  if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,
+                                            " actor types on this node, which is the limit until it restarts"));
+}
+
+void WorkerRegistry::Handle(DetachWorker detach, Context& context) {
+  hosts_.workers().Remove(detach.worker);
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::Handle(UpdateTypeClaims, Context& context) {
+  retrying_ = false;
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::UpdateClaims(Context& context) {
+  const std::map<std::string, WorkerType> types = hosts_.workers().Types();
+  std::erase_if(claims_, [&](const auto& claim) {
+    if (types.contains(claim.first)) return false;
+    claim.second.Stop();
+    return true;
+  });
+  for (const auto& [name, type] : types) {
+    if (claims_.contains(name)) continue;
+    const Address<TypeClaim> claim = context.Spawn<TypeClaim>(SpawnOptions{});
+    if (hosts_.ClaimHost(name, type.durable(), claim).ok()) {
+      claims_[name] = claim;
+      continue;
+    }
+    // The claim of the type's previous workers has not been released yet.
+    claim.Stop();
+    if (!std::exchange(retrying_, true)) context.After(kClaimRetryPause, UpdateTypeClaims{});
+  }
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,289 @@
+#include "durable/actors/hosts/worker_turns.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "cluster/app/actor_registry.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
+#include "cluster/remote/wire_format.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/hosts/actor_instance.h"
+#include "durable/actors/json_messages.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/actors/retry_policy.h"
+
+namespace troupe::durable {
+namespace {
+
+using actor::v1::InvocationResult;
+using WorkerMethod = actor::v1::HostRequest::Method;
+
+constexpr int kMaxTypesOfWorker = 64;
+constexpr int kMaxMethodsOfType = 256;
+constexpr size_t kMaxWorkerNameBytes = 128;
+
+absl::Status CheckDeclaration(const WorkerType& type) {
+  if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
+  if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type)); !valid.ok()) return valid;
+  std::set<std::string> names;
+  for (const WorkerMethod& method : type.methods()) {
+    if (!method.name().empty() && method.name().size() <= kMaxMethodNameBytes) names.insert(method.name());
+  }
+  if (!names.empty() && std::cmp_equal(names.size(), type.methods_size()) && type.methods_size() <= kMaxMethodsOfType) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
+                                                 " methods, with different names of 1 to ", kMaxMethodNameBytes,
+                                                 " bytes"));
+}
+
+absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor, const std::string& method) {
+  const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
+                                  absl::StrJoin(DescribePublicMethods(type), ", ", name)));
+}
+
+absl::Status HandlerError(const InvocationResult::Turn& turn) {
+  const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
+  // What the error of the handler's own call says about delivery would contradict what is appended here.
+  absl::string_view text = turn.error();
+  for (const char* outcome : {"; the message was delivered", "; the message was not delivered"}) {
+    absl::ConsumeSuffix(&text, outcome);
+  }
+  return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
+}
+
+absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) {
+  // Their messages are internal, so they would accept one from an actor without their services' checks.
+  if (IsReservedActorType(TypeOfActor(send.actor()))) {
+    return ApplicationFailure(absl::PermissionDeniedError(
+        absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
+  }
+  call.set_actor(send.actor());
+  return SetJsonPayload(call, send.method(), std::move(*send.mutable_json()));
+}
+
+absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::Send& request, TurnServices& services) {
+  if (FindMethod(type, request.reply_method()) == nullptr) {
+    return Undelivered(CallError::MALFORMED,
+                       absl::StrCat("invalid request to ", request.actor(), ": ", type.name(), " has no method ",
+                                    QuotedExcerpt(request.reply_method()), " for the outcome"));
+  }
+  if (const size_t bytes = request.context_json().size(); bytes > kMaxRequestContextBytes) {
+    return Undelivered(CallError::TOO_LARGE,
+                       absl::StrCat("a request's context has ", bytes, " bytes, and the limit is ",
+                                    kMaxRequestContextBytes, ": keep large data in the state"));
+  }
+  if (absl::Status valid = CheckJson("a request's context", request.context_json()); !valid.ok()) return valid;
+  return services.CheckUpgraded("a request from a worker's actor");
+}
+
+absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send, pb::TurnResult& result,
+                           TurnServices& services) {
+  pb::QueuedMessage& message = *result.add_sends();
+  if (absl::Status valid = SetWorkerCall(*message.mutable_call(), send); !valid.ok()) return valid;
+  if (absl::Status valid = services.CheckSend(message.call()); !valid.ok()) return valid;
+  if (send.reply_method().empty() && send.context_json().empty()) return absl::OkStatus();
+  message.set_tag(0);
+  message.set_reply_method(send.reply_method());
+  message.set_context_json(send.context_json());
+  return CheckWorkerRequest(type, send, services);
+}
+
+absl::Status AddWorkerTells(InvocationResult::Turn& turn, pb::TurnResult& result, TurnServices& services) {
+  for (InvocationResult::Send& tell : *turn.mutable_tells()) {
+    if (!tell.reply_method().empty() || !tell.context_json().empty()) {
+      return Undelivered(CallError::MALFORMED, "a tell has no outcome: use a request");
+    }
+    actor::v1::Call& call = *result.add_tells();
+    if (absl::Status valid = SetWorkerCall(call, tell); !valid.ok()) return valid;
+    if (absl::Status valid = services.CheckTell(call); !valid.ok()) return valid;
+  }
+  return absl::OkStatus();
+}
+
+// TurnContext checks the name and the schedule. It takes protobuf messages only, so the payload is set afterwards.
+absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const pb::TurnBatch& batch,
+                               pb::TurnResult& result, TurnServices& services) {
+  TurnContext context(batch, /*turn=*/-1, result, services);
+  const actor::v1::Accepted placeholder;
+  if (reminder.method().empty()) {
+    context.CancelReminder(reminder.name());
+    return context.error();
+  }
+  if (reminder.has_cron()) {
+    context.RemindCron(reminder.name(), reminder.cron(), placeholder,
+                       reminder.zone().empty() ? "UTC" : reminder.zone());
+  } else if (reminder.has_every_ms()) {
+    context.RemindEvery(reminder.name(), absl::Milliseconds(reminder.every_ms()), placeholder);
+  } else {
+    context.RemindAt(reminder.name(), absl::FromUnixMillis(reminder.at_ms()), placeholder);
+  }
+  if (!context.error().ok()) return context.error();
+  actor::v1::Call& call = *result.mutable_reminders()->rbegin()->mutable_call();
+  call.set_actor(batch.actor());
+  absl::Status valid = SetJsonPayload(call, reminder.method(), reminder.json());
+  if (valid.ok()) valid = services.CheckSend(call);
+  call.clear_actor();
+  return valid;
+}
+
+absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch, InvocationResult::Turn& turn,
+                              pb::TurnResult& result, TurnServices& services) {
+  result.set_deletes_state(turn.deletes_state());
+  if (!turn.state_json().empty()) {
+    actor::v1::StoredState& state = *result.mutable_state();
+    state.set_type(kJsonStateType);
+    state.set_version(SchemaVersionOf(type));
+    state.set_protobuf(std::move(*turn.mutable_state_json()));
+  }
+  for (InvocationResult::Send& send : *turn.mutable_sends()) {
+    if (absl::Status valid = AddWorkerSend(type, send, result, services); !valid.ok()) return valid;
+  }
+  for (const InvocationResult::Reminder& reminder : turn.reminders()) {
+    if (absl::Status valid = AddWorkerReminder(reminder, batch, result, services); !valid.ok()) return valid;
+    if (!reminder.method().empty() && FindMethod(type, reminder.method()) == nullptr) {
+      return Undelivered(CallError::MALFORMED,
+                         absl::StrCat("invalid reminder ", QuotedExcerpt(reminder.name()), ": ", type.name(),
+                                      " has no method ", QuotedExcerpt(reminder.method())));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
+  if (open.client().size() > kMaxWorkerNameBytes) {
+    return absl::InvalidArgumentError(absl::StrCat("a client's name has at most ", kMaxWorkerNameBytes, " bytes"));
+  }
+  if (open.concurrency() > kMaxInvocations) {
+    return absl::InvalidArgumentError(absl::StrCat("a worker's concurrency is at most ", kMaxInvocations));
+  }
+  std::set<std::string> names;
+  for (const WorkerType& type : open.types()) {
+    if (absl::Status valid = CheckDeclaration(type); !valid.ok()) return valid;
+    if (!names.insert(type.name()).second) {
+      return absl::InvalidArgumentError("the actor type " + type.name() + " is declared twice");
+    }
+  }
+  if (!names.empty() && open.types_size() <= kMaxTypesOfWorker) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("a worker's first request must declare 1 to ", kMaxTypesOfWorker, " actor types"));
+}
+
+VirtualOptions OptionsOf(const WorkerType& type) {
+  VirtualOptions options{.retry = RetryPolicyFromProto(type.retry())};
+  if (type.idle_timeout_ms() != 0) options.idle_timeout = absl::Milliseconds(type.idle_timeout_ms());
+  if (type.turn_timeout_ms() != 0) options.turn_timeout = absl::Milliseconds(type.turn_timeout_ms());
+  return options;
+}
+
+google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type) {
+  google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages;
+  for (const WorkerMethod& method : type.methods()) {
+    if (method.internal()) continue;
+    actor::v1::MessageType& message = *messages.Add();
+    message.set_name(method.name());
+    message.set_json_template("null");
+    message.set_read_only(method.read_only());
+  }
+  return messages;
+}
+
+absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
+  const std::string& actor = batch.actor();
+  if (batch.durable() != type.durable()) {
+    return Undelivered(CallError::SUSPENDED, "the workers disagree on whether " + actor + " is durable");
+  }
+  const actor::v1::StoredState& state = batch.load().state();
+  if (!batch.load().events().empty() ||
+      (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
+    return SuspendedError(actor, "its state is not JSON");
+  }
+  if (const uint32_t version = std::max(batch.schema_version(), state.version()); version > SchemaVersionOf(type)) {
+    return SuspendedError(
+        actor, absl::StrCat("its schema version is ", version, ", and the worker's is ", SchemaVersionOf(type)));
+  }
+  for (const std::string* method : MessagesNeededBy(batch)) {
+    if (FindMethod(type, *method) == nullptr) return UnknownMethodError(type, actor, *method);
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const std::string& actor,
+                                                 const pb::TurnBatch::Turn& turn) {
+  const WorkerMethod* const method = FindMethod(type, turn.call().message());
+  const bool trusted = !turn.sender().empty() || !turn.reminder().empty();
+  if (method == nullptr || (method->internal() && !trusted)) {
+    return UnknownMethodError(type, actor, turn.call().message());
+  }
+  if (turn.call().has_protobuf()) {
+    return Undelivered(CallError::MALFORMED, actor + " runs in a worker, so it accepts JSON and not protobuf");
+  }
+  if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn, actor);
+  return method;
+}
+
+actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnBatch::Turn& turn) {
+  actor::v1::Invocation::Turn sent;
+  sent.set_method(turn.call().message());
+  sent.set_json(std::move(*turn.mutable_call()->mutable_json()));
+  sent.set_sender(turn.sender());
+  sent.set_message_id(MessageIdOf(actor, turn));
+  *sent.mutable_callers() = turn.callers();
+  sent.set_read_only(turn.read_only());
+  sent.set_reminder(turn.reminder());
+  sent.set_missed_ticks(turn.missed_ticks());
+  SetTraceContext(sent, TraceContextOf(turn.call()));
+  return sent;
+}
+
+absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::TurnBatch& batch, int index,
+                                            InvocationResult::Turn turn, TurnServices& services) {
+  const bool read_only = SelectMethod(type, batch.actor(), batch.turns(index)).value()->read_only();
+  pb::TurnResult result;
+  // Only the reply of a read-only ask is never stored.
+  result.set_read_only(read_only && batch.turns(index).sequence() == 0);
+  if (turn.code() != 0) {
+    *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+    result.set_retry_after_ms(turn.retry_after_ms());
+    return result;
+  }
+  if (turn.reply_json().size() > kMaxCallPayloadBytes) {
+    *result.mutable_outcome() = OutcomeOf(CallFailure(
+        CallError::TOO_LARGE, CallError::DELIVERED,
+        absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes)));
+    return result;
+  }
+  if (batch.turns(index).request()) {
+    if (absl::Status valid = CheckJson("the reply", turn.reply_json()); !valid.ok()) return valid;
+  }
+  result.mutable_outcome()->mutable_reply()->set_json(turn.reply_json().empty() ? "null" : turn.reply_json());
+  if (type.durable() && !read_only) {
+    if (absl::Status valid = AddWorkerEffects(type, batch, turn, result, services); !valid.ok()) return valid;
+  } else if (!turn.state_json().empty() || turn.deletes_state() || turn.sends_size() + turn.reminders_size() > 0) {
+    return ApplicationFailure(absl::FailedPreconditionError(
+        "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
+  }
+  if (read_only && !turn.tells().empty()) {
+    return ApplicationFailure(absl::FailedPreconditionError("a read-only method may not send tells"));
+  }
+  if (absl::Status valid = AddWorkerTells(turn, result, services); !valid.ok()) {
+    // Only a durable turn can be undone.
+    return type.durable() ? valid : WithDelivery(valid, CallError::DELIVERED);
+  }
+  if (result.read_only()) return result;
+  const auto check_limits = type.durable() ? CheckTurnLimits : CheckVolatileTurnLimits;
+  if (absl::Status within = check_limits(batch.actor(), result); !within.ok()) return within;
+  return result;
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,42 @@
+// Translates between an owner's turns and a worker's, and checks all that a worker sends.
+#ifndef TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TURNS_H_
+#define TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TURNS_H_
+
+#include <cstddef>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/hosts/worker_table.h"
+#include "durable/actors/turn_services.h"
+#include "durable/actors/wire_messages.h"
+#include "troupe/actor/v1/host.pb.h"
+
+namespace troupe::durable {
+
+// In place of a protobuf name, for the stored state of a worker's actor.
+inline constexpr char kJsonStateType[] = "json";
+
+// That one worker runs at once.
+inline constexpr size_t kMaxInvocations = 16384;
+
+// INVALID_ARGUMENT says what is wrong.
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open);
+VirtualOptions OptionsOf(const WorkerType& type);
+google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);
+
+// The errors of the remaining functions are those of a call.
+// Whether a worker can read the state, and has the methods that the batch needs to begin.
+absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch);
+absl::StatusOr<const actor::v1::HostRequest::Method*> SelectMethod(const WorkerType& type, const std::string& actor,
+                                                                   const pb::TurnBatch::Turn& turn);
+// Takes the turn's payload.
+actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnBatch::Turn& turn);
+// The turn at `index` must have a method. After an error, the worker's later turns have seen a state that is not kept.
+absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::TurnBatch& batch, int index,
+                                            actor::v1::InvocationResult::Turn turn, TurnServices& services);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TURNS_H_

@@ -1,0 +1,133 @@
+#include "durable/actors/owner/census_taker.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/owner/shard_owner.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/leases/shard_scan.h"
+#include "kvstore/service/router.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr Duration kCensusTickInterval = absl::Seconds(1);
+// For a shard whose writes do not pause, or that has too many rows to count.
+constexpr Duration kBusyRecountInterval = absl::Seconds(30);
+constexpr size_t kMaxCountedRowsOfType = 20'000;
+
+}  // namespace
+
+void CensusTaker::Handle(CensusInexact, Context& context) {
+  if (!std::exchange(ticking_, true)) context.After(kCensusTickInterval, CensusTick{});
+}
+
+Task<> CensusTaker::Handle(CensusTick, Context& context) {
+  ShardCensus::State state = census_->state();
+  const bool paused = std::exchange(writes_, state.rows.writes) == state.rows.writes;
+  revision_ = state.rows.revision;
+  const bool is_time = (paused && !state.rows.capped) || context.Now() - counted_at_ >= kBusyRecountInterval;
+  if ((!state.counted || (state.inexact && is_time)) && env_.router.routes().shared_map()->version >= kActorsVersion) {
+    (co_await Count()).IgnoreError();
+    counted_at_ = context.Now();
+    state = census_->state();
+  }
+  ticking_ = !state.counted || state.inexact;
+  for (const auto& type : state.rows.by_type) {
+    if (type.second.suspended <= 0) continue;
+    ticking_ = true;
+    const HostsVersion hosts = env_.hosts.VersionOf(type.first);
+    Checked& checked = checked_[type.first];
+    // A restore adds actors that the current hosts have never seen.
+    const bool has_new = type.second.suspended > checked.actors && context.Now() - checked.time >= kBusyRecountInterval;
+    if (hosts == kNoHosts || (hosts == checked.hosts && !has_new)) continue;
+    const absl::Status woken = co_await WakeSuspended(type.first);
+    if (woken.ok()) checked = {hosts, type.second.suspended, context.Now()};
+  }
+  if (ticking_) context.After(kCensusTickInterval, CensusTick{});
+}
+
+Task<absl::Status> CensusTaker::Count() {
+  ShardCensus::Rows rows;
+  const absl::StatusOr<std::map<std::string, size_t>> heads = co_await CountRows(HeadPrefix(""), /*most=*/1, rows);
+  if (!heads.ok()) co_return heads.status();
+  for (const auto& type : *heads) env_.hosts.NoteStored(type.first);
+  rows.capped = false;
+  // By now, a new leader has applied the entries of earlier terms.
+  const ShardCensus::Rows before = census_->state().rows;
+  revision_ = before.revision;
+  for (const char* prefix : kCountedRows) {
+    if (heads->empty() && before.by_type.empty()) break;
+    const absl::StatusOr<std::map<std::string, size_t>> counted =
+        co_await CountRows(prefix, kMaxCountedRowsOfType, rows);
+    if (!counted.ok()) co_return counted.status();
+  }
+  census_->OnCounted(before, rows);
+  has_counted_ = true;
+  co_return absl::OkStatus();
+}
+
+Task<std::map<std::string, size_t>> CensusTaker::CountRows(std::string prefix, size_t most, ShardCensus::Rows& rows) {
+  std::map<std::string, size_t> seen;
+  for (std::string after = prefix;;) {
+    const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, std::max(most, kDefaultPageEntries));
+    if (!page.ok()) co_return page.status();
+    rows.revision = std::max(rows.revision, page->revision);
+    for (const KeyRecord& row : page->entries) {
+      ++seen[std::string(TypeOfKey(row.key))];
+      if (int64_t* const counter = rows.CounterOf(row.key)) ++*counter;
+    }
+    if (!page->more || page->entries.empty()) co_return seen;
+    after = page->entries.back().key;
+    const std::string type(TypeOfKey(after));
+    if (seen[type] < most) continue;
+    rows.capped = true;
+    after = std::max(after, absl::StrCat(prefix, type, ";"));  // the character after the colon
+  }
+}
+
+Task<absl::Status> CensusTaker::WakeSuspended(std::string type) {
+  const std::string prefix = absl::StrCat(kSuspensionRows, type, ":");
+  for (std::string after = prefix;;) {
+    const absl::StatusOr<ScanResult> page = co_await ScanKeys(prefix, after, kMaxPageEntries);
+    if (!page.ok()) co_return page.status();
+    for (const KeyRecord& row : page->entries) {
+      after = row.key;
+      const absl::Status woken = co_await WakeOrUnmark(row);
+      if (!woken.ok()) co_return woken;
+    }
+    if (!page->more) co_return absl::OkStatus();
+  }
+}
+
+Task<absl::Status> CensusTaker::WakeOrUnmark(KeyRecord row) {
+  const std::optional<std::string> actor = ActorOfKey(row.key);
+  if (!actor.has_value()) co_return absl::OkStatus();
+  const absl::StatusOr<StoredHead> stored =
+      co_await ReadHead(env_.router, *actor, env_.router.executor().Now() + kDefaultTimeout);
+  if (!stored.ok()) co_return absl::IsDataLoss(stored.status()) ? absl::OkStatus() : stored.status();
+  if (stored->head.has_suspension()) {
+    Future<void> wake = owner_.Ask(WakeActor{*actor}, kDefaultTimeout);
+    co_return co_await std::move(wake);
+  }
+  // The actor has ended its suspension before a restore wrote the row.
+  const WriteKeys removal =
+      OneWrite({.key = row.key, .condition = Condition::IfVersion(row.record.version), .kind = SystemKind::kActor});
+  const absl::StatusOr<std::vector<WriteOutcome>> removed = co_await env_.router.WriteLocally(removal, kDefaultTimeout);
+  co_return removed.status();
+}
+
+// After the first count, any replica with the last counted write will do, which leaves a quiescent shard as it is.
+Task<ScanResult> CensusTaker::ScanKeys(const std::string& prefix, const std::string& after, size_t limit) const {
+  ScanShard scan = ScanOfActorRows(prefix, after, limit);
+  scan.request.keys_only = true;
+  if (has_counted_) scan.freshness.min_revision = revision_;
+  return ScanWithRetry(env_.router, shard_, std::move(scan), env_.router.executor().Now() + kDefaultTimeout);
+}
+
+}  // namespace troupe::durable

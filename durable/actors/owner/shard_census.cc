@@ -1,0 +1,132 @@
+#include "durable/actors/owner/shard_census.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/reserved_types.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxWaitingActors = 20'000;
+
+template <typename Value>
+Value& EntryOfType(std::map<std::string, Value, std::less<>>& by_type, std::string_view type) {
+  const auto found = by_type.find(type);
+  return found != by_type.end() ? found->second : by_type[std::string(type)];
+}
+
+int64_t ShardCensus::RowCounts::*CounterForKey(std::string_view key) {
+  if (IsInboxKey(key)) return &ShardCensus::RowCounts::inbox;
+  if (key.starts_with(kDeadLetterRows)) return &ShardCensus::RowCounts::dead_letters;
+  return key.starts_with(kSuspensionRows) ? &ShardCensus::RowCounts::suspended : nullptr;
+}
+
+uint64_t NotNegative(int64_t count) { return static_cast<uint64_t>(std::max<int64_t>(count, 0)); }
+
+}  // namespace
+
+int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
+  const auto counter = CounterForKey(key);
+  return counter == nullptr ? nullptr : &(EntryOfType(by_type, TypeOfKey(key)).*counter);
+}
+
+bool ShardCensus::Counts(std::string_view key) { return CounterForKey(key) != nullptr; }
+
+bool ShardCensus::OnRowWritten(const KeyWrite& write) {
+  MutexLock lock(mutex_);
+  int64_t& counter = *state_.rows.CounterOf(write.key);
+  counter += write.value.has_value() ? 1 : -1;
+  state_.rows.revision = std::max(state_.rows.revision, write.revision);
+  ++state_.rows.writes;
+  // Only the row of a suspension may be written while it exists.
+  const bool doubtful = counter < 0 || write.revision <= scanned_revision_ || write.key.starts_with(kSuspensionRows);
+  return (doubtful || state_.rows.capped) && !std::exchange(state_.inexact, true);
+}
+
+bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
+  const uint64_t hash = XXH3_64bits(actor.data(), actor.size());
+  MutexLock lock(mutex_);
+  WaitingOfType& type = EntryOfType(waiting_, TypeOfActor(actor));
+  if (const auto before = type.by_actor.extract(hash)) {
+    type.overdue_reminders -= before.mapped().overdue_reminders;
+    type.blocked -= before.mapped().blocked ? 1 : 0;
+    --waiting_actors_;
+  }
+  if (waiting.any() && waiting_actors_ == kMaxWaitingActors) {
+    waiting_capped_ = true;
+  } else if (waiting.any()) {
+    type.by_actor.emplace(hash, waiting);
+    type.overdue_reminders += waiting.overdue_reminders;
+    type.blocked += waiting.blocked ? 1 : 0;
+    ++waiting_actors_;
+  }
+  if (waiting_actors_ > 0) return true;
+  waiting_.clear();
+  waiting_capped_ = false;
+  return false;
+}
+
+ShardCensus::State ShardCensus::state() const {
+  MutexLock lock(mutex_);
+  return state_;
+}
+
+void ShardCensus::OnCounted(const Rows& before, const Rows& scanned) {
+  MutexLock lock(mutex_);
+  for (const auto& [rows, sign] : {std::pair(&before, -1), std::pair(&scanned, 1)}) {
+    for (const auto& [type, counts] : rows->by_type) {
+      RowCounts& current = state_.rows.by_type[type];
+      current.inbox += sign * counts.inbox;
+      current.dead_letters += sign * counts.dead_letters;
+      current.suspended += sign * counts.suspended;
+    }
+  }
+  scanned_revision_ = scanned.revision;
+  state_.rows.capped = scanned.capped;
+  state_.counted = true;
+  state_.inexact = state_.rows.writes != before.writes;
+}
+
+pb::ShardCounts ShardCensus::Report() const {
+  std::map<std::string, pb::TypeCounts> types;
+  pb::ShardCounts report;
+  report.set_shard(shard_);
+  report.set_term(term_);
+  {
+    MutexLock lock(mutex_);
+    report.set_complete(state_.counted && !state_.rows.capped && !waiting_capped_);
+    for (const auto& [type, rows] : state_.rows.by_type) {
+      pb::TypeCounts& counts = types[type];
+      counts.set_backlog(NotNegative(rows.inbox));
+      counts.set_dead_letters(NotNegative(rows.dead_letters));
+      counts.set_suspended(NotNegative(rows.suspended));
+    }
+    for (const auto& [type, waiting] : waiting_) {
+      pb::TypeCounts& counts = types[type];
+      counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
+      counts.set_blocked(waiting.blocked);
+    }
+  }
+  for (auto& [type, counts] : types) {
+    if (IsReservedActorType(type) || counts.backlog() + counts.dead_letters() + counts.suspended() == 0) continue;
+    counts.set_type(type);
+    *report.add_types() = std::move(counts);
+  }
+  return report;
+}
+
+void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::TypeCounts>& by_type) {
+  for (const pb::TypeCounts& part : shard.types()) {
+    pb::TypeCounts& sum = by_type[part.type()];
+    sum.set_backlog(sum.backlog() + part.backlog());
+    sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
+    sum.set_suspended(sum.suspended() + part.suspended());
+    sum.set_blocked(sum.blocked() + part.blocked());
+  }
+}
+
+}  // namespace troupe::durable

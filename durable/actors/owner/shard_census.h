@@ -1,0 +1,93 @@
+// Counts one shard's backlog, dead letters, and suspended and blocked actors by type, for one term of its leader.
+//
+// A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
+// shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
+//
+// Read next: census_taker.h, inspect/type_reporter.h.
+#ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_CENSUS_H_
+#define TROUPE_DURABLE_ACTORS_OWNER_SHARD_CENSUS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+
+#include "actor/base/mutex.h"
+#include "durable/actors/wire_messages.h"
+#include "kvstore/keyspace/record.h"
+
+namespace troupe::durable {
+
+// Thread-safe.
+class ShardCensus {
+ public:
+  struct RowCounts {
+    int64_t inbox = 0;
+    int64_t dead_letters = 0;
+    int64_t suspended = 0;
+  };
+  struct Rows {
+    // Returns the counter of this key's type and kind; null if such rows are not counted.
+    int64_t* CounterOf(std::string_view key);
+
+    std::map<std::string, RowCounts, std::less<>> by_type;
+    uint64_t revision = 0;  // they include no newer write
+    uint64_t writes = 0;    // since the term began; a restored row may have an old revision
+    bool capped = false;    // a type has more rows than were counted
+  };
+  struct State {
+    Rows rows;
+    bool counted = false;
+    bool inexact = false;
+  };
+
+  // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
+  struct Waiting {
+    uint32_t overdue_reminders = 0;
+    bool blocked = false;
+
+    bool any() const { return overdue_reminders > 0 || blocked; }
+  };
+
+  ShardCensus(ShardId shard, uint64_t term) : shard_(shard), term_(term) {}
+
+  // Whether rows of SystemKind::kActor with such a key are counted.
+  static bool Counts(std::string_view key);
+  // For such a row. Returns true if that has made the counts inexact.
+  bool OnRowWritten(const KeyWrite& write);
+  // For the owner. Returns whether any actor is waiting.
+  bool SetWaiting(const std::string& actor, Waiting waiting);
+
+  State state() const;
+  // `before` is from state(), just before the scans that have found `scanned`.
+  void OnCounted(const Rows& before, const Rows& scanned);
+
+  // Leaves out the types that have nothing to count, and the reserved ones.
+  pb::ShardCounts Report() const;
+
+ private:
+  struct WaitingOfType {
+    std::unordered_map<uint64_t, Waiting> by_actor;  // by the hash of its name
+    uint64_t overdue_reminders = 0;
+    uint64_t blocked = 0;
+  };
+
+  const ShardId shard_;
+  const uint64_t term_;
+  mutable Mutex mutex_;
+  State state_ TROUPE_GUARDED_BY(mutex_);
+  uint64_t scanned_revision_ TROUPE_GUARDED_BY(mutex_) = 0;
+  std::map<std::string, WaitingOfType, std::less<>> waiting_ TROUPE_GUARDED_BY(mutex_);
+  size_t waiting_actors_ TROUPE_GUARDED_BY(mutex_) = 0;
+  bool waiting_capped_ TROUPE_GUARDED_BY(mutex_) = false;
+};
+
+// Adds the shard's counts to those of its types.
+void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::TypeCounts>& by_type);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_OWNER_SHARD_CENSUS_H_

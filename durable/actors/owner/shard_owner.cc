@@ -1,0 +1,416 @@
+#include "durable/actors/owner/shard_owner.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/activation/cycle_probes.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/owner/tell_sender.h"
+#include "durable/actors/owner/virtual_router.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/leases/shard_scan.h"
+#include "kvstore/service/router.h"
+#include "kvstore/store/task_runner.h"
+
+namespace troupe::durable {
+namespace {
+
+// Beyond these numbers of busy actors, the owner takes no further wakes, and no further calls.
+constexpr size_t kMaxBusyForWakes = 2048;
+constexpr size_t kMaxBusyActors = 16384;
+constexpr size_t kMaxSlowOfTypeForWakes = 1024;
+constexpr Duration kCacheTickInterval = absl::Seconds(5);
+constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
+constexpr Duration kHostCheckInterval = absl::Milliseconds(250);
+// After an error that will last, such as a full disk or a damaged row.
+constexpr Duration kSlowWakeDelay = absl::Seconds(2);
+
+absl::Status FencedError() { return absl::AbortedError("the actor has changed since it was loaded"); }
+
+// What the callers of an actor get when its storage fails. Routers retry HOST_UNAVAILABLE.
+absl::Status StorageFailure(const std::string& actor, const absl::Status& cause) {
+  CallError::Reason reason = CallError::HOST_UNAVAILABLE;
+  // On a full disk, the retries of reads and deletes succeed.
+  if (absl::IsResourceExhausted(cause) && !IsDiskFull(cause)) reason = CallError::OVERLOADED;
+  if (absl::IsDataLoss(cause)) reason = CallError::SUSPENDED;
+  return Undelivered(reason, absl::StrCat("the shard of ", actor, " cannot serve it (", cause.message(), ")"));
+}
+
+}  // namespace
+
+ShardOwner::ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
+                       std::shared_ptr<ShardCensus> census)
+    : env_(*env),
+      shard_(shard),
+      leads_(std::move(leads)),
+      census_(std::move(census)),
+      table_(env->new_token(), env->stats, env->memory) {}
+
+void ShardOwner::Started(Context& context) {
+  const WakeScheduler::Wake wake = [self = context.self()](std::string actor, int64_t row_ms) {
+    return self.Ask(WakeActor{std::move(actor), row_ms}, 2 * kDefaultTimeout);
+  };
+  scheduler_ = context.Spawn<WakeScheduler>(SpawnOptions{}, &env_.router, shard_, wake);
+}
+
+ActorTime ShardOwner::TimeOf(Context& context) const {
+  const auto elapsed_ms = static_cast<uint64_t>((context.Now().nanos() - shard_clock_read_.nanos()) / 1'000'000);
+  return {absl::ToUnixMillis(env_.router.executor().WallTime()), shard_clock_ + elapsed_ms};
+}
+
+void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context) {
+  if (!*leads_) return reply(NotOwnerError());
+  if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
+    context.self().Forward(GateCall{std::move(call)}, std::move(reply));
+    return;
+  }
+  std::shared_ptr<void> hold;
+  if (call.kind() == pb::OwnerCall::DELIVER) {
+    hold = gate_.Admit(context.Now());
+    if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
+  }
+  if (table_.busy().size() >= kMaxBusyActors) {
+    return reply(
+        Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
+  }
+  if (call.durable() && !table_.shares_event_rows() &&
+      env_.router.routes().shared_map()->version >= kSharedEventRowsVersion) {
+    table_.AllowSharedEventRows();
+  }
+  const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
+  if (found.actor->activation.durable() != call.durable()) {
+    return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
+  }
+  const TraceSpan load =
+      found.needs_load ? env_.router.tracer().Start(TraceContextOf(call.call()), "actor.load") : TraceSpan();
+  if (!call.callers().empty()) {
+    if (newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+    newly_asked_.insert(found.actor->name());
+  }
+  found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
+  found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
+}
+
+void ShardOwner::Handle(CycleTick, Context& context) {
+  std::erase_if(newly_asked_, [this](const std::string& name) {
+    const auto found = table_.busy().find(name);
+    if (found == table_.busy().end()) return true;
+    StartedSearches started = StartCycleSearches(name, found->second->activation.NestedAsks());
+    for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
+    return !started.needs_tick;
+  });
+  if (!newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+}
+
+void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
+  const auto found = table_.busy().find(probe.actor());
+  if (found == table_.busy().end() || !found->second->activation.has_turns_at_host()) return;
+  for (pb::CycleProbe& next : FollowCycleProbe(probe, found->second->activation.NestedAsks())) {
+    env_.calls.Probe(std::move(next));
+  }
+}
+
+void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
+  if (!*leads_) return loaded(NotOwnerError());
+  const bool is_busy = table_.busy().contains(wake.name);
+  const auto slow = slow_types_.find(TypeOfActor(wake.name));
+  if (!is_busy && slow != slow_types_.end() && slow->second.actors >= kMaxSlowOfTypeForWakes) {
+    slow->second.skipped_wakes = true;
+    return loaded(absl::OkStatus());
+  }
+  if (!is_busy && !TakesWakes()) {
+    // Holding the reply keeps the scheduler from sending more.
+    std::erase_if(held_wakes_, [](const auto& held) { return !held.second.awaited(); });
+    held_wakes_.emplace_back(wake, std::move(loaded));
+    return;
+  }
+  const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
+  if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
+  found.actor->woken = true;
+  found.actor->activation.Wake(wake.row_ms);
+  if (found.needs_load) return Load(found.actor, std::move(loaded), TraceSpan(), context);
+  loaded(absl::OkStatus());
+  Advance(found.actor, context);
+}
+
+template <typename R, typename Take>
+void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context, Take take) {
+  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R> outcome) mutable {
+    if (actor->aborted) return;
+    const absl::Status taken = take(actor->activation, std::move(outcome));
+    taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);
+  });
+}
+
+void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
+  span.SetAttribute("troupe.actor", actor->name());
+  if (env_.router.routes().shared_map()->version >= kActorOperationsVersion) table_.AllowSuspensionMarks();
+  const Instant deadline = context.Now() + kDefaultTimeout;
+  Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
+        [this, context, span, loaded = std::move(loaded)](Activation& activation,
+                                                          absl::StatusOr<LoadedActor> stored) mutable {
+          span.End(stored.status());
+          loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
+          if (!stored.ok()) return stored.status();
+          shard_clock_ = stored->shard_clock;
+          shard_clock_read_ = context.Now();
+          activation.Load(*std::move(stored), /*host_state=*/0);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
+  if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
+  const ActorTime now = TimeOf(context);
+  const HostsVersion hosts = HostsOf(*actor);
+  Activation::Output output = actor->activation.Advance(now, shortage_, hosts);
+  const bool resumes = output.turns.has_value() && output.turns->has_resume();
+  SetSlow(*actor, resumes || (actor->slow && actor->activation.has_turns_at_host()));
+  if (resumes) ReleaseHeldWakes(context);
+  if (output.drops_instance) env_.hosts.DropInstance(actor->name());
+  const pb::ActorHead& head = actor->activation.record().head();
+  const ShardCensus::Waiting waiting{CountOverdueReminders(head, now.wall_ms), head.inbox().blocked()};
+  if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
+  if (output.turns.has_value()) {
+    has_run_turns_ = true;
+    Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
+          [this, context](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
+            activation.OnTurns(std::move(results), TimeOf(context));
+            return absl::OkStatus();
+          });
+  }
+  if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
+  if (output.check) CheckHead(actor, context);
+  if (output.lists_dead_letters) ListDeadLetters(actor, context);
+  for (const RowRead& read : output.reads) {
+    ReadKey request{.key = read.key, .freshness = {.min_revision = read.min_revision}, .kind = SystemKind::kActor};
+    Await(actor, env_.router.Read(std::move(request), kDefaultTimeout), context,
+          [read](Activation& activation, absl::StatusOr<KeyReading> reading) {
+            if (!reading.ok()) return reading.status();
+            std::optional<Record>& row = reading->record;
+            activation.OnRead(read, row.has_value() ? std::optional(std::move(row->value)) : std::nullopt);
+            return absl::OkStatus();
+          });
+  }
+  for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
+  for (actor::v1::Call& tell : output.tells) {
+    env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(TypeOfActor(actor->name())));
+  }
+  if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
+  if (!actor->activation.idle(now)) return;
+  if (actor->activation.overdue(now)) ArrangeWake(*actor, hosts, now, context);
+  table_.Retire(actor, context.Now());
+  if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
+  OnActorLeft(context);
+}
+
+HostsVersion ShardOwner::HostsOf(const OwnedActor& actor) const {
+  if (!actor.activation.has_background_work()) return kSomeHosts;
+  const std::string_view type = TypeOfActor(actor.name());
+  if (!actor.activation.host_has_failed() && env_.hosts.FindLocal(type) != nullptr) return kSomeHosts;
+  return env_.hosts.VersionOf(type);
+}
+
+void ShardOwner::SetSlow(OwnedActor& actor, bool slow) {
+  if (std::exchange(actor.slow, slow) == slow) return;
+  SlowType& type = slow_types_[std::string(TypeOfActor(actor.name()))];
+  if (slow) {
+    ++slow_actors_;
+    ++type.actors;
+    return;
+  }
+  --slow_actors_;
+  if (--type.actors <= kMaxSlowOfTypeForWakes / 2 && std::exchange(type.skipped_wakes, false)) {
+    scheduler_.Tell(WakeAllAgain{});
+  }
+}
+
+bool ShardOwner::TakesWakes() const {
+  const size_t busy = table_.busy().size();
+  return busy - slow_actors_ < kMaxBusyForWakes && busy < kMaxBusyActors / 2;
+}
+
+void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context) {
+  if (!shortage_.refusal.ok()) scheduler_.Tell(WakeAgain{actor.name(), kSlowWakeDelay});
+  if (const int64_t timer = actor.activation.NextTimer(now); timer != 0) {
+    scheduler_.Tell(WakeAgain{actor.name(), absl::Milliseconds(timer - now.wall_ms)});
+  }
+  if (!actor.activation.waits_for_host(now)) return;
+  if (awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
+  awaited_hosts_.emplace(TypeOfActor(actor.name()), hosts);
+}
+
+void ShardOwner::Handle(CheckAwaitedHosts, Context& context) {
+  const auto changed = [this](const auto& type) { return env_.hosts.VersionOf(type.first) != type.second; };
+  if (std::erase_if(awaited_hosts_, changed) > 0) scheduler_.Tell(WakeAllAgain{});
+  if (!awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
+}
+
+SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActor& actor) const {
+  const std::vector<std::string>& traces = actor.activation.record().commits().traces_in_flight();
+  return SharedSpans::ForStorage(env_.router.tracer(), name, actor.name(), traces);
+}
+
+void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
+  const bool removes = !commit.writes.front().value.has_value();
+  const bool adds_data = commit.adds_data.value_or(true);
+  SharedSpans spans = StartStorageSpans("actor.commit", *actor);
+  commit.traceparent = spans.context();
+  Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
+        [this, context, removes, adds_data, actor, spans = std::move(spans)](
+            Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
+          if (IsDiskFull(outcomes.status())) OnDisksFull(outcomes.status(), adds_data, context);
+          TypeStats& stats = activation.record().stats();
+          if (!outcomes.ok() || !outcomes->front().condition_held) {
+            ++stats.failed_commits;
+            actor->commit_refused =
+                outcomes.ok() || absl::IsUnavailable(outcomes.status()) || absl::IsResourceExhausted(outcomes.status());
+            absl::Status error = outcomes.ok() ? FencedError() : outcomes.status();
+            spans.End(error);
+            return error;
+          }
+          spans.End(absl::OkStatus());
+          ++stats.commits;
+          activation.OnCommitted(removes ? 0 : outcomes->front().version);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
+  ReadKey read{.key = actor->activation.record().keys().Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
+  SharedSpans spans = StartStorageSpans("actor.confirm", *actor);
+  read.traceparent = spans.context();
+  Await(actor, env_.router.Read(std::move(read), kDefaultTimeout), context,
+        [spans = std::move(spans)](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
+          spans.End(reading.status());
+          if (!reading.ok()) return reading.status();
+          const uint64_t version = reading->record.has_value() ? reading->record->version : 0;
+          if (version != activation.record().commits().version()) return FencedError();
+          activation.OnCommitted(version);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
+  ScanShard scan = ScanOfActorRows(actor->activation.record().keys().DeadLetterPrefix(), std::nullopt, kMaxPageEntries);
+  scan.request.keys_only = true;
+  const Instant deadline = context.Now() + kDefaultTimeout;
+  Await(actor, env_.runner.Start(ScanWithRetry(env_.router, shard_, std::move(scan), deadline), deadline), context,
+        [](Activation& activation, absl::StatusOr<ScanResult> page) {
+          if (!page.ok()) return page.status();
+          std::vector<std::string> keys;
+          keys.reserve(page->entries.size());
+          for (KeyRecord& row : page->entries) keys.push_back(std::move(row.key));
+          activation.OnDeadLetters(std::move(keys));
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
+  std::string target = delivery.call().actor();
+  SharedSpans spans = SharedSpans::ForDelivery(env_.router.tracer(), delivery);
+  auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
+  env_.calls.Route(std::move(delivery), kDefaultTimeout,
+                   [spans = std::move(spans), reply = std::move(reply)](CallResult result) mutable {
+                     spans.End(result.status());
+                     reply(std::move(result));
+                   });
+  Await(actor, std::move(delivered), context,
+        [target = std::move(target)](Activation& activation, const CallResult& result) {
+          activation.OnDelivered(target, result.status());
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {
+  actor->aborted = true;
+  SetSlow(*actor, false);
+  actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
+  table_.Remove(actor->name());
+  if (actor->woken && *leads_) {
+    const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
+    scheduler_.Tell(WakeAgain{actor->name(), lasting ? kSlowWakeDelay : absl::Milliseconds(200)});
+  }
+  OnActorLeft(context);
+}
+
+Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context) {
+  const auto aborted = [this](const char* why) {
+    return ApplicationFailure(absl::AbortedError(absl::StrCat("the pause of deliveries to shard ", shard_, " ", why)));
+  };
+  const bool pauses = gate.call.kind() == pb::OwnerCall::PAUSE;
+  const Duration duration = std::min(absl::Milliseconds(gate.call.pause_ms()), kMaxDeliveryPause);
+  if (!(pauses ? gate_.Pause(gate.call.number(), context.Now(), duration)
+               : gate_.Resume(gate.call.number(), context.Now()))) {
+    co_return reply(aborted(pauses ? "is one too many" : "has expired, or its leader has changed"));
+  }
+  while (pauses && !gate_.drained() && reply.awaited()) co_await context.Sleep(absl::Milliseconds(2));
+  // This write proves that the term lasts, and follows every commit whose outcome is unknown.
+  const WriteKeys barrier = Barrier();
+  const absl::StatusOr<std::vector<WriteOutcome>> written = co_await env_.router.WriteLocally(barrier, kDefaultTimeout);
+  if (written.ok() && *leads_) co_return reply(actor::v1::Reply());
+  reply(aborted("could not be confirmed by a quorum"));
+}
+
+WriteKeys ShardOwner::Barrier() const {
+  return OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
+}
+
+void ShardOwner::OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context) {
+  if (shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+  shortage_ = {refusal, shortage_.total || !adds_data};
+}
+
+// The shortage ends in two steps: first the reserve is back, and then there is space for data.
+void ShardOwner::Handle(ProbeDisks, Context& context) {
+  const bool adds_data = !shortage_.total;
+  WriteKeys probe = Barrier();
+  probe.adds_data = adds_data;
+  context.Then(env_.router.WriteLocally(std::move(probe), kDefaultTimeout),
+               [this, context, adds_data](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
+                 if (IsDiskFull(written.status())) shortage_.refusal = written.status();
+                 if (written.ok()) shortage_ = {adds_data ? absl::OkStatus() : shortage_.refusal};
+                 if (!shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+                 if (!written.ok()) return;
+                 for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
+               });
+}
+
+void ShardOwner::Handle(CacheTick, Context& context) {
+  table_.Evict(context.Now());
+  ticking_ = table_.has_cached();
+  if (ticking_) context.After(kCacheTickInterval, CacheTick{});
+}
+
+void ShardOwner::Handle(ResignShard, Context& context) {
+  scheduler_.Stop();
+  for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) {
+    if (actor->activation.durable()) Abort(actor, NotOwnerError(), context);
+  }
+  OnActorLeft(context);
+}
+
+void ShardOwner::OnActorLeft(Context& context) {
+  if (!*leads_ && table_.busy().empty()) return context.Stop();
+  ReleaseHeldWakes(context);
+}
+
+void ShardOwner::ReleaseHeldWakes(Context& context) {
+  if (held_wakes_.empty() || !TakesWakes()) return;
+  for (auto& [wake, loaded] : std::exchange(held_wakes_, {}))
+    context.self().Forward(std::move(wake), std::move(loaded));
+}
+
+void ShardOwner::Stopping(Context&) {
+  if (has_run_turns_) env_.hosts.Release(table_.owner());
+}
+
+}  // namespace troupe::durable

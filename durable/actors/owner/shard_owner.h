@@ -1,0 +1,123 @@
+// Drives the activations of one shard, for one term in which this node leads it.
+#ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
+#define TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "actor/actor.h"
+#include "durable/actors/activation/activation_table.h"
+#include "durable/actors/hosts/turn_spans.h"
+#include "durable/actors/owner/delivery_gate.h"
+#include "durable/actors/owner/owner_table.h"
+#include "durable/actors/owner/shard_census.h"
+#include "durable/actors/owner/wake_scheduler.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+struct WakeActor {
+  std::string name;
+  int64_t row_ms = 0;  // see Activation::Wake
+};
+// The term has ended. The owner stops once its actors that are not durable have handled what they had accepted.
+struct ResignShard {
+  static constexpr bool kControl = true;
+};
+struct GateCall {
+  using Result = actor::v1::Reply;
+  pb::OwnerCall call;
+};
+struct CacheTick {};
+struct CycleTick {};
+struct ProbeDisks {};
+struct CheckAwaitedHosts {};
+
+// An error without a CallError, which makes the router try another node.
+inline absl::Status NotOwnerError() { return absl::UnavailableError("the node does not lead the actor's shard"); }
+
+class ShardOwner : public Actor<ShardOwner> {
+ public:
+  static constexpr bool kReentrant = true;
+
+  // `leads` is cleared when the term ends, before the replica can commit anything in a later one.
+  ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
+             std::shared_ptr<ShardCensus> census);
+
+  void Started(Context& context);
+  void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
+  void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
+  Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(const pb::CycleProbe& probe, Context& context);
+  void Handle(CycleTick, Context& context);
+  void Handle(CacheTick, Context& context);
+  void Handle(ProbeDisks, Context& context);
+  void Handle(CheckAwaitedHosts, Context& context);
+  void Handle(ResignShard, Context& context);
+  void Stopping(Context& context);
+
+ private:
+  using ActorPtr = std::shared_ptr<OwnedActor>;
+
+  ActorTime TimeOf(Context& context) const;
+  void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
+  void Advance(const ActorPtr& actor, Context& context);
+  HostsVersion HostsOf(const OwnedActor& actor) const;
+  void SetSlow(OwnedActor& actor, bool slow);
+  bool TakesWakes() const;
+  // For an idle actor whose row in the due index has had its wake.
+  void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
+  // Calls `take` with the outcome and advances the actor, unless it has been aborted.
+  template <typename R, typename Take>
+  void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
+  void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
+  SharedSpans StartStorageSpans(std::string_view name, const OwnedActor& actor) const;
+  void CheckHead(const ActorPtr& actor, Context& context);
+  void ListDeadLetters(const ActorPtr& actor, Context& context);
+  void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
+  void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
+  void OnActorLeft(Context& context);
+  void ReleaseHeldWakes(Context& context);
+  // A write that changes nothing.
+  WriteKeys Barrier() const;
+  void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
+
+  const OwnerEnv& env_;
+  const ShardId shard_;
+  const std::shared_ptr<const std::atomic<bool>> leads_;
+  const std::shared_ptr<ShardCensus> census_;
+  ActivationTable table_;
+  DeliveryGate gate_;
+  DiskShortage shortage_;
+  Address<WakeScheduler> scheduler_;
+  std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
+  // Slow actors do not hold up the wakes of other types. Instead, their own type's are skipped, and repeated later.
+  struct SlowType {
+    size_t actors = 0;
+    bool skipped_wakes = false;
+  };
+  std::map<std::string, SlowType, std::less<>> slow_types_;
+  size_t slow_actors_ = 0;
+  // The types of which some actors wait for a change of these hosts.
+  std::map<std::string, HostsVersion> awaited_hosts_;
+  // The actors that may have nested asks which need further ticks.
+  std::set<std::string> newly_asked_;
+  // The shard's clock at the latest load.
+  uint64_t shard_clock_ = 0;
+  Instant shard_clock_read_;
+  bool ticking_ = false;
+  bool has_waiting_actors_ = false;
+  bool has_run_turns_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_

@@ -13,6 +13,7 @@
 
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
+#include "durable/actors/actor_limits.h"
 #include "durable/actors/wire_messages.h"
 #include "kvstore/replica/shard_listener.h"
 
@@ -53,6 +54,9 @@ class OwnerTable final : public ShardListener {
   void OnLeadershipLost(ShardId shard) override;
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override;
 
+  // For simulations: replaces kMaxQueueMessages as the limit of inboxes and outboxes, in the terms that begin later.
+  void set_queue_limit(size_t messages) { queue_limit_ = messages; }
+
   // Empty unless this node leads the shard.
   Address<ShardOwner> Find(uint32_t shard) const;
   std::vector<ShardId> Shards() const;
@@ -74,6 +78,7 @@ class OwnerTable final : public ShardListener {
 
   ActorSystem& system_;
   const OwnerEnv& env_;
+  size_t queue_limit_ = kMaxQueueMessages;
   mutable Mutex mutex_;
   std::map<uint32_t, Owned> owners_ TROUPE_GUARDED_BY(mutex_);
   std::vector<std::pair<std::string, CommitObserver>> observers_ TROUPE_GUARDED_BY(mutex_);  // with a key prefix

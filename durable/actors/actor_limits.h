@@ -30,6 +30,10 @@ inline constexpr size_t kMaxMethodNameBytes = 128;
 // Each actor's inbox, outbox and waiting calls. An inbox that is not full accepts a whole delivery.
 inline constexpr size_t kMaxQueueMessages = 1024;
 inline constexpr size_t kMaxQueueBytes = 8 << 20;
+// Messages between actors may exceed an inbox's limits by these factors, on disk, since bounded queues in a cycle can
+// deadlock. That leaves only a runaway program to be stopped. The outcomes of requests have as much space again.
+inline constexpr size_t kOverflowMessagesFactor = 1024;
+inline constexpr size_t kOverflowBytesFactor = 128;
 inline constexpr size_t kMaxDeadLetters = 1024;
 // A message is given up after this many failures, unless its type has a retry policy, or after as many crashes.
 inline constexpr uint32_t kMaxTurnAttempts = 5;
@@ -40,6 +44,7 @@ inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 inline constexpr size_t kMaxCallDepth = 16;
 // An owner waits this long for a host's next reply. A host that is at work replies much sooner.
 inline constexpr Duration kTurnTimeout = absl::Seconds(30);
+inline constexpr size_t kMaxTurnsInBatch = 64;
 // A batch that has run for this long starts no further turn, and its finished turns are committed.
 inline constexpr Duration kBatchSlice = absl::Milliseconds(50);
 inline constexpr Duration kMaxDeliveryPause = absl::Seconds(30);

@@ -121,8 +121,10 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
   const pb::ActorJournal& journal = loaded.head.journal();
   if (inbox.size() == 0 && outbox.size() == 0 && journal.last() == journal.snapshot()) co_return loaded;
   const ActorKeys keys(actor);
-  absl::Status status =
-      co_await LoadRows(router, keys.InboxPrefix(), 0, inbox.last(), inbox.size(), deadline, loaded.inbox);
+  const uint32_t overflow = loaded.head.overflow().messages();
+  if (overflow > inbox.size()) co_return UnparsableRow(keys.Head());
+  absl::Status status = co_await LoadRows(router, keys.InboxPrefix(), 0, inbox.last() - overflow,
+                                          inbox.size() - overflow, deadline, loaded.inbox);
   if (!status.ok()) co_return status;
   status = co_await LoadRows(router, keys.OutboxPrefix(), 0, outbox.last(), outbox.size(), deadline, loaded.outbox);
   if (!status.ok()) co_return status;

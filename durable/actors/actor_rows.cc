@@ -54,6 +54,8 @@ std::string NumberedKey(const std::string& prefix, uint64_t sequence) {
 
 std::string HeadPrefix(const std::string& type) { return type.empty() ? "h{" : "h{" + type + ":"; }
 
+std::string BacklogPrefix(const std::string& type) { return absl::StrCat(FixedHex(kDueForPlace), "{", type, ":"); }
+
 std::optional<std::string> ActorOfKey(std::string_view key) {
   const size_t open = key.find('{'), close = key.find('}');
   if (close == std::string_view::npos || open >= close) return std::nullopt;
@@ -93,6 +95,12 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key) {
 bool HoldsData(const pb::ActorHead& head) {
   return head.has_state() || !head.reminders().empty() || head.journal().last() > head.journal().deleted() ||
          head.dead_letters() > 0 || head.inbox().size() > 0 || head.outbox().size() > 0;
+}
+
+bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response) {
+  const size_t shares = for_response ? 2 : 1;
+  return head.inbox().size() >= shares * kOverflowMessagesFactor * queue_limit ||
+         head.overflow().bytes() >= shares * kOverflowBytesFactor * kMaxQueueBytes;
 }
 
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {

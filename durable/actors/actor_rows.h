@@ -32,6 +32,8 @@ namespace pb = troupe::internal::v1;
 
 // The due time of work that can be done at once, whatever the clock says.
 inline constexpr int64_t kDueNow = 1;
+// The same for an actor that needs only a place at a host. These rows are its type's backlog.
+inline constexpr int64_t kDueForPlace = 2;
 
 class ActorKeys {
  public:
@@ -62,6 +64,8 @@ class ActorKeys {
 std::string NumberedKey(const std::string& prefix, uint64_t sequence);
 // The heads of a type's actors; those of all actors if the type is empty.
 std::string HeadPrefix(const std::string& type);
+// The rows of the due index at kDueForPlace.
+std::string BacklogPrefix(const std::string& type);
 inline constexpr char kExpiringPrefix[] = "t{";
 inline constexpr char kQueueRows[] = "q{";
 inline constexpr char kSuspensionRows[] = "s{";
@@ -84,6 +88,8 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key);
 // False for a head that is kept only for its receipts, or for the numbers of a deleted journal.
 bool HoldsData(const pb::ActorHead& head);
 inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
+// Whether the inbox refuses further messages from other actors.
+bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
 
 struct ActorTime {

@@ -17,7 +17,7 @@ struct StoredHead {
 
 // All that an owner needs to run an actor.
 struct LoadedActor : StoredHead {
-  std::vector<pb::QueuedMessage> inbox;
+  std::vector<pb::QueuedMessage> inbox;  // without its overflow
   std::vector<pb::QueuedMessage> outbox;
   std::vector<actor::v1::Event> events;  // those after the snapshot
 };

@@ -62,6 +62,12 @@ class LruTable {
     Count(total - std::exchange(item.bytes, total));
   }
 
+  T& RenewOldest(Instant now) {
+    items_.splice(items_.end(), items_, items_.begin());
+    items_.back().used = now;
+    return items_.back().value;
+  }
+
   std::optional<T> Take(std::string_view name) {
     const auto found = index_.find(name);
     if (found == index_.end()) return std::nullopt;

@@ -73,6 +73,14 @@ absl::Status TurnContext::RetryLater(Duration delay, std::string_view cause) {
   return error;
 }
 
+absl::Status TurnContext::DoNotRetry(absl::Status error) {
+  if (error.ok()) error = absl::FailedPreconditionError("the handler has called DoNotRetry without an error");
+  effects_.clear_retry_after_ms();
+  effects_.mutable_retry()->set_max_attempts(1);
+  error_ = ApplicationFailure(error);
+  return error;
+}
+
 void TurnContext::RequireDurable(const char* what, const char* alternative) {
   if (batch_.durable()) return;
   error_.Update(Undelivered(CallError::MALFORMED, absl::StrCat(self(), " has no storage for ", what,

@@ -85,7 +85,7 @@ class TurnContext {
   const std::string& sender() const;
   // The owner's wall clock when it dispatched the turn.
   absl::Time Now() const;
-  // Unique in the cluster, and the same each time that the message is handled.
+  // Unique in the cluster, and the same each time that the message is handled, also after a replay.
   std::string message_id() const;
   // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
   const std::string& reminder() const;
@@ -103,6 +103,9 @@ class TurnContext {
   // Fails the turn with the kUnavailable that this returns. A message from the inbox comes again after the delay, of at
   // most an hour, and has used up no attempt.
   absl::Status RetryLater(Duration delay, std::string_view cause);
+  // Fails the turn with this error, and returns it. A message from the inbox gets no further attempt: it becomes a dead
+  // letter, or the sender of a request gets the error.
+  absl::Status DoNotRetry(absl::Status error);
 
   // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
   void Send(std::string actor, const Message& message);

@@ -159,7 +159,7 @@ struct VirtualRuntime::Parts {
   std::atomic<uint64_t> next_token;
   durable::TypeStatsTable stats;
   const TaskRunner runner{cluster.system(), kVirtualMailbox};
-  durable::HostDirectory hosts{cluster};
+  durable::HostDirectory hosts{cluster, [this] { return router.routes().shared_map()->version; }};
   durable::TellSender tells{calls};
   const durable::OwnerEnv owner_env{router, calls, tells,       hosts,
                                     runner, stats, head_memory, [this] { return next_token++; }};
@@ -178,7 +178,8 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
     : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
   namespace pb = internal::v1;
   cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
-                 pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, durable::ConfirmHost>();
+                 pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, pb::PlaceRequest, pb::Places,
+                 pb::WithdrawBatch, pb::HandlerAsk, durable::ConfirmHost>();
   std::set<std::string> dispatchers;
   for (const App::VirtualSpec& spec : app.virtual_types()) {
     const Dispatch& dispatch = spec.options.dispatch;
@@ -186,9 +187,9 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
       cluster.system().Spawn<DispatcherCanary>(SpawnOptions{.dispatch = dispatch}, &cluster.health().workers(),
                                                std::string(dispatch.name()));
     }
-    const durable::TurnRules rules{spec.options.turn_timeout, durable::RetryPolicyToProto(spec.options.retry)};
+    const durable::TurnRules rules{spec.options.turn_timeout, durable::RetryPolicyToProto(spec.options.retry),
+                                   spec.options.idle_timeout};
     const durable::HostedType hosted{.type = spec.type,
-                                     .idle_timeout = spec.options.idle_timeout,
                                      .rules = std::make_shared<durable::TurnRules>(rules),
                                      .node = cluster.self().name,
                                      .stats = &parts_->stats.Of(spec.name),
@@ -218,6 +219,17 @@ void VirtualRuntime::Start() {
   cluster.system().Spawn<durable::ExpirySweeper>(SpawnOptions{}, &parts_->router, &parts_->owners);
   parts_->worker_env.registry = cluster.system().Spawn<durable::WorkerRegistry>(
       SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &cluster, &parts_->hosts);
+}
+
+Future<void> VirtualRuntime::BeginStop(Duration timeout) {
+  parts_->calls.BeginStop();
+  auto [future, reply] = MakeFuture<void>();
+  const std::shared_ptr<void> pending(nullptr, [reply = std::move(reply)](void*) mutable { reply(absl::OkStatus()); });
+  // The end of its batch has forgiven each start already, so these calls only wait for that to be committed.
+  for (const std::string& actor : parts_->hosts.batches().BeginStop()) {
+    parts_->calls.Forgive(actor, /*sequence=*/0, timeout, [pending](const durable::CallResult&) {});
+  }
+  return std::move(future);
 }
 
 std::unique_ptr<ClientSession<actor::v1::HostRequest>> VirtualRuntime::OpenWorker(std::shared_ptr<ClientSink> sink) {

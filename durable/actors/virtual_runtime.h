@@ -35,6 +35,8 @@ class VirtualRuntime {
 
   // Call it once the cluster has started, and before the store does.
   void Start();
+  // Call it first in a planned stop. Once the future has ended, the stop counts as no handler's crash.
+  Future<void> BeginStop(Duration timeout);
   std::shared_ptr<ShardListener> listener() const;
 
   // The logic of HostService, for one stream. Call it after Start.

@@ -1,5 +1,8 @@
 #include "durable/actors/wire_messages.h"
 
+#include <xxhash.h>
+
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,6 +21,7 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call) {
 }
 
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn) {
+  if (!turn.id().empty()) return turn.id();
   if (turn.sequence() != 0) return absl::StrCat(actor, "#", turn.sequence());
   if (turn.id_high() == 0 && turn.id_low() == 0) return "";
   return absl::StrCat(actor, "#", absl::Hex(turn.id_high(), absl::kZeroPad16), "-", turn.id_low());
@@ -30,12 +34,43 @@ absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch&
   return names;
 }
 
-pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker) {
-  pb::TurnResults results;
-  *results.mutable_refusal() = OutcomeOf(error);
-  results.mutable_refused_by()->set_node(node);
-  results.mutable_refused_by()->set_worker(worker);
-  return results;
+std::optional<std::string> ShortNameOf(const std::string& actor) {
+  constexpr size_t kLongestName = 62;  // an ID then has at most 100 characters
+  const auto safe = [](char c) { return c > ' ' && c <= '~' && c != '"' && c != '\\'; };
+  if (actor.size() <= kLongestName && std::ranges::all_of(actor, safe)) return std::nullopt;
+  const XXH128_hash_t hash = XXH3_128bits(actor.data(), actor.size());
+  return absl::StrCat(absl::Hex(hash.high64, absl::kZeroPad16), absl::Hex(hash.low64, absl::kZeroPad16));
+}
+
+uint32_t PriorityOf(const pb::TurnBatch& batch) {
+  int callers = batch.callers_size();
+  bool awaited = batch.awaited();
+  // Earlier releases say it only for each turn.
+  for (const pb::TurnBatch::Turn& turn : batch.turns()) {
+    callers = std::max(callers, turn.callers_size());
+    awaited |= turn.sequence() == 0;
+  }
+  return awaited ? kAskPriority + static_cast<uint32_t>(callers) : 0;
+}
+
+pb::HostId HostIdOf(const std::string& node, uint64_t worker) {
+  pb::HostId host;
+  host.set_node(node);
+  host.set_worker(worker);
+  return host;
+}
+
+bool HasRefused(const HostIds& refused_by, const std::string& node, uint64_t worker) {
+  return std::ranges::any_of(refused_by,
+                             [&](const auto& host) { return host.node() == node && host.worker() == worker; });
+}
+
+absl::Status CrashError(const std::string& text) {
+  return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, text);
+}
+
+absl::Status InterruptedError(bool repeatable, const std::string& text) {
+  return repeatable ? Undelivered(CallError::HOST_UNAVAILABLE, text) : CrashError(text);
 }
 
 pb::TurnResult FailedTurn(const absl::Status& error) {

@@ -2,6 +2,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_WIRE_MESSAGES_H_
 #define TROUPE_DURABLE_ACTORS_WIRE_MESSAGES_H_
 
+#include <optional>
 #include <string>
 
 #include "absl/container/inlined_vector.h"
@@ -14,6 +15,7 @@
 
 TROUPE_REPLY(troupe::internal::v1::OwnerCall, troupe::actor::v1::Reply);
 TROUPE_REPLY(troupe::internal::v1::TurnBatch, troupe::internal::v1::TurnResults);
+TROUPE_REPLY(troupe::internal::v1::PlaceRequest, troupe::internal::v1::Places);
 TROUPE_REPLY(troupe::internal::v1::HostQuery, troupe::internal::v1::HostReport);
 TROUPE_REPLY(troupe::internal::v1::CatalogChanged, troupe::internal::v1::CatalogChanged);
 TROUPE_REPLY(troupe::internal::v1::CountActors, troupe::internal::v1::NodeCounts);
@@ -28,9 +30,22 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call);
 
 // The same each time that the turn's message is handled. Empty for an ask from an owner of release 0.3.
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
+// What replaces the name in the IDs of new messages; none if the name itself is short, and safe in an HTTP header.
+std::optional<std::string> ShortNameOf(const std::string& actor);
 // The names of those for which a host must have a handler, or else refuse the batch.
 absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch);
-pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker);
+// As in BatchNeeds.
+inline constexpr uint32_t kAskPriority = 1;
+uint32_t PriorityOf(const pb::TurnBatch& batch);
+
+using HostIds = google::protobuf::RepeatedPtrField<pb::HostId>;
+pb::HostId HostIdOf(const std::string& node, uint64_t worker);
+bool HasRefused(const HostIds& refused_by, const std::string& node, uint64_t worker);
+
+// A batch's host was lost, perhaps because of its turns. Durable ones become suspects.
+absl::Status CrashError(const std::string& text);
+// A batch has ended early for another reason. It is `repeatable` if it is durable or has not begun.
+absl::Status InterruptedError(bool repeatable, const std::string& text);
 pb::TurnResult FailedTurn(const absl::Status& error);
 absl::Status NoLiveHostError(const std::string& actor);
 

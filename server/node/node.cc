@@ -277,8 +277,12 @@ QuorumContact TroupeNode::quorum_contact() {
 }
 
 Future<void> TroupeNode::HandOver(Duration timeout) {
-  virtual_actors_->router().BeginStop();
-  return store_.Ask(troupe::HandOver{}, timeout);
+  Executor& executor = system_->executor();
+  auto [future, reply] = MakeFuture<void>(executor, executor.Now() + timeout);
+  virtual_actors_->BeginStop(timeout / 4).Then([store = store_, reply = std::move(reply)](const absl::Status&) mutable {
+    store.Forward(troupe::HandOver{}, std::move(reply));
+  });
+  return std::move(future);
 }
 
 Future<void> TroupeNode::Ready(Duration timeout) {

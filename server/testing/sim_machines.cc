@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "durable/actors/owner/owner_table.h"
 
 namespace troupe::sim {
 namespace {
@@ -109,6 +110,7 @@ void SimMachines::Start(const std::string& name) {
                                                       },
                                                   .budget = budget,
                                                   .tls = tls});
+  machine.node->virtual_actors().owners().EnableInvariantChecks();
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

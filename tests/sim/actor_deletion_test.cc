@@ -78,7 +78,9 @@ TEST_F(ActorDeletionTest, DeletionRemovesAllDataAndKeepsWhatPreventsDuplicates) 
   EXPECT_EQ(CountRows(durable::ActorKeys("probe:a").Head()), 0U);
 }
 
-TEST_F(ActorDeletionTest, WhatADeletedActorHasSentIsStillDelivered) {
+using Version11ActorDeletionTest = WithoutOverflow<ActorDeletionTest>;
+
+TEST_F(Version11ActorDeletionTest, WhatADeletedActorHasSentIsStillDelivered) {
   world_.broken = true;
   Tell(ActCall("probe:full", "fragile: true retry_after_ms: 5000"));
   SendFragile("probe:full", kMaxQueueMessages - 1);

@@ -78,6 +78,7 @@ class Scripted : public Base {
     if (act.retry_after_ms() != 0 && act.fragile() && world_.broken) {
       return context.RetryLater(absl::Milliseconds(act.retry_after_ms()), "the world is broken");
     }
+    if (act.no_retry() && act.fragile() && world_.broken) return context.DoNotRetry(absl::UnavailableError("hopeless"));
     if (act.fragile() && world_.broken) return absl::UnavailableError("the world is broken");
     Log reply = this->state();
     reply.mutable_padding()->resize(act.reply_padding(), ' ');

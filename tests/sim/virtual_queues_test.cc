@@ -140,7 +140,9 @@ TEST_F(QueueTest, ARequestGetsItsReplyOrErrorAndNeverBecomesADeadLetter) {
   EXPECT_EQ(CountRows("x"), 0U);
 }
 
-TEST_F(QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
+using Version11QueueTest = WithoutOverflow<QueueTest>;
+
+TEST_F(Version11QueueTest, FullQueuesPushBackAndThenDrainInOrder) {
   constexpr size_t kPerTurn = 128;
   Suspend("probe:b");
   std::vector<std::string> sent;
@@ -249,7 +251,7 @@ TEST_F(QueueTest, AClearedActorLeavesNoRowsAndItsNextLifeIsHeard) {
   EXPECT_EQ(AwaitStored("probe:b", "old,old,old,new"), "old,old,old,new");
 }
 
-TEST_F(QueueTest, ARestoredMarkExpiresUnlessItsSenderMayRepeatAMessage) {
+TEST_F(Version11QueueTest, ARestoredMarkExpiresUnlessItsSenderMayRepeatAMessage) {
   const durable::ActorKeys target("probe:b");
   for (const char* sender : {"probe:done", "probe:stuck"}) Act(sender, SendOf("probe:b", "m"));
   ASSERT_EQ(AwaitStored("probe:b", "m,m"), "m,m");

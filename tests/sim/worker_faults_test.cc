@@ -276,7 +276,13 @@ TEST_F(WorkerFaultsTest, AnAskThatCrashesTheWorkerStopsAfterFiveStarts) {
   EXPECT_EQ(Await(behind) + Await(beside), "11");
 }
 
-TEST_F(WorkerFaultsTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
+class HostlessTest : public WorkerFaultsTest, public ::testing::WithParamInterface<uint32_t> {
+ protected:
+  HostlessTest() { cluster_.founding_format = GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(Versions, HostlessTest, ::testing::Values(kTransactionsVersion, kProgressVersion));
+
+TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   constexpr int kActors = 60;
   FakeWorker& first = Connect("n2", Job());
   for (int i = 0; i < kActors; ++i) {
@@ -285,14 +291,15 @@ TEST_F(WorkerFaultsTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   first.Kill();
   cluster_.RunFor(Seconds(1));
   for (int i = 0; i < kActors; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "add", "1")), "accepted");
-  // This one waits for space in an inbox.
+  // This one waits for space in an inbox, or makes it overflow.
   for (int i = 0; i < 3; ++i) {
     ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' method: 'add' json: '1' }", kMaxTurnRows)), "")
         << last_error_;
     cluster_.RunFor(Seconds(1));
   }
   cluster_.RunFor(Seconds(5));
-  ASSERT_GT(Head("probe:a").outbox().size(), 0U);
+  ASSERT_GT(GetParam() < kProgressVersion ? Head("probe:a").outbox().size() : Head("job:full").overflow().messages(),
+            0U);
   const uint64_t commits = Commits();
   cluster_.RunFor(Minutes(3));
   EXPECT_EQ(Commits(), commits);

@@ -53,8 +53,10 @@ void FakeWorker::Send(std::string_view bytes) {
   accepts_requests |= response.accepts_requests();
   passivated += response.passivated_size();
   for (const uint64_t instance : response.passivated()) cancelled += static_cast<int>(running_.count(instance));
+  for (const uint64_t instance : response.passivated()) instances.erase(instance);
   invocations += response.invocations_size();
   for (const actor::v1::Invocation& invocation : response.invocations()) {
+    instances.insert(invocation.instance());
     running_.insert(invocation.instance());
     most_at_once = std::max(most_at_once, running_.size());
     const std::string& state = invocation.state_json();
@@ -66,6 +68,13 @@ void FakeWorker::Send(std::string_view bytes) {
 void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   if (!reads_state && !run->invocation.state_json().empty()) {
     run->result.set_state_error("unknown field");
+    return Report(*run, /*more=*/false);
+  }
+  if (!decodes_arguments) {
+    InvocationResult::Turn& failed = *run->result.add_turns();
+    failed.set_code(static_cast<int>(absl::StatusCode::kInvalidArgument));
+    failed.set_error("unknown field");
+    failed.set_undecodable(true);
     return Report(*run, /*more=*/false);
   }
   const bool slice_is_over = reports_each_turn_ && cluster_.Now() - run->began >= kBatchSlice;

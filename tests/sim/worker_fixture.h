@@ -35,6 +35,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   void Connect(const std::string& node, const std::string& open);
   void Drain();
   void Kill() { session_.reset(); }
+  size_t running() const { return running_.size(); }
   bool alive() const { return session_ != nullptr; }
 
   void Send(std::string_view bytes) override;
@@ -44,6 +45,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
 
   Duration delay = absl::Milliseconds(2);  // before an invocation begins
   bool reads_state = true;
+  bool decodes_arguments = true;
   bool opened = false;
   bool accepts_requests = false;
   int invocations = 0;
@@ -53,6 +55,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   int read_only_turns = 0;
   size_t most_at_once = 0;
   std::optional<absl::Status> ended;
+  std::set<uint64_t> instances;  // that are not passivated
   std::vector<std::string> traceparents;
   std::vector<std::string> notes;  // "SENDER JSON"
 

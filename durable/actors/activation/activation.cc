@@ -1,5 +1,7 @@
 #include "durable/actors/activation/activation.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 
 #include "durable/actors/activation/reminders.h"
@@ -16,16 +18,17 @@ int64_t EarlierTime(int64_t a, int64_t b) { return a == 0 || b == 0 ? a + b : st
 
 }  // namespace
 
-void Activation::Load(LoadedActor actor, uint64_t host_state) {
+void Activation::Load(LoadedActor actor, bool in_process) {
   record_.Load(std::move(actor.head), actor.version);
-  inbox_.Load(std::move(actor.inbox));
+  inbox_.Load(std::move(actor.inbox), in_process);
   outbox_.Load(std::move(actor.outbox));
-  turns_.Load(std::move(actor.events), host_state);
+  effects_.set_events(std::move(actor.events));
   loaded_ = true;
 }
 
 void Activation::OnCommitted(uint64_t version) {
   record_.OnCommitted(version);
+  inbox_.OnCommitted();
   outbox_.OnCommitted();
 }
 
@@ -34,15 +37,22 @@ void Activation::Abort(const absl::Status& error, bool unknown) {
   calls_.FailAll(error);
 }
 
-Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage& shortage, HostsVersion hosts) {
+Activation::Output Activation::Advance(const ActorTime& now, const ActorConditions& conditions) {
   Output output;
   if (!loaded_) return output;
-  if (durable_) record_.set_shortage(shortage);
-  turns_.SetHosts(hosts);
+  const DiskShortage& shortage = conditions.shortage;
+  turns_.SetHosts(conditions.hosts);
+  if (durable_) {
+    record_.set_shortage(shortage);
+    outbox_.set_congested(conditions.congested);
+    if (shortage.refusal.ok()) effects_.OnDiskSpace();
+    if (!shortage.total) outbox_.Advance(now, output.deliveries);
+  }
   turns_.ApplyResults(now);
-  output.tells = turns_.TakeTells();
+  output.tells = effects_.TakeTells();
   if (!durable_) {
-    output.turns = turns_.NextBatch(now);
+    output.withdraws = turns_.TakeWithdrawal();
+    output.turns = turns_.NextBatch(now, /*checks_state=*/false);
     return output;
   }
   // A restore can leave a row that the head does not name. If it is this head that is stale, the commit is fenced.
@@ -50,19 +60,55 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
     RowKey row(record_.keys().Due(*woken_by_), SystemKind::kActorDue);
     if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
   }
-  if (!shortage.total) outbox_.Advance(now, output.deliveries);
   if (!record_.commits().full() && !HostIsMissing()) FireReminders(record_, inbox_, now);
   calls_.Admit(inbox_, turns_, deletion_, now);
   output.drops_instance = deletion_.TakeBegun();
-  if (woken_by_.has_value()) turns_.CheckSuspension();
-  if (!deletion_.blocks_calls()) output.turns = turns_.NextBatch(now);
+  output.withdraws = output.drops_instance || turns_.TakeWithdrawal();
+  in_backlog_ = conditions.backlogged && turns_.idle() && !turns_.loads_rows() && calls_.asks().empty() &&
+                InboxCanRun(now) && NeedsOnlyPlace();
+  if (!deletion_.blocks_calls() && !in_backlog_) output.turns = turns_.NextBatch(now, woken_by_.has_value());
   if (!record_.commits().in_flight()) {
     output.lists_dead_letters = !shortage.total && deletion_.Advance(now);
     Commit(now, output);
   }
+  output.page = inbox_.NextPage();
   output.reads = record_.TakeReads();
   output.wake_ms = TakeWakeTime(now);
   return output;
+}
+
+bool Activation::InboxCanRun(const ActorTime& now) const {
+  return InboxIsDue(now) && !effects_.inbox_postponed() && !turns_.backoff().waiting(now);
+}
+
+bool Activation::NeedsOnlyPlace() const {
+  const pb::ActorQueue& inbox = record_.head().inbox();
+  // A suspect that waits for its isolation must not hold up the others.
+  return outbox_.queue().empty() && !deletion_.has_work() && !inbox.blocked() && inbox_.crashes() <= 1;
+}
+
+InboxStage Activation::stage(const ActorTime& now) const {
+  if (in_backlog_) return InboxStage::kInBacklog;
+  if (!InboxCanRun(now) || inbox_.crashes() > 1) return InboxStage::kNone;
+  if (turns_.running()) return InboxStage::kRunning;
+  // An actor that the backlog cannot hold back must not keep the others in there.
+  return NeedsOnlyPlace() && calls_.asks().empty() ? InboxStage::kAwaitsPlace : InboxStage::kNone;
+}
+
+void Activation::CheckInvariants(const ActorTime& now) const {
+  turns_.CheckInvariants();
+  const pb::ActorHead& head = record_.head();
+  const CommitQueue& commits = record_.commits();
+  CHECK_EQ(head.inbox().size(), inbox_.queue().items().size() + head.overflow().messages());
+  CHECK_EQ(head.outbox().size(), outbox_.queue().items().size());
+  CHECK(inbox_.queue().empty() || inbox_.queue().items().rbegin()->first < inbox_.overflow().first());
+  CHECK(durable_ || (commits.idle() && inbox_.empty())) << "only a durable actor stores anything";
+  CHECK(commits.idle() || commits.in_flight()) << "changes and replies wait only for a commit";
+  if (!loaded_ || !commits.idle() || record_.shortage().total) return;
+  CHECK((inbox_.empty() && outbox_.queue().empty()) || head.due_ms() != 0) << "a new owner finds all work";
+  CHECK(!in_backlog_ || head.due_ms() == kDueForPlace) << "a scan finds the backlog";
+  const bool awaits_io = !turns_.idle() || record_.has_fetched() || inbox_.overflow().reading() || deletion_.has_work();
+  CHECK(awaits_io || (calls_.empty() && (in_backlog_ || !InboxCanRun(now)))) << record_.name() << " has stalled";
 }
 
 bool Activation::UpdateDue(const ActorTime& now) {
@@ -71,10 +117,12 @@ bool Activation::UpdateDue(const ActorTime& now) {
   // The head of a deleted journal stays, with its numbers.
   const bool stays = head.journal().last() != 0;
   if (HoldsData(head) || deletion_.has_work()) {
-    if (overdue(now) && waits_for_host(now)) return true;
+    if (overdue(now) && waits_for_host(now) && !in_backlog_) return true;
     const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
     const bool has_work = InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work();
-    record_.SetDue(has_work ? kDueNow : EarlierTime(inbox_retry, NextReminder(head)));
+    // The row of an actor that is at work does not move back and forth.
+    const int64_t at_once = in_backlog_ || (NeedsOnlyPlace() && head.due_ms() != kDueNow) ? kDueForPlace : kDueNow;
+    record_.SetDue(has_work ? at_once : EarlierTime(inbox_retry, NextReminder(head)));
   } else if (stays && head.receipts().empty()) {
     record_.SetDue(0);
   } else if (commits.changed() || (commits.version() != 0 && !now.IsOlder(head.written(), kReceiptRetention))) {
@@ -97,6 +145,7 @@ void Activation::Commit(const ActorTime& now, Output& output) {
     return;
   }
   if (commits.changed()) {
+    inbox_.OnCommitBegun();
     output.commit = record_.BeginCommit(now);
   } else if (commits.has_waiters()) {
     commits.BeginCheck();
@@ -135,10 +184,10 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 }
 
 bool Activation::idle(const ActorTime& now) const {
-  const bool inbox_runs = InboxIsDue(now) && !turns_.inbox_postponed() && !turns_.backoff().waiting(now);
+  const bool inbox_runs = (InboxCanRun(now) && !in_backlog_) || inbox_.overflow().reading();
   const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
   if (deletion_.has_work()) return false;
-  return loaded_ && calls_.empty() && !turns_.busy() && !turns_.loads_rows() && record_.commits().idle() &&
+  return loaded_ && calls_.empty() && turns_.idle() && !turns_.loads_rows() && record_.commits().idle() &&
          !inbox_runs && !outbox_runs;
 }
 
@@ -149,7 +198,7 @@ size_t Activation::MemoryUsage() const {
   for (const MessageQueue* queue : {&inbox_.queue(), &outbox_.queue()}) {
     bytes += queue->bytes() + queue->items().size() * kParsedOverhead;
   }
-  for (const actor::v1::Event& event : turns_.events()) bytes += event.protobuf().size() + kParsedOverhead;
+  for (const actor::v1::Event& event : effects_.events()) bytes += event.protobuf().size() + kParsedOverhead;
   return bytes;
 }
 

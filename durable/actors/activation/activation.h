@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -21,10 +22,24 @@
 
 namespace troupe::durable {
 
+// What the driver knows of the world around an actor.
+struct ActorConditions {
+  DiskShortage shortage = {};
+  // It may be kSomeHosts without background work, and if there is a host and no attempt has failed.
+  HostsVersion hosts = kSomeHosts;
+  bool backlogged = false;          // other actors of its type have waited longer for a place
+  std::string_view congested = {};  // see Outbox::congested
+};
+
+// Where the next message of an inbox is on its way to a handler.
+enum class InboxStage : uint8_t { kNone, kInBacklog, kAwaitsPlace, kRunning };
+
 class Activation {
  public:
   struct Output {
     std::optional<pb::TurnBatch> turns;
+    bool withdraws = false;  // the batch that was given last
+    std::optional<InboxOverflow::Page> page;
     std::optional<WriteKeys> commit;
     bool check = false;  // see CommitQueue::BeginCheck
     std::vector<RowRead> reads;
@@ -38,9 +53,13 @@ class Activation {
 
   // An actor that is not durable needs no Load.
   Activation(std::string name, bool durable, OwnerIdentity& owner, TypeStats& stats)
-      : durable_(durable), record_(std::move(name), stats), turns_(durable, owner, record_, calls_, inbox_, outbox_) {}
+      : durable_(durable),
+        record_(std::move(name), owner.settings, stats),
+        turns_(durable, owner, record_, calls_, inbox_, effects_) {}
 
-  void Load(LoadedActor actor, uint64_t host_state);
+  // See Inbox::Load for `in_process`.
+  void Load(LoadedActor actor, bool in_process = false);
+  void set_instance(InstanceRef instance) { turns_.set_instance(std::move(instance)); }
   void Add(WaitingCall call) { calls_.Add(std::move(call)); }
   // `row_ms` is the time of a row in the due index, which is deleted if the head does not name it; or 0.
   void Wake(int64_t row_ms) { woken_by_ = row_ms; }
@@ -48,6 +67,7 @@ class Activation {
   void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
     turns_.OnResults(std::move(results), now);
   }
+  absl::Status OnPage(std::vector<pb::QueuedMessage> messages) { return inbox_.OnPage(std::move(messages)); }
   void OnDeadLetters(std::vector<std::string> keys) { deletion_.OnDeadLetters(std::move(keys)); }
   void OnDelivered(std::string target, absl::Status status) {
     outbox_.OnDelivered(std::move(target), std::move(status));
@@ -57,10 +77,11 @@ class Activation {
   // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
   void Abort(const absl::Status& error, bool unknown);
 
-  // `hosts` may be kSomeHosts without background work, and if there is a host and no attempt has failed.
-  Output Advance(const ActorTime& now, const DiskShortage& shortage = {}, HostsVersion hosts = kSomeHosts);
+  Output Advance(const ActorTime& now, const ActorConditions& conditions = {});
+  // What holds after each Advance, whatever is stored and whatever a host replies.
+  void CheckInvariants(const ActorTime& now) const;
   std::vector<WaitingCall*> NestedAsks() { return calls_.NestedAsks(); }
-  bool has_background_work() const { return !inbox_.queue().empty() || !record_.head().reminders().empty(); }
+  bool has_background_work() const { return !inbox_.empty() || !record_.head().reminders().empty(); }
 
   // After Advance: whether nothing is in progress. All future work is then in the due index, unless that is overdue.
   bool idle(const ActorTime& now) const;
@@ -73,32 +94,41 @@ class Activation {
   // The first that is in the future; 0 if there is none.
   int64_t NextTimer(const ActorTime& now) const;
   // Whether Load needs no more than the head to rebuild an idle activation.
-  bool is_only_head() const { return inbox_.queue().empty() && outbox_.queue().empty() && turns_.events().empty(); }
+  bool is_only_head() const { return inbox_.empty() && outbox_.queue().empty() && effects_.events().empty(); }
   size_t MemoryUsage() const;
   bool durable() const { return durable_; }
   const ActorRecord& record() const { return record_; }
   bool host_has_failed() const { return turns_.backoff().failed(); }
-  bool has_turns_at_host() const { return turns_.busy(); }
-  bool pinned() const { return turns_.pinned(); }
-  uint64_t host_state() const { return turns_.host_state(); }
+  bool has_turns_at_host() const { return turns_.has_batch(); }
+  const InstanceRef& instance() const { return turns_.instance(); }
+  bool loaded() const { return loaded_; }
+  // The driver must wake an actor that is kInBacklog when its turn has come. Its row is at kDueForPlace.
+  InboxStage stage(const ActorTime& now) const;
+  Instant first_deadline() const {
+    return calls_.asks().empty() ? Instant::Never() : calls_.asks().front().reply.deadline();
+  }
+  uint64_t HarmlessStart() const { return inbox_.HarmlessStart(); }
 
  private:
   void Commit(const ActorTime& now, Output& output);
   // Moves the row in the due index. Returns false if it is time to delete the head instead.
   bool UpdateDue(const ActorTime& now);
-  bool InboxIsDue(const ActorTime& now) const { return !inbox_.queue().empty() && !inbox_.paused(now); }
+  bool InboxIsDue(const ActorTime& now) const { return !inbox_.empty() && !inbox_.paused(now); }
+  bool InboxCanRun(const ActorTime& now) const;
+  // Whether nothing is lost if no owner loads the actor until there is a place for it.
+  bool NeedsOnlyPlace() const;
   // Meanwhile reminders do not fire, since their ticks could only wait.
-  bool HostIsMissing() const {
-    return turns_.backoff().hostless() || (turns_.backoff().failed() && !inbox_.queue().empty());
-  }
+  bool HostIsMissing() const { return turns_.backoff().hostless() || (turns_.backoff().failed() && !inbox_.empty()); }
   int64_t TakeWakeTime(const ActorTime& now);
 
   const bool durable_;
   bool loaded_ = !durable_;
+  bool in_backlog_ = false;
   ActorRecord record_;
   WaitingCalls calls_{record_};
   Outbox outbox_{record_};
   Inbox inbox_{record_, outbox_};
+  TurnEffects effects_{durable_, record_, calls_, inbox_, outbox_};
   TurnRunner turns_;
   Deletion deletion_{record_, calls_, inbox_, turns_};
   std::optional<int64_t> woken_by_;

@@ -127,7 +127,7 @@ class ActivationTest : public ::testing::Test {
     LoadedActor stored;
     stored.version = kVersion;
     stored.head.mutable_state()->set_protobuf("stored");
-    activation_.Load(std::move(stored), /*host_state=*/0);
+    activation_.Load(std::move(stored));
   }
 
   // Its result is results_[slot].
@@ -141,6 +141,12 @@ class ActivationTest : public ::testing::Test {
     activation_.Add({std::move(call), std::move(reply)});
   }
 
+  Activation::Output Advance() {
+    Activation::Output output = activation_.Advance(kNow);
+    activation_.CheckInvariants(kNow);
+    return output;
+  }
+
   // Each turn stores its text, and replies with it.
   Activation::Output Finish(const std::vector<std::string>& turns) {
     pb::TurnResults results;
@@ -150,7 +156,7 @@ class ActivationTest : public ::testing::Test {
       turn.mutable_outcome()->mutable_reply()->set_json(text);
     }
     activation_.OnTurns(std::move(results), kNow);
-    return activation_.Advance(kNow);
+    return Advance();
   }
 
   std::string ReplyIn(size_t slot) const {
@@ -166,17 +172,17 @@ class ActivationTest : public ::testing::Test {
 
 TEST_F(ActivationTest, TurnsThatRunDuringACommitShareTheNext) {
   Ask(1, 0);
-  ASSERT_TRUE(activation_.Advance(kNow).turns.has_value());
+  ASSERT_TRUE(Advance().turns.has_value());
   const Activation::Output first = Finish({"one"});
   EXPECT_EQ(first.commit.value().writes.front().condition.version, kVersion);
   Ask(2, 1);
   Ask(3, 2);
-  EXPECT_EQ(activation_.Advance(kNow).turns.value().turns_size(), 2);
+  EXPECT_EQ(Advance().turns.value().turns_size(), 2);
   EXPECT_FALSE(Finish({"two", "three"}).commit.has_value());
   EXPECT_EQ(ReplyIn(0), "none");
   activation_.OnCommitted(kVersion + 5);
   EXPECT_EQ(ReplyIn(0) + ReplyIn(1), "onenone");
-  EXPECT_EQ(activation_.Advance(kNow).commit.value().writes.front().condition.version, kVersion + 5);
+  EXPECT_EQ(Advance().commit.value().writes.front().condition.version, kVersion + 5);
   activation_.OnCommitted(kVersion + 6);
   EXPECT_EQ(ReplyIn(1) + ReplyIn(2), "twothree");
 }
@@ -185,7 +191,7 @@ TEST_F(ActivationTest, ADuplicateInTheSameBatchGetsTheFirstReplyAndLaterTurnsRun
   Ask(1, 0);
   Ask(1, 1);
   Ask(2, 2);
-  EXPECT_EQ(activation_.Advance(kNow).turns.value().turns_size(), 3);
+  EXPECT_EQ(Advance().turns.value().turns_size(), 3);
   const Activation::Output output = Finish({"one", "one again", "two"});
   EXPECT_EQ(output.turns.value().turns_size(), 1);
   EXPECT_EQ(output.turns->load().state().protobuf(), "one");
@@ -195,10 +201,10 @@ TEST_F(ActivationTest, ADuplicateInTheSameBatchGetsTheFirstReplyAndLaterTurnsRun
 
 TEST_F(ActivationTest, OnlyTheCallsOfTheCommitInFlightHaveAnUnknownOutcome) {
   Ask(1, 0);
-  activation_.Advance(kNow);
+  Advance();
   Finish({"one"});
   Ask(2, 1);
-  activation_.Advance(kNow);
+  Advance();
   Finish({"two"});
   Ask(3, 2);
   activation_.Abort(Undelivered(CallError::HOST_UNAVAILABLE, "deposed"), /*unknown=*/true);

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "durable/actors/activation/commit_queue.h"
+#include "durable/actors/activation/owner_settings.h"
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/type_stats.h"
 
@@ -36,12 +37,14 @@ class ActorRecord {
  public:
   using Row = std::optional<std::string>;
 
-  ActorRecord(std::string name, TypeStats& stats) : name_(std::move(name)), keys_(name_), stats_(stats) {}
+  ActorRecord(std::string name, const OwnerSettings& settings, TypeStats& stats)
+      : name_(std::move(name)), keys_(name_), settings_(settings), stats_(stats) {}
 
   void Load(pb::ActorHead head, uint64_t version);
 
   const std::string& name() const { return name_; }
   const ActorKeys& keys() const { return keys_; }
+  const OwnerSettings& settings() const { return settings_; }
   TypeStats& stats() const { return stats_; }
   CommitQueue& commits() { return commits_; }
   const CommitQueue& commits() const { return commits_; }
@@ -91,6 +94,7 @@ class ActorRecord {
 
   const std::string name_;
   const ActorKeys keys_;
+  const OwnerSettings& settings_;
   TypeStats& stats_;
   pb::ActorHead head_;
   CommitQueue commits_;

@@ -2,6 +2,7 @@
 
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
+#include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {
 namespace {
@@ -52,9 +53,13 @@ bool Deletion::Advance(const ActorTime& now) {
 
 bool Deletion::EmptyQueues(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
-  while (!inbox_.queue().empty() && !commits.full()) inbox_.OnHandled(DeletedError(record_.name()), now);
+  while (!inbox_.queue().empty() && !commits.full()) {
+    // The outcomes of an overflow's requests would not fit into memory.
+    if (inbox_.queue().front().has_tag() && record_.head().outbox().size() >= 4 * kMaxQueueMessages) break;
+    inbox_.OnHandled(DeletedError(record_.name()), now);
+  }
   for (; !dead_letters_.empty() && !commits.full(); dead_letters_.pop_back()) record_.Delete(dead_letters_.back());
-  if (!inbox_.queue().empty() || !dead_letters_.empty()) return false;
+  if (!inbox_.empty() || !dead_letters_.empty()) return false;
   if (record_.head().dead_letters() == 0) {
     record_.mutable_head().clear_deleting();
     return false;

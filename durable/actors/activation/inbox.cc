@@ -12,12 +12,13 @@
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
 
 constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
-// Two actors whose queues are all full would wait for each other forever, so a stall ends after ten minutes.
+// A turn that sends to an unknown type is given up after ten minutes.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
 // Fewer are usual while an application starts, or in a burst of messages.
@@ -41,9 +42,28 @@ absl::Status DamagedRow(const std::string& actor, const char* what) {
 
 }  // namespace
 
-void Inbox::Load(std::vector<pb::QueuedMessage> messages) {
+void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
+  suspect_through_ = record_.head().last_suspect();
+  if (in_process && !messages.empty()) {
+    suspect_through_ = std::max(suspect_through_, messages[std::min(messages.size(), kMaxTurnsInBatch) - 1].sequence());
+  }
   queue_.Load(std::move(messages));
-  suspect_through_ = queue_.status().last();
+  committed_ = committing_ = Current();
+}
+
+bool Inbox::upgraded() const { return record_.settings().cluster_version >= kProgressVersion; }
+
+bool Inbox::full() const {
+  return queue_.status().size() >= record_.settings().queue_limit ||
+         queue_.bytes() + record_.head().overflow().bytes() >= kMaxQueueBytes;
+}
+
+void Inbox::Push(pb::QueuedMessage message) {
+  if (const auto name = ShortNameOf(record_.name()); name.has_value() && upgraded() && message.id().empty()) {
+    message.set_id(absl::StrCat(*name, "#", queue_.status().last() + 1));
+  }
+  const bool overflows = !overflow_.empty() || (queue_.full() && upgraded());
+  overflows ? overflow_.Push(std::move(message)) : queue_.Push(std::move(message));
 }
 
 std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTime& now) {
@@ -56,38 +76,58 @@ std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTi
     case pb::OwnerCall::REPLAY:
     case pb::OwnerCall::DISCARD:
       return ResolveDeadLetter(call, now);
+    case pb::OwnerCall::FORGIVE:
+      if (Current().first == call.number() && crashes() > 1) queue_.mutable_status().set_starts(starts() - 1);
+      return actor::v1::Reply();
     default:
       return Undelivered(CallError::MALFORMED, "the actor's owner does not know this kind of call: upgrade its node");
   }
 }
 
 absl::Status Inbox::AdmitMessages() {
-  if (queue_.HasSpace(1, 0)) return record_.AdmitChange(/*adds_data=*/true);
+  if (!full()) return record_.AdmitChange(/*adds_data=*/true);
   return Undelivered(CallError::MAILBOX_FULL, absl::StrCat("the inbox of ", record_.name(), " is full, with ",
-                                                           queue_.items().size(), " messages: retry later"));
+                                                           queue_.status().size(), " messages: retry later"));
+}
+
+absl::Status Inbox::AdmitDelivery(const pb::OwnerCall& delivery) {
+  if (!upgraded()) return AdmitMessages();
+  const bool has_response = std::ranges::any_of(delivery.messages(), &pb::QueuedMessage::response);
+  if (!IsFlooded(record_.head(), record_.settings().queue_limit, has_response))
+    return record_.AdmitChange(/*adds_data=*/true);
+  return Undelivered(CallError::MAILBOX_FULL,
+                     absl::StrCat("the inbox of ", record_.name(), " is flooded, with ", queue_.status().size(),
+                                  " messages: look for a missing host, or for actors that send without end"));
 }
 
 std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const ActorTime& now) {
   ReceiptSearch receipt = FindReceipt(record_, tell, now);
   if (receipt.result.has_value()) ++record_.stats().duplicates;
   if (!receipt.is_new()) return std::move(receipt.result);
+  if (absl::Status calm = outbox_.CheckCongestion(); !calm.ok() && tell.sender().empty()) return calm;
   if (absl::Status space = AdmitMessages(); !space.ok()) return space;
   pb::QueuedMessage message;
   *message.mutable_call() = PayloadOf(tell.call());
   if (!tell.sender().empty()) message.set_sender(tell.sender());
   message.set_sent_ms(now.wall_ms);
-  queue_.Push(std::move(message));
+  Push(std::move(message));
   StoreReceipt(record_, tell, pb::TurnOutcome(), now);
   return actor::v1::Reply();
 }
 
 std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now) {
+  const auto accepted = [this] {
+    actor::v1::Reply reply;
+    reply.set_json(full() && !overflow_.empty() ? record_.name() : outbox_.congested());
+    return reply;
+  };
+  if (delivery.messages().empty()) return accepted();
   const std::string key = record_.keys().Mark(delivery.sender());
   const ActorRecord::Row* const row = record_.Fetch(key);
   if (row == nullptr) return std::nullopt;
   pb::ExpiringRow mark;
   if (row->has_value() && !mark.ParseFromString(**row)) return DamagedRow(record_.name(), "a sender's mark");
-  absl::Status space = AdmitMessages();
+  absl::Status space = AdmitDelivery(delivery);
   for (const pb::QueuedMessage& sent : delivery.messages()) {
     if (sent.sequence() <= mark.mark()) {
       ++record_.stats().duplicates;
@@ -99,11 +139,11 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     message.mutable_call()->clear_actor();
     message.set_sender(delivery.sender());
     record_.commits().AddTrace(TraceContextOf(message.call()));
-    queue_.Push(std::move(message));
+    Push(std::move(message));
   }
   *mark.mutable_written() = now.Stamp();
   if (!Planted(ActorMutant::kLostMark)) record_.Put(key, mark.SerializeAsString());
-  return actor::v1::Reply();
+  return accepted();
 }
 
 std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now) {
@@ -120,7 +160,8 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     message.clear_error();
     message.clear_failed_ms();
     message.set_sent_ms(now.wall_ms);
-    queue_.Push(std::move(message));
+    if (upgraded() && message.id().empty()) message.set_id(absl::StrCat(record_.name(), "#", message.sequence()));
+    Push(std::move(message));
   }
   record_.Delete(key);
   record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
@@ -160,31 +201,50 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
 }
 
 bool Inbox::HasTick(const std::string& reminder) const {
-  return std::ranges::any_of(queue_.items(),
-                             [&](const auto& item) { return item.second.message.reminder() == reminder; });
+  return overflow_.HasTick(reminder) || std::ranges::any_of(queue_.items(), [&](const auto& item) {
+           return item.second.message.reminder() == reminder;
+         });
 }
 
 void Inbox::RemoveTicks(const std::string& reminder) {
+  overflow_.CancelTick(reminder);
   for (auto next = queue_.items().begin(); next != queue_.items().end();) {
     const pb::QueuedMessage& message = (next++)->second.message;
     if (message.reminder() == reminder) Remove(message.sequence());
   }
 }
 
-bool Inbox::PrepareSuspect(const ActorTime& now) {
-  if (start_batch_ != 0) return record_.commits().IsCommitted(start_batch_);
-  const uint32_t starts = queue_.status().starts();
-  if (starts >= kMaxTurnAttempts) {
-    const std::string& cause = queue_.status().error();
-    GiveUp(absl::AbortedError(absl::StrCat("its handler was started ", starts, " times, and ",
-                                           cause.empty() ? "its node failed each time" : "never finished: " + cause)),
-           now);
-    return false;
-  }
-  queue_.mutable_status().set_starts(starts + 1);
-  if (starts + 1 == kMaxTurnAttempts) queue_.mutable_status().clear_error();  // so that any error is the last start's
+uint32_t Inbox::starts() const {
+  return queue_.empty() || queue_.front().sequence() > record_.head().last_suspect() ? 0 : queue_.status().starts();
+}
+
+void Inbox::MarkSuspects(uint64_t last) {
+  queue_.mutable_status().set_starts(starts());
+  record_.mutable_head().set_last_suspect(std::max(record_.head().last_suspect(), last));
+  suspect_through_ = std::max(suspect_through_, last);
+}
+
+bool Inbox::GiveUpSuspect(const ActorTime& now) {
+  if (crashes() <= kMaxTurnAttempts) return false;
+  const std::string& cause = queue_.status().error();
+  GiveUp(absl::AbortedError(absl::StrCat("its handler was started ", starts(), " times, and ",
+                                         cause.empty() ? "its node failed each time" : "never finished: " + cause)),
+         now);
+  return true;
+}
+
+bool Inbox::CountStart() {
+  if (start_counted()) return record_.commits().IsCommitted(start_batch_);
+  MarkSuspects(queue_.front().sequence());
+  queue_.mutable_status().set_starts(starts() + 1);
+  if (starts() == kMaxTurnAttempts) queue_.mutable_status().clear_error();  // so that any error is the last start's
   start_batch_ = record_.commits().open_batch();
   return false;
+}
+
+uint64_t Inbox::HarmlessStart() const {
+  const uint32_t crashed = Current().first == committed_.first ? crashes() - 1 : 0;
+  return committed_.starts > crashed ? committed_.first : 0;
 }
 
 void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
@@ -217,6 +277,8 @@ void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
   status.clear_starts();
   status.set_stalls(status.stalls() + 1);
   status.set_blocked(status.stalls() >= kStallsOfBlockedInbox);
+  const bool for_load = ErrorOfCall(error).reason() == CallError::MAILBOX_FULL;
+  if (for_load) status.set_stalls(std::min(status.stalls(), kStallsOfBlockedInbox));
   status.stalls() >= kMaxStalls ? GiveUp(error, now) : Pause(error, kStallPause, now);
 }
 
@@ -225,11 +287,11 @@ void Inbox::OnPostponed() {
   start_batch_ = 0;
 }
 
-void Inbox::OnHostFailed(const absl::Status& error) {
+void Inbox::OnHostFailed(const absl::Status& error, uint64_t last_sent) {
   if (queue_.empty() || record_.shortage().total) return;
   const CallError details = ErrorOfCall(error);
-  const bool may_have_run = details.delivery() != CallError::NOT_DELIVERED;
-  if (may_have_run) suspect_through_ = queue_.status().last();
+  const bool may_have_run = last_sent != 0 && details.delivery() != CallError::NOT_DELIVERED;
+  if (may_have_run) MarkSuspects(last_sent);
   if (!may_have_run && start_batch_ != 0) queue_.mutable_status().set_starts(queue_.status().starts() - 1);
   start_batch_ = 0;
   // That a host is absent or busy says nothing about this actor.
@@ -290,6 +352,7 @@ void Inbox::Remove(uint64_t sequence) {
     fresh.set_size(queue_.status().size());
     queue_.mutable_status() = std::move(fresh);
     start_batch_ = 0;
+    if (sequence >= record_.head().last_suspect()) record_.mutable_head().clear_last_suspect();
   }
   queue_.Erase(sequence);
 }

@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "durable/actors/activation/actor_record.h"
+#include "durable/actors/activation/inbox_overflow.h"
 #include "durable/actors/activation/message_queue.h"
 #include "durable/actors/activation/outbox.h"
 #include "durable/actors/wire_messages.h"
@@ -22,28 +23,48 @@ class Inbox {
   Inbox(ActorRecord& record, Outbox& outbox)
       : record_(record), outbox_(outbox), queue_(record, MessageQueue::Side::kInbox) {}
 
-  void Load(std::vector<pb::QueuedMessage> messages);
+  // `in_process`: the handlers run in the owner's process, so one of the first messages may have crashed the last
+  // owner.
+  void Load(std::vector<pb::QueuedMessage> messages, bool in_process);
+  void OnCommitBegun() { committing_ = Current(); }
+  void OnCommitted() { committed_ = committing_; }
+  std::optional<InboxOverflow::Page> NextPage() { return overflow_.NextPage(committed_.last); }
+  absl::Status OnPage(std::vector<pb::QueuedMessage> messages) { return overflow_.OnPage(std::move(messages)); }
 
-  // Carries out a TELL, DELIVER, REPLAY or DISCARD. Gives nothing while it waits for a row.
+  // Carries out a TELL, DELIVER, REPLAY, DISCARD or FORGIVE. Gives nothing while it waits for a row.
   std::optional<CallResult> Accept(const pb::OwnerCall& call, const ActorTime& now);
   // Carries out a SKIP, while no host has the first message. Gives nothing while it waits for a row.
   std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
-  void AddTick(pb::QueuedMessage tick) { queue_.Push(std::move(tick)); }
+  void AddTick(pb::QueuedMessage tick) { Push(std::move(tick)); }
   bool HasTick(const std::string& reminder) const;
   void RemoveTicks(const std::string& reminder);
 
+  // The first messages, and the others.
   const MessageQueue& queue() const { return queue_; }
+  const InboxOverflow& overflow() const { return overflow_; }
+  bool empty() const { return queue_.empty() && overflow_.empty(); }
+  // Whether the first message would only stall again.
+  bool awaits_outbox() const {
+    return queue_.status().blocked() && queue_.status().stalls() > 0 && outbox_.queue().full();
+  }
   bool paused(const ActorTime& now) const { return now.IsWaitingFor(queue_.status().retry_ms()); }
   // Whether the first message has had a turn that failed, or was put off.
   bool failing() const {
     return queue_.status().failures() > 0 || queue_.status().stalls() > 0 || queue_.status().deferrals() > 0;
   }
 
-  // A message that was waiting when an owner or host failed may be what crashed it. So it runs alone, and only after a
-  // commit has counted the attempt.
+  // A message that may have been running when its host failed may be what crashed it. So it has a batch of its own,
+  // which runs only after a commit has counted the start.
   bool IsSuspect(uint64_t sequence) const { return sequence <= suspect_through_; }
-  // For a first message that is a suspect: whether it may run now.
-  bool PrepareSuspect(const ActorTime& now);
+  // These are for a first message that is a suspect. The crash that has made it one counts too.
+  uint32_t crashes() const { return start_counted() ? starts() : starts() + 1; }
+  bool start_counted() const { return start_batch_ != 0; }
+  // Returns whether it had no start left.
+  bool GiveUpSuspect(const ActorTime& now);
+  // Returns whether that is committed.
+  bool CountStart();
+  // The message whose committed count includes a start that has crashed nothing so far; 0 if there is none.
+  uint64_t HarmlessStart() const;
 
   // What became of the first message. A turn that stalled could not send its messages.
   void OnHandled(const CallResult& result, const ActorTime& now);
@@ -53,15 +74,30 @@ class Inbox {
   // Its turn was discarded for lack of disk space, which counts as no attempt.
   void OnPostponed();
   // No turn ran, or none whose result is known. Repeating either of these writes nothing, unless a turn may have run.
-  void OnHostFailed(const absl::Status& error);
+  // `last_sent` is the last message that the host had, or 0.
+  void OnHostFailed(const absl::Status& error, uint64_t last_sent = 0);
   // No host has had its handler for the time `waited`. Returns whether it waits longer.
   bool OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now);
 
  private:
+  struct Position {
+    uint64_t first = 0;
+    uint64_t last = 0;
+    uint32_t starts = 0;
+  };
+  Position Current() const {
+    return {queue_.empty() ? 0 : queue_.front().sequence(), queue_.status().last(), starts()};
+  }
+  uint32_t starts() const;
+  bool upgraded() const;
+  bool full() const;
+  void Push(pb::QueuedMessage message);
+  void MarkSuspects(uint64_t last);
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);
   std::optional<CallResult> AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now);
   std::optional<CallResult> ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now);
   absl::Status AdmitMessages();
+  absl::Status AdmitDelivery(const pb::OwnerCall& delivery);
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
   void NoteError(const absl::Status& error);
   void GiveUp(const absl::Status& error, const ActorTime& now);
@@ -70,6 +106,9 @@ class Inbox {
   ActorRecord& record_;
   Outbox& outbox_;
   MessageQueue queue_;
+  InboxOverflow overflow_{record_, queue_};
+  Position committing_;
+  Position committed_;
   uint64_t suspect_through_ = 0;
   uint64_t start_batch_ = 0;  // the batch that counts the first message's next attempt, if any
 };

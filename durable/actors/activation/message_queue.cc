@@ -19,12 +19,16 @@ void MessageQueue::Load(std::vector<pb::QueuedMessage> messages) {
 }
 
 void MessageQueue::Push(pb::QueuedMessage message) {
+  Store(message);
+  Add(std::move(message), record_.commits().open_batch());
+}
+
+void MessageQueue::Store(pb::QueuedMessage& message) {
   pb::ActorQueue& queue = mutable_status();
   queue.set_last(queue.last() + 1);
   queue.set_size(queue.size() + 1);
   message.set_sequence(queue.last());
   record_.Put(KeyOf(queue.last()), StoredBytesOf(message));
-  Add(std::move(message), record_.commits().open_batch());
 }
 
 void MessageQueue::Add(pb::QueuedMessage message, uint64_t batch) {
@@ -42,9 +46,7 @@ void MessageQueue::Erase(uint64_t sequence) {
   record_.Delete(KeyOf(sequence));
 }
 
-bool MessageQueue::HasSpace(size_t messages, size_t bytes) const {
-  return messages == 0 || (items_.size() + messages <= kMaxQueueMessages && bytes_ + bytes <= kMaxQueueBytes);
-}
+bool MessageQueue::full() const { return items_.size() >= record_.settings().queue_limit || bytes_ >= kMaxQueueBytes; }
 
 Duration MessageQueue::Backoff(const ActorTime& now, Duration longest) const {
   constexpr Duration kShortest = absl::Milliseconds(100);

@@ -1,4 +1,5 @@
-// The rows of an actor's inbox or outbox, all of which its owner keeps in memory. Pure.
+// The rows of an actor's inbox or outbox, as far as its owner keeps them in memory: all but an inbox's overflow.
+// Pure.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_MESSAGE_QUEUE_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_MESSAGE_QUEUE_H_
 
@@ -34,6 +35,9 @@ class MessageQueue {
   void Load(std::vector<pb::QueuedMessage> messages);
   // Assigns the next sequence number.
   void Push(pb::QueuedMessage message);
+  // The two halves of Push: one writes the row, and the other keeps the message in memory.
+  void Store(pb::QueuedMessage& message);
+  void Add(pb::QueuedMessage message, uint64_t batch = 0);
   void Erase(uint64_t sequence);
 
   // By sequence number.
@@ -41,7 +45,7 @@ class MessageQueue {
   bool empty() const { return items_.empty(); }
   const pb::QueuedMessage& front() const { return items_.begin()->second.message; }
   size_t bytes() const { return bytes_; }
-  bool HasSpace(size_t messages, size_t bytes) const;
+  bool full() const;
   // A quarter of the oldest message's age, so that a long outage causes few retries.
   Duration Backoff(const ActorTime& now, Duration longest) const;
 
@@ -49,7 +53,6 @@ class MessageQueue {
   pb::ActorQueue& mutable_status();
 
  private:
-  void Add(pb::QueuedMessage message, uint64_t batch);
   std::string KeyOf(uint64_t sequence) const;
   std::atomic<int64_t>& gauge() const;
 

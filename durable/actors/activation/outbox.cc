@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/json_messages.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -43,8 +45,23 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   pb::QueuedMessage message;
   *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
+  message.set_response(record_.settings().cluster_version >= kProgressVersion);
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
   Send(std::move(message), now);
+}
+
+absl::Status Outbox::CheckCongestion() const {
+  if (congested_.empty()) return absl::OkStatus();
+  return Undelivered(CallError::MAILBOX_FULL, absl::StrCat("the inbox of ", congested_, " is full, and ",
+                                                           record_.name(), " feeds it: retry later"));
+}
+
+absl::Status Outbox::CheckSpace() const {
+  if (!queue_.full()) return absl::OkStatus();
+  const std::string& cause = queue_.status().error();
+  return Undelivered(CallError::MAILBOX_FULL,
+                     absl::StrCat("the outbox of ", record_.name(), " is full, with ", queue_.items().size(),
+                                  " messages: retry later", cause.empty() ? "" : " (" + cause + ")"));
 }
 
 void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries) {

@@ -8,6 +8,7 @@
 #include <map>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -34,6 +35,14 @@ class Outbox {
   // Deletes accepted messages while the open batch has space, and begins deliveries.
   void Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries);
 
+  // The actor whose inbox overflows with what this one sends, if any; see owner/congestion.h.
+  const std::string& congested() const { return congested_; }
+  void set_congested(std::string_view actor) { congested_ = actor; }
+  // The error for a client whose call would add to that.
+  absl::Status CheckCongestion() const;
+  // The error for a turn that would send while the outbox is full.
+  absl::Status CheckSpace() const;
+
   const MessageQueue& queue() const { return queue_; }
   // Whether it has a message that is not waiting for a retry.
   bool active() const;
@@ -50,6 +59,7 @@ class Outbox {
   std::map<std::string, std::vector<uint64_t>> in_flight_;  // the sequence numbers, by target
   std::vector<std::pair<std::string, absl::Status>> finished_;
   std::set<std::string> failed_;  // until retry_ms_
+  std::string congested_;
   int64_t retry_ms_ = 0;
   uint64_t last_selected_ = 0;  // the sequence number after which the search for targets continues
   bool may_deliver_ = true;

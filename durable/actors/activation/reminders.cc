@@ -56,7 +56,8 @@ uint64_t Reschedule(pb::ActorReminder& reminder, const ActorTime& now) {
 absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn) {
   if (std::ranges::none_of(turn.reminders(), &pb::ActorReminder::has_call)) return absl::OkStatus();
   // A tick enters even a full inbox, so the limit applies where its reminder is set.
-  if (inbox.queue().items().size() >= 2 * kMaxQueueMessages || inbox.queue().bytes() >= 2 * kMaxQueueBytes) {
+  const size_t messages = inbox.queue().items().size() + record.head().overflow().ticks().size();
+  if (messages >= 2 * kMaxQueueMessages || inbox.queue().bytes() >= 2 * kMaxQueueBytes) {
     return Undelivered(CallError::MAILBOX_FULL,
                        absl::StrCat("the inbox of ", record.name(), " is full of reminders: retry later"));
   }

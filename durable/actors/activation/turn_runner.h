@@ -1,24 +1,21 @@
-// Orders an actor's turns, has its host run them, and adds their effects to the open batch. Turns run on state that is
-// not committed yet, but no reply and no message leaves before it is. Pure.
+// Orders an actor's turns, and has a host run them. Turns run on state that is not committed yet, but no reply and no
+// message leaves before it is. docs/internals/durable-actors.md shows the phases. Pure.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "durable/actors/activation/actor_record.h"
 #include "durable/actors/activation/host_backoff.h"
-#include "durable/actors/activation/host_search.h"
-#include "durable/actors/activation/inbox.h"
-#include "durable/actors/activation/outbox.h"
 #include "durable/actors/activation/row_loader.h"
-#include "durable/actors/activation/waiting_calls.h"
-#include "durable/actors/wire_messages.h"
+#include "durable/actors/activation/turn_effects.h"
+#include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {
 
@@ -27,107 +24,121 @@ using AskId = std::pair<uint64_t, uint64_t>;
 // Shared by the activations of one owner.
 struct OwnerIdentity {
   uint64_t token = 0;
-  uint64_t last_state = 0;
+  OwnerSettings settings = {};
+  uint64_t last_number = 0;  // of a state or an ask
   // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
   std::map<AskId, uint32_t> crashes = {};
   int64_t crashes_expire_ms = 0;
-  // Whether the cluster's version allows a row with several events.
-  bool shares_event_rows = false;
-  // Whether it allows marking an actor as suspended.
-  bool marks_suspensions = false;
+};
+
+// The one instance that may run an actor's next turn.
+struct InstanceRef {
+  uint64_t state = 0;                                // the number of a durable actor's state; 0 if no instance has that
+  std::shared_ptr<const pb::HostId> host = nullptr;  // as TurnBatch.last_host
+  uint64_t idle_timeout_ms = 0;
 };
 
 class TurnRunner {
  public:
-  TurnRunner(bool durable, OwnerIdentity& owner, ActorRecord& record, WaitingCalls& calls, Inbox& inbox, Outbox& outbox)
-      : durable_(durable), owner_(owner), record_(record), calls_(calls), inbox_(inbox), outbox_(outbox) {}
-
-  // `host_state` is the number of this state if the host has it, and otherwise 0.
-  void Load(std::vector<actor::v1::Event> events, uint64_t host_state);
+  TurnRunner(bool durable, OwnerIdentity& owner, ActorRecord& record, WaitingCalls& calls, Inbox& inbox,
+             TurnEffects& effects)
+      : durable_(durable), owner_(owner), record_(record), calls_(calls), inbox_(inbox), effects_(effects) {}
 
   void SetHosts(HostsVersion hosts) { backoff_.SetHosts(hosts); }
-  // The next turns, or the request for further results of the last ones.
-  std::optional<pb::TurnBatch> NextBatch(const ActorTime& now);
+  // The next turns, or the request for further results of the last ones. With `checks_state`, a suspended actor that
+  // has no turn to run has a host try to load its state.
+  std::optional<pb::TurnBatch> NextBatch(const ActorTime& now, bool checks_state);
+  // True once for a batch that may be waiting for a place under needs that have changed.
+  bool TakeWithdrawal();
   void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
-  // Applies results while the open batch has space.
+  // Applies results while there is space for their effects.
   void ApplyResults(const ActorTime& now);
-  // The tells that may be sent now. Each is given only once.
-  std::vector<actor::v1::Call> TakeTells() {
-    return durable_ ? record_.commits().TakeTells() : std::exchange(tells_, {});
-  }
-
-  // Has a host try to load the state of a suspended actor that has no turn to run.
-  void CheckSuspension() {
-    if (!busy_) checks_suspension_ = record_.head().has_suspension();
-  }
   // Carries out a SKIP. Gives nothing while it waits for a row.
   std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
   // The actor is being deleted. The results of a batch in flight are ignored.
   void Reset();
+  void CheckInvariants() const;
 
-  bool busy() const { return busy_; }
+  bool idle() const { return std::holds_alternative<Idle>(phase_); }
+  bool has_batch() const { return batch() != nullptr; }
+  bool running() const { return has_batch() && batch()->begun; }
   bool loads_rows() const { return rows_.loading(); }
   const HostBackoff& backoff() const { return backoff_; }
-  bool pinned() const { return search_.pinned(); }
-  // Whether the inbox waits for disk space. Asks pass it meanwhile.
-  bool inbox_postponed() const { return record_.shortage().total || inbox_needs_space_; }
-  uint64_t host_state() const { return host_state_; }
-  // The events after the snapshot.
-  const std::vector<actor::v1::Event>& events() const { return events_; }
+  const InstanceRef& instance() const { return instance_; }
+  void set_instance(InstanceRef instance) { instance_ = std::move(instance); }
 
  private:
-  static constexpr size_t kMaxTurnsInBatch = 64;
+  struct Turn {
+    bool queued = false;
+    uint64_t number = 0;  // in the inbox, or that of the ask
+    bool operator==(const Turn&) const = default;
+  };
+  struct Batch {
+    enum class Purpose : uint8_t { kTurns, kReservation, kStateCheck };
+    Purpose purpose = Purpose::kTurns;
+    std::vector<Turn> turns;  // those whose results are still to be applied
+    uint64_t state_before = 0;
+    uint32_t priority = 0;
+    uint32_t crashes = 0;
+    bool begun = false;
+    bool inbox_is_first() const { return turns.empty() || turns.front().queued; }
+  };
 
+  struct Idle {};
+  // The last batch has run no turn, and the next takes up its purpose.
+  struct Forming {
+    std::optional<pb::BatchHandle> place = std::nullopt;  // an empty one from a host of release 0.4
+    bool checks_state = false;
+  };
+  struct AtHost {
+    Batch batch;
+    bool withdrawn = false;
+  };
+  struct Applying {
+    Batch batch;
+    pb::TurnResults results;
+    int applied = 0;
+  };
+  struct Cancelled {};
+
+  // While two versions of a program run, some hosts cannot run a turn. `closest` explains best why none could.
+  struct Refusals {
+    Turn turn;
+    HostIds hosts = {};
+    pb::TurnResults closest = {};
+  };
+
+  const Batch* batch() const;
+  bool has_place() const {
+    return std::holds_alternative<Forming>(phase_) && std::get<Forming>(phase_).place.has_value();
+  }
+  void SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
   // These return false if the batch takes no further turn.
-  bool SelectQueued(const MessageQueue::Item& item, pb::TurnBatch& batch, const ActorTime& now);
-  bool SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& batch, const ActorTime& now);
-  void SelectTurns(pb::TurnBatch& batch, const ActorTime& now);
-  pb::TurnBatch Resumption();
-  // These return false if the host's state is no longer this actor's.
-  bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
-  bool ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now);
-  absl::Status CheckOutbox(const pb::TurnResult& turn, bool responds) const;
-  bool AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const;
-  void ApplyEffects(pb::TurnResult& turn, const ActorTime& now);
-  void ApplyEvents(pb::TurnResult& turn);
-  void OnNoHostLeft(const ActorTime& now);
-  void OnHostFailed(const absl::Status& error, const ActorTime& now);
+  bool SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
+  bool SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
+  Turn FirstTurnOf(const Batch& batch) const;
+  void Describe(Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
+  bool IsOutdated(const Batch& batch) const;
+  void OnAccepted(const Batch& batch, const pb::TurnResults& results);
+  void OnNoHostLeft(Batch batch, const ActorTime& now);
+  void OnHostFailed(const Batch& batch, const absl::Status& error, const ActorTime& now);
   // Gives the error for an ask whose host was lost.
   absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error, const ActorTime& now);
-  bool InboxIsFirst() const { return running_.empty() || running_.front() != 0; }
-  // `needed_rows` are those that the next batch must carry.
-  void EndBatch(std::vector<uint64_t> needed_rows = {});
 
   const bool durable_;
   OwnerIdentity& owner_;
   ActorRecord& record_;
   WaitingCalls& calls_;
   Inbox& inbox_;
-  Outbox& outbox_;
-  std::vector<actor::v1::Event> events_;
+  TurnEffects& effects_;
+  std::variant<Idle, Forming, AtHost, Applying, Cancelled> phase_;
+  InstanceRef instance_;
   RowLoader rows_{record_};
-  std::vector<actor::v1::Call> tells_;  // if the actor is not durable
-
-  bool busy_ = false;
-  bool ignores_results_ = false;
-  bool checks_suspension_ = false;
-  // For each turn that is left of the batch: its sequence number in the inbox, or 0 for the next ask.
-  std::vector<uint64_t> running_;
-  std::optional<pb::TurnResults> results_;
-  int applied_ = 0;
-  std::optional<pb::BatchHandle> unfinished_;  // until the host is asked again
-  uint64_t host_state_ = 0;
-  uint64_t host_state_before_ = 0;
-  uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool needs_commit_ = false;
-  bool inbox_needs_space_ = false;
   size_t max_turns_ = kMaxTurnsInBatch;  // small after results were discarded, which is likely to happen again
-  HostSearch search_{durable_};
+  std::unique_ptr<Refusals> refusals_;
   HostBackoff backoff_;
   absl::Status host_error_;  // for the asks behind an inbox that backs off
-  // Counting a suspect's start takes a commit. So after a failure, a batch without turns first waits for a host
-  // that can run it.
-  enum class Probe : uint8_t { kNotNeeded, kNeeded, kSelected } probe_ = Probe::kNotNeeded;
 };
 
 }  // namespace troupe::durable

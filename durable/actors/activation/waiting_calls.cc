@@ -1,5 +1,6 @@
 #include "durable/actors/activation/waiting_calls.h"
 
+#include <algorithm>
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
@@ -24,11 +25,14 @@ bool HasReceipt(const pb::OwnerCall& call) {
 void WaitingCalls::Add(WaitingCall call) {
   call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
   call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
-  if (arrivals_.size() + asks_.size() >= kMaxQueueMessages || bytes_ + call.bytes > kMaxQueueBytes) {
+  // Clients cannot crowd out the calls that accepted messages need.
+  const size_t shares = call.call.kind() == pb::OwnerCall::DELIVER || !call.call.callers().empty() ? 2 : 1;
+  if (arrivals_.size() + asks_.size() >= shares * kMaxQueueMessages || bytes_ + call.bytes > shares * kMaxQueueBytes) {
     return call.reply(Undelivered(CallError::MAILBOX_FULL,
                                   absl::StrCat("too many calls are waiting for ", record_.name(), ": retry later")));
   }
   bytes_ += call.bytes;
+  if (!call.call.callers().empty()) ++nested_;
   if (call.call.durable()) {
     ++unprepared_;
     return arrivals_.push_back(std::move(call));
@@ -76,6 +80,12 @@ std::vector<WaitingCall*> WaitingCalls::NestedAsks() {
   return nested;
 }
 
+const pb::OwnerCall* WaitingCalls::DeepestAsk() const {
+  if (asks_.empty()) return nullptr;
+  const auto depth = [](const WaitingCall& ask) { return ask.abandoned() ? -1 : ask.call.callers_size(); };
+  return &(nested_ == 0 ? asks_.begin() : std::ranges::max_element(asks_, {}, depth))->call;
+}
+
 void WaitingCalls::FailAll(const absl::Status& error) {
   unprepared_ = 0;
   for (List* list : {&asks_, &arrivals_}) {
@@ -103,6 +113,7 @@ WaitingCalls::List::iterator WaitingCalls::Remove(List& list, List::iterator cal
     HasReceipt(call->call) ? ForgetReceiptRows(record_, call->call.call()) : record_.Forget(RowOf(call->call));
   }
   bytes_ -= call->bytes;
+  if (!call->call.callers().empty()) --nested_;
   return list.erase(call);
 }
 

@@ -28,6 +28,7 @@ struct WaitingCall {
   size_t bytes = 0;
   // For an ask: the last message that the inbox had when it arrived. That one and all before it run first.
   uint64_t after_inbox = 0;
+  uint64_t number = 0;  // unique at its owner, once it has been in a batch
   // See cycle_probes.h.
   uint8_t cycle_ticks = 0;
   bool at_host = false;
@@ -50,6 +51,9 @@ class WaitingCalls {
 
   // Those that need a turn, including those that have begun it.
   List& asks() { return asks_; }
+  const List& asks() const { return asks_; }
+  // The one of those for which most actors wait; null if there is no ask.
+  const pb::OwnerCall* DeepestAsk() const;
   // The asks that other actors wait for, including those that are not admitted yet.
   std::vector<WaitingCall*> NestedAsks();
   // Removes an ask. A durable actor replies after the next commit or check of its head.
@@ -70,6 +74,7 @@ class WaitingCalls {
   List arrivals_;
   List asks_;
   size_t bytes_ = 0;
+  size_t nested_ = 0;
   size_t unprepared_ = 0;  // the last of the arrivals, whose rows were not requested yet
 };
 

@@ -186,10 +186,10 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   if (status.ok() && !durable_) status = CheckVolatileTurnLimits(context.self(), result);
   if (durable_) stateful().EndTurn(status.ok());
   if (!status.ok()) {
-    const uint32_t retry_after_ms = result.retry_after_ms();
-    result.Clear();
-    result.set_retry_after_ms(retry_after_ms);
-    *result.mutable_outcome() = durable::OutcomeOf(std::move(status));
+    internal::v1::TurnResult failed = durable::FailedTurn(status);
+    failed.set_retry_after_ms(result.retry_after_ms());
+    failed.set_allocated_retry(result.release_retry());
+    result = std::move(failed);
   }
   result.set_read_only(read_only);
 }

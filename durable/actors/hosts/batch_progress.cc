@@ -12,6 +12,8 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kBatchHeartbeatInterval = absl::Seconds(5);
+// Its owners would take a longer one for a crash.
+constexpr Duration kLongestWaitOfRelease03 = absl::Seconds(25);
 // Since the owner's last request. It asks again as soon as it has space for more results.
 constexpr Duration kOwnerSilenceLimit = absl::Seconds(15);
 
@@ -21,11 +23,19 @@ BatchProgress::BatchProgress(const pb::TurnBatch& batch, pb::BatchHandle handle,
                              Instant now)
     : actor_(batch.actor()),
       owner_(batch.owner()),
+      durable_(batch.durable()),
       resumable_(batch.resumable()),
+      movable_(batch.movable()),
+      suspect_(batch.crashes() != 0),
+      names_host_(batch.has_last_host()),
+      max_wait_(batch.max_wait_ms() != 0 ? absl::Milliseconds(batch.max_wait_ms())
+                : resumable_             ? kMaxTurnTimeout
+                                         : kLongestWaitOfRelease03),
       handle_(std::move(handle)),
       created_(now),
       reply_(std::move(reply)),
-      asked_(now) {}
+      asked_(now),
+      reports_begin_(!batch.awaited()) {}
 
 template <typename Change>
 void BatchProgress::Update(Change change) {
@@ -47,6 +57,12 @@ BatchProgress::Notice BatchProgress::TakeNotice(bool reply_now) {
     return notice;
   }
   if (!closed_) *results_.mutable_unfinished() = handle_;
+  results_.set_waiting(rules_ == nullptr);
+  if (rules_ != nullptr) {
+    reports_begin_ = false;
+    results_.set_idle_timeout_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(rules_->idle_timeout)));
+    if (names_host_) *results_.mutable_host() = HostIdOf(handle_.node(), worker());
+  }
   notice.results = std::exchange(results_, {});
   return notice;
 }
@@ -68,7 +84,7 @@ bool BatchProgress::Add(pb::TurnResult result, Instant now) {
 }
 
 void BatchProgress::Append(pb::TurnResult result) {
-  if (result.outcome().has_failure()) *result.mutable_retry() = rules_->retry;
+  if (result.outcome().has_failure() && !result.has_retry()) *result.mutable_retry() = rules_->retry;
   *results_.add_results() = std::move(result);
 }
 
@@ -77,10 +93,13 @@ void BatchProgress::SetTurnKnown(bool known) {
   turn_known_ = known;
 }
 
-void BatchProgress::Refuse(const absl::Status& error, uint64_t worker) {
+void BatchProgress::Refuse(const absl::Status& error, bool undecodable) {
   pb::TurnResults results;
-  if (resumable_) {
-    results = RefusalOf(error, handle_.node(), worker);
+  // An owner of release 0.4 would come back at once after a refusal for overload.
+  if (movable_ || (resumable_ && ErrorOfCall(error).reason() != CallError::OVERLOADED)) {
+    if (!error.ok()) *results.mutable_refusal() = OutcomeOf(error);
+    *results.mutable_refused_by() = HostIdOf(handle_.node(), worker());
+    results.set_undecodable(undecodable);
   } else if (ErrorOfCall(error).reason() == CallError::UNKNOWN_MESSAGE) {
     *results.add_results() = FailedTurn(error);  // an owner of release 0.3 tries no other host
   } else {
@@ -122,25 +141,33 @@ void BatchProgress::Stop(absl::Status error) {
 }
 
 absl::Status BatchProgress::AbandonedError(const std::string& cause) const {
-  const std::string text = absl::StrCat("the host of ", actor_, " ", cause);
-  return rules_ == nullptr ? Undelivered(CallError::HOST_UNAVAILABLE, text)
-                           : CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, text);
+  return InterruptedError(durable_ || rules_ == nullptr, absl::StrCat("the host of ", actor_, " ", cause));
 }
 
-void BatchProgress::Resume(Reply<pb::TurnResults> reply, bool withdraw, Instant now) {
+bool BatchProgress::Withdraw(std::optional<pb::BatchHandle> place) {
+  bool withdrawn = false;
+  Update([&] {
+    mutex_.AssertHeld();
+    if (rules_ != nullptr || end_.has_value()) return false;
+    movable_ ? results_.set_withdrawn(true) : results_.set_needs_load(true);
+    if (place.has_value()) *results_.mutable_place() = *std::move(place);
+    end_ = absl::OkStatus();
+    return withdrawn = true;
+  });
+  return withdrawn;
+}
+
+void BatchProgress::Resume(Reply<pb::TurnResults> reply, Instant now) {
   Update([&] {
     mutex_.AssertHeld();
     std::swap(reply_, reply);
     asked_ = now;
-    if (withdraw && rules_ == nullptr && !end_.has_value()) {
-      results_.set_needs_load(true);
-      end_ = absl::OkStatus();
-    }
     return !results_.results().empty();
   });
 }
 
 void BatchProgress::Tick(Instant now, Duration heartbeat) {
+  if (now - created_ >= max_wait_) Withdraw();
   Update([&] {
     mutex_.AssertHeld();
     if (reply_.asked() ? !reply_.awaited() : now - asked_ >= kOwnerSilenceLimit) {
@@ -148,20 +175,19 @@ void BatchProgress::Tick(Instant now, Duration heartbeat) {
       closed_ = true;
     }
     if (end_.has_value()) return false;
-    // An owner of release 0.3 would take a longer wait for a crash.
-    const Duration longest_wait = resumable_ ? kMaxTurnTimeout : kTurnTimeout - kBatchHeartbeatInterval;
-    if (rules_ == nullptr && now - created_ >= longest_wait) Stop(AbandonedError("is too busy"));
     // A worker's turn may have begun up to a slice after the last that it has reported.
     if (rules_ != nullptr && now - turn_began_ >= rules_->timeout + kBatchSlice) TimeOut();
     const Duration interval =
         rules_ == nullptr ? std::min(heartbeat, kBatchHeartbeatInterval) : kBatchHeartbeatInterval;
-    return resumable_ && (!results_.results().empty() || now - asked_ >= interval);
+    return resumable_ &&
+           (!results_.results().empty() || now - asked_ >= interval || (reports_begin_ && rules_ != nullptr));
   });
 }
 
 void BatchProgress::TimeOut() {
   const std::string limit = absl::FormatDuration(rules_->timeout);
-  if (!turn_known_) return Stop(AbandonedError("has not finished its turns in " + limit));
+  if (!turn_known_)
+    return Stop(CrashError(absl::StrCat("the host of ", actor_, " has not finished its turns in ", limit)));
   Append(FailedTurn(ApplicationFailure(absl::DeadlineExceededError(absl::StrCat(
       "the handler of ", actor_, " has exceeded its time limit of ", limit, "; its type's turn timeout sets that")))));
   Stop(absl::OkStatus());

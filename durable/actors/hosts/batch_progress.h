@@ -6,6 +6,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_BATCH_PROGRESS_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_BATCH_PROGRESS_H_
 
+#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -24,6 +25,7 @@ namespace troupe::durable {
 struct TurnRules {
   Duration timeout;
   actor::v1::RetryPolicy retry;
+  Duration idle_timeout;
 };
 
 // Thread-safe.
@@ -31,27 +33,35 @@ class BatchProgress {
  public:
   BatchProgress(const pb::TurnBatch& batch, pb::BatchHandle handle, Reply<pb::TurnResults> reply, Instant now);
 
+  // `worker` is 0 for a host in this process.
+  void OnPlaced(uint64_t worker) { worker_ = worker; }
+  // Has the owner form the batch again, for `place` if that is given. Returns false if it has begun or ended.
+  bool Withdraw(std::optional<pb::BatchHandle> place = std::nullopt);
+
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
   bool Add(pb::TurnResult result, Instant now);
   // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
   void SetTurnKnown(bool known);
-  // Another host may be able to run the batch. This rules out a worker, or with 0 the whole node.
-  void Refuse(const absl::Status& error, uint64_t worker);
+  // Another host may be able to run the batch. This rules out its worker, or without one the whole node.
+  void Refuse(const absl::Status& error, bool undecodable = false);
   void Finish(pb::TurnResults last = {});
   // Also requests a stop of the handler.
   void Fail(const absl::Status& error);
-  // Fails with an error that says whether a turn may have run.
+  // Fails with an error that does not count as a crash.
   void Abandon(const std::string& cause);
 
   // For the owner's further requests.
-  void Resume(Reply<pb::TurnResults> reply, bool withdraw, Instant now);
+  void Resume(Reply<pb::TurnResults> reply, Instant now);
   // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
   void Tick(Instant now, Duration heartbeat);
 
   bool ended() const;
   // Whether the owner will not ask again.
   bool closed() const;
+  bool placed() const { return worker_ != kUnplaced; }
+  uint64_t worker() const { return placed() ? worker_.load() : 0; }
+  bool suspect() const { return suspect_; }
   const std::stop_source& stop() const { return stop_; }
   const std::string& actor() const { return actor_; }
   const pb::BatchHandle& handle() const { return handle_; }
@@ -59,6 +69,7 @@ class BatchProgress {
   Instant created() const { return created_; }
 
  private:
+  static constexpr uint64_t kUnplaced = UINT64_MAX;
   // What is left to do once the mutex is released.
   struct Notice {
     Reply<pb::TurnResults> reply;
@@ -77,10 +88,16 @@ class BatchProgress {
 
   const std::string actor_;
   const uint64_t owner_;
+  const bool durable_;
   const bool resumable_;
+  const bool movable_;
+  const bool suspect_;
+  const bool names_host_;
+  const Duration max_wait_;
   const pb::BatchHandle handle_;
   const Instant created_;
   std::stop_source stop_;
+  std::atomic<uint64_t> worker_ = kUnplaced;
 
   mutable Mutex mutex_;
   std::shared_ptr<const TurnRules> rules_ TROUPE_GUARDED_BY(mutex_);  // null until it has begun
@@ -89,6 +106,8 @@ class BatchProgress {
   Instant asked_ TROUPE_GUARDED_BY(mutex_);
   pb::TurnResults results_ TROUPE_GUARDED_BY(mutex_);
   std::optional<absl::Status> end_ TROUPE_GUARDED_BY(mutex_);
+  // Once it has begun, its owner may send the next of a backlog.
+  bool reports_begin_ TROUPE_GUARDED_BY(mutex_);
   bool turn_known_ TROUPE_GUARDED_BY(mutex_) = true;
   bool stopped_ TROUPE_GUARDED_BY(mutex_) = false;
   bool closed_ TROUPE_GUARDED_BY(mutex_) = false;

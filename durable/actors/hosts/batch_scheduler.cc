@@ -1,19 +1,26 @@
 #include "durable/actors/hosts/batch_scheduler.h"
 
 #include <algorithm>
-#include <optional>
-#include <vector>
 
 #include "cluster/app/call_error.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/hosts/type_host.h"
+#include "durable/actors/hosts/virtual_endpoint.h"
+#include "durable/actors/hosts/worker_host.h"
+#include "durable/actors/reserved_types.h"
 
 namespace troupe::durable {
 namespace {
 
 constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
-constexpr Duration kImpatientWait = absl::Milliseconds(200);
-// For each host process, with an allowance for what each batch needs besides its bytes.
-constexpr size_t kMaxWaitingBatchBytes = 32 << 20;
-constexpr size_t kWaitingBatchOverhead = 1024;
+// A place is claimed within a round trip and a commit. A batch that comes later waits like any other.
+constexpr Duration kLongestReservation = absl::Seconds(2);
+// For asks and for stored messages, with an allowance for what each batch needs besides its bytes.
+constexpr size_t kMaxQueuedBatchBytes = 32 << 20;
+constexpr size_t kQueuedBatchOverhead = 1024;
+
+constexpr auto kIsBatch = [](const auto& entry) { return std::holds_alternative<HostedBatch>(entry.second.work); };
 
 }  // namespace
 
@@ -28,162 +35,310 @@ bool HostedBatch::Begin(std::shared_ptr<const TurnRules> rules, Instant now) {
   return progress_->Begin(std::move(rules), now);
 }
 
-void BatchScheduler::Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
+void HostedBatch::Finish(pb::TurnResults last) {
+  if (batch_.turns().empty() && batch_.crashes() != 0 && batch_.movable() && !last.needs_load()) {
+    MutexLock lock(scheduler_->mutex_);
+    last.mutable_place()->set_node(scheduler_->node_);
+    last.mutable_place()->set_id(scheduler_->Hold(std::exchange(place_, {})));
+  }
+  progress_->Finish(std::move(last));
+}
+
+bool HostedBatch::Follows(uint64_t owner, uint64_t state) const {
+  if (owner != batch_.owner() || state != batch_.state_before()) return false;
+  if (batch_.durable() || !batch_.has_last_host()) return true;
+  return batch_.last_host().node() == scheduler_->node_ && batch_.last_host().worker() == progress_->worker();
+}
+
+BatchScheduler::BatchScheduler(Executor& executor, std::string node, HostDirectory& directory)
+    : executor_(executor),
+      node_(std::move(node)),
+      directory_(directory),
+      queue_([this](const pb::BatchNeeds& needs) { return directory_.workers().Capable(needs); }) {}
+
+pb::BatchNeeds BatchScheduler::NeedsOf(const HostedBatch& hosted) const {
+  const pb::TurnBatch& batch = hosted.batch_;
+  const std::string_view type = TypeOfActor(batch.actor());
+  pb::BatchNeeds needs;
+  const uint32_t priority = PriorityOf(batch);
+  needs.set_priority(priority > kAskPriority && !directory_.upgraded() ? kNeverWaits : priority);
+  // The handler that waits for a nested ask could be the very one that an isolated batch waits for.
+  if (priority <= kAskPriority && batch.crashes() >= kCrashesToIsolate) {
+    needs.set_crashes(batch.crashes() < kCrashesToRunAlone ? kCrashesToIsolate : kCrashesToRunAlone);
+  }
+  if (hosted.built_in_) {
+    needs.set_bound_to(IsReservedActorType(type) ? kReservedTypes : kThisProcess);
+    return needs;
+  }
+  needs.set_type(std::string(type));
+  for (const std::string* message : MessagesNeededBy(batch)) needs.add_messages(*message);
+  needs.set_schema_version(std::max(batch.schema_version(), 1U));
+  *needs.mutable_refused_by() = batch.refused_by();
+  if (batch.durable()) return needs;
+  if (batch.last_host().node() == node_) needs.set_bound_to(batch.last_host().worker());
+  if (!batch.movable()) needs.set_bound_to(directory_.workers().Select(batch.actor(), needs).id().value);
+  return needs;
+}
+
+void BatchScheduler::Start(Address<TypeHost> built_in, pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
   const Instant now = executor_.Now();
-  // The turn that waits for a nested ask may hold the very place that the ask would wait for.
-  const bool nested = std::ranges::any_of(batch.turns(), [](const auto& turn) { return !turn.callers().empty(); });
+  const HostProcess preferred = batch.last_host().node() == node_ ? batch.last_host().worker() : 0;
   HostedBatch hosted;
   hosted.batch_ = std::move(batch);
-  hosted.ruled_out_ = host.worker;
-  hosted.process_ = host.process;
-  hosted.isolation_ = nested ? Isolation::kNone : IsolationAfter(hosted.batch_.crashes());
-  if (hosted.batch_.turns().empty()) hosted.isolation_ = std::min(hosted.isolation_, Isolation::kFromSuspects);
+  hosted.built_in_ = std::move(built_in);
+  pb::BatchNeeds needs = NeedsOf(hosted);
   pb::BatchHandle handle;
   handle.set_node(node_);
 
   ReleasableMutexLock lock(mutex_);
-  Process& process = processes_[host.process];
-  const bool at_once = nested || (hosted.isolation_ == Isolation::kNone && process.queue.open());
-  if (!at_once && process.waiting_bytes >= kMaxWaitingBatchBytes) {
-    lock.Unlock();
-    return reply(
-        Undelivered(CallError::OVERLOADED, "the host of " + hosted.batch_.actor() + " is behind: retry later"));
-  }
   handle.set_id(++last_id_);
   hosted.progress_ = std::make_shared<BatchProgress>(hosted.batch_, std::move(handle), std::move(reply), now);
-  batches_.emplace_hint(batches_.end(), last_id_, hosted.progress_);
-  const bool was_ticking = std::exchange(ticking_, true);
-  if (at_once) {
-    process.queue.OnBegun();
-    lock.Unlock();
-    hosted.scheduler_ = this;
-    host.deliver(std::move(hosted));
-  } else {
-    const size_t bytes = hosted.batch_.ByteSizeLong() + kWaitingBatchOverhead;
-    const Isolation isolation = hosted.isolation_;
-    process.waiting_bytes += bytes;
-    const std::string& actor = hosted.progress_->actor();
-    process.queue.Push({std::move(hosted), std::move(host.deliver), bytes}, isolation, actor);
-    lock.Unlock();
-    Dispatch(host.process);
+  BatchProgress& progress = *batches_.emplace(hosted.progress_->actor(), hosted.progress_)->second;
+  HostProcesses hosts = queue_.HostsFor(needs);
+  if (hosts.empty()) {
+    needs.clear_bound_to();
+    hosts = queue_.HostsFor(needs);
   }
-  if (!was_ticking) ScheduleTick();
+  if (stopping_ && progress.suspect()) hosts.clear();
+  Place place = hosted.batch_.place().node() == node_ ? Claim(hosted.batch_.place().id(), hosts) : Place();
+  if (place.host == 0) place = queue_.Take(needs, hosts, preferred, progress.actor(), now);
+  if (place.host != 0) {
+    Deliver(std::move(hosted), place);
+    return Dispatch();
+  }
+  size_t& queued_bytes = queued_bytes_[hosted.batch_.awaited()];
+  if (hosts.empty() || queued_bytes >= kMaxQueuedBatchBytes) {
+    Dispatch();
+    lock.Unlock();
+    if (hosts.empty()) return progress.Refuse(directory_.workers().RefusalOf(hosted.batch_, needs));
+    return progress.Refuse(
+        Undelivered(CallError::OVERLOADED, "the host of " + progress.actor() + " is behind: retry later"));
+  }
+  queued_bytes += hosted.queued_bytes_ = hosted.batch_.ByteSizeLong() + kQueuedBatchOverhead;
+  queue_.Push(needs, hosts, {std::move(hosted), preferred}, now, now);
+  Dispatch();
+  lock.Unlock();
+  RequestPlaces(needs);
+}
+
+BatchScheduler::Batches BatchScheduler::BatchesOf(std::string_view actor) const {
+  MutexLock lock(mutex_);
+  Batches found;
+  auto [next, end] = actor.empty() ? std::pair(batches_.begin(), batches_.end()) : batches_.equal_range(actor);
+  for (; next != end; ++next) found.push_back(next->second);
+  return found;
 }
 
 void BatchScheduler::Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply) {
-  ReleasableMutexLock lock(mutex_);
-  const auto found = batches_.find(request.resume().id());
-  const std::shared_ptr<BatchProgress> progress = found == batches_.end() ? nullptr : found->second;
-  lock.Unlock();
-  // After a restart, the number may be that of another batch.
-  if (progress == nullptr || progress->owner() != request.owner() || progress->actor() != request.actor()) {
-    return reply(CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED,
-                             "the host of " + request.actor() + " has given up its turns"));
+  for (const auto& progress : BatchesOf(request.actor())) {
+    if (progress->owner() != request.owner() || progress->handle().id() != request.resume().id()) continue;
+    if (request.withdraw()) progress->Withdraw();
+    return progress->Resume(std::move(reply), executor_.Now());
   }
-  progress->Resume(std::move(reply), request.withdraw(), executor_.Now());
+  reply(InterruptedError(request.durable(), "the host of " + request.actor() + " has given up its turns"));
 }
 
-void BatchScheduler::SetCapacity(HostProcess worker, std::optional<size_t> capacity) {
-  {
-    MutexLock lock(mutex_);
-    processes_[worker].queue.set_capacity(capacity);
+void BatchScheduler::Withdraw(const pb::WithdrawBatch& request) {
+  for (const auto& progress : BatchesOf(request.actor())) {
+    if (progress->owner() == request.owner() && !progress->placed()) progress->Withdraw();
   }
-  Dispatch(worker);
-}
-
-void BatchScheduler::RefuseWaiting(HostProcess worker, const absl::Status& error) {
-  std::vector<std::shared_ptr<BatchProgress>> refused;
-  {
-    MutexLock lock(mutex_);
-    Process& process = processes_[worker];
-    process.queue.EraseIf([&](Waiting& waiting) {
-      if (!waiting.batch.batch().durable()) return false;
-      process.waiting_bytes -= waiting.bytes;
-      refused.push_back(waiting.batch.progress());
-      return true;
-    });
-  }
-  for (const auto& progress : refused) progress->Refuse(error, worker);
 }
 
 void BatchScheduler::AbandonAllOf(uint64_t owner) {
-  std::vector<std::shared_ptr<BatchProgress>> abandoned;
-  {
-    MutexLock lock(mutex_);
-    for (const auto& [id, progress] : batches_) {
-      if (progress->owner() == owner) abandoned.push_back(progress);
-    }
+  for (const auto& progress : BatchesOf("")) {
+    if (progress->owner() == owner) progress->Abandon("has lost its owner");
   }
-  for (const auto& progress : abandoned) progress->Abandon("has lost its owner");
 }
 
-void BatchScheduler::OnEnded(const HostedBatch& batch) {
-  const bool closed = batch.progress_->closed();
-  {
-    MutexLock lock(mutex_);
-    if (closed) batches_.erase(batch.progress_->handle().id());
-    HostQueue<Waiting>& queue = processes_[batch.process_].queue;
-    queue.OnEnded(batch.isolation_);
-    if (queue.waiting() == 0) return;
+std::vector<std::string> BatchScheduler::BeginStop() {
+  stopping_ = true;
+  std::vector<std::string> actors;
+  for (const auto& progress : BatchesOf("")) {
+    if (!progress->suspect()) continue;
+    progress->Abandon("is stopping");
+    actors.push_back(progress->actor());
   }
-  Dispatch(batch.process_);
+  return actors;
 }
 
-// A host that has stopped ends each batch within `deliver`, so only the outermost call loops.
-void BatchScheduler::Dispatch(HostProcess id) {
+bool BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
   MutexLock lock(mutex_);
-  Process& process = processes_[id];
-  if (std::exchange(process.dispatching, true)) return;
-  while (auto next = process.queue.Pop(executor_.Now())) {
-    Waiting& waiting = next->first;
-    process.waiting_bytes -= waiting.bytes;
-    waiting.batch.scheduler_ = this;
-    if (next->second != Isolation::kNone && waiting.batch.batch_.turns().empty()) {
-      process.queue.Reserve(waiting.batch.batch_.actor(), executor_.Now());
-    }
-    const MutexUnlock unlock(mutex_);
-    waiting.deliver(std::move(waiting.batch));
-    next.reset();
+  const auto [first, end] = batches_.equal_range(ask.actor());
+  const auto running =
+      std::find_if(first, end, [](const auto& each) { return each.second->placed() && !each.second->ended(); });
+  if (running == end) return false;
+  queue_.OnHandlerAsk(running->second->worker(), ask, executor_.Now());
+  Dispatch();
+  return true;
+}
+
+void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining) {
+  MutexLock lock(mutex_);
+  workers_[worker.id().value] = worker;
+  if (!capacity.has_value()) workers_.erase(worker.id().value);
+  queue_.SetWorker(worker.id().value, capacity, draining, executor_.Now());
+  Dispatch();
+}
+
+uint64_t BatchScheduler::Hold(Place place) {
+  reserved_[++last_id_] = {place, executor_.Now() + kLongestReservation};
+  return last_id_;
+}
+
+Place BatchScheduler::Claim(uint64_t id, const HostProcesses& hosts) {
+  const auto reserved = reserved_.extract(id);
+  const Place place = reserved.empty() ? Place() : reserved.mapped().first;
+  if (std::ranges::count(hosts, place.host) > 0) return place;
+  queue_.Release(place, "", executor_.Now());
+  return {};
+}
+
+void BatchScheduler::Reserve(pb::PlaceRequest request, Reply<pb::Places> reply) {
+  const pb::BatchNeeds needs = request.needs();
+  if (needs.type().empty()) return reply(absl::InvalidArgumentError("a request for places needs a type"));
+  const Instant now = executor_.Now();
+  const Instant since = Instant::FromNanos(now.nanos() - int64_t{request.waited_ms()} * 1'000'000);
+  MutexLock lock(mutex_);
+  queue_.Push(needs, queue_.HostsFor(needs), {RemoteRequest{std::move(request), std::move(reply)}, kAnotherNode}, since,
+              now);
+  Dispatch();
+}
+
+void BatchScheduler::Release(const pb::Places& places) {
+  MutexLock lock(mutex_);
+  for (const uint64_t id : places.ids()) Claim(id, {});
+  Dispatch();
+}
+
+void BatchScheduler::RequestPlaces(const pb::BatchNeeds& needs) {
+  if (needs.bound_to() != 0 || needs.crashes() >= kCrashesToRunAlone) return;
+  for (const HostDirectory::Target& peer : directory_.PeersOf(needs.type())) {
+    const std::string key = needs.SerializeAsString();
+    ReleasableMutexLock lock(mutex_);
+    const auto lane = queue_.lanes().find(key);
+    if (lane == queue_.lanes().end()) return;
+    const auto oldest = std::ranges::find_if(lane->second.jobs, kIsBatch);
+    if (oldest == lane->second.jobs.end()) return;
+    if (HasRefused(needs.refused_by(), peer.node, 0) || !requests_.emplace(key, peer.node).second) continue;
+    pb::PlaceRequest request;
+    *request.mutable_needs() = needs;
+    request.set_batches(static_cast<uint32_t>(lane->second.jobs.size()));
+    request.set_waited_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(executor_.Now() - oldest->first)));
+    lock.Unlock();
+    peer.endpoint.Ask(std::move(request), kTurnTimeout).Then([this, needs, key, peer](const auto& reserved) {
+      pb::Places places = reserved.value_or(pb::Places());
+      MoveBatches(key, peer.node, places);
+      if (!places.ids().empty()) peer.endpoint.Tell(std::move(places));
+      if (reserved.ok()) RequestPlaces(needs);
+    });
   }
-  process.dispatching = false;
+}
+
+void BatchScheduler::MoveBatches(const std::string& lane, const std::string& node, pb::Places& places) {
+  MutexLock lock(mutex_);
+  requests_.erase({lane, node});
+  while (!places.ids().empty() && queue_.lanes().contains(lane)) {
+    auto& jobs = queue_.lanes().at(lane).jobs;
+    const auto oldest = std::ranges::find_if(jobs, kIsBatch);
+    if (oldest == jobs.end()) return;
+    const HostedBatch hosted = std::get<HostedBatch>(std::move(jobs.extract(oldest).mapped().work));
+    Dequeue(hosted);
+    pb::BatchHandle place;
+    place.set_node(node);
+    place.set_id(*places.ids().rbegin());
+    const MutexUnlock unlock(mutex_);
+    if (hosted.progress_->Withdraw(std::move(place))) places.mutable_ids()->RemoveLast();
+  }
+}
+
+void BatchScheduler::Dequeue(const HostedBatch& hosted) {
+  queued_bytes_[hosted.batch_.awaited()] -= hosted.queued_bytes_;
+}
+
+void BatchScheduler::Deliver(HostedBatch hosted, Place place) {
+  Dequeue(hosted);
+  const Address<TypeHost> built_in = std::move(hosted.built_in_);
+  const Address<WorkerHost> worker = workers_.contains(place.host) ? workers_.at(place.host) : Address<WorkerHost>();
+  const MutexUnlock unlock(mutex_);
+  if (!built_in && !worker) return (void)hosted.progress_->Withdraw();
+  hosted.progress_->OnPlaced(built_in ? 0 : place.host);
+  hosted.place_ = place;
+  hosted.scheduler_ = this;
+  // The temporary ends before the mutex is taken again, also if the host has stopped.
+  built_in ? built_in.Tell(HostedBatch(std::move(hosted))) : worker.Tell(HostedBatch(std::move(hosted)));
+}
+
+void BatchScheduler::Deliver(RemoteRequest remote, Place place) {
+  const pb::BatchNeeds& needs = remote.request.needs();
+  const HostProcesses hosts = queue_.HostsFor(needs);
+  pb::Places places;
+  for (; place.host != 0; place = queue_.Take(needs, hosts, 0, "", executor_.Now())) {
+    places.add_ids(Hold(place));
+    if (std::cmp_greater_equal(places.ids_size(), remote.request.batches())) break;
+  }
+  const MutexUnlock unlock(mutex_);
+  remote.reply(std::move(places));
+}
+
+// A host that has stopped ends each batch within Deliver, so only the outermost call loops.
+void BatchScheduler::Dispatch() {
+  if (!(batches_.empty() && reserved_.empty() && queue_.lanes().empty()) && !std::exchange(ticking_, true)) {
+    (void)executor_.RunAt(executor_.Now() + kBatchTickInterval, [this] { Tick(); });
+  }
+  if (std::exchange(dispatching_, true)) return;
+  while (!queue_.placed().empty()) {
+    Queue::Job job = std::move(queue_.placed().front());
+    queue_.placed().pop_front();
+    HostedBatch* const hosted = std::get_if<HostedBatch>(&job.work);
+    hosted != nullptr ? Deliver(std::move(*hosted), job.place)
+                      : Deliver(std::get<RemoteRequest>(std::move(job.work)), job.place);
+  }
+  dispatching_ = false;
+}
+
+void BatchScheduler::OnEnded(const HostedBatch& hosted) {
+  const bool closed = hosted.progress_->closed();
+  const Instant now = executor_.Now();
+  MutexLock lock(mutex_);
+  const auto [first, end] = batches_.equal_range(hosted.progress_->actor());
+  const auto entry = std::find_if(first, end, [&](const auto& each) { return each.second == hosted.progress_; });
+  if (closed && entry != end) batches_.erase(entry);
+  queue_.Release(hosted.place_, hosted.progress_->actor(), now);
+  Dispatch();
 }
 
 void BatchScheduler::Tick() {
-  std::vector<std::shared_ptr<BatchProgress>> running;
-  std::vector<HostProcess> backlogged;
-  std::vector<HostedBatch> impatient;
-  bool again = false;
   const Instant now = executor_.Now();
+  const Batches all = BatchesOf("");
+  // Before cluster version 12, an owner can withdraw a batch only after a heartbeat: about a thousand a second in all.
+  const Duration heartbeat =
+      directory_.upgraded() ? kTurnTimeout : std::max(absl::Milliseconds(all.size()), 2 * kBatchTickInterval);
+  for (const auto& progress : all) progress->Tick(now, heartbeat);
+
+  Batches removed;
+  std::vector<pb::BatchNeeds> waiting;
   {
     MutexLock lock(mutex_);
     std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
-    std::erase_if(processes_,
-                  [now](const auto& each) { return each.second.queue.unused(now) && !each.second.dispatching; });
-    running.reserve(batches_.size());
-    for (const auto& [id, progress] : batches_) running.push_back(progress);
-    for (auto& [id, process] : processes_) {
-      process.queue.EraseIf([&, &bytes = process.waiting_bytes](Waiting& waiting) {
-        const BatchProgress& progress = *waiting.batch.progress();
-        const bool leaves = waiting.batch.batch().impatient() && now - progress.created() >= kImpatientWait;
-        if (!leaves && !progress.ended()) return false;
-        bytes -= waiting.bytes;
-        if (leaves) impatient.push_back(std::move(waiting.batch));
+    while (!reserved_.empty() && reserved_.begin()->second.second <= now) Claim(reserved_.begin()->first, {});
+    for (auto& [key, lane] : queue_.lanes()) {
+      std::erase_if(lane.jobs, [&, hostless = lane.hosts.empty()](const auto& entry) {
+        mutex_.AssertHeld();
+        if (!kIsBatch(entry)) return !std::get<RemoteRequest>(entry.second.work).reply.awaited();
+        const auto& hosted = std::get<HostedBatch>(entry.second.work);
+        if (!hostless && !hosted.progress_->ended()) return false;
+        Dequeue(hosted);
+        removed.push_back(hosted.progress_);
         return true;
       });
-      if (process.queue.waiting() > 0) backlogged.push_back(id);
+      waiting.push_back(lane.needs);
     }
-    again = ticking_ = !batches_.empty();
+    queue_.Tick(now);
+    ticking_ = false;
+    Dispatch();
   }
-  for (HostedBatch& batch : impatient) batch.Refuse(Undelivered(CallError::OVERLOADED, "the worker is busy"));
-  // About a thousand a second in all.
-  const Duration heartbeat = std::max(absl::Milliseconds(running.size()), 2 * kBatchTickInterval);
-  for (const auto& progress : running) progress->Tick(now, heartbeat);
-  for (const HostProcess id : backlogged) Dispatch(id);
-  if (again) ScheduleTick();
-}
-
-void BatchScheduler::ScheduleTick() {
-  (void)executor_.RunAt(executor_.Now() + kBatchTickInterval, [this] { Tick(); });
+  for (const auto& progress : removed) progress->Withdraw();
+  for (const pb::BatchNeeds& needs : waiting) RequestPlaces(needs);
 }
 
 }  // namespace troupe::durable

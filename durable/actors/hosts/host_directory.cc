@@ -16,6 +16,7 @@
 #include "durable/actors/hosts/worker_host.h"
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -40,21 +41,20 @@ uint64_t HostRank(const std::string& actor, const std::string& node) {
   return XXH3_64bits_withSeed(actor.data(), actor.size(), XXH3_64bits(node.data(), node.size()));
 }
 
-absl::Status NotHostedHere() { return absl::UnavailableError("the node does not host this type"); }
-
-// `failed` is called if the error does not come from the host itself.
-template <typename R, typename Failed>
-Future<R> WithHostErrors(Future<R> asked, std::string node, Failed failed) {
-  auto [future, reply] = MakeFuture<R>();
-  std::move(asked).Then([reply = std::move(reply), node = std::move(node), failed](absl::StatusOr<R> result) mutable {
-    if (result.ok() || CallErrorOf(result.status()).has_value()) return reply(std::move(result));
-    failed(node, result.status());
-    reply(ClassifyRouteError(result.status(), node.empty() ? "the actor's host" : "the actor's host on node " + node));
-  });
-  return std::move(future);
+absl::Status HostRouteError(const absl::Status& error, const std::string& node) {
+  return ClassifyRouteError(error, node.empty() ? "the actor's host" : "the actor's host on node " + node);
 }
 
-void IgnoreHostFailure(const std::string&, const absl::Status&) {}
+// The report of the worker that has the instance, or else that of the first.
+void QueryWorkers(std::vector<Address<WorkerHost>> workers, pb::HostQuery query, Reply<pb::HostReport> reply) {
+  const Address<WorkerHost> worker = workers.back();
+  workers.pop_back();
+  if (workers.empty()) return (void)worker.Forward(std::move(query), std::move(reply));
+  worker.Ask(query).Then([workers = std::move(workers), query, reply = std::move(reply)](auto report) mutable {
+    if (report.ok() && report->active()) return reply(std::move(report));
+    QueryWorkers(std::move(workers), std::move(query), std::move(reply));
+  });
+}
 
 }  // namespace
 
@@ -212,18 +212,31 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   remote.refreshed.reset();
 }
 
-std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& actor,
-                                                           const std::set<std::string>& excluded) {
+bool HostDirectory::upgraded() const { return cluster_version_() >= kProgressVersion; }
+
+std::vector<HostDirectory::Target> HostDirectory::PeersOf(std::string_view type) {
+  if (!upgraded()) return {};
+  std::vector<Target> peers;
+  MutexLock lock(mutex_);
+  for (const auto& [node, endpoint] : Refresh(type).nodes) {
+    if (node != node_ && !cut_off_.contains(node)) peers.push_back({node, endpoint});
+  }
+  return peers;
+}
+
+std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& actor, const HostIds& excluded,
+                                                           const std::string& preferred) {
   const std::string_view type = TypeOfActor(actor);
-  if (!excluded.contains(node_) && (FindLocal(type) != nullptr || workers_.Has(type))) return Target{.node = node_};
+  std::optional<Target> best;
+  if (!HasRefused(excluded, node_, 0) && (FindLocal(type) != nullptr || workers_.Has(type))) best = {.node = node_};
+  if (best.has_value() && (preferred.empty() || preferred == node_)) return best;
+  std::tuple<bool, bool, bool, uint64_t> best_rank(true, true, false, UINT64_MAX);
   const Instant now = cluster_.system().executor().Now();
   MutexLock lock(mutex_);
   std::erase_if(avoided_, [now](const auto& node) { return node.second <= now; });
-  std::optional<Target> best;
-  std::tuple<bool, bool, uint64_t> best_rank;
   for (const auto& [node, endpoint] : Refresh(type).nodes) {
-    if (node == node_ || excluded.contains(node)) continue;
-    const std::tuple rank(!cut_off_.contains(node), !avoided_.contains(node), HostRank(actor, node));
+    if (node == node_ || HasRefused(excluded, node, 0)) continue;
+    const std::tuple rank(!cut_off_.contains(node), !avoided_.contains(node), node == preferred, HostRank(actor, node));
     if (best.has_value() && rank <= best_rank) continue;
     best = {node, endpoint};
     best_rank = rank;
@@ -254,140 +267,139 @@ void HostDirectory::SetCutOff(std::set<std::string> nodes) {
   for (const RemoteCall& call : abandoned) call.fail(absl::UnknownError("the link to its node is broken"));
 }
 
-template <typename R>
-Future<R> HostDirectory::Track(Future<R> asked, std::string node, std::string type) {
-  auto [future, promise] = MakeFuture<R>();
-  const auto reply = std::make_shared<Reply<R>>(std::move(promise));
-  uint64_t id = 0;
-  {
-    MutexLock lock(mutex_);
-    id = ++last_call_;
-    remote_calls_[id] = {std::move(node), std::move(type), [reply](const absl::Status& error) { (*reply)(error); }};
-  }
-  std::move(asked).Then([this, id, reply](absl::StatusOr<R> result) {
-    {
-      MutexLock lock(mutex_);
-      if (remote_calls_.erase(id) == 0) return;
+template <typename M, typename Explain>
+Future<ResultOf<M>> HostDirectory::AskRemote(const Target& target, M message, Duration timeout, Explain explain) {
+  auto [future, promise] = MakeFuture<ResultOf<M>>();
+  const auto reply = std::make_shared<Reply<ResultOf<M>>>(std::move(promise));
+  const auto fail = [reply, explain, node = target.node](const absl::Status& error) { (*reply)(explain(error, node)); };
+  ReleasableMutexLock lock(mutex_);
+  const uint64_t id = ++last_call_;
+  remote_calls_[id] = {target.node, std::string(TypeOfActor(message.actor())), fail};
+  lock.Unlock();
+  target.endpoint.Ask(std::move(message), timeout).Then([this, id, reply](absl::StatusOr<ResultOf<M>> result) {
+    const bool from_host = result.ok() || CallErrorOf(result.status()).has_value();
+    ReleasableMutexLock answer_lock(mutex_);
+    const auto call = remote_calls_.extract(id);
+    if (call.empty()) return;
+    if (!from_host && (absl::IsUnavailable(result.status()) || absl::IsUnknown(result.status()))) {
+      avoided_[call.mapped().node] = cluster_.system().executor().Now() + kAvoidFailedHost;
     }
-    (*reply)(std::move(result));
+    if (from_host) avoided_.erase(call.mapped().node);
+    answer_lock.Unlock();
+    from_host ? (*reply)(std::move(result)) : call.mapped().fail(result.status());
   });
   return std::move(future);
 }
 
-template <typename M>
-Future<ResultOf<M>> HostDirectory::AskRemote(Target target, M message, Duration timeout) {
-  const auto avoid = [this](const std::string& failed, const absl::Status& error) {
-    if (!absl::IsUnavailable(error) && !absl::IsUnknown(error)) return;
-    MutexLock lock(mutex_);
-    avoided_[failed] = cluster_.system().executor().Now() + kAvoidFailedHost;
-  };
-  std::string type(TypeOfActor(message.actor()));
-  Future<ResultOf<M>> asked = target.endpoint.Ask(std::move(message), timeout);
-  return WithHostErrors(Track(std::move(asked), target.node, std::move(type)), target.node, avoid);
-}
-
-Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch) {
-  if (batch.has_resume() && batch.resume().node() != node_) return Resume(std::move(batch));
-  std::set<std::string> excluded;
-  for (const pb::HostId& host : batch.refused_by()) {
-    if (host.worker() == 0) excluded.insert(host.node());
+Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch, Target& target) {
+  const std::string_view type = TypeOfActor(batch.actor());
+  if (!batch.has_resume()) {
+    const bool built_in = FindLocal(type) != nullptr;
+    const std::string& home = built_in && batch.durable() ? node_ : batch.last_host().node();
+    std::optional<Target> selected =
+        Select(batch.actor(), batch.refused_by(), batch.has_place() ? batch.place().node() : home);
+    if (!selected.has_value()) {
+      pb::TurnResults results;
+      results.set_no_host_left(true);
+      return ResolvedFuture<pb::TurnResults>(std::move(results));
+    }
+    target = *std::move(selected);
+    if (!built_in || target.endpoint) batch.mutable_last_host();
   }
-  std::optional<Target> target = batch.has_resume() ? Target{.node = node_} : Select(batch.actor(), excluded);
-  if (!target.has_value()) {
-    if (batch.refused_by().empty()) return ResolvedFuture<pb::TurnResults>(NoLiveHostError(batch.actor()));
-    pb::TurnResults results;
-    results.set_no_host_left(true);
-    return ResolvedFuture<pb::TurnResults>(std::move(results));
+  if (!target.endpoint) {
+    auto [future, reply] = MakeFuture<pb::TurnResults>();
+    RunHere(std::move(batch), std::move(reply));
+    return std::move(future);
   }
-  if (target->endpoint) return AskRemote(*std::move(target), std::move(batch), kTurnTimeout);
-  auto [future, reply] = MakeFuture<pb::TurnResults>();
-  RunHere(std::move(batch), std::move(reply));
-  return WithHostErrors(std::move(future), "", &IgnoreHostFailure);
-}
-
-// Only the host can tell that the batch has not begun.
-Future<pb::TurnResults> HostDirectory::Resume(pb::TurnBatch request) {
-  const std::string node = request.resume().node();
-  const auto lost = [node](const absl::Status& error) {
-    return ClassifyRouteError(absl::UnknownError(error.message()), "the actor's host on node " + node);
+  // A worker's handler cannot crash its node. Only the host can tell that a resumed batch has not begun.
+  const auto explain = [harmless = batch.durable() && catalog_.RunsInWorkers(type), resumed = batch.has_resume()](
+                           const absl::Status& error, const std::string& node) {
+    absl::Status lost = HostRouteError(resumed ? absl::UnknownError(error.message()) : error, node);
+    return harmless ? InterruptedError(/*repeatable=*/true, CauseOf(lost)) : lost;
   };
-  const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node));
-  if (!endpoint.ok()) return ResolvedFuture<pb::TurnResults>(lost(endpoint.status()));
-  std::string type(TypeOfActor(request.actor()));
-  auto [future, reply] = MakeFuture<pb::TurnResults>();
-  Track(endpoint->Ask(std::move(request), kTurnTimeout), node, std::move(type))
-      .Then([lost, reply = std::move(reply)](absl::StatusOr<pb::TurnResults> results) mutable {
-        reply(results.ok() || CallErrorOf(results.status()).has_value() ? std::move(results) : lost(results.status()));
-      });
-  return std::move(future);
+  return AskRemote(target, std::move(batch), kTurnTimeout, explain);
 }
 
 void HostDirectory::RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
   if (batch.has_resume()) return batches_.Resume(batch, std::move(reply));
-  BatchScheduler::Host host;
-  if (Address<TypeHost> local = LocalHostOf(batch.actor())) {
-    if (IsReservedActorType(TypeOfActor(batch.actor()))) host.process = kReservedTypes;
-    host.deliver = [local = std::move(local)](HostedBatch hosted) { local.Tell(std::move(hosted)); };
-    return batches_.Start(std::move(host), std::move(batch), std::move(reply));
-  }
-  WorkerTable::Needs needs{MessagesNeededBy(batch), batch.schema_version()};
-  // An actor that is not durable stays with its instance until that refuses a turn.
-  if (!batch.durable() && !batch.turns().empty()) needs.methods.erase(needs.methods.begin());
-  for (const pb::HostId& refused : batch.refused_by()) {
-    if (refused.node() == node_) needs.excluded.push_back(refused.worker());
-  }
-  const WorkerTable::Selection selected = workers_.Select(batch.actor(), needs);
-  if (!selected.worker && !batch.resumable()) return reply(NotHostedHere());
-  if (!selected.worker) return reply(RefusalOf(NoLiveHostError(batch.actor()), node_, /*worker=*/0));
-  host.process = selected.worker.id().value;
-  if (selected.has_alternative) host.worker = host.process;
-  host.deliver = [worker = selected.worker](HostedBatch hosted) { worker.Tell(std::move(hosted)); };
-  batches_.Start(std::move(host), std::move(batch), std::move(reply));
+  Address<TypeHost> built_in = LocalHostOf(batch.actor());
+  batches_.Start(std::move(built_in), std::move(batch), std::move(reply));
+}
+
+void HostDirectory::Withdraw(const Target& target, const std::string& actor, uint64_t owner) {
+  pb::WithdrawBatch request;
+  request.set_actor(actor);
+  request.set_owner(owner);
+  if (!target.endpoint) return batches_.Withdraw(request);
+  if (upgraded()) target.endpoint.Tell(std::move(request));
+}
+
+void HostDirectory::ReportAsk(const pb::OwnerCall& ask, bool ended) {
+  // Only a handler in C++ names a sender, and its host has no limit.
+  if (ask.callers().empty() || !ask.sender().empty()) return;
+  pb::HandlerAsk report;
+  report.set_actor(*ask.callers().rbegin());
+  report.set_callers(static_cast<uint32_t>(ask.callers_size()));
+  report.set_ended(ended);
+  if (batches_.OnHandlerAsk(report)) return;
+  for (const Target& peer : PeersOf(TypeOfActor(report.actor()))) peer.endpoint.Tell(report);
 }
 
 Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeout) {
-  Executor& executor = cluster_.system().executor();
-  auto [future, reply] = MakeFuture<pb::HostReport>(executor, executor.Now() + timeout);
+  auto [future, reply] = MakeFuture<pb::HostReport>();
   const absl::Status no_host = NoLiveHostError(query.actor());
-  QueryAny(std::move(query), {}, no_host, std::move(reply));
-  return WithHostErrors(std::move(future), "", &IgnoreHostFailure);
+  QueryAny(std::move(query), cluster_.system().executor().Now() + timeout, {}, no_host, std::move(reply));
+  return std::move(future);
 }
 
-void HostDirectory::QueryAny(pb::HostQuery query, std::set<std::string> tried, const absl::Status& error,
+void HostDirectory::QueryAny(pb::HostQuery query, Instant deadline, HostIds tried, const absl::Status& error,
                              Reply<pb::HostReport> reply) {
-  std::optional<Target> target = Select(query.actor(), tried);
+  const std::optional<Target> target = Select(query.actor(), tried);
   if (!target.has_value()) return reply(error);
-  tried.insert(target->node);
+  tried.Add()->set_node(target->node);
   Executor& executor = cluster_.system().executor();
   const auto ask = [&] {
-    if (target->endpoint) return AskRemote(*std::move(target), query, reply.deadline() - executor.Now());
-    auto [future, here] = MakeFuture<pb::HostReport>(executor, reply.deadline());
+    if (target->endpoint) return AskRemote(*target, query, deadline - executor.Now(), &HostRouteError);
+    auto [future, here] = MakeFuture<pb::HostReport>(executor, deadline);
     QueryHere(query, std::move(here));
     return std::move(future);
   };
   Future<pb::HostReport> future = ask();
-  std::move(future).Then([this, query = std::move(query), tried = std::move(tried),
+  std::move(future).Then([this, deadline, query = std::move(query), tried = std::move(tried),
                           reply = std::move(reply)](absl::StatusOr<pb::HostReport> report) mutable {
+    if (!report.ok() && !CallErrorOf(report.status()).has_value()) return reply(HostRouteError(report.status(), ""));
     if (ErrorOfCall(report.status()).reason() != CallError::UNKNOWN_MESSAGE) return reply(std::move(report));
-    QueryAny(std::move(query), std::move(tried), report.status(), std::move(reply));
+    QueryAny(std::move(query), deadline, std::move(tried), report.status(), std::move(reply));
   });
 }
 
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
-  if (const Address<TypeHost> host = LocalHostOf(query.actor())) {
-    host.Forward(std::move(query), std::move(reply));
-  } else if (const auto selected = workers_.Select(query.actor(), {.methods = {&query.check().message()}});
-             selected.worker) {
-    selected.worker.Forward(std::move(query), std::move(reply));
-  } else {
-    reply(NotHostedHere());
+  if (const Address<TypeHost> host = LocalHostOf(query.actor()))
+    return (void)host.Forward(std::move(query), std::move(reply));
+  pb::BatchNeeds needs;
+  needs.add_messages(query.check().message());
+  std::vector workers = {workers_.Select(query.actor(), needs)};
+  if (!workers.front()) return reply(NoLiveHostError(query.actor()));
+  if (!query.has_check()) {
+    for (const auto& each : workers_.ConnectionsOf(TypeOfActor(query.actor()))) workers.push_back(each.worker);
   }
+  QueryWorkers(std::move(workers), std::move(query), std::move(reply));
 }
 
 Future<pb::HostReport> HostDirectory::QueryNode(const std::string& node, pb::HostQuery query, Duration timeout) {
   const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node));
   if (!endpoint.ok()) return ResolvedFuture<pb::HostReport>(NoLiveHostError(query.actor()));
-  return WithHostErrors(endpoint->Ask(std::move(query), timeout), node, &IgnoreHostFailure);
+  return AskRemote({node, *endpoint}, std::move(query), timeout, &HostRouteError);
+}
+
+void HostDirectory::DropInstance(const std::string& actor, const pb::HostId* host) {
+  pb::DropInstance drop;
+  drop.set_actor(actor);
+  drop.set_worker(host == nullptr ? 0 : host->worker());
+  if (host == nullptr || host->node() == node_) return DropInstanceHere(drop);
+  for (const Target& peer : PeersOf(TypeOfActor(actor))) {
+    if (peer.node == host->node()) peer.endpoint.Tell(drop);
+  }
 }
 
 void HostDirectory::DropInstance(const std::string& actor) {
@@ -401,7 +413,9 @@ void HostDirectory::DropInstance(const std::string& actor) {
 
 void HostDirectory::DropInstanceHere(const pb::DropInstance& drop) {
   if (const Address<TypeHost> host = LocalHostOf(drop.actor())) host.Tell(drop);
-  for (const WorkerTable::Connection& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) each.worker.Tell(drop);
+  for (const WorkerTable::Connection& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) {
+    if (!drop.has_worker() || drop.worker() == each.worker.id().value) each.worker.Tell(drop);
+  }
 }
 
 void HostDirectory::ReleaseLocally(const pb::ReleaseOwner& release) {

@@ -35,8 +35,13 @@ class VirtualEndpoint;
 // Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
 class HostDirectory {
  public:
-  explicit HostDirectory(Cluster& cluster)
-      : cluster_(cluster), node_(cluster.self().name), batches_(cluster.system().executor(), node_) {}
+  struct Target {
+    std::string node;
+    Address<VirtualEndpoint> endpoint;  // empty for this node
+  };
+
+  HostDirectory(Cluster& cluster, std::function<uint32_t()> cluster_version)
+      : cluster_(cluster), cluster_version_(std::move(cluster_version)), node_(cluster.self().name) {}
 
   // A type's instances are divided among its hosts, so that they can use several threads.
   void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
@@ -66,10 +71,18 @@ class HostDirectory {
   // For a type that is hosted.
   void OnWorkerAttached(const std::string& type);
 
-  // These go to this node if it hosts the type, and otherwise to a node that the actor's name selects. So only the
-  // actor's owner is certain to reach the host of its instance. A batch avoids the hosts that have refused it, and a
-  // check fails with UNKNOWN_MESSAGE only if it does on all.
-  Future<pb::TurnResults> Run(pb::TurnBatch batch);
+  // Whether all nodes know the messages of cluster version 12.
+  bool upgraded() const;
+  // The other live nodes that host the type, if they do.
+  std::vector<Target> PeersOf(std::string_view type);
+
+  // A batch goes to its reserved place, its instance, this node, or a node that the actor's name selects, and avoids
+  // the hosts that have refused it. `target` is set to that node, where its resumptions and its withdrawal must go.
+  Future<pb::TurnResults> Run(pb::TurnBatch batch, Target& target);
+  void Withdraw(const Target& target, const std::string& actor, uint64_t owner);
+  // Tells the host of an ask's last caller that its handler has begun or ceased to wait.
+  void ReportAsk(const pb::OwnerCall& ask, bool ended);
+  // A check fails with UNKNOWN_MESSAGE only if it does on all nodes.
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
   // For other nodes' requests, too.
   void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
@@ -88,6 +101,8 @@ class HostDirectory {
   void Release(uint64_t owner);
   // Passivates the actor on all hosts of its type, unless a message is lost.
   void DropInstance(const std::string& actor);
+  // The same on the host that it has left; null for this process.
+  void DropInstance(const std::string& actor, const pb::HostId* host);
   void DropInstanceHere(const pb::DropInstance& drop);
 
  private:
@@ -100,11 +115,6 @@ class HostDirectory {
     std::map<std::string, Address<VirtualEndpoint>> nodes;
     HostsVersion version = kSomeHosts + 1;
   };
-  struct Target {
-    std::string node;
-    Address<VirtualEndpoint> endpoint;  // empty for this node
-  };
-
   struct KnownType {
     Instant refreshed;
     bool durable = false;
@@ -124,24 +134,22 @@ class HostDirectory {
   Address<TypeHost> LocalHostOf(const std::string& actor) const;
   RemoteType& Refresh(std::string_view type) TROUPE_REQUIRES(mutex_);
   // None if no other live node hosts the type.
-  std::optional<Target> Select(const std::string& actor, const std::set<std::string>& excluded);
-  template <typename M>
-  Future<ResultOf<M>> AskRemote(Target target, M message, Duration timeout);
-  Future<pb::TurnResults> Resume(pb::TurnBatch request);
+  std::optional<Target> Select(const std::string& actor, const HostIds& excluded, const std::string& preferred = "");
+  // `explain` makes the error of a call from one that does not come from the host. SetCutOff may end the wait.
+  template <typename M, typename Explain>
+  Future<ResultOf<M>> AskRemote(const Target& target, M message, Duration timeout, Explain explain);
   // `error` is the answer if no node is left.
-  void QueryAny(pb::HostQuery query, std::set<std::string> tried, const absl::Status& error,
+  void QueryAny(pb::HostQuery query, Instant deadline, HostIds tried, const absl::Status& error,
                 Reply<pb::HostReport> reply);
-  // Lets SetCutOff end the wait.
-  template <typename R>
-  Future<R> Track(Future<R> asked, std::string node, std::string type);
 
   Cluster& cluster_;
+  const std::function<uint32_t()> cluster_version_;
   const std::string node_;
   std::map<std::string, LocalType, std::less<>> local_;
 
-  WorkerTable workers_;
+  WorkerTable workers_{node_};
   TypeCatalog catalog_;
-  BatchScheduler batches_;
+  BatchScheduler batches_{cluster_.system().executor(), node_, *this};
 
   mutable Mutex mutex_;
   mutable std::map<std::string, KnownType, std::less<>> known_ TROUPE_GUARDED_BY(mutex_);

@@ -39,9 +39,10 @@ std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload&
 }  // namespace
 
 Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
-  const std::shared_ptr<ActorInstance> instance = Admit(hosted, context);
-  if (instance == nullptr) co_return;
   pb::TurnBatch& batch = hosted.batch();
+  absl::StatusOr<DecodedCall> call = batch.turns().empty() ? DecodedCall() : Decode(batch, 0);
+  const std::shared_ptr<ActorInstance> instance = Admit(hosted, call.status(), context);
+  if (instance == nullptr) co_return;
   BatchProgress& progress = *hosted.progress();
   instance->running = hosted.progress();
   pb::TurnResults last;
@@ -51,12 +52,11 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   const Instant slice_end = now + kBatchSlice;
   for (int i = 0; i < batch.turns_size() && bytes < kFullResultBytes && now < slice_end && !instance->passivated();
        ++i) {
-    const absl::StatusOr<DecodedCall> call = Decode(batch, i);
+    if (i > 0) call = Decode(batch, i);
     const bool waits = call.ok() && call->method->run == nullptr;
     last.set_needs_commit(waits && (i > 0 || !batch.committed()));
-    // Another host may have the handler for the next batch's first turn.
-    const bool unknown = !call.ok() && ErrorOfCall(call.status()).reason() == CallError::UNKNOWN_MESSAGE;
-    if (last.needs_commit() || (i > 0 && unknown) || (!call.ok() && rows.looks_ahead())) break;
+    // Another host may be able to decode the next batch's first turn.
+    if (last.needs_commit() || (i > 0 && !call.ok())) break;
     pb::TurnResult result;
     const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {
@@ -100,22 +100,26 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   }
   instance->running = nullptr;
   rows.AddTo(last);
-  progress.Finish(std::move(last));
+  hosted.Finish(std::move(last));
   // The state of an abandoned batch is not the actor's.
   if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);
   if (!instance->passivated()) Touch(batch.actor(), instance, context);
   Evict(context);
 }
 
-std::shared_ptr<ActorInstance> TypeHost::Admit(HostedBatch& hosted, Context& context) {
+std::shared_ptr<ActorInstance> TypeHost::Admit(HostedBatch& hosted, const absl::Status& decoded, Context& context) {
   if (!hosted.Begin(hosted_.rules, context.Now())) return nullptr;
+  if (!decoded.ok() && ErrorOfCall(decoded).reason() == CallError::MALFORMED && hosted.batch().movable()) {
+    hosted.progress()->Refuse(decoded, /*undecodable=*/true);
+    return nullptr;
+  }
   const absl::Status has_handlers = CheckHandlers(hosted.batch());
   absl::StatusOr<std::shared_ptr<ActorInstance>> activated =
-      has_handlers.ok() ? Activate(hosted.batch(), context) : has_handlers;
+      has_handlers.ok() ? Activate(hosted, context) : has_handlers;
   if (ErrorOfCall(activated.status()).reason() == CallError::APPLICATION) {
     hosted.progress()->Fail(activated.status());
   } else if (!activated.ok()) {
-    hosted.Refuse(activated.status());
+    hosted.progress()->Refuse(activated.status());
   } else if (*activated == nullptr) {
     pb::TurnResults results;
     results.set_needs_load(true);
@@ -136,7 +140,8 @@ absl::Status TypeHost::CheckHandlers(const pb::TurnBatch& batch) const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::TurnBatch& batch, Context& context) {
+absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(HostedBatch& hosted, Context& context) {
+  const pb::TurnBatch& batch = hosted.batch();
   const std::string& actor = batch.actor();
   if (batch.durable() != hosted_.type->durable) {
     return Undelivered(CallError::SUSPENDED, absl::StrCat("the nodes disagree on whether ", actor,
@@ -145,13 +150,11 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::Turn
   const std::shared_ptr<ActorInstance>* const found = instances_.Find(actor);
   std::shared_ptr<ActorInstance> instance = found == nullptr ? nullptr : *found;
   // An owner sends a busy instance another batch only after giving up on the first.
-  if (instance != nullptr && (instance->owner() != batch.owner() || instance->running != nullptr)) {
+  if (instance != nullptr && (!hosted.Follows(instance->owner(), instance->state()) || instance->running != nullptr)) {
     Passivate(actor, instance->owner() != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
     instance = nullptr;
   }
-  if (batch.durable() && !batch.has_load() && (instance == nullptr || instance->state() != batch.state_before())) {
-    return nullptr;
-  }
+  if (batch.durable() && !batch.has_load() && instance == nullptr) return nullptr;
   const bool is_new = instance == nullptr;
   if (is_new) instance = std::make_shared<ActorInstance>(batch.owner());
   if (absl::Status prepared = instance->Prepare(*hosted_.type, batch, *hosted_.services); !prepared.ok()) {
@@ -201,7 +204,8 @@ void TypeHost::Handle(const pb::ReleaseOwner& release, Context&) {
 }
 
 void TypeHost::Handle(const pb::DropInstance& drop, Context&) {
-  if (instances_.Find(drop.actor()) != nullptr) Passivate(drop.actor(), PassivationReason::kRequested);
+  if (instances_.Find(drop.actor()) == nullptr) return;
+  Passivate(drop.actor(), drop.has_worker() ? PassivationReason::kMoved : PassivationReason::kRequested);
 }
 
 void TypeHost::Handle(PassivationTick, Context& context) {
@@ -224,13 +228,13 @@ void TypeHost::Evict(Context& context) {
   const Instant now = context.Now();
   for (auto next = instances_.items().begin(); next != instances_.items().end();) {
     const auto& item = *next++;
-    const bool idle = now - item.used >= hosted_.idle_timeout;
+    const bool idle = now - item.used >= hosted_.rules->idle_timeout;
     if (!idle && !instances_.over_budget()) break;
     if (item.value->running == nullptr)
       Passivate(item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);
   }
   if (instances_.items().empty() || std::exchange(ticking_, true)) return;
-  context.After(std::min(kPassivationInterval, hosted_.idle_timeout), PassivationTick{});
+  context.After(std::min(kPassivationInterval, hosted_.rules->idle_timeout), PassivationTick{});
 }
 
 void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {

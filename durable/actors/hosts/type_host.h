@@ -20,7 +20,6 @@ namespace troupe::durable {
 
 struct HostedType {
   std::shared_ptr<const VirtualType> type;
-  Duration idle_timeout;
   std::shared_ptr<const TurnRules> rules;
   std::string node;
   TypeStats* stats;
@@ -47,11 +46,11 @@ class TypeHost : public Actor<TypeHost> {
   void Stopping(Context& context);
 
  private:
-  // Null if that has ended the batch.
-  std::shared_ptr<ActorInstance> Admit(HostedBatch& hosted, Context& context);
+  // `decoded` is about the first turn. Null if that has ended the batch.
+  std::shared_ptr<ActorInstance> Admit(HostedBatch& hosted, const absl::Status& decoded, Context& context);
   absl::Status CheckHandlers(const pb::TurnBatch& batch) const;
   // Null if the batch must come again with the state.
-  absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(const pb::TurnBatch& batch, Context& context);
+  absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(HostedBatch& hosted, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
   void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context);
   void Passivate(const std::string& actor, PassivationReason reason);

@@ -4,21 +4,25 @@
 #include <utility>
 
 #include "durable/actors/hosts/host_directory.h"
-#include "durable/actors/owner/owner_table.h"
-#include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
 
 void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context&) {
-  const Address<ShardOwner> owner = owners_.Find(call.shard());
-  if (!owner) return reply(NotOwnerError());
-  owner.Forward(std::move(call), std::move(reply));
+  owners_.Forward(std::move(call), std::move(reply));
 }
 
-void VirtualEndpoint::Handle(pb::CycleProbe probe, Context&) {
-  if (const Address<ShardOwner> owner = owners_.Find(probe.shard())) owner.Tell(std::move(probe));
+void VirtualEndpoint::Handle(pb::CycleProbe probe, Context&) { owners_.Forward(std::move(probe)); }
+
+void VirtualEndpoint::Handle(pb::PlaceRequest request, Reply<pb::Places> reply, Context&) {
+  hosts_.batches().Reserve(std::move(request), std::move(reply));
 }
+
+void VirtualEndpoint::Handle(const pb::Places& unused, Context&) { hosts_.batches().Release(unused); }
+
+void VirtualEndpoint::Handle(const pb::WithdrawBatch& request, Context&) { hosts_.batches().Withdraw(request); }
+
+void VirtualEndpoint::Handle(const pb::HandlerAsk& ask, Context&) { hosts_.batches().OnHandlerAsk(ask); }
 
 void VirtualEndpoint::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context&) {
   hosts_.RunHere(std::move(batch), std::move(reply));

@@ -11,7 +11,16 @@
 namespace troupe::durable {
 
 class HostDirectory;
-class OwnerTable;
+
+// What other nodes may ask of this node's owners.
+class LocalOwners {
+ public:
+  virtual ~LocalOwners() = default;
+  virtual void Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const = 0;
+  virtual void Forward(pb::CycleProbe probe) const = 0;
+  // The backlog, dead letters and suspended actors of the shards that are led here.
+  virtual pb::NodeCounts Counts() const = 0;
+};
 
 inline std::string EndpointName(const std::string& node) { return "virtual/" + node; }
 // Its second name says that it answers CountActors, which release 0.3 would log as junk.
@@ -26,11 +35,15 @@ struct ConfirmHost {
 // It only forwards. A call for a shard or type that is not here gets kUnavailable.
 class VirtualEndpoint : public Actor<VirtualEndpoint> {
  public:
-  VirtualEndpoint(const OwnerTable* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
+  VirtualEndpoint(const LocalOwners* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
 
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(pb::CycleProbe probe, Context& context);
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
+  void Handle(pb::PlaceRequest request, Reply<pb::Places> reply, Context& context);
+  void Handle(const pb::Places& unused, Context& context);
+  void Handle(const pb::WithdrawBatch& request, Context& context);
+  void Handle(const pb::HandlerAsk& ask, Context& context);
   void Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);
   void Handle(const pb::DropInstance& drop, Context& context);
@@ -39,7 +52,7 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
   absl::Status Handle(const ConfirmHost& confirm, Context& context);
 
  private:
-  const OwnerTable& owners_;
+  const LocalOwners& owners_;
   HostDirectory& hosts_;
 };
 

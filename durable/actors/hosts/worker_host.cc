@@ -21,7 +21,6 @@ constexpr size_t kMaxUnreadByWorker = 16 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
 constexpr Duration kWorkerTickInterval = absl::Seconds(1);
-constexpr int kTicksUntilStuck = 3;
 
 absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
@@ -39,7 +38,7 @@ int NextInvocationSize(int turns, Duration took) {
 WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
     : declared(std::move(declaration)),
       idle_timeout(OptionsOf(declared).idle_timeout),
-      rules(std::make_shared<TurnRules>(TurnRules{OptionsOf(declared).turn_timeout, declared.retry()})),
+      rules(std::make_shared<TurnRules>(TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), idle_timeout})),
       stats(env.stats->Of(declared.name())),
       instances(*env.memory) {}
 
@@ -48,15 +47,15 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
   if (request.has_leftover()) leftover_ = request.leftover();
   if (types_.empty()) return Open(std::move(*request.mutable_open()), context);
   if (request.has_open()) return End(absl::InvalidArgumentError("a worker declares its types only once"), context);
-  for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
-  if (request.drain() && !std::exchange(draining_, true)) env_.registry.Tell(DetachWorker{context.self().id()});
+  draining_ |= request.drain();
   if (request.drain() || request.has_leftover()) UpdateCapacity();
+  for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
 
 void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
-  process_ = context.self().id().value;
+  self_ = context.self();
   client_ = open.client();
   connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
   concurrency_ = open.concurrency();
@@ -66,6 +65,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                [this, context](const absl::Status& attached) mutable {
                  if (!attached.ok()) return End(attached, context);
                  opened_ = true;
+                 UpdateCapacity();  // it is in the table by now
                  actor::v1::HostResponse response;
                  response.set_opened(true);
                  response.set_accepts_partial_results(true);
@@ -81,15 +81,13 @@ size_t WorkerHost::Capacity() const {
   return concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
 }
 
-// A worker that leaves has no limit, so that the waiting batches arrive and are turned away.
 void WorkerHost::UpdateCapacity() {
-  env_.batches->SetCapacity(process_, draining_ ? std::nullopt : std::optional(Capacity()));
+  if (self_) env_.batches->SetWorker(self_, Capacity(), draining_);
 }
 
-absl::Status WorkerHost::LostError(const std::string& actor, const char* what) const {
+absl::Status WorkerHost::LostError(const std::string& actor, const char* what, bool repeatable) const {
   const std::string name = client_.empty() ? "" : QuotedExcerpt(client_) + " ";
-  return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED,
-                     absl::StrCat("the worker ", name, "that hosts ", actor, " ", what));
+  return InterruptedError(repeatable, absl::StrCat("the worker ", name, "that hosts ", actor, " ", what));
 }
 
 void WorkerHost::Handle(HostedBatch hosted, Context& context) {
@@ -97,7 +95,8 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress();
   const std::string& actor = batch.actor();
   const auto found = types_.find(TypeOfActor(actor));
-  if (found == types_.end() || draining_) return progress.Refuse(NotHostedError(actor), process_);
+  if (found == types_.end()) return progress.Refuse(NotHostedError(actor));
+  if (draining_ && PriorityOf(batch) <= kAskPriority) return (void)progress.Withdraw();
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
     return progress.Fail(
@@ -105,15 +104,15 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   }
   Type& type = found->second;
   if (!hosted.Begin(type.rules, context.Now())) return;
-  if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return hosted.Refuse(capable);
+  if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return progress.Refuse(capable);
   // Only a turn shows whether the worker can decode the state, so a new worker is assumed to.
   if (batch.suspended_ms() >= connected_ms_ && batch.suspended_ms() != 0) {
-    return hosted.Refuse(SuspendedError(actor, "the worker could not decode its state"));
+    return progress.Refuse(SuspendedError(actor, "the worker could not decode its state"));
   }
-  Instance* const instance = Activate(type, batch, context.Now());
+  Instance* const instance = Activate(type, hosted, context.Now());
   pb::TurnResults last;
   last.set_needs_load(instance == nullptr);
-  if (instance == nullptr || batch.turns().empty()) return progress.Finish(std::move(last));
+  if (instance == nullptr || batch.turns().empty()) return hosted.Finish(std::move(last));
   if (const auto method = SelectMethod(type.declared, actor, batch.turns(0)); !method.ok()) {
     StartTurnSpan(*env_.tracer, actor, *batch.mutable_turns(0)).End(method.status());
     progress.Add(FailedTurn(method.status()), context.Now());
@@ -122,17 +121,18 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   Invoke(type, *instance, std::move(hosted), context);
 }
 
-WorkerHost::Instance* WorkerHost::Activate(Type& type, pb::TurnBatch& batch, Instant now) {
+WorkerHost::Instance* WorkerHost::Activate(Type& type, HostedBatch& hosted, Instant now) {
+  pb::TurnBatch& batch = hosted.batch();
   const std::string& actor = batch.actor();
   Instance* found = type.instances.Find(actor);
   // An owner sends a busy instance another batch only after giving up on the first.
-  if (found != nullptr && (found->owner != batch.owner() || found->invocation != 0)) {
-    Passivate(type, actor, found->owner != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
+  if (found != nullptr && (!hosted.Follows(found->owner, found->state_number) || found->invocation != 0)) {
+    Passivate(type, actor,
+              found->owner != batch.owner() || found->invocation == 0 ? PassivationReason::kMoved
+                                                                      : PassivationReason::kFailed);
     found = nullptr;
   }
-  if (batch.durable() && !batch.has_load() && (found == nullptr || found->state_number != batch.state_before())) {
-    return nullptr;
-  }
+  if (batch.durable() && !batch.has_load() && found == nullptr) return nullptr;
   if (found == nullptr) {
     ++type.stats.activations;
     ++type.stats.active;
@@ -164,6 +164,8 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
     }
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
+  // An SDK starts an invocation on a lent place only if that has callers.
+  if (auto& first = *invocation.mutable_turns(0); first.callers().empty()) *first.mutable_callers() = batch.callers();
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
   hosted.progress()->SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
   running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
@@ -207,7 +209,7 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
   const pb::TurnBatch& batch = running.hosted.batch();
   BatchProgress& progress = *running.hosted.progress();
   if (running.collected == 0 && !result.state_error().empty()) {
-    running.hosted.Refuse(SuspendedError(batch.actor(), QuotedExcerpt(result.state_error())));
+    progress.Refuse(SuspendedError(batch.actor(), QuotedExcerpt(result.state_error())));
     return false;
   }
   if (running.collected == 0 && result.turns().empty() && !result.more()) {
@@ -217,11 +219,19 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
   for (actor::v1::InvocationResult::Turn& reported : *result.mutable_turns()) {
     if (running.collected == batch.turns_size() || running.collected_bytes >= kFullWorkerMessageBytes) return false;
     const int i = running.collected++;
+    const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable();
     const bool passivates = reported.passivate();
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
     pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
     const auto span = running.spans.find(i);
     EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
+    if (seeks_worker && i == 0) {
+      instance.state_number = batch.state_before();
+      running.passivates = !instance.has_run;
+      progress.Refuse(ResultOfOutcome(turn.outcome()).status(), /*undecodable=*/true);
+    }
+    if (seeks_worker) return false;
+    instance.has_run = true;
     running.collected_bytes += turn.ByteSizeLong();
     if (turn.deletes_state() || turn.has_state()) instance.state = turn.state();
     const bool failed = turn.outcome().has_failure();
@@ -261,7 +271,7 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
 void WorkerHost::Handle(const pb::DropInstance& drop, Context& context) {
   const auto found = types_.find(TypeOfActor(drop.actor()));
   if (found == types_.end()) return;
-  Passivate(found->second, drop.actor(), PassivationReason::kRequested);
+  Passivate(found->second, drop.actor(), drop.has_worker() ? PassivationReason::kMoved : PassivationReason::kRequested);
   FlushSoon(context);
 }
 
@@ -271,13 +281,6 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
     if (!running.hosted.progress()->stop().stop_requested()) continue;
     ++running.type->stats.failed_turns;
     Passivate(*running.type, std::string(running.hosted.batch().actor()), PassivationReason::kFailed);
-  }
-  ticks_without_capacity_ = Capacity() == 0 ? ticks_without_capacity_ + 1 : 0;
-  if (ticks_without_capacity_ == kTicksUntilStuck) {
-    ticks_without_capacity_ = 0;
-    const std::string text =
-        "the worker " + QuotedExcerpt(client_) + " is occupied by handlers of cancelled turns or an earlier stream";
-    env_.batches->RefuseWaiting(process_, Undelivered(CallError::OVERLOADED, text));
   }
   for (auto& [name, type] : types_) Evict(type, context);
   Flush();
@@ -307,8 +310,7 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   const std::optional<Instance> instance = type.instances.Take(actor);
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
-    running.mapped().hosted.progress()->Fail(
-        LostError(running.mapped().hosted.progress()->actor(), "has replaced its instance"));
+    running.mapped().hosted.progress()->Abandon("has replaced its instance");
     if (concurrency_ != 0) abandoned_.insert(running.key());
     UpdateCapacity();
     // A worker looks at `passivated` first, so it must have had the instance's last invocation.
@@ -350,12 +352,13 @@ void WorkerHost::End(const absl::Status& status, Context& context) {
 void WorkerHost::Stopping(Context& context) {
   env_.registry.Tell(DetachWorker{context.self().id()});
   sink_->Finish(absl::UnavailableError("this node is stopping: connect to another"));
+  if (self_) env_.batches->SetWorker(std::exchange(self_, {}), std::nullopt, /*draining=*/true);
+  const bool planned = draining_ || env_.batches->stopping();
   for (auto& [id, running] : running_) {
-    running.hosted.progress()->Fail(LostError(running.hosted.batch().actor(), "has disconnected"));
+    const pb::TurnBatch& batch = running.hosted.batch();
+    running.hosted.progress()->Fail(LostError(batch.actor(), "has disconnected", planned && batch.durable()));
   }
   opened_ = false;
-  draining_ = true;
-  UpdateCapacity();
   for (auto& [name, type] : types_) {
     while (!type.instances.items().empty()) {
       Passivate(type, type.instances.items().front().name, PassivationReason::kMoved);

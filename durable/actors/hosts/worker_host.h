@@ -67,6 +67,7 @@ class WorkerHost : public Actor<WorkerHost> {
     uint64_t state_number = 0;  // see TurnBatch
     uint64_t invocation = 0;    // the one in flight, if any
     int max_turns = 4;          // per invocation, if the worker reports only whole ones
+    bool has_run = false;
     actor::v1::StoredState state;
   };
   struct Type {
@@ -90,7 +91,7 @@ class WorkerHost : public Actor<WorkerHost> {
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Null if the batch must come again with the state.
-  Instance* Activate(Type& type, pb::TurnBatch& batch, Instant now);
+  Instance* Activate(Type& type, HostedBatch& hosted, Instant now);
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   void Complete(actor::v1::InvocationResult result, Context& context);
   // Passes the turns on to the owner. Returns false if that wants no more of them.
@@ -98,7 +99,7 @@ class WorkerHost : public Actor<WorkerHost> {
   // How many invocations the worker can run, besides those that were given up and have not ended.
   size_t Capacity() const;
   void UpdateCapacity();
-  absl::Status LostError(const std::string& actor, const char* what) const;
+  absl::Status LostError(const std::string& actor, const char* what, bool repeatable = false) const;
   static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
   void Evict(Type& type, Context& context);
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
@@ -113,12 +114,11 @@ class WorkerHost : public Actor<WorkerHost> {
   std::map<std::string, Type, std::less<>> types_;
   std::unordered_map<uint64_t, Running> running_;
   std::unordered_set<uint64_t> abandoned_;  // invocations whose handlers may still be running
-  HostProcess process_ = 0;
+  Address<WorkerHost> self_;                // from Open until it stops
   std::string client_;
   int64_t connected_ms_ = 0;
   size_t concurrency_ = 0;  // 0 for a worker of release 0.3
   size_t leftover_ = 0;
-  int ticks_without_capacity_ = 0;
   uint64_t last_id_ = 0;
   actor::v1::HostResponse outgoing_;
   size_t outgoing_bytes_ = 0;

@@ -8,6 +8,7 @@
 
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/hosts/worker_host.h"
+#include "durable/actors/hosts/worker_turns.h"
 
 namespace troupe::durable {
 
@@ -32,27 +33,46 @@ void WorkerTable::Remove(ActorId worker) {
   std::erase_if(types_, [](const auto& type) { return type.second.empty(); });
 }
 
-WorkerTable::Selection WorkerTable::Select(const std::string& actor, const Needs& needs) const {
+std::array<bool, 3> WorkerTable::FitOf(const Entry& entry, const pb::BatchNeeds& needs) const {
+  return {entry.schema_version >= needs.schema_version(),
+          std::ranges::all_of(needs.messages(), [&](const std::string& name) { return FindMethod(entry.type, name); }),
+          !HasRefused(needs.refused_by(), node_, entry.worker.id().value)};
+}
+
+HostProcesses WorkerTable::Capable(const pb::BatchNeeds& needs) const {
   MutexLock lock(mutex_);
-  const auto found = types_.find(TypeOfActor(actor));
+  const auto found = types_.find(needs.type());
   if (found == types_.end()) return {};
-  const Entry* best = nullptr;
-  std::tuple<bool, bool, uint64_t> best_rank;
-  size_t fitting = 0;
+  HostProcesses capable;
   for (const Entry& entry : found->second) {
-    const uint64_t id = entry.worker.id().value;
-    if (std::ranges::count(needs.excluded, id) > 0) continue;
-    const bool reads = SchemaVersionOf(entry.type) >= needs.schema_version;
-    const bool handles =
-        std::ranges::all_of(needs.methods, [&](const std::string* name) { return FindMethod(entry.type, *name); });
-    if (reads && handles) ++fitting;
-    // Rendezvous hashing: a worker that comes or goes moves only its own actors.
-    const std::tuple rank(reads, handles, XXH3_64bits_withSeed(actor.data(), actor.size(), id));
-    if (best != nullptr && rank <= best_rank) continue;
-    best = &entry;
-    best_rank = rank;
+    const HostProcess id = entry.worker.id().value;
+    if (needs.bound_to() != 0 && needs.bound_to() != id) continue;
+    if (FitOf(entry, needs) == std::array{true, true, true}) capable.push_back(id);
   }
-  return best == nullptr ? Selection() : Selection{best->worker, fitting > 1};
+  return capable;
+}
+
+const WorkerTable::Entry* WorkerTable::Closest(const std::string& actor, const pb::BatchNeeds& needs) const {
+  const auto found = types_.find(TypeOfActor(actor));
+  if (found == types_.end()) return nullptr;
+  // Rendezvous hashing: a worker that comes or goes moves only its own actors.
+  return &*std::ranges::max_element(found->second, {}, [&](const Entry& entry) {
+    return std::pair(FitOf(entry, needs), XXH3_64bits_withSeed(actor.data(), actor.size(), entry.worker.id().value));
+  });
+}
+
+Address<WorkerHost> WorkerTable::Select(const std::string& actor, const pb::BatchNeeds& needs) const {
+  MutexLock lock(mutex_);
+  const Entry* const closest = Closest(actor, needs);
+  return closest == nullptr ? Address<WorkerHost>() : closest->worker;
+}
+
+absl::Status WorkerTable::RefusalOf(const pb::TurnBatch& batch, const pb::BatchNeeds& needs) const {
+  MutexLock lock(mutex_);
+  const Entry* const closest = Closest(batch.actor(), needs);
+  if (closest != nullptr && !FitOf(*closest, needs).back()) return absl::OkStatus();
+  absl::Status refusal = closest == nullptr ? absl::OkStatus() : CheckCapable(closest->type, batch);
+  return refusal.ok() ? NoLiveHostError(batch.actor()) : refusal;
 }
 
 bool WorkerTable::Has(std::string_view type) const {

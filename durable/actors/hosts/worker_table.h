@@ -2,6 +2,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TABLE_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TABLE_H_
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -9,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "absl/container/inlined_vector.h"
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
+#include "durable/actors/hosts/run_queue.h"
 #include "troupe/actor/v1/host.pb.h"
 
 namespace troupe::durable {
@@ -26,16 +27,6 @@ uint32_t SchemaVersionOf(const WorkerType& type);
 // Thread-safe.
 class WorkerTable {
  public:
-  struct Needs {
-    absl::InlinedVector<const std::string*, 2> methods = {};
-    uint32_t schema_version = 0;
-    std::vector<uint64_t> excluded = {};  // the IDs of workers
-  };
-  struct Selection {
-    Address<WorkerHost> worker;
-    bool has_alternative = false;  // another worker meets the needs
-  };
-
   struct Connection {
     Address<WorkerHost> worker;
     std::string client;
@@ -43,12 +34,16 @@ class WorkerTable {
     uint32_t schema_version = 0;  // Add takes it from the type
   };
 
+  explicit WorkerTable(std::string node) : node_(std::move(node)) {}
+
   void Add(const WorkerType& type, Connection connection);
   void Remove(ActorId worker);
 
-  // The same worker for as long as the same workers meet the needs. If none does, one that can say why. Empty if all
-  // are excluded.
-  Selection Select(const std::string& actor, const Needs& needs) const;
+  HostProcesses Capable(const pb::BatchNeeds& needs) const;
+  // The same worker for as long as the same workers meet the needs. If none does, the closest, if any.
+  Address<WorkerHost> Select(const std::string& actor, const pb::BatchNeeds& needs) const;
+  // Why no worker here takes the batch; OK if those that could have refused it themselves.
+  absl::Status RefusalOf(const pb::TurnBatch& batch, const pb::BatchNeeds& needs) const;
   bool Has(std::string_view type) const;
   // In the order in which they have connected.
   std::vector<Connection> ConnectionsOf(std::string_view type) const;
@@ -60,6 +55,11 @@ class WorkerTable {
     WorkerType type;
   };
 
+  // Whether the worker reads the state, has the methods, and has not refused.
+  std::array<bool, 3> FitOf(const Entry& entry, const pb::BatchNeeds& needs) const;
+  const Entry* Closest(const std::string& actor, const pb::BatchNeeds& needs) const TROUPE_REQUIRES(mutex_);
+
+  const std::string node_;
   mutable Mutex mutex_;
   std::map<std::string, std::vector<Entry>, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
 };

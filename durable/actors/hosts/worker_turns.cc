@@ -254,7 +254,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   result.set_read_only(read_only && batch.turns(index).sequence() == 0);
   if (turn.code() != 0) {
     *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
-    result.set_retry_after_ms(turn.retry_after_ms());
+    turn.no_retry() ? result.mutable_retry()->set_max_attempts(1) : result.set_retry_after_ms(turn.retry_after_ms());
     return result;
   }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {

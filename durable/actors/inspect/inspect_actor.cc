@@ -89,9 +89,22 @@ Task<> DescribeHost(Inspection inspection, api::DescribeActorResponse& response)
   if (response.host().empty()) co_return;
   std::vector<api::StoredPayload*> payloads;
   if (response.has_state() && response.state().json().empty()) payloads.push_back(response.mutable_state());
-  Future<pb::HostReport> pending =
-      hosts.QueryNode(response.host(), QueryForJson(response.actor(), payloads), inspection.HostTimeout());
-  const absl::StatusOr<pb::HostReport> report = co_await std::move(pending);
+  // The instance may be on any node that has had a free place.
+  std::vector<std::string> nodes = hosts.NodesOf(TypeOfActor(response.actor()));
+  std::erase(nodes, response.host());
+  nodes.insert(nodes.begin(), response.host());
+  std::vector<Future<pb::HostReport>> pending;
+  pending.reserve(nodes.size());
+  for (const std::string& node : nodes) {
+    pending.push_back(hosts.QueryNode(node, QueryForJson(response.actor(), payloads), inspection.HostTimeout()));
+  }
+  absl::StatusOr<pb::HostReport> report = co_await std::move(pending.front());
+  for (size_t i = 1; i < nodes.size() && !(report.ok() && report->active()); ++i) {
+    absl::StatusOr<pb::HostReport> other = co_await std::move(pending[i]);
+    if (!other.ok() || !other->active()) continue;
+    report = std::move(other);
+    response.set_host(nodes[i]);
+  }
   if (!report.ok()) {
     response.set_host_error(CauseOf(report.status()));
     co_return;

@@ -14,8 +14,8 @@ void OwnerTable::OnLeadershipGained(ShardId shard, SlotRange, raft::Term term) {
   OnLeadershipLost(shard);
   Owned owned{.leads = std::make_shared<std::atomic<bool>>(true),
               .census = std::make_shared<ShardCensus>(shard, term.value())};
-  owned.owner = system_.Spawn<ShardOwner>(SpawnOptions{.mailbox_capacity = kOwnerMailbox}, &env_, shard, owned.leads,
-                                          owned.census);
+  owned.owner = system_.Spawn<ShardOwner>(SpawnOptions{.mailbox_capacity = kOwnerMailbox}, &env_, settings_, shard,
+                                          owned.leads, owned.census);
   owned.census_taker = system_.Spawn<CensusTaker>(SpawnOptions{}, &env_, shard, owned.census, owned.owner);
   MutexLock lock(mutex_);
   owners_[shard] = std::move(owned);
@@ -56,6 +56,16 @@ Address<ShardOwner> OwnerTable::Find(uint32_t shard) const {
   MutexLock lock(mutex_);
   const auto found = owners_.find(shard);
   return found == owners_.end() ? Address<ShardOwner>() : found->second.owner;
+}
+
+void OwnerTable::Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const {
+  const Address<ShardOwner> owner = Find(call.shard());
+  if (!owner) return reply(NotOwnerError());
+  owner.Forward(std::move(call), std::move(reply));
+}
+
+void OwnerTable::Forward(pb::CycleProbe probe) const {
+  if (const Address<ShardOwner> owner = Find(probe.shard())) owner.Tell(std::move(probe));
 }
 
 std::vector<ShardId> OwnerTable::Shards() const {

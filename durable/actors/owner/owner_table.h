@@ -13,7 +13,8 @@
 
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
-#include "durable/actors/actor_limits.h"
+#include "durable/actors/activation/owner_settings.h"
+#include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/wire_messages.h"
 #include "kvstore/replica/shard_listener.h"
 
@@ -46,7 +47,7 @@ struct OwnerEnv {
 };
 
 // Thread-safe.
-class OwnerTable final : public ShardListener {
+class OwnerTable final : public ShardListener, public LocalOwners {
  public:
   OwnerTable(ActorSystem& system, const OwnerEnv& env) : system_(system), env_(env) {}
 
@@ -55,13 +56,16 @@ class OwnerTable final : public ShardListener {
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override;
 
   // For simulations: replaces kMaxQueueMessages as the limit of inboxes and outboxes, in the terms that begin later.
-  void set_queue_limit(size_t messages) { queue_limit_ = messages; }
+  void set_queue_limit(size_t messages) { settings_.queue_limit = messages; }
+  // Likewise.
+  void EnableInvariantChecks() { settings_.checks_invariants = true; }
 
   // Empty unless this node leads the shard.
   Address<ShardOwner> Find(uint32_t shard) const;
   std::vector<ShardId> Shards() const;
-  // The backlog, dead letters and suspended actors of those shards.
-  pb::NodeCounts Counts() const;
+  pb::NodeCounts Counts() const override;
+  void Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const override;
+  void Forward(pb::CycleProbe probe) const override;
 
   // From now on, `observer` gets the head's key after each commit of an actor of this type in a shard that is led here.
   // It runs in the replica's turn and under this table's lock.
@@ -78,7 +82,7 @@ class OwnerTable final : public ShardListener {
 
   ActorSystem& system_;
   const OwnerEnv& env_;
-  size_t queue_limit_ = kMaxQueueMessages;
+  OwnerSettings settings_;
   mutable Mutex mutex_;
   std::map<uint32_t, Owned> owners_ TROUPE_GUARDED_BY(mutex_);
   std::vector<std::pair<std::string, CommitObserver>> observers_ TROUPE_GUARDED_BY(mutex_);  // with a key prefix

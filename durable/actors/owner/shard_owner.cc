@@ -24,9 +24,12 @@ namespace troupe::durable {
 namespace {
 
 // Beyond these numbers of busy actors, the owner takes no further wakes, and no further calls.
-constexpr size_t kMaxBusyForWakes = 2048;
+constexpr size_t kMaxBusyForWakes = 8192;
 constexpr size_t kMaxBusyActors = 16384;
-constexpr size_t kMaxSlowOfTypeForWakes = 1024;
+// The actors of a type that may wait at hosts with stored messages: from all shards, and at least from each.
+constexpr size_t kBacklogWindow = 1024;
+constexpr size_t kMinBacklogWindowOfShard = 8;
+constexpr Duration kCongestionCheckInterval = absl::Milliseconds(200);
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
 constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
 constexpr Duration kHostCheckInterval = absl::Milliseconds(250);
@@ -46,13 +49,13 @@ absl::Status StorageFailure(const std::string& actor, const absl::Status& cause)
 
 }  // namespace
 
-ShardOwner::ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
-                       std::shared_ptr<ShardCensus> census)
+ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shard,
+                       std::shared_ptr<const std::atomic<bool>> leads, std::shared_ptr<ShardCensus> census)
     : env_(*env),
       shard_(shard),
       leads_(std::move(leads)),
       census_(std::move(census)),
-      table_(env->new_token(), env->stats, env->memory) {}
+      table_(env->new_token(), settings, env->stats, env->memory) {}
 
 void ShardOwner::Started(Context& context) {
   const WakeScheduler::Wake wake = [self = context.self()](std::string actor, int64_t row_ms) {
@@ -80,10 +83,6 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   if (table_.busy().size() >= kMaxBusyActors) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
-  }
-  if (call.durable() && !table_.shares_event_rows() &&
-      env_.router.routes().shared_map()->version >= kSharedEventRowsVersion) {
-    table_.AllowSharedEventRows();
   }
   const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
   if (found.actor->activation.durable() != call.durable()) {
@@ -121,20 +120,25 @@ void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
   if (!*leads_) return loaded(NotOwnerError());
   const bool is_busy = table_.busy().contains(wake.name);
-  const auto slow = slow_types_.find(TypeOfActor(wake.name));
-  if (!is_busy && slow != slow_types_.end() && slow->second.actors >= kMaxSlowOfTypeForWakes) {
-    slow->second.skipped_wakes = true;
+  if (Backlog& backlog = BacklogOf(TypeOfActor(wake.name));
+      !is_busy && wake.row_ms == kDueForPlace && !backlog.open()) {
+    backlog.Push(wake.name);
     return loaded(absl::OkStatus());
   }
-  if (!is_busy && !TakesWakes()) {
+  if (!is_busy && table_.busy().size() >= kMaxBusyForWakes) {
     // Holding the reply keeps the scheduler from sending more.
     std::erase_if(held_wakes_, [](const auto& held) { return !held.second.awaited(); });
     held_wakes_.emplace_back(wake, std::move(loaded));
     return;
   }
+  Wake(wake, /*has_turn=*/!is_busy && wake.row_ms == kDueForPlace, std::move(loaded), context);
+}
+
+void ShardOwner::Wake(const WakeActor& wake, bool has_turn, Reply<void> loaded, Context& context) {
   const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
   if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
   found.actor->woken = true;
+  if (has_turn) SetStage(*found.actor, InboxStage::kAwaitsPlace);
   found.actor->activation.Wake(wake.row_ms);
   if (found.needs_load) return Load(found.actor, std::move(loaded), TraceSpan(), context);
   loaded(absl::OkStatus());
@@ -152,7 +156,6 @@ void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context
 
 void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
   span.SetAttribute("troupe.actor", actor->name());
-  if (env_.router.routes().shared_map()->version >= kActorOperationsVersion) table_.AllowSuspensionMarks();
   const Instant deadline = context.Now() + kDefaultTimeout;
   Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
         [this, context, span, loaded = std::move(loaded)](Activation& activation,
@@ -162,29 +165,38 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
           if (!stored.ok()) return stored.status();
           shard_clock_ = stored->shard_clock;
           shard_clock_read_ = context.Now();
-          activation.Load(*std::move(stored), /*host_state=*/0);
+          activation.Load(*std::move(stored), env_.hosts.FindLocal(TypeOfActor(activation.record().name())) != nullptr);
           return absl::OkStatus();
         });
 }
 
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
+  if (!actor->activation.loaded()) return;
   const ActorTime now = TimeOf(context);
   const HostsVersion hosts = HostsOf(*actor);
-  Activation::Output output = actor->activation.Advance(now, shortage_, hosts);
-  const bool resumes = output.turns.has_value() && output.turns->has_resume();
-  SetSlow(*actor, resumes || (actor->slow && actor->activation.has_turns_at_host()));
-  if (resumes) ReleaseHeldWakes(context);
+  const std::string_view type = TypeOfActor(actor->name());
+  OwnerSettings& settings = table_.settings();
+  if (settings.cluster_version < kNewestClusterVersion)
+    settings.cluster_version = env_.router.routes().shared_map()->version;
+  ActorConditions conditions{shortage_, hosts, actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open()};
+  if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
+  Activation::Output output = actor->activation.Advance(now, conditions);
+  if (settings.checks_invariants) actor->activation.CheckInvariants(now);
+  SetStage(*actor, actor->activation.stage(now));
+  if (output.withdraws) env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
   const pb::ActorHead& head = actor->activation.record().head();
   const ShardCensus::Waiting waiting{CountOverdueReminders(head, now.wall_ms), head.inbox().blocked()};
   if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
-  if (output.turns.has_value()) {
-    has_run_turns_ = true;
-    Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
-          [this, context](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
-            activation.OnTurns(std::move(results), TimeOf(context));
-            return absl::OkStatus();
+  if (output.turns.has_value()) RunTurns(actor, *std::move(output.turns), context);
+  if (output.page.has_value()) {
+    const Instant deadline = context.Now() + kDefaultTimeout;
+    const std::string prefix = actor->activation.record().keys().InboxPrefix();
+    Await(actor,
+          env_.runner.Start(ReadQueue(env_.router, prefix, output.page->from, output.page->limit, deadline), deadline),
+          context, [](Activation& activation, auto page) {
+            return page.ok() ? activation.OnPage(*std::move(page)) : page.status();
           });
   }
   if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
@@ -202,14 +214,35 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   }
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
   for (actor::v1::Call& tell : output.tells) {
-    env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(TypeOfActor(actor->name())));
+    env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(type));
   }
   if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
-  if (!actor->activation.idle(now)) return;
-  if (actor->activation.overdue(now)) ArrangeWake(*actor, hosts, now, context);
-  table_.Retire(actor, context.Now());
-  if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
-  OnActorLeft(context);
+  if (actor->activation.idle(now)) {
+    if (actor->activation.overdue(now) && actor->stage != InboxStage::kInBacklog)
+      ArrangeWake(*actor, hosts, now, context);
+    table_.Retire(actor, context.Now());
+    if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
+    OnActorLeft(context);
+  }
+  DrainBacklog(type, context);
+}
+
+void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context) {
+  has_run_turns_ = true;
+  if (const Instant deadline = actor->activation.first_deadline(); deadline != Instant::Never()) {
+    batch.set_max_wait_ms(
+        static_cast<uint32_t>(std::max<int64_t>(0, deadline.nanos() - context.Now().nanos()) / 1'000'000 + 1));
+  }
+  Await(actor, env_.hosts.Run(std::move(batch), actor->target), context,
+        [this, context, &owned = *actor](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
+          if (results.ok() && !results->results().empty()) SetStage(owned, InboxStage::kNone);  // it has had its turn
+          if (results.ok() && owned.target.endpoint)
+            results->mutable_host()->set_node(owned.target.node);  // for release 0.4
+          const std::shared_ptr<const pb::HostId> before = activation.instance().host;
+          activation.OnTurns(std::move(results), TimeOf(context));
+          if (activation.instance().host != before) env_.hosts.DropInstance(owned.name(), before.get());
+          return absl::OkStatus();
+        });
 }
 
 HostsVersion ShardOwner::HostsOf(const OwnedActor& actor) const {
@@ -219,23 +252,43 @@ HostsVersion ShardOwner::HostsOf(const OwnedActor& actor) const {
   return env_.hosts.VersionOf(type);
 }
 
-void ShardOwner::SetSlow(OwnedActor& actor, bool slow) {
-  if (std::exchange(actor.slow, slow) == slow) return;
-  SlowType& type = slow_types_[std::string(TypeOfActor(actor.name()))];
-  if (slow) {
-    ++slow_actors_;
-    ++type.actors;
-    return;
-  }
-  --slow_actors_;
-  if (--type.actors <= kMaxSlowOfTypeForWakes / 2 && std::exchange(type.skipped_wakes, false)) {
-    scheduler_.Tell(WakeAllAgain{});
-  }
+Backlog& ShardOwner::BacklogOf(std::string_view type) {
+  if (const auto found = backlogs_.find(type); found != backlogs_.end()) return found->second;
+  const size_t window = std::max(kBacklogWindow / env_.router.map().size(), kMinBacklogWindowOfShard);
+  return backlogs_.emplace(type, window).first->second;
 }
 
-bool ShardOwner::TakesWakes() const {
-  const size_t busy = table_.busy().size();
-  return busy - slow_actors_ < kMaxBusyForWakes && busy < kMaxBusyActors / 2;
+void ShardOwner::SetStage(OwnedActor& actor, InboxStage stage) {
+  if (stage == actor.stage && stage != InboxStage::kInBacklog) return;
+  Backlog& backlog = BacklogOf(TypeOfActor(actor.name()));
+  backlog.Count(std::exchange(actor.stage, stage), -1);
+  backlog.Count(stage, 1);
+  if (stage == InboxStage::kInBacklog) backlog.Push(actor.name());
+}
+
+void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
+  if (!*leads_ || std::exchange(drains_backlog_, true)) return;
+  Backlog& backlog = BacklogOf(type);
+  while (std::optional<std::string> name = backlog.Pop())
+    Wake({*std::move(name), kDueForPlace}, /*has_turn=*/true, {}, context);
+  drains_backlog_ = false;
+  const std::optional<std::string> after = backlog.BeginScan();
+  if (!after.has_value()) return;
+  const std::string prefix = BacklogPrefix(std::string(type));
+  ScanShard scan = ScanOfActorRows(prefix, std::max(*after, prefix), Backlog::kMaxNames);
+  scan.request.kind = SystemKind::kActorDue;
+  context.Then(env_.router.Scan(shard_, scan, kDefaultTimeout),
+               [this, context, &backlog, type = std::string(type)](const absl::StatusOr<ScanResult>& page) mutable {
+                 if (!page.ok()) return (void)context.After(kHostCheckInterval, BacklogScanFailed{type});
+                 for (const KeyRecord& row : page->entries) backlog.OnFound(row.key);
+                 backlog.OnScanned(page->more);
+                 DrainBacklog(type, context);
+               });
+}
+
+void ShardOwner::Handle(const BacklogScanFailed& failed, Context& context) {
+  BacklogOf(failed.type).OnScanned(/*more=*/true);
+  DrainBacklog(failed.type, context);
 }
 
 void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context) {
@@ -314,8 +367,7 @@ void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
         });
 }
 
-void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
-  std::string target = delivery.call().actor();
+Future<actor::v1::Reply> ShardOwner::Route(pb::OwnerCall delivery) {
   SharedSpans spans = SharedSpans::ForDelivery(env_.router.tracer(), delivery);
   auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
   env_.calls.Route(std::move(delivery), kDefaultTimeout,
@@ -323,22 +375,51 @@ void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context&
                      spans.End(result.status());
                      reply(std::move(result));
                    });
-  Await(actor, std::move(delivered), context,
-        [target = std::move(target)](Activation& activation, const CallResult& result) {
+  return std::move(delivered);
+}
+
+void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
+  std::string target = delivery.call().actor();
+  const double load = std::max(delivery.messages_size() / static_cast<double>(table_.settings().queue_limit),
+                               static_cast<double>(delivery.ByteSizeLong()) / kMaxQueueBytes);
+  Await(actor, Route(std::move(delivery)), context,
+        [this, context, load, target = std::move(target)](Activation& activation, const CallResult& result) mutable {
           activation.OnDelivered(target, result.status());
+          if (!result.ok() || result->json().empty()) return absl::OkStatus();
+          congestion_.OnDelivered(activation.record().name(), result->json(), load, context.Now());
+          if (!std::exchange(checks_congestion_, true)) context.After(kCongestionCheckInterval, CheckCongestion{});
           return absl::OkStatus();
         });
 }
 
+void ShardOwner::Handle(CheckCongestion, Context& context) {
+  for (const std::string& name : congestion_.BeginChecks()) {
+    pb::OwnerCall nothing;
+    nothing.set_kind(pb::OwnerCall::DELIVER);
+    nothing.mutable_call()->set_actor(name);
+    context.Then(Route(std::move(nothing)), [this, context, name](const CallResult& result) mutable {
+      congestion_.OnChecked(name, /*drained=*/result.ok() && result->json() != name, context.Now());
+    });
+  }
+  checks_congestion_ = !congestion_.empty();
+  if (checks_congestion_) context.After(kCongestionCheckInterval, CheckCongestion{});
+}
+
 void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {
   actor->aborted = true;
-  SetSlow(*actor, false);
+  SetStage(*actor, InboxStage::kNone);
+  if (const uint64_t sequence = actor->activation.HarmlessStart(); sequence != 0) {
+    env_.calls.Forgive(actor->name(), sequence, kTurnTimeout, [](const CallResult&) {});
+  }
+  if (*leads_ && actor->activation.has_turns_at_host())
+    env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(actor->name());
   if (actor->woken && *leads_) {
     const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
     scheduler_.Tell(WakeAgain{actor->name(), lasting ? kSlowWakeDelay : absl::Milliseconds(200)});
   }
+  DrainBacklog(TypeOfActor(actor->name()), context);
   OnActorLeft(context);
 }
 
@@ -380,7 +461,9 @@ void ShardOwner::Handle(ProbeDisks, Context& context) {
                  if (written.ok()) shortage_ = {adds_data ? absl::OkStatus() : shortage_.refusal};
                  if (!shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
                  if (!written.ok()) return;
-                 for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
+                 for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) {
+                   if (table_.busy().contains(name)) Advance(ActorPtr(table_.busy().at(name)), context);
+                 }
                });
 }
 
@@ -400,11 +483,7 @@ void ShardOwner::Handle(ResignShard, Context& context) {
 
 void ShardOwner::OnActorLeft(Context& context) {
   if (!*leads_ && table_.busy().empty()) return context.Stop();
-  ReleaseHeldWakes(context);
-}
-
-void ShardOwner::ReleaseHeldWakes(Context& context) {
-  if (held_wakes_.empty() || !TakesWakes()) return;
+  if (table_.busy().size() >= kMaxBusyForWakes) return;
   for (auto& [wake, loaded] : std::exchange(held_wakes_, {}))
     context.self().Forward(std::move(wake), std::move(loaded));
 }

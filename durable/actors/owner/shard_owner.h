@@ -13,8 +13,10 @@
 #include <vector>
 
 #include "actor/actor.h"
-#include "durable/actors/activation/activation_table.h"
 #include "durable/actors/hosts/turn_spans.h"
+#include "durable/actors/owner/activation_table.h"
+#include "durable/actors/owner/backlog.h"
+#include "durable/actors/owner/congestion.h"
 #include "durable/actors/owner/delivery_gate.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
@@ -39,6 +41,10 @@ struct CacheTick {};
 struct CycleTick {};
 struct ProbeDisks {};
 struct CheckAwaitedHosts {};
+struct CheckCongestion {};
+struct BacklogScanFailed {
+  std::string type;
+};
 
 // An error without a CallError, which makes the router try another node.
 inline absl::Status NotOwnerError() { return absl::UnavailableError("the node does not lead the actor's shard"); }
@@ -48,7 +54,7 @@ class ShardOwner : public Actor<ShardOwner> {
   static constexpr bool kReentrant = true;
 
   // `leads` is cleared when the term ends, before the replica can commit anything in a later one.
-  ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
+  ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
              std::shared_ptr<ShardCensus> census);
 
   void Started(Context& context);
@@ -61,6 +67,8 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(CacheTick, Context& context);
   void Handle(ProbeDisks, Context& context);
   void Handle(CheckAwaitedHosts, Context& context);
+  void Handle(CheckCongestion, Context& context);
+  void Handle(const BacklogScanFailed& failed, Context& context);
   void Handle(ResignShard, Context& context);
   void Stopping(Context& context);
 
@@ -71,8 +79,12 @@ class ShardOwner : public Actor<ShardOwner> {
   void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
-  void SetSlow(OwnedActor& actor, bool slow);
-  bool TakesWakes() const;
+  // `has_turn`: its backlog lets it go to a host.
+  void Wake(const WakeActor& wake, bool has_turn, Reply<void> loaded, Context& context);
+  void RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context);
+  Backlog& BacklogOf(std::string_view type);
+  void SetStage(OwnedActor& actor, InboxStage stage);
+  void DrainBacklog(std::string_view type, Context& context);
   // For an idle actor whose row in the due index has had its wake.
   void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
@@ -82,10 +94,10 @@ class ShardOwner : public Actor<ShardOwner> {
   SharedSpans StartStorageSpans(std::string_view name, const OwnedActor& actor) const;
   void CheckHead(const ActorPtr& actor, Context& context);
   void ListDeadLetters(const ActorPtr& actor, Context& context);
+  Future<actor::v1::Reply> Route(pb::OwnerCall delivery);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   void OnActorLeft(Context& context);
-  void ReleaseHeldWakes(Context& context);
   // A write that changes nothing.
   WriteKeys Barrier() const;
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
@@ -99,13 +111,8 @@ class ShardOwner : public Actor<ShardOwner> {
   DiskShortage shortage_;
   Address<WakeScheduler> scheduler_;
   std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
-  // Slow actors do not hold up the wakes of other types. Instead, their own type's are skipped, and repeated later.
-  struct SlowType {
-    size_t actors = 0;
-    bool skipped_wakes = false;
-  };
-  std::map<std::string, SlowType, std::less<>> slow_types_;
-  size_t slow_actors_ = 0;
+  std::map<std::string, Backlog, std::less<>> backlogs_;  // by type
+  Congestion congestion_;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;
   // The actors that may have nested asks which need further ticks.
@@ -114,6 +121,8 @@ class ShardOwner : public Actor<ShardOwner> {
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;
   bool ticking_ = false;
+  bool checks_congestion_ = false;
+  bool drains_backlog_ = false;
   bool has_waiting_actors_ = false;
   bool has_run_turns_ = false;
 };

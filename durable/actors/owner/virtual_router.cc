@@ -107,6 +107,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
         done_(std::move(done)),
         maybe_delivered_(call_.call().retry()) {
     ++router_.calls_;
+    router_.hosts_.ReportAsk(call_, /*ended=*/false);
     if (IsUserMessage(call_)) {
       const auto start = call_.kind() == pb::OwnerCall::ASK ? StartAskSpan : StartTellSpan;
       span_ = start(router_.cluster_.tracer(), *call_.mutable_call());
@@ -124,7 +125,8 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   // A stopped executor drops the timer of a retry.
   ~RoutedCall() {
     if (!finished_)
-      Finish(CallFailure(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED, "this node is stopping"));
+      Finish(CallFailure(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED, "this node is stopping"),
+             /*destroyed=*/true);
   }
 
   // Begins the next attempt, if `last` is the latest.
@@ -228,10 +230,11 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
   }
 
-  void Finish(CallResult result) {
+  void Finish(CallResult result, bool destroyed = false) {
     if (finished_.exchange(true)) return;
     attempts_ = kNoMoreAttempts;
     --router_.calls_;
+    if (!destroyed) router_.hosts_.ReportAsk(call_, /*ended=*/true);
     if (own_id_.given()) {
       MutexLock lock(router_.mutex_);
       router_.ids_.Done(own_id_);
@@ -371,6 +374,15 @@ void VirtualRouter::RouteIfDeclared(pb::OwnerCall call, Duration timeout, absl::
   });
 }
 
+void VirtualRouter::Forgive(const std::string& actor, uint64_t sequence, Duration timeout,
+                            Done<actor::v1::Reply> done) {
+  pb::OwnerCall call;
+  call.set_kind(pb::OwnerCall::FORGIVE);
+  call.mutable_call()->set_actor(actor);
+  call.set_number(sequence);
+  Route(std::move(call), timeout, std::move(done));
+}
+
 void VirtualRouter::Probe(pb::CycleProbe probe) {
   const ShardId shard = ShardOf(probe.actor());
   probe.set_shard(shard);
@@ -378,7 +390,7 @@ void VirtualRouter::Probe(pb::CycleProbe probe) {
   const absl::StatusOr<Routes::Target> target = router_.routes().Find(shard, tried);
   if (!target.ok()) return;
   if (target->here) {
-    if (const Address<ShardOwner> owner = owners_.Find(shard)) owner.Tell(std::move(probe));
+    owners_.Forward(std::move(probe));
   } else if (const absl::StatusOr<Address<VirtualEndpoint>> endpoint = EndpointOf(target->replica); endpoint.ok()) {
     endpoint->Tell(std::move(probe));
   }

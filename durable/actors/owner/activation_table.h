@@ -1,6 +1,6 @@
 // The activations of one shard: those that are at work, and a cache of idle ones. Pure.
-#ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_ACTIVATION_TABLE_H_
-#define TROUPE_DURABLE_ACTORS_ACTIVATION_ACTIVATION_TABLE_H_
+#ifndef TROUPE_DURABLE_ACTORS_OWNER_ACTIVATION_TABLE_H_
+#define TROUPE_DURABLE_ACTORS_OWNER_ACTIVATION_TABLE_H_
 
 #include <cstdint>
 #include <memory>
@@ -10,6 +10,7 @@
 
 #include "actor/base/time.h"
 #include "durable/actors/activation/activation.h"
+#include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/type_stats.h"
 
@@ -26,7 +27,8 @@ struct OwnedActor {
   bool woken = false;           // it has consumed its entry in the due window
   bool commit_refused = false;  // its last commit has certainly had no effect
   bool aborted = false;
-  bool slow = false;  // its host has been at work on its batch, or has let that wait, for more than one request
+  InboxStage stage = InboxStage::kNone;  // as its Backlog counts it
+  HostDirectory::Target target;          // of its last batch
 };
 
 class ActivationTable {
@@ -37,8 +39,8 @@ class ActivationTable {
     bool needs_load = false;
   };
 
-  ActivationTable(uint64_t owner, TypeStatsTable& stats, ActorMemory& memory)
-      : owner_{.token = owner}, stats_(stats), idle_(memory) {}
+  ActivationTable(uint64_t owner, OwnerSettings settings, TypeStatsTable& stats, ActorMemory& memory)
+      : owner_{.token = owner, .settings = settings}, stats_(stats), idle_(memory), volatile_(memory) {}
 
   // The actor is busy until Retire or Remove.
   Found Use(const std::string& name, bool durable);
@@ -48,12 +50,10 @@ class ActivationTable {
   // Drops what has not been used for long, or exceeds the memory budget.
   void Evict(Instant now);
 
-  void AllowSharedEventRows() { owner_.shares_event_rows = true; }
-  void AllowSuspensionMarks() { owner_.marks_suspensions = true; }
-  bool shares_event_rows() const { return owner_.shares_event_rows; }
+  OwnerSettings& settings() { return owner_.settings; }
 
   const Busy& busy() const { return busy_; }
-  bool has_cached() const { return !idle_.items().empty(); }
+  bool has_cached() const { return !idle_.items().empty() || !volatile_.items().empty(); }
   uint64_t owner() const { return owner_.token; }
 
  private:
@@ -61,7 +61,7 @@ class ActivationTable {
   struct Cached {
     std::string head;
     uint64_t version = 0;
-    uint64_t host_state = 0;
+    InstanceRef instance;
     std::shared_ptr<OwnedActor> whole;
   };
 
@@ -69,8 +69,10 @@ class ActivationTable {
   TypeStatsTable& stats_;
   Busy busy_;
   LruTable<Cached> idle_;
+  // An actor that is not durable loses its state with its entry, so durable ones must not displace it.
+  LruTable<Cached> volatile_;
 };
 
 }  // namespace troupe::durable
 
-#endif  // TROUPE_DURABLE_ACTORS_ACTIVATION_ACTIVATION_TABLE_H_
+#endif  // TROUPE_DURABLE_ACTORS_OWNER_ACTIVATION_TABLE_H_

@@ -1,0 +1,230 @@
+// The one queue from which the hosts on a node take their work. A job is bound to a host only when that has a free
+// place. Jobs with equal needs share a lane, and lanes take turns. Pure.
+//
+// docs/internals/durable-actors.md explains the priorities, lent places and the isolation of suspects.
+#ifndef TROUPE_DURABLE_ACTORS_HOSTS_RUN_QUEUE_H_
+#define TROUPE_DURABLE_ACTORS_HOSTS_RUN_QUEUE_H_
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+
+#include "absl/container/inlined_vector.h"
+#include "actor/base/time.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+// The ID of a worker's actor, or one of these.
+using HostProcess = uint64_t;
+inline constexpr HostProcess kThisProcess = UINT64_MAX;
+// Topics and state pools run no user's code, so they do not make way for a suspect.
+inline constexpr HostProcess kReservedTypes = UINT64_MAX - 1;
+inline constexpr HostProcess kAnotherNode = UINT64_MAX - 2;
+using HostProcesses = absl::InlinedVector<HostProcess, 8>;
+
+// After these numbers of crashes, a message runs beside no other such message, and beside no other at all.
+inline constexpr uint32_t kCrashesToIsolate = 2;
+inline constexpr uint32_t kCrashesToRunAlone = 4;
+// For nested asks before cluster version 12, when nodes do not report the handlers that wait.
+inline constexpr uint32_t kNeverWaits = UINT32_MAX;
+
+struct Place {
+  HostProcess host = 0;  // 0 for no place
+  bool isolated = false;
+};
+
+template <typename Work>
+class RunQueue {
+ public:
+  struct Job {
+    Work work;
+    HostProcess preferred = 0;  // the one that has the instance
+    Place place = {};
+  };
+  struct Lane {
+    pb::BatchNeeds needs;
+    HostProcesses hosts;
+    uint64_t last_turn = 0;
+    std::multimap<Instant, Job> jobs = {};
+  };
+
+  explicit RunQueue(std::function<HostProcesses(const pb::BatchNeeds&)> capable) : capable_(std::move(capable)) {
+    for (const HostProcess process : {kThisProcess, kReservedTypes}) hosts_.try_emplace(process);
+  }
+
+  // A worker ends with no capacity.
+  void SetWorker(HostProcess id, std::optional<size_t> capacity, bool draining, Instant now) {
+    Host& host = hosts_[id];
+    host.capacity = capacity.value_or(0);
+    host.draining = draining;
+    if (!capacity.has_value() && host.alone.has_value()) placed_.push_back(*std::move(host.alone));
+    if (!capacity.has_value()) hosts_.erase(id);
+    for (auto& [key, lane] : lanes_) lane.hosts = HostsFor(lane.needs);
+    Fill(id, now);
+  }
+
+  // The hosts for which such a job may wait. A client's ask is better refused than left with a draining worker.
+  HostProcesses HostsFor(const pb::BatchNeeds& needs) const {
+    if (needs.type().empty()) return {needs.bound_to()};
+    const bool skips_draining = needs.priority() == kAskPriority || needs.bound_to() != 0;
+    HostProcesses usable;
+    for (const HostProcess id : capable_(needs)) {
+      if (hosts_.contains(id) && !(skips_draining && hosts_.at(id).draining)) usable.push_back(id);
+    }
+    return usable;
+  }
+
+  // Takes a free place, if there is one. No waiting job could have used it.
+  Place Take(const pb::BatchNeeds& needs, const HostProcesses& hosts, HostProcess preferred, std::string_view actor,
+             Instant now) {
+    std::tuple<bool, bool, uint64_t, HostProcess> best;
+    for (const HostProcess id : hosts) {
+      const Host& host = hosts_.at(id);
+      if (needs.crashes() >= kCrashesToRunAlone || !host.Admits(needs, now)) continue;
+      best =
+          std::max(best, {!host.draining, id == preferred, XXH3_64bits_withSeed(actor.data(), actor.size(), id), id});
+    }
+    return std::get<3>(best) == 0 ? Place() : Occupy(std::get<3>(best), needs);
+  }
+
+  void Push(const pb::BatchNeeds& needs, const HostProcesses& hosts, Job job, Instant since, Instant now) {
+    const auto [lane, is_new] = lanes_.try_emplace(needs.SerializeAsString());
+    if (is_new) lane->second = Lane{needs, hosts, ++turns_};
+    lane->second.jobs.emplace(since, std::move(job));
+    for (const HostProcess id : hosts) Fill(id, now);
+  }
+
+  void Release(Place place, const std::string& actor, Instant now) {
+    const auto found = hosts_.find(place.host);
+    if (found == hosts_.end()) return;
+    Host& host = found->second;
+    --host.occupied;
+    host.lenders.erase(actor);
+    if (place.isolated) {
+      host.has_isolated = false;
+      host.closed_until = now;
+    }
+    Fill(place.host, now);
+  }
+
+  void OnHandlerAsk(HostProcess id, const pb::HandlerAsk& ask, Instant now) {
+    if (!hosts_.contains(id)) return;
+    auto& lenders = hosts_.at(id).lenders;
+    Lender& lender = lenders.try_emplace(ask.actor(), Lender{kAskPriority + ask.callers(), now}).first->second;
+    lender.asks += ask.ended() ? -1 : 1;
+    if (lender.asks <= 0) lenders.erase(ask.actor());
+    Fill(id, now);
+  }
+
+  void Tick(Instant now) {
+    std::erase_if(lanes_, [](const auto& lane) { return lane.second.jobs.empty(); });
+    for (const auto& [id, host] : hosts_) Fill(id, now);
+  }
+
+  // By their serialized needs. The caller may remove jobs.
+  std::map<std::string, Lane>& lanes() { return lanes_; }
+  // The jobs that have got a place. The caller removes them.
+  std::deque<Job>& placed() { return placed_; }
+
+ private:
+  // A job that should run alone waits this long for others to end, and keeps new ones out for as long.
+  static constexpr Duration kLongestExclusion = absl::Seconds(30);
+  // A handler lends its place to asks that are less deeply nested than its own only after this wait.
+  static constexpr Duration kShallowLoanDelay = absl::Milliseconds(250);
+  // Among the first jobs of a lane, one that prefers another host counts as this much younger.
+  static constexpr Duration kMovePenalty = absl::Milliseconds(100);
+  static constexpr size_t kJobsCompared = 16;
+  // One in so many places ignores the priorities.
+  static constexpr uint64_t kFairPlaceInterval = 4;
+
+  struct Lender {
+    uint32_t priority = 0;
+    Instant since;
+    int asks = 0;
+  };
+  struct Host {
+    bool Admits(const pb::BatchNeeds& needs, Instant now) const {
+      if (needs.priority() <= kAskPriority) {
+        return occupied < capacity && !draining && !alone.has_value() && now >= closed_until &&
+               !(has_isolated && needs.crashes() != 0);
+      }
+      if (needs.priority() == kNeverWaits || (occupied < capacity && !draining)) return true;
+      const auto lent = static_cast<size_t>(std::ranges::count_if(lenders, [&](const auto& each) {
+        return needs.priority() >= each.second.priority || now - each.second.since >= kShallowLoanDelay;
+      }));
+      return lent > 0 && occupied - lent - alone.has_value() < std::max<size_t>(capacity, 1);
+    }
+
+    size_t capacity = SIZE_MAX;
+    size_t occupied = 0;
+    uint64_t jobs_taken = 0;
+    bool draining = false;
+    bool has_isolated = false;
+    Instant closed_until;
+    std::optional<Job> alone;  // it has a place, and waits for the other jobs to end
+    std::map<std::string, Lender> lenders;
+  };
+
+  Place Occupy(HostProcess id, const pb::BatchNeeds& needs) {
+    Host& host = hosts_.at(id);
+    ++host.occupied;
+    host.has_isolated |= needs.crashes() != 0;
+    return {id, needs.crashes() != 0};
+  }
+
+  Lane* NextLane(HostProcess id, const Host& host, Instant now) {
+    const bool fair = (host.jobs_taken + 1) % kFairPlaceInterval == 0;
+    const auto rank = [fair](const Lane& lane) { return std::pair(fair ? 0 : lane.needs.priority(), ~lane.last_turn); };
+    Lane* next = nullptr;
+    for (auto& [key, lane] : lanes_) {
+      if (lane.jobs.empty() || (next != nullptr && rank(lane) < rank(*next))) continue;
+      if (host.Admits(lane.needs, now) && std::ranges::count(lane.hosts, id) > 0) next = &lane;
+    }
+    return next;
+  }
+
+  void Fill(HostProcess id, Instant now) {
+    if (!hosts_.contains(id)) return;
+    Host& host = hosts_.at(id);
+    const auto due = [id](const auto& entry) {
+      return entry.second.preferred == 0 || entry.second.preferred == id ? entry.first : entry.first + kMovePenalty;
+    };
+    while (Lane* const lane = NextLane(id, host, now)) {
+      const auto end = std::ranges::next(lane->jobs.begin(), kJobsCompared, lane->jobs.end());
+      Job job = std::move(lane->jobs.extract(std::ranges::min_element(lane->jobs.begin(), end, {}, due)).mapped());
+      job.place = Occupy(id, lane->needs);
+      lane->last_turn = ++turns_;
+      ++host.jobs_taken;
+      if (lane->needs.crashes() < kCrashesToRunAlone) {
+        placed_.push_back(std::move(job));
+      } else {
+        host.alone.emplace(std::move(job));
+        host.closed_until = now + kLongestExclusion;
+      }
+    }
+    if (!host.alone.has_value() || (host.occupied > 1 && now < host.closed_until)) return;
+    placed_.push_back(*std::move(host.alone));
+    host.alone.reset();
+    host.closed_until = now + kLongestExclusion;
+  }
+
+  const std::function<HostProcesses(const pb::BatchNeeds&)> capable_;
+  std::map<HostProcess, Host> hosts_;
+  std::map<std::string, Lane> lanes_;
+  std::deque<Job> placed_;
+  uint64_t turns_ = 0;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_HOSTS_RUN_QUEUE_H_

@@ -1,0 +1,73 @@
+// The actors of one type and shard whose stored messages need a place. Only a window of them waits at hosts, so shards
+// take turns. The next ones wait here by name, and all others only in the due index, which is scanned in rounds. Pure.
+#ifndef TROUPE_DURABLE_ACTORS_OWNER_BACKLOG_H_
+#define TROUPE_DURABLE_ACTORS_OWNER_BACKLOG_H_
+
+#include <algorithm>
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "durable/actors/activation/activation.h"
+
+namespace troupe::durable {
+
+class Backlog {
+ public:
+  static constexpr size_t kMaxNames = 256;
+
+  explicit Backlog(size_t window) : window_(window) {}
+
+  // Whether another actor may go to a host without passing one that waits here.
+  bool open() const { return has_room() && names_.empty(); }
+  void Count(InboxStage stage, int change) {
+    if (stage == InboxStage::kAwaitsPlace) awaiting_ += change;
+    if (stage == InboxStage::kRunning) running_ += change;
+  }
+  void Push(const std::string& actor) {
+    if (std::ranges::find(names_, actor) != names_.end()) return;
+    needs_round_ |= cursor_.has_value() || names_.size() >= kMaxNames;
+    if (!needs_round_) names_.push_back(actor);
+  }
+  std::optional<std::string> Pop() {
+    if (!has_room() || names_.empty()) return std::nullopt;
+    std::string actor = std::move(names_.front());
+    names_.pop_front();
+    return actor;
+  }
+
+  // The key after which to scan now, if any. OnFound and OnScanned take the result.
+  std::optional<std::string> BeginScan() {
+    if (scanning_ || !open()) return std::nullopt;
+    if (!cursor_.has_value() && std::exchange(needs_round_, false)) cursor_ = "";
+    scanning_ = cursor_.has_value();
+    return cursor_;
+  }
+  void OnFound(const std::string& key) {
+    cursor_ = key;
+    if (std::optional<std::string> actor = ActorOfKey(key)) names_.push_back(*std::move(actor));
+  }
+  void OnScanned(bool more) {
+    scanning_ = false;
+    if (!more) cursor_.reset();
+  }
+
+ private:
+  // Hosts in C++ have no limit of their own.
+  static constexpr int kMaxRunning = 2048;
+
+  bool has_room() const { return std::cmp_less(awaiting_, window_) && running_ < kMaxRunning; }
+
+  const size_t window_;
+  int awaiting_ = 0;
+  int running_ = 0;
+  std::deque<std::string> names_;
+  std::optional<std::string> cursor_;  // during a round
+  bool scanning_ = false;
+  bool needs_round_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_OWNER_BACKLOG_H_

@@ -1,25 +1,17 @@
 // Each seed draws an environment, and runs one workload in it with the checks of progress_trial.h.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <algorithm>
-#include <cstdlib>
+#include <cstdint>
 #include <string_view>
 
 #include "gtest/gtest.h"
 #include "tests/progress/progress_trial.h"
+#include "tests/progress/seeds.h"
 
 namespace troupe::sim {
 namespace {
 
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* const text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(ProgressTest, EveryWorkloadFinishesInEveryEnvironment) {
-  const uint64_t first = NumberFromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = NumberFromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? 20 : 1);
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : SeedsToRun(20)) {
     const Workload& workload = Workloads()[seed % Workloads().size()];
     const Environment environment = Environment::Draw(Random(seed).Split("environment"));
     const absl::Status progress = CheckProgress(seed, environment, workload);

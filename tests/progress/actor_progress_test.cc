@@ -1,0 +1,20 @@
+// Each seed draws an environment and a program for actors, and runs them with the checks of actor_trial.h.
+#include <cstdint>
+
+#include "gtest/gtest.h"
+#include "tests/progress/actor_trial.h"
+#include "tests/progress/seeds.h"
+
+namespace troupe::sim {
+namespace {
+
+TEST(ActorProgressTest, EveryProgramFinishesInEveryEnvironment) {
+  for (const uint64_t seed : SeedsToRun(20)) {
+    const ActorEnvironment environment = ActorEnvironment::Draw(Random(seed).Split("environment"));
+    const absl::Status progress = CheckActorProgress(seed, environment);
+    EXPECT_TRUE(progress.ok()) << "TROUPE_SEED=" << seed << ": " << environment.ToString() << progress.message();
+  }
+}
+
+}  // namespace
+}  // namespace troupe::sim

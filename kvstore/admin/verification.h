@@ -8,6 +8,7 @@
 #include "absl/status/status.h"
 #include "actor/message/future.h"
 #include "kvstore/keyspace/content_hash.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/router.h"
 

@@ -18,8 +18,8 @@
 #include "actor/base/mutex.h"
 #include "kvstore/leases/lease_cleaner.h"
 #include "kvstore/leases/lease_table.h"
-#include "kvstore/leases/recent_cache.h"
 #include "kvstore/service/lease_guards.h"
+#include "kvstore/store/recent_cache.h"
 #include "kvstore/store/task_runner.h"
 
 namespace troupe::leases {

@@ -13,8 +13,8 @@
 #include "actor/message/task.h"
 #include "cluster/cluster.h"
 #include "kvstore/leases/lease_rows.h"
-#include "kvstore/leases/recent_cache.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store/recent_cache.h"
 
 namespace troupe::leases {
 

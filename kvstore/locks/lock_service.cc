@@ -19,10 +19,10 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
-#include "kvstore/leases/recent_cache.h"
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
+#include "kvstore/store/recent_cache.h"
 #include "kvstore/store/task_runner.h"
 #include "proto/rpc_status.h"
 
@@ -302,7 +302,7 @@ class LockService::Calls {
   std::map<std::string, std::weak_ptr<QueueWatch>> watches_;
   size_t sweep_watches_at_ = 0;
   // A waiter repeats its request every few seconds. This has its `own_token`, so that waiting costs no writes.
-  leases::RecentCache<JoinId, uint64_t> waiting_joins_;
+  RecentCache<JoinId, uint64_t> waiting_joins_;
   QueueReader reader_;
   const TaskRunner lingering_;
   const TaskRunner runner_;

@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "actor/message/future.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/storage/state_store.h"
 

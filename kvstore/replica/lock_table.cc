@@ -103,27 +103,46 @@ void LockTable::OnWritten(const std::vector<KeyWrite>& writes) {
   }
 }
 
-bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all) const {
-  return Delays(kind, bounds, horizon, clock_, all);
+bool LockTable::DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  return Delays(kind, bounds, horizon, clock_);
 }
 
-bool LockTable::DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all) const {
-  constexpr uint64_t kAfterAllTtls = ExpiresWithLease(0);
-  return Delays(kind, bounds, horizon, kAfterAllTtls, all);
+bool LockTable::DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  return Delays(kind, bounds, horizon, kAfterAllTtls);
 }
 
-bool LockTable::Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock,
-                       Blockers* all) const {
+LockTable::Blockers LockTable::BlockersOfRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  return BlockersOf(kind, bounds, horizon, clock_);
+}
+
+LockTable::Blockers LockTable::BlockersOfScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const {
+  return BlockersOf(kind, bounds, horizon, kAfterAllTtls);
+}
+
+bool LockTable::BlocksReader(const RowLock& lock, uint64_t horizon, uint64_t clock) {
   if (Planted(ReplicaMutant::kReadIgnoresLocks)) return false;
+  if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) return false;
+  return lock.holder->serial <= horizon && !AdmitsReaders(lock, clock) && !lock.holder->lock.part->only_reads;
+}
+
+bool LockTable::Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const {
   for (auto next = rows_.lower_bound({bounds.begin, kind}); next != rows_.end(); ++next) {
     const auto& [row, lock] = *next;
     if (row.kind != kind || !bounds.EndsAfter(row.key)) break;
-    if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) continue;
-    if (lock.holder->serial > horizon || AdmitsReaders(lock, clock) || lock.holder->lock.part->only_reads) continue;
-    if (all == nullptr) return true;
-    all->emplace(lock.holder->serial, lock.holder);
+    if (BlocksReader(lock, horizon, clock)) return true;
   }
   return false;
+}
+
+LockTable::Blockers LockTable::BlockersOf(SystemKind kind, const KeyBounds& bounds, uint64_t horizon,
+                                          uint64_t clock) const {
+  Blockers blockers;
+  for (auto next = rows_.lower_bound({bounds.begin, kind}); next != rows_.end(); ++next) {
+    const auto& [row, lock] = *next;
+    if (row.kind != kind || !bounds.EndsAfter(row.key)) break;
+    if (BlocksReader(lock, horizon, clock)) blockers.emplace(lock.holder->serial, lock.holder);
+  }
+  return blockers;
 }
 
 uint64_t LockTable::MissingSince(const RowKey& key) const {

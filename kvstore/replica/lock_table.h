@@ -67,12 +67,14 @@ class LockTable {
   // Must be called after each change that the store has taken.
   void OnWritten(const std::vector<KeyWrite>& writes);
 
-  using Blockers = std::map<uint64_t, const Intent*>;  // by serial
-  // For reads. They wait only for the locks that were there when changes() was `horizon`. If `all` is given,
-  // it collects those, and the result is false.
-  bool DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all = nullptr) const;
+  // For reads. They wait only for the locks that were there when changes() was `horizon`.
+  bool DelaysRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
   // A scan opens its view later, when a shared key with a TTL may have expired.
-  bool DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, Blockers* all = nullptr) const;
+  bool DelaysScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
+  // The holders of those locks, by serial.
+  using Blockers = std::map<uint64_t, const Intent*>;
+  Blockers BlockersOfRead(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
+  Blockers BlockersOfScan(SystemKind kind, const KeyBounds& bounds, uint64_t horizon) const;
   // A key that has no record has had none after this revision.
   uint64_t MissingSince(const RowKey& key) const;
 
@@ -94,9 +96,12 @@ class LockTable {
     bool shared = false;
   };
   static constexpr size_t kDeleteCells = 256;
+  static constexpr uint64_t kAfterAllTtls = ExpiresWithLease(0);
 
   static bool AdmitsReaders(const RowLock& lock, uint64_t clock);
-  bool Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock, Blockers* all) const;
+  static bool BlocksReader(const RowLock& lock, uint64_t horizon, uint64_t clock);
+  bool Delays(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const;
+  Blockers BlockersOf(SystemKind kind, const KeyBounds& bounds, uint64_t horizon, uint64_t clock) const;
 
   Holders holders_;                           // by attempt
   std::vector<Holders::node_type> released_;  // until OnWritten

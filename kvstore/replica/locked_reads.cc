@@ -9,24 +9,24 @@
 
 namespace troupe::replica {
 
-bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon, LockTable::Blockers* all) const {
-  return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon, all);
+bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon) const {
+  return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon);
 }
 
-bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon, LockTable::Blockers* all) const {
+bool LockedReads::MustWait(const ReadKeyBatch& batch, uint64_t horizon) const {
   return locks_.rows() > 0 &&
-         std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon, all); });
+         std::ranges::any_of(batch.reads, [&](const ReadKey& read) { return MustWait(read, horizon); });
 }
 
 // Whoever deletes a lease's keys checks that the scan's revision follows the write of its participant row, which has
 // waited for the lock on that row.
-bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon, LockTable::Blockers* all) const {
+bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon) const {
   return scan.freshness.linearizable() && scan.view == 0 && scan.lease == 0 &&
-         locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon, all);
+         locks_.DelaysScan(scan.request.kind, BoundsOf(scan.request), horizon);
 }
 
-bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon, LockTable::Blockers* all) const {
-  return confirm.bounds.has_value() && locks_.DelaysScan(confirm.kind, *confirm.bounds, horizon, all);
+bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon) const {
+  return confirm.bounds.has_value() && locks_.DelaysScan(confirm.kind, *confirm.bounds, horizon);
 }
 
 void LockedReads::TakeFrom(ReadBatch& batch) {
@@ -80,9 +80,14 @@ LockTable::Blockers LockedReads::OverdueHolders(Instant now) {
     reads.since = std::min(reads.since, now);
     if (now - reads.since < kPatienceWithHolders) continue;
     reads.since = now;
-    for (const auto& read : reads.keys) MustWait(read.first, horizon, &holders);
-    for (const auto& read : reads.key_batches) MustWait(read.first, horizon, &holders);
-    for (const auto& read : reads.scans) MustWait(read.first, horizon, &holders);
+    const auto add = [&, horizon = horizon](const ReadKey& read) {
+      holders.merge(locks_.BlockersOfRead(read.kind, OnlyKey(read.key), horizon));
+    };
+    for (const auto& [read, reply] : reads.keys) add(read);
+    for (const auto& [batch, reply] : reads.key_batches) std::ranges::for_each(batch.reads, add);
+    for (const auto& [scan, reply] : reads.scans) {
+      holders.merge(locks_.BlockersOfScan(scan.request.kind, BoundsOf(scan.request), horizon));
+    }
   }
   return holders;
 }

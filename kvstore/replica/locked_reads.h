@@ -32,7 +32,7 @@ class LockedReads {
   // Must be called before a snapshot replaces the locks, after which the horizons mean nothing.
   void RejectAll(const absl::Status& error);
 
-  bool MustWait(const ReadKeyBatch& batch, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
+  bool MustWait(const ReadKeyBatch& batch, uint64_t horizon) const;
   size_t size() const { return keys_ + scans_; }
 
  private:
@@ -40,9 +40,9 @@ class LockedReads {
     Instant since = Instant::Never();
   };
 
-  bool MustWait(const ReadKey& read, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
-  bool MustWait(const ScanShard& scan, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
-  bool MustWait(const ConfirmRead& confirm, uint64_t horizon, LockTable::Blockers* all = nullptr) const;
+  bool MustWait(const ReadKey& read, uint64_t horizon) const;
+  bool MustWait(const ScanShard& scan, uint64_t horizon) const;
+  bool MustWait(const ConfirmRead& confirm, uint64_t horizon) const;
   // Removes the reads for which `leaves(read, horizon)` is true, and returns those that it has not answered.
   template <typename Predicate>
   ReadBatch Sift(Predicate leaves);

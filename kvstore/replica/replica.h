@@ -32,6 +32,7 @@
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/changes.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/replica_host.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/storage/restore.h"

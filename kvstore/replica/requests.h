@@ -18,7 +18,6 @@
 #include "absl/strings/cord.h"
 #include "absl/time/time.h"
 #include "kvstore/keyspace/condition.h"
-#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/request_id.h"
@@ -276,53 +275,6 @@ constexpr uint64_t PinnedView(uint32_t node, uint64_t token) {
 }
 constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
 constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
-
-// Marks a place in the log at which all copies take hashes of their content. The answer is the index of that entry.
-struct MarkContent {
-  using Result = uint64_t;
-};
-// The hashes of a copy's content, a bucket after the other.
-struct CopyContent {
-  int first_bucket = 0;
-  std::vector<ContentHash> buckets;
-};
-// Asks any copy for its hashes at such a place. The answer comes when they are there. kUnavailable: the copy has not
-// taken them, since it got its state from another one, or has taken later ones.
-struct GetContent {
-  using Result = CopyContent;
-  uint64_t index = 0;
-};
-
-// The copy's content differs from that of most others, so it is to be replaced.
-struct Distrust {};
-
-// A part of one bucket, as it was at one moment.
-struct BucketPart {
-  std::vector<KeyRecord> records;  // also those that have reached their end
-  bool more = false;
-  uint64_t clock = 0;  // the shard's
-  bool same = false;   // the bucket has the hash that is known, and was not read
-  // The key after which the next part of a bucket begins, or the cursor of a pass. Earlier releases leave it empty.
-  std::string next = {};
-  std::vector<uint64_t> hashes = {};  // see ShardPass
-};
-// A step of one pass over the users' keys of all buckets.
-struct ShardPass {
-  std::string cursor = {};
-  std::vector<uint32_t> skip_buckets = {};
-  // If there are any, the keys are added to these hashes of the requested bucket and those after it, and not returned.
-  std::vector<uint64_t> hashes = {};
-};
-struct ReadBucketPart {
-  using Result = BucketPart;
-  uint64_t view = 0;  // names the moment, which a scan holds (ScanShard)
-  int bucket = 0;
-  std::string after = {};  // the last key of the part before
-  std::optional<uint64_t> known_hash = std::nullopt;
-  // Reads the system rows of the bucket's whole shard instead, beginning after this kind and the key `after`.
-  std::optional<SystemKind> system_rows_after = std::nullopt;
-  std::optional<ShardPass> pass = std::nullopt;  // from cluster version 9 on
-};
 
 struct CopyState {
   uint32_t node = 0;  // the number of the copy's node

@@ -18,6 +18,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/locked_reads.h"
 #include "kvstore/replica/read_queue.h"
 #include "kvstore/replica/replica_errors.h"

@@ -206,10 +206,6 @@ void KeyListing::ReadLargeValues() {
   }
   if (missing.empty()) return Answer();
   if (!request_.pinned_views.empty()) return RescanLargeValues(missing);
-  {
-    MutexLock lock(mutex_);
-    outstanding_ = missing.size();
-  }
   const Duration left = deadline_ - router_.executor().Now();
   std::vector<ReadKey> reads;
   reads.reserve(missing.size());
@@ -218,12 +214,26 @@ void KeyListing::ReadLargeValues() {
                      .freshness = request_.consistency.Of(page_.entries[i].shard),
                      .kind = request_.kind});
   }
-  for (size_t i = 0; i < missing.size(); ++i) {
-    router_.Read(std::move(reads[i]), left)
-        .Then([self = shared_from_this(), entry = missing[i]](absl::StatusOr<KeyReading> reading) {
-          self->TakeValue(entry, std::move(reading));
-        });
+  router_.ReadEach(std::move(reads), left).Then([self = shared_from_this()](absl::StatusOr<KeyReadings> values) {
+    values.ok() ? self->TakeValues(*std::move(values)) : self->Answer(values.status());
+  });
+}
+
+void KeyListing::TakeValues(KeyReadings values) {
+  size_t next = 0;
+  for (PageEntry& entry : std::exchange(page_.entries, {})) {
+    if (entry.left_out_bytes > 0) {
+      KeyReading& reading = values.readings[next++];
+      if (!reading.record.has_value()) continue;  // deleted since it was listed
+      entry.record = *std::move(reading.record);
+      entry.revision = reading.revision;
+      entry.ttl_ms = reading.ttl_ms;
+      entry.left_out_bytes = reading.left_out_bytes;
+    }
+    page_.entries.push_back(std::move(entry));
   }
+  // Values that have grown since they were listed may not all fit into their shard's answer.
+  ReadLargeValues();
 }
 
 // The page has all of a shard's keys between two of them, so these scans return no more than the page holds.
@@ -254,34 +264,13 @@ void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
       if (!values.contains(entry.key)) failure.Update(absl::InternalError("a key has left the snapshot"));
       entry.record.value = std::move(values[entry.key]);
     }
-    {
-      MutexLock lock(self->mutex_);
-      self->failure_.Update(failure);
-    }
-    self->Answer();
+    self->Answer(failure);
   });
 }
 
-void KeyListing::TakeValue(size_t entry, absl::StatusOr<KeyReading> reading) {
-  {
-    MutexLock lock(mutex_);
-    if (!reading.ok()) {
-      if (failure_.ok()) failure_ = reading.status();
-    } else if (reading->record.has_value()) {
-      page_.entries[entry].record = *std::move(reading->record);
-      page_.entries[entry].revision = reading->revision;
-      page_.entries[entry].ttl_ms = reading->ttl_ms;
-      page_.entries[entry].left_out_bytes = 0;
-    }
-    if (--outstanding_ > 0) return;
-  }
-  // What is still missing has been removed since the shard gave the key.
-  std::erase_if(page_.entries, [](const PageEntry& each) { return each.left_out_bytes > 0; });
-  Answer();
-}
-
-void KeyListing::Answer() {
+void KeyListing::Answer(const absl::Status& status) {
   ReleasableMutexLock lock(mutex_);
+  failure_.Update(status);
   absl::Status failure = failure_;
   Reply<Page> reply = std::move(reply_);
   lock.Unlock();

@@ -86,10 +86,10 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   ScanShard QuestionTo(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
-  void TakeValue(size_t entry, absl::StatusOr<KeyReading> reading);
+  void TakeValues(KeyReadings values);
   // The same from a snapshot, with one scan for each shard.
   void RescanLargeValues(const std::vector<size_t>& missing);
-  void Answer();
+  void Answer(const absl::Status& status = absl::OkStatus());
 
   Router& router_;
   const PageRequest request_;

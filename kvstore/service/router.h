@@ -22,6 +22,7 @@
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/changes.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/key_listing.h"
 #include "kvstore/store/node_scan.h"

@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/router.h"
 

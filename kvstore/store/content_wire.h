@@ -8,6 +8,7 @@
 
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/store/record_wire.h"
 #include "troupe/internal/v1/shard.pb.h"

@@ -4,15 +4,14 @@
 #define TROUPE_KVSTORE_TXN_AGE_SOURCE_H_
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
-#include <deque>
-#include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "kvstore/replica/cluster_clock.h"
 #include "kvstore/replica/requests.h"
+#include "kvstore/store/recent_cache.h"
 
 namespace troupe::txn {
 
@@ -29,31 +28,24 @@ class AgeSource {
   // A retry with much less time starts over. Under overload, all turns would otherwise go to the retries that are
   // closest to their deadlines.
   Ticket Assign(const RequestId& id, Instant now, Instant deadline) {
-    const auto kept = kept_.extract({id.client, id.sequence});
-    if (kept && deadline - now >= kept.mapped().timeout * 3 / 4) return kept.mapped();
+    if (const std::optional<Ticket> kept = kept_.Find({id.client, id.sequence})) {
+      kept_.Erase({id.client, id.sequence});
+      if (deadline - now >= kept->timeout * 3 / 4) return *kept;
+    }
     last_ = std::max(last_ + 1, TxnAge::MicrosAt(clock_.Now(now)));
     return {{last_, node_}, deadline - now};
   }
 
   // The call has ended.
   void KeepForRetry(const RequestId& id, const Ticket& ticket) {
-    if (!id.given()) return;
-    if (order_.size() == kMaxKept) {
-      kept_.erase(order_.front());
-      order_.pop_front();
-    }
-    kept_.emplace(order_.emplace_back(id.client, id.sequence), ticket);
+    if (id.given()) kept_.Put({id.client, id.sequence}, ticket);
   }
 
  private:
-  using Key = std::pair<ClientId, uint64_t>;
-  static constexpr size_t kMaxKept = 16384;
-
   ClusterClock& clock_;
   const std::string node_;
   uint64_t last_ = 0;
-  std::map<Key, Ticket> kept_;
-  std::deque<Key> order_;
+  RecentCache<std::pair<ClientId, uint64_t>, Ticket> kept_;
 };
 
 }  // namespace troupe::txn

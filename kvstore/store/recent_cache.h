@@ -1,6 +1,6 @@
 // A bounded map that keeps the entries which were used recently.
-#ifndef TROUPE_KVSTORE_LEASES_RECENT_CACHE_H_
-#define TROUPE_KVSTORE_LEASES_RECENT_CACHE_H_
+#ifndef TROUPE_KVSTORE_STORE_RECENT_CACHE_H_
+#define TROUPE_KVSTORE_STORE_RECENT_CACHE_H_
 
 #include <cstddef>
 #include <map>
@@ -9,7 +9,7 @@
 
 #include "actor/base/mutex.h"
 
-namespace troupe::leases {
+namespace troupe {
 
 // Thread-safe.
 template <typename Key, typename Value>
@@ -49,6 +49,6 @@ class RecentCache {
   std::map<Key, Value> older_ TROUPE_GUARDED_BY(mutex_);
 };
 
-}  // namespace troupe::leases
+}  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_LEASES_RECENT_CACHE_H_
+#endif  // TROUPE_KVSTORE_STORE_RECENT_CACHE_H_

@@ -233,19 +233,28 @@ class ActorContext {
   // `work` has not run, if too much other work waits; it is kInternal if `work` throws.
   template <typename Work, typename F>
   void RunBlocking(Work work, F callback) {
-    if constexpr (std::invocable<Work&, std::stop_token>) {
-      RunOnBlockingThread([work = std::move(work), token = StopToken()]() mutable { return work(std::move(token)); },
-                          std::move(callback));
-    } else {
-      RunOnBlockingThread(std::move(work), std::move(callback));
-    }
+    RunOnBlockingThread(WithStopToken(std::move(work)), std::move(callback), &Executor::RunBlocking);
+  }
+  // The same for bulk work that should yield to all other (ThreadExecutorOptions::background_threads).
+  template <typename Work, typename F>
+  void RunInBackground(Work work, F callback) {
+    RunOnBlockingThread(WithStopToken(std::move(work)), std::move(callback), &Executor::RunInBackground);
   }
 
  private:
   static constexpr size_t kDefaultStashLimit = 1000;
 
+  template <typename Work>
+  auto WithStopToken(Work work) {
+    if constexpr (std::invocable<Work&, std::stop_token>) {
+      return [work = std::move(work), token = StopToken()]() mutable { return work(std::move(token)); };
+    } else {
+      return work;
+    }
+  }
+
   template <typename Work, typename F>
-  void RunOnBlockingThread(Work work, F callback) {
+  void RunOnBlockingThread(Work work, F callback, internal::SubmitWork submit) {
     using T = std::invoke_result_t<Work&>;
     auto shared = std::make_shared<F>(std::move(callback));
     // Gives the callback away, so that it is destroyed in the actor's turn and not on the blocking thread.
@@ -254,7 +263,7 @@ class ActorContext {
         (*shared)(std::move(outcome));
       });
     };
-    internal::RunBlockingThen(cell_.executor(), std::move(work), std::move(finish));
+    internal::RunBlockingThen(cell_.executor(), std::move(work), std::move(finish), submit);
   }
 
   // Null if the message in hand is not an M, if there is none, or if it has been stashed already.

@@ -16,6 +16,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <utility>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/status.h"
@@ -94,6 +95,8 @@ class Executor {
   // Runs work that may block (disk, fsync) where it holds up no actor. Returns false, and destroys the work unrun, if
   // too much waits already or the executor has stopped. An exception that the work throws is logged.
   [[nodiscard]] virtual bool RunBlocking(absl::AnyInvocable<void()> work) = 0;
+  // The same for bulk work that should yield to all other. It may have threads of its own, with a lower priority.
+  [[nodiscard]] virtual bool RunInBackground(absl::AnyInvocable<void()> work) { return RunBlocking(std::move(work)); }
 
   // Calls back once, at `when` or soon after, on a thread that all timers share: the callback must be short and must
   // not block. An exception is logged. A timer for Never is allowed and never fires.

@@ -28,6 +28,9 @@ class PlacedExecutor : public Executor {
   [[nodiscard]] bool RunBlocking(absl::AnyInvocable<void()> work) override {
     return home_.RunBlocking(std::move(work));
   }
+  [[nodiscard]] bool RunInBackground(absl::AnyInvocable<void()> work) override {
+    return home_.RunInBackground(std::move(work));
+  }
   TimerId RunAt(Instant when, absl::AnyInvocable<void()> callback) override {
     return home_.RunAt(when, std::move(callback));
   }

@@ -10,11 +10,14 @@
 
 namespace troupe::internal {
 
+// Executor::RunBlocking or Executor::RunInBackground.
+using SubmitWork = bool (Executor::*)(absl::AnyInvocable<void()>);
+
 // Calls `work` on a blocking thread, and there `finish` with its result, or with a Status of what it threw. If too much
 // work waits already, `finish` is called with kResourceExhausted before this returns.
 template <typename Work, typename Finish>
-void RunBlockingThen(Executor& executor, Work work, Finish finish) {
-  const bool taken = executor.RunBlocking([work = std::move(work), finish]() mutable {
+void RunBlockingThen(Executor& executor, Work work, Finish finish, SubmitWork submit = &Executor::RunBlocking) {
+  const bool taken = (executor.*submit)([work = std::move(work), finish]() mutable {
     try {
       finish(work());
     } catch (...) {

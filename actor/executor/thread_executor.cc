@@ -1,6 +1,7 @@
 #include "actor/executor/thread_executor.h"
 
 #include <glog/logging.h>
+#include <pthread.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -92,13 +93,14 @@ ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options, const ThreadPlacem
   for (int i = 0; i < options_.blocking_threads; ++i) {
     threads_.emplace_back([this, cpus = placement.other_cpus] {
       internal::RestrictThisThread(cpus);
-      // On Linux a thread has a niceness of its own, and 0 means the calling thread.
-      setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + options_.blocking_nice);
-      absl::AnyInvocable<void()> work;
-      while (blocking_.Pop(work)) {
-        blocking_guard_.Run(work);
-        work = nullptr;
-      }
+      Serve(blocking_, options_.blocking_nice);
+    });
+  }
+  for (int i = 0; i < options_.background_threads; ++i) {
+    threads_.emplace_back([this, cpus = placement.other_cpus] {
+      internal::RestrictThisThread(cpus);
+      pthread_setname_np(pthread_self(), "background");
+      Serve(background_, options_.background_nice);
     });
   }
   threads_.emplace_back([this, cpus = placement.other_cpus] {
@@ -132,6 +134,21 @@ absl::StatusOr<Executor*> ThreadExecutor::Place(const Dispatch& dispatch) {
 
 bool ThreadExecutor::RunBlocking(absl::AnyInvocable<void()> work) {
   return blocking_.Push(std::move(work), options_.blocking_queue_limit);
+}
+
+bool ThreadExecutor::RunInBackground(absl::AnyInvocable<void()> work) {
+  WorkQueue& queue = options_.background_threads > 0 ? background_ : blocking_;
+  return queue.Push(std::move(work), options_.blocking_queue_limit);
+}
+
+void ThreadExecutor::Serve(WorkQueue& queue, int nice) {
+  // On Linux a thread has a niceness of its own, and 0 means the calling thread.
+  setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + nice);
+  absl::AnyInvocable<void()> work;
+  while (queue.Pop(work)) {
+    blocking_guard_.Run(work);
+    work = nullptr;
+  }
 }
 
 Instant ThreadExecutor::DeadlineIn(Duration timeout) const {
@@ -183,6 +200,7 @@ void ThreadExecutor::Stop() {
   for (const auto& dispatcher : dispatchers_) dispatcher->Stop();
   pinned_.StopTurns();
   blocking_.Close();
+  background_.Close();
   // Stopped before the join: a thread may wait for an answer that a deadline brings when the timers end.
   timers_.Stop();
   pinned_.Join();

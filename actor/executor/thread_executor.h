@@ -44,6 +44,7 @@ class ThreadExecutor final : public Executor {
   void AtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook) override { workers_.AtEndOfTurn(std::move(hook)); }
   absl::StatusOr<Executor*> Place(const Dispatch& dispatch) override;
   [[nodiscard]] bool RunBlocking(absl::AnyInvocable<void()> work) override;
+  [[nodiscard]] bool RunInBackground(absl::AnyInvocable<void()> work) override;
   TimerId RunAt(Instant when, absl::AnyInvocable<void()> callback) override {
     return timers_.RunAt(when, std::move(callback));
   }
@@ -75,6 +76,10 @@ class ThreadExecutor final : public Executor {
     bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
   };
 
+  using WorkQueue = Queue<absl::AnyInvocable<void()>>;
+
+  // The life of a blocking or background thread.
+  void Serve(WorkQueue& queue, int nice);
   void LookForStallsSoon();
   void LookForStalls();
 
@@ -82,7 +87,8 @@ class ThreadExecutor final : public Executor {
   Workers workers_;
   std::vector<std::unique_ptr<DispatcherExecutor>> dispatchers_;  // fixed at construction
   PinnedThreads pinned_;
-  Queue<absl::AnyInvocable<void()>> blocking_;
+  WorkQueue blocking_;
+  WorkQueue background_;
   internal::CallbackGuard blocking_guard_{"blocking work"};
 
   // Used only by the timers' thread, once set.

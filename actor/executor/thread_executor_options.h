@@ -48,6 +48,9 @@ struct ThreadExecutorOptions {
   std::string cpus = {};
   // From ReadCpuTopology (troupe/topology.h). Without it, each CPU counts as a core, and all as one NUMA node.
   CpuTopology topology = {};
+  // The threads for RunInBackground, and what is added to their niceness. Without any, it uses the blocking threads.
+  int background_threads = 0;
+  int background_nice = 10;
 
   std::vector<Dispatcher> AllDispatchers() const {
     std::vector<Dispatcher> all = dispatchers;

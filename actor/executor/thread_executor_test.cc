@@ -103,6 +103,25 @@ TEST(ThreadExecutorTest, BlockingWorkPastTheLimitIsRefused) {
   release.set_value();
 }
 
+TEST(ThreadExecutorTest, BackgroundWorkHoldsUpNoBlockingWork) {
+  std::promise<void> release;
+  std::promise<void> finished;
+  ThreadExecutor executor({.workers = 1, .blocking_threads = 1, .background_threads = 1});
+  ASSERT_TRUE(executor.RunInBackground([&, released = release.get_future()] {
+    released.wait();
+    finished.set_value();
+  }));
+  ASSERT_TRUE(executor.RunBlocking([&] { release.set_value(); }));
+  finished.get_future().wait();
+}
+
+TEST(ThreadExecutorTest, BackgroundWorkRunsWithoutThreadsOfItsOwn) {
+  std::promise<void> finished;
+  ThreadExecutor executor({.workers = 1});
+  ASSERT_TRUE(executor.RunInBackground([&] { finished.set_value(); }));
+  finished.get_future().wait();
+}
+
 TEST(ThreadExecutorTest, StopEndsAnAskThatBlockingWorkWaitsFor) {
   ThreadExecutor executor({.workers = 1, .blocking_threads = 1});
   std::promise<absl::Status> ended;

@@ -21,15 +21,15 @@ class Checksums {
  public:
   Checksums(ShardId shard, SlotRange slots, StateStore& states) : shard_(shard), slots_(slots), states_(states) {}
 
-  // Hashes the state, which has just reached `index`, on a blocking thread. Storage errors go to `on_error`.
+  // Hashes the state, which has just reached `index`, on a background thread. Storage errors go to `on_error`.
   template <typename Context, typename OnError>
   void Compute(StateId state, raft::LogIndex index, Context& context, OnError on_error) {
     absl::StatusOr<std::shared_ptr<StateView>> view = Begin(state, index);
     if (!view.ok()) return (void)on_error(view.status());
-    context.RunBlocking([view = *std::move(view), slots = slots_] { return HashAll(*view, slots); },
-                        [this, index, on_error](const absl::StatusOr<CopyContent>& content) mutable {
-                          if (Finish(index, content) && !content.ok()) (void)on_error(content.status());
-                        });
+    context.RunInBackground([view = *std::move(view), slots = slots_] { return HashAll(*view, slots); },
+                            [this, index, on_error](const absl::StatusOr<CopyContent>& content) mutable {
+                              if (Finish(index, content) && !content.ok()) (void)on_error(content.status());
+                            });
   }
 
   // Replies once the checksums at `index` are known, or with an error if they never will be.

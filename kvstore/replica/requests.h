@@ -256,6 +256,8 @@ struct ScanShard {
   // Also waits for the writes that the leader has proposed, so that a write and a scan that should see it can be sent
   // together. This is a hint, which release 0.4 ignores: the caller must check the result's revision.
   bool after_proposals = false;
+  // Part of a listing, so it runs at a low priority. Scans that locks, leases or actors wait for do not.
+  bool bulk = false;
 };
 
 // One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.

@@ -1,5 +1,5 @@
 // Serves reads from the state store, and holds the point-in-time views that paged scans and backups continue in.
-// Values in memory are read in the actor's turn, and everything else on a blocking thread.
+// Values in memory are read in the actor's turn, bulk reads on a background thread, and the rest on a blocking thread.
 //
 // `on_error` is called with each storage error, and returns the error for the client.
 #ifndef TROUPE_KVSTORE_REPLICA_STATE_READER_H_
@@ -68,8 +68,9 @@ class StateReader {
     ++scans_;
     auto run = [&states = host_.disk.states, state = state_.id(), slots = slots_, view = std::move(view),
                 scan]() mutable { return RunScan(states, state, std::move(view), slots, scan); };
-    context.RunBlocking(std::move(run), [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
-                                         reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
+    const bool bulk = scan.bulk;
+    auto finish = [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
+                   reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
       --scans_;
       // A snapshot has replaced the state, which may have been dropped before the view was opened.
       if (state != state_.id() && scan.view == 0) {
@@ -77,7 +78,9 @@ class StateReader {
       }
       if (!page.ok()) return reply(on_error(page.status()));
       reply(FinishScan(scan, *std::move(page), term, context.Now()));
-    });
+    };
+    bulk ? context.RunInBackground(std::move(run), std::move(finish))
+         : context.RunBlocking(std::move(run), std::move(finish));
   }
 
   template <typename Context, typename OnError>
@@ -88,12 +91,12 @@ class StateReader {
     }
     held->second.since = context.Now();
     const uint64_t clock = ClockOfView(read.view, context.Now());
-    context.RunBlocking([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
-                        [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
-                          if (!part.ok()) return reply(on_error(part.status()));
-                          part->clock = clock;
-                          reply(std::move(part));
-                        });
+    context.RunInBackground([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
+                            [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
+                              if (!part.ok()) return reply(on_error(part.status()));
+                              part->clock = clock;
+                              reply(std::move(part));
+                            });
   }
 
   // The reads of changes that Serve has taken from the queue. ChangeReader serves them.

@@ -28,6 +28,10 @@ struct FakeContext {
   void RunBlocking(Work work, F callback) {
     tasks->emplace_back([work = std::move(work), callback = std::move(callback)]() mutable { callback(work()); });
   }
+  template <typename Work, typename F>
+  void RunInBackground(Work work, F callback) {
+    RunBlocking(std::move(work), std::move(callback));
+  }
   template <typename R, typename F>
   void Then(Future<R> future, F callback) {
     std::move(future).Then([tasks = tasks, callback = std::move(callback)](Outcome<R> outcome) mutable {

@@ -126,7 +126,8 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
                       .range = request_.range},
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
-          .freshness = request_.consistency.Of(shard)};
+          .freshness = request_.consistency.Of(shard),
+          .bulk = true};
 }
 
 void KeyListing::Advance() {
@@ -248,7 +249,8 @@ void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
   scans.reserve(ranges.size());
   for (const auto& [shard, range] : ranges) {
     ScanShard scan{.request = {.max_entries = kMaxPageEntries, .max_bytes = kMaxPageBytes, .range = range},
-                   .view = request_.pinned_views[shard]};
+                   .view = request_.pinned_views[shard],
+                   .bulk = true};
     scans.push_back(router_.Scan(shard, std::move(scan), deadline_ - router_.executor().Now()));
   }
   AllOf(std::move(scans)).Then([self = shared_from_this(), missing](auto results) {

@@ -32,6 +32,7 @@ struct WireFormat<ScanShard> {
     out.set_checks_system_rows(scan.checks_system_rows);
     out.set_lease(scan.lease);
     out.set_after_proposals(scan.after_proposals);
+    out.set_bulk(scan.bulk);
     out.set_from_key(std::move(scan.request.range.from));
     out.set_to_key(std::move(scan.request.range.to));
     out.set_reverse(scan.request.range.reverse);
@@ -53,6 +54,7 @@ struct WireFormat<ScanShard> {
                    proto.checks_system_rows(),
                    std::min(proto.lease(), kMaxLeaseId)};
     scan.after_proposals = proto.after_proposals();
+    scan.bulk = proto.bulk();
     if (proto.has_after()) scan.request.after = std::move(*proto.mutable_after());
     return scan;
   }

@@ -373,7 +373,7 @@ void Store::Handle(CheckFiles, Reply<void> reply, Context& context) {
   }
   waiting_for_check_.push_back(std::move(reply));
   if (waiting_for_check_.size() > 1) return;
-  context.RunBlocking(
+  context.RunInBackground(
       [disk = around_.disk] {
         absl::Status checked = disk.logs.CheckFiles();
         return checked.ok() ? disk.states.CheckFiles() : checked;
@@ -414,7 +414,7 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   context.Then(std::move(confirmations), [context, run = std::move(run),
                                           reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
     if (!confirmed.ok()) return reply(confirmed.status());
-    context.RunBlocking(
+    context.RunInBackground(
         [run = std::move(run), shards = *std::move(confirmed)]() mutable -> absl::StatusOr<ShardScans> {
           return run(std::move(shards));
         },

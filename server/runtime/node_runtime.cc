@@ -83,6 +83,7 @@ ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
   ThreadExecutorOptions executor{.workers = options_.workers > 0 ? options_.workers : threads_.workers};
   // Shards wait for the blocking threads to apply entries. At a lower priority, a busy machine would starve them.
   executor.blocking_nice = 0;
+  executor.background_threads = 4;  // for listings, backups and verification
   std::set<std::string_view> dispatchers;
   for (const App::VirtualSpec& type : app.virtual_types()) {
     const Dispatch& dispatch = type.options.dispatch;

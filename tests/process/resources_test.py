@@ -29,12 +29,29 @@ class ResourcesTest(node.NodeTest):
         self.assertEqual(workers(self.start_node(tracer=one_processor)), 1)
         self.assertEqual(workers(self.start_node("--threads=9", name="n2", tracer=one_processor)), 9)
 
-    def test_no_thread_has_a_lower_priority_at_which_other_programs_would_starve_it(self):
+    def test_only_bulk_reads_have_a_lower_priority_at_which_other_programs_could_starve_them(self):
         n1 = self.start_node()
         n1.kv.Set(kv_pb2.SetRequest(key=b"a"), timeout=DEADLINE)
+        normal = os.getpriority(os.PRIO_PROCESS, n1.pid)
+        background = []
         for thread in os.listdir(f"/proc/{n1.pid}/task"):
-            with contextlib.suppress(ProcessLookupError):
-                self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(thread)), os.getpriority(os.PRIO_PROCESS, n1.pid))
+            task = f"/proc/{n1.pid}/task/{thread}"
+            with contextlib.suppress(ProcessLookupError, FileNotFoundError):
+                if node.read_text(task + "/comm").strip() == "background":
+                    background.append(task)
+                self.assertEqual(os.getpriority(os.PRIO_PROCESS, int(thread)),
+                                 min(normal + 10, 19) if task in background else normal)
+
+        def background_wakeups():
+            return sum(int(line.split()[1]) for task in background
+                       for line in node.read_text(task + "/status").splitlines() if line.startswith("voluntary_ctxt"))
+
+        def listings_woke_them():
+            n1.kv.List(kv_pb2.ListRequest(), timeout=DEADLINE)
+            return background_wakeups() > before + 20
+
+        before = background_wakeups()
+        node.wait_until("listings run on the background threads", listings_woke_them)
 
     def test_the_smallest_memory_shrinks_the_budgets_and_serves_the_largest_requests(self):
         n1 = self.start_node("--memory=256MiB")

@@ -189,6 +189,7 @@ Task<ActorNamePage> ListActors(Router& router, std::string type, std::string tok
   absl::StatusOr<PageRequest> request = PageOfHeads(router, type, token, limit);
   if (!request.ok()) co_return request.status();
   request->filter = NamesOfStoredActors(with_reserved_types);
+  if (!with_reserved_types) request->skip.key_prefixes = {HeadPrefix(kTopicActorType), HeadPrefix(kStatePoolActorType)};
   Future<Page> pending = router.List(*std::move(request), deadline - router.executor().Now());
   const absl::StatusOr<Page> page = co_await std::move(pending);
   if (!page.ok()) co_return page.status();

@@ -29,6 +29,11 @@ RowFilter WithoutDeleted(BackingActors::StatePredicate is_deleted) {
   };
 }
 
+SkipHint SkipStatesWithout(uint32_t field) {
+  return {.required_field = {internal::v1::ActorHead::kStateFieldNumber, actor::v1::StoredState::kProtobufFieldNumber,
+                             field}};
+}
+
 // "The message was delivered" would mislead in an error about a topic or pool. The CallError stays.
 absl::Status WithoutDeliveryText(const absl::Status& error) {
   absl::Status plain(error.code(), durable::CauseOf(error));
@@ -72,12 +77,14 @@ Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t fro
   return durable::ReadEvents(node_.router, absl::StrCat(type_, ":", name), from, limit, deadline);
 }
 
-Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_deleted, Instant deadline) const {
+Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_deleted, uint32_t live_field,
+                                      Instant deadline) const {
   const absl::Status version = CheckVersion(kActorsVersion, "durable topics and state pools");
   if (!version.ok()) co_return version;
   absl::StatusOr<PageRequest> request = durable::PageOfHeads(node_.router, type_, token, kMaxPageEntries);
   if (!request.ok()) co_return request.status();
   request->filter = WithoutDeleted(is_deleted);
+  request->skip = SkipStatesWithout(live_field);
   request->min_chunk_entries = kMaxPageEntries;
   Future<Page> pending = node_.router.List(*std::move(request), deadline - executor().Now());
   const absl::StatusOr<Page> heads = co_await std::move(pending);

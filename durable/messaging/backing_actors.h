@@ -80,8 +80,9 @@ class BackingActors {
   // These two activate no actor.
   Task<EventPage> ReadJournal(const std::string& name, uint64_t from, size_t limit, Instant deadline) const;
   // A deleted topic or pool keeps a small state, which `is_deleted` recognizes. It takes no room in a page.
+  // The shards skip it, because it lacks the field with the number `live_field`.
   using StatePredicate = bool (*)(const std::string& state);
-  Task<BackingPage> List(std::string token, StatePredicate is_deleted, Instant deadline) const;
+  Task<BackingPage> List(std::string token, StatePredicate is_deleted, uint32_t live_field, Instant deadline) const;
 
  private:
   template <typename M>

@@ -169,7 +169,8 @@ bool IsDeletedTopic(const std::string& state) {
 }
 
 Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string token, Instant deadline) {
-  const absl::StatusOr<BackingPage> page = co_await topics.List(std::move(token), &IsDeletedTopic, deadline);
+  const absl::StatusOr<BackingPage> page =
+      co_await topics.List(std::move(token), &IsDeletedTopic, api::TopicInfo::kMaxMessagesFieldNumber, deadline);
   if (!page.ok()) co_return page.status();
   api::ListTopicsResponse response;
   response.set_next_page_token(page->next_token);

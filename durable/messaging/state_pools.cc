@@ -63,7 +63,8 @@ bool IsDeletedPool(const std::string& state) {
 }
 
 Task<api::ListStatePoolsResponse> ListPoolsFrom(BackingActors pools, std::string token, Instant deadline) {
-  const absl::StatusOr<BackingPage> page = co_await pools.List(std::move(token), &IsDeletedPool, deadline);
+  const absl::StatusOr<BackingPage> page =
+      co_await pools.List(std::move(token), &IsDeletedPool, pb::StoredPool::kCreatedFieldNumber, deadline);
   if (!page.ok()) co_return page.status();
   api::ListStatePoolsResponse response;
   response.set_next_page_token(page->next_token);

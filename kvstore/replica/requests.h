@@ -240,6 +240,17 @@ inline WriteKeys OneWrite(WriteKey write) {
   return request;
 }
 
+// Rows that a shard may leave out of a scan, so that they cost no round trips. The caller must still filter: release
+// 0.4 ignores this, and a scan that has skipped much ends with such a row, after which the next one continues.
+struct SkipHint {
+  static constexpr int kMaxItems = 8;  // in each list
+
+  std::vector<std::string> key_prefixes = {};
+  // Values are protobuf messages, and are skipped unless they have this field: a path of field numbers through nested
+  // messages. Not with `keys_only`.
+  std::vector<uint32_t> required_field = {};
+};
+
 struct ScanShard {
   using Result = ScanResult;
   ScanRequest request;  // its shard is ignored
@@ -258,6 +269,7 @@ struct ScanShard {
   bool after_proposals = false;
   // Part of a listing, so it runs at a low priority. Scans that locks, leases or actors wait for do not.
   bool bulk = false;
+  SkipHint skip = {};
 };
 
 // One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.

@@ -7,6 +7,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/skipping_scan.h"
 #include "kvstore/storage/bucket_reads.h"
 
 namespace troupe::replica {
@@ -191,7 +192,7 @@ absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, State
     view = *std::move(opened);
   }
   absl::StatusOr<ScanResult> result =
-      scan.lease == 0 ? view->Scan(slots, scan.request) : ListLeaseKeys(states, state, scan);
+      scan.lease == 0 ? ScanSkipping(*view, slots, scan.request, scan.skip) : ListLeaseKeys(states, state, scan);
   if (!result.ok()) return result.status();
   if (scan.lease != 0) result->revision = view->applied().revision;  // the keys were read at this revision or later
   if (scan.checks_system_rows) {

@@ -74,7 +74,8 @@ void KeyListing::AskNodes() {
       const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
       if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
       ScanShards& scan = by_node[{NodeOf(leader), in_shard_order() && shard == wanted.front()}];
-      if (scan.shards.empty()) scan.request = QuestionTo(shard, wanted).request;
+      if (scan.shards.empty())
+        scan = {.request = QuestionTo(shard, wanted).request, .shards = {}, .skip = request_.skip};
       scan.shards.push_back(shard);
     }
   }
@@ -127,7 +128,8 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
           .freshness = request_.consistency.Of(shard),
-          .bulk = true};
+          .bulk = true,
+          .skip = request_.skip};
 }
 
 void KeyListing::Advance() {

@@ -43,6 +43,8 @@ struct PageRequest {
   std::vector<ShardId> shards = {};
   // Runs on any thread, also after the deadline. The rows that it rejects take no room in the page.
   RowFilter filter = nullptr;
+  // Describes rows that the filter rejects, so that the shards need not send them.
+  SkipHint skip = {};
   // Counts the values that were left out, too.
   size_t max_bytes = kMaxPageBytes;
   // Larger values are left out of the chunks, so the filter does not see them. Otherwise each of 64 shards would send a

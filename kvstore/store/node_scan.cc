@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/skipping_scan.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {
@@ -24,7 +25,7 @@ Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Addres
 }
 
 ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
-                         absl::FunctionRef<bool()> has_time) {
+                         const SkipHint& skip, absl::FunctionRef<bool()> has_time) {
   if (!has_time()) return {};
   // The iterators then move forward only.
   std::ranges::sort(shards, {}, [](const auto& each) { return each.second.state; });
@@ -39,7 +40,7 @@ ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShard
     StateView& view = *(*views)[i];
     // A leader has applied something, so its state was dropped meanwhile, and would read as empty.
     if (view.applied().point.index == raft::LogIndex()) continue;
-    absl::StatusOr<ScanResult> scan = view.Scan(map.RangeOf(shard), request);
+    absl::StatusOr<ScanResult> scan = ScanSkipping(view, map.RangeOf(shard), request, skip);
     if (!scan.ok()) continue;
     // TTLs run down even while nothing is applied.
     scan->clock = std::max(scan->clock, confirmed.clock);

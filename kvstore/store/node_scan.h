@@ -23,6 +23,7 @@ struct ScanShards {
   using Result = ShardScans;
   ScanRequest request;  // its shard is ignored
   std::vector<ShardId> shards;
+  SkipHint skip = {};
 };
 
 // A shard that takes longer to confirm may have lost its quorum, and should not hold up the others.
@@ -38,7 +39,7 @@ Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Addres
                                      const ScanRequest& request);
 // May wait for the disk. Stops when `has_time` returns false.
 ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
-                         absl::FunctionRef<bool()> has_time);
+                         const SkipHint& skip, absl::FunctionRef<bool()> has_time);
 
 }  // namespace troupe
 

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_STORE_SCAN_WIRE_H_
 
 #include <algorithm>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -33,6 +34,8 @@ struct WireFormat<ScanShard> {
     out.set_lease(scan.lease);
     out.set_after_proposals(scan.after_proposals);
     out.set_bulk(scan.bulk);
+    for (std::string& prefix : scan.skip.key_prefixes) out.add_skip_key_prefixes(std::move(prefix));
+    out.mutable_required_field()->Add(scan.skip.required_field.begin(), scan.skip.required_field.end());
     out.set_from_key(std::move(scan.request.range.from));
     out.set_to_key(std::move(scan.request.range.to));
     out.set_reverse(scan.request.range.reverse);
@@ -55,6 +58,10 @@ struct WireFormat<ScanShard> {
                    std::min(proto.lease(), kMaxLeaseId)};
     scan.after_proposals = proto.after_proposals();
     scan.bulk = proto.bulk();
+    if (std::max(proto.skip_key_prefixes_size(), proto.required_field_size()) <= SkipHint::kMaxItems) {
+      scan.skip.key_prefixes.assign(proto.skip_key_prefixes().begin(), proto.skip_key_prefixes().end());
+      scan.skip.required_field.assign(proto.required_field().begin(), proto.required_field().end());
+    }
     if (proto.has_after()) scan.request.after = std::move(*proto.mutable_after());
     return scan;
   }
@@ -109,7 +116,8 @@ struct WireFormat<ScanShards> {
   static constexpr std::string_view kName = "kv.ScanShards";
   static Proto ToProto(ScanShards scan) {
     Proto out;
-    *out.mutable_scan() = WireFormat<ScanShard>::ToProto({.request = std::move(scan.request)});
+    *out.mutable_scan() =
+        WireFormat<ScanShard>::ToProto({.request = std::move(scan.request), .skip = std::move(scan.skip)});
     out.mutable_shards()->Add(scan.shards.begin(), scan.shards.end());
     return out;
   }
@@ -119,7 +127,7 @@ struct WireFormat<ScanShards> {
     if (!valid) return absl::InvalidArgumentError("there are no such shards");
     absl::StatusOr<ScanShard> scan = WireFormat<ScanShard>::FromProto(std::move(*proto.mutable_scan()));
     if (!scan.ok()) return scan.status();
-    return ScanShards{std::move(scan->request), {proto.shards().begin(), proto.shards().end()}};
+    return ScanShards{std::move(scan->request), {proto.shards().begin(), proto.shards().end()}, std::move(scan->skip)};
   }
 };
 

@@ -408,8 +408,8 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   }
   Future<ConfirmedShards> confirmations = ConfirmReads(replicas, scan.request);
   auto run = [&states = around_.disk.states, &executor = context.system().executor(), map = around_.routes.shard_map(),
-              request = std::move(scan.request), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
-    return ScanConfirmed(states, map, std::move(shards), request, [&] { return executor.Now() < end; });
+              scan = std::move(scan), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
+    return ScanConfirmed(states, map, std::move(shards), scan.request, scan.skip, [&] { return executor.Now() < end; });
   };
   context.Then(std::move(confirmations), [context, run = std::move(run),
                                           reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {

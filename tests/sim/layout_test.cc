@@ -266,7 +266,7 @@ TEST_F(NodeScanTest, AStateThatWasDroppedAfterItsConfirmationIsNotListedAsEmpty)
   const ShardId shard = LedBy(1).front();
   const ConfirmedShards confirmed = {{shard, {Stores(0).logs.Copies().at(shard).state}}};
   const auto scan = [&](bool has_time) {
-    return ScanConfirmed(Stores(0).states, map, confirmed, request, [&] { return has_time; });
+    return ScanConfirmed(Stores(0).states, map, confirmed, request, {}, [&] { return has_time; });
   };
   EXPECT_THAT(scan(/*has_time=*/true), SizeIs(1));
   EXPECT_THAT(scan(/*has_time=*/false), IsEmpty());

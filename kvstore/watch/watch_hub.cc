@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <span>
 #include <string>
 #include <utility>
@@ -18,6 +19,8 @@ constexpr Duration kShardReadTimeout = absl::Seconds(3);
 constexpr Duration kMaxShardSilence = absl::Seconds(15);
 // When memory is short, a caller that has not been ready for so long loses its queue.
 constexpr Duration kStalledAfter = absl::Seconds(1);
+// Far less than a shard retains of its history.
+constexpr Duration kMaxReadAheadAge = absl::Seconds(30);
 // Bounds one Flush to a few milliseconds. A message costs as much as so many bytes of events.
 constexpr size_t kBytesPerFlush = 2 << 20;
 constexpr size_t kBytesPerMessage = 8 << 10;
@@ -73,6 +76,7 @@ void WatchHub::OnCallerReady(WatcherId id, Instant now) {
   WatchSubscriber* watcher = Find(id);
   if (watcher == nullptr) return;
   watcher->caller_ready = true;
+  TakeHeldPages(*watcher, now);
   Schedule(*watcher, now);
 }
 
@@ -96,7 +100,7 @@ void WatchHub::Schedule(WatchSubscriber& watcher, Instant now) {
   if (watcher.HasNews(now) && !std::exchange(watcher.awaits_send, true)) {
     watcher.paced ? pacer_.Hold(watcher.id) : to_send_.push_back(watcher.id);
   }
-  if (watcher.tracker.lags() && !watcher.backing_off && !std::exchange(watcher.catches_up, true)) {
+  if (watcher.tracker.lags() && !watcher.backing_off && !std::exchange(watcher.awaits_read, true)) {
     to_catch_up_.push_back(watcher.id);
   }
 }
@@ -134,7 +138,7 @@ void WatchHub::Tick(Instant now) {
     }
     // Stalled callers must not keep the budget from those that only need a moment.
     const bool stalled = !watcher.CanSend() && now >= watcher.sent_at + kStalledAfter;
-    if (stalled && queued_bytes_ > limits_.queued_bytes / 2) watcher.Rewind();
+    if (stalled && MemoryIsShort()) watcher.Rewind();
     if (watcher.tracker.lags()) ++stats_.lagging_watchers;
     const WatchScope& scope = watcher.tracker.scope();
     watcher.stale_before = scope.size() == 1 ? shards_[scope.first_shard].feed.stale_before() : any_stale_before;
@@ -146,7 +150,7 @@ void WatchHub::Tick(Instant now) {
 bool WatchHub::Flush(Instant now) {
   for (size_t shard = 0; shard < shards_.size(); ++shard) StartFeedReads(static_cast<ShardId>(shard), now);
   for (; !to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads; to_catch_up_.pop_front()) {
-    if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher);
+    if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher, now);
   }
   for (const WatcherId id : pacer_.Release(now)) to_send_.push_back(id);
   for (size_t bytes = 0; !to_send_.empty() && bytes < kBytesPerFlush; to_send_.pop_front()) {
@@ -248,12 +252,17 @@ void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t pa
   }
 }
 
-void WatchHub::StartCatchUp(WatchSubscriber& watcher) {
+void WatchHub::StartCatchUp(WatchSubscriber& watcher, Instant now) {
+  watcher.awaits_read = false;
+  if (watcher.backing_off || (MemoryIsShort() && !watcher.reads.running.empty())) return;
   // Reads of a shard that is down would occupy the places of all others.
-  const std::optional<WatchTracker::CatchUp> read =
-      watcher.tracker.NextCatchUp([this](ShardId shard) { return shards_[shard].feed.healthy(); });
-  watcher.catches_up = read.has_value();
+  const auto readable = [&](ShardId shard) { return shards_[shard].feed.healthy() && !watcher.reads.Has(shard); };
+  std::optional<WatchTracker::CatchUp> read = watcher.tracker.NextCatchUp(readable);
+  if (!read.has_value() && !MemoryIsShort() && watcher.reads.HeldBytes() < limits_.watcher_bytes) {
+    read = watcher.tracker.NextReadAhead(readable);
+  }
   if (!read.has_value()) return;
+  watcher.reads.running.insert(read->shard);
   ++catch_up_reads_;
   host_.read(read->shard,
              {.filter = watcher.tracker.scope().filter, .after = read->after, .loaded_through = read->loaded_through},
@@ -262,14 +271,17 @@ void WatchHub::StartCatchUp(WatchSubscriber& watcher) {
                --catch_up_reads_;
                if (WatchSubscriber* reader = Find(id)) OnCatchUp(*reader, read, page, now);
              });
+  // Its next read comes after those of the other watchers.
+  Schedule(watcher, now);
 }
 
 void WatchHub::OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& read,
                          const absl::StatusOr<ChangePage>& page, Instant now) {
-  watcher.catches_up = false;
+  watcher.reads.running.erase(read.shard);
   if (page.ok()) {
     watcher.failing_since = Instant::Never();
-    if (watcher.tracker.IsCurrent(read)) TakeOwnPage(watcher, read, *page, now);
+    HoldPage(watcher, read, *page, now);
+    TakeHeldPages(watcher, now);
   } else if (absl::IsOutOfRange(page.status())) {
     if (watcher.tracker.IsCurrent(read)) return End(watcher.id, HistoryIsGone(read.shard));
   } else {
@@ -281,20 +293,43 @@ void WatchHub::OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& 
   Schedule(watcher, now);
 }
 
-void WatchHub::TakeOwnPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page,
-                           Instant now) {
-  if (!page.changes.empty() || !page.initial.empty()) {
-    std::vector<const KeyChange*> changes;
-    changes.reserve(page.changes.size());
-    for (const KeyChange& change : page.changes) changes.push_back(&change);
-    auto batch = std::make_shared<WatchBatch>(read.shard, changes, page.initial, watcher.keys_only, queued_bytes_);
-    // The page displaces the queue, or a trickle of events from live shards could starve this shard.
-    if (!MakeRoom(watcher, *batch, now)) watcher.Rewind();
-    if (!watcher.tracker.IsCurrent(read) || !BudgetAllows(watcher)) return;
-    watcher.Enqueue(std::move(batch), read.after);
+void WatchHub::HoldPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page,
+                        Instant now) {
+  const bool ahead = watcher.tracker.IsAhead(read.shard);
+  if (ahead && MemoryIsShort()) return;
+  std::vector<const KeyChange*> changes;
+  changes.reserve(page.changes.size());
+  for (const KeyChange& change : page.changes) changes.push_back(&change);
+  HeldPage held{
+      .read = read,
+      .batch = std::make_shared<WatchBatch>(read.shard, changes, page.initial, watcher.keys_only, queued_bytes_),
+      .extent = {.position = page.position, .initial_complete = page.initial_complete},
+      .read_ahead_at = ahead ? now : Instant::Never()};
+  if (!page.initial.empty()) held.extent.initial.push_back({page.initial.back().key, {}});
+  watcher.reads.held.emplace(read.shard, std::move(held));
+}
+
+void WatchHub::TakeHeldPages(WatchSubscriber& watcher, Instant now) {
+  std::map<ShardId, HeldPage>& held = watcher.reads.held;
+  for (auto next = held.begin(); next != held.end() && !watcher.tracker.IsAhead(next->first);) {
+    next = TakePage(watcher, next->second, now) ? held.erase(next) : std::next(next);
   }
-  watcher.tracker.Apply(read, page, FeedPosition(read.shard));
+}
+
+bool WatchHub::TakePage(WatchSubscriber& watcher, const HeldPage& page, Instant now) {
+  const ShardId shard = page.read.shard;
+  // The watch would fail if the history no longer reached back to the page.
+  const bool stale = page.read_ahead_at < std::max(shards_[shard].feed.stale_before(), now + -kMaxReadAheadAge);
+  if (stale || !watcher.tracker.IsCurrent(page.read)) return true;
+  if (!page.batch->events().empty()) {
+    const bool fits = MakeRoom(watcher, *page.batch, now);
+    if (!BudgetAllows(watcher)) return true;
+    if (!fits) return false;
+    watcher.Enqueue(page.batch, page.read.after);
+  }
+  watcher.tracker.Apply(page.read, page.extent, FeedPosition(shard));
   SendIfOverBudget(watcher, now);
+  return true;
 }
 
 bool WatchHub::MakeRoom(WatchSubscriber& watcher, const WatchBatch& batch, Instant now) {

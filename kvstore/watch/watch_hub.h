@@ -67,6 +67,7 @@ class WatchHub {
   WatchIndex& IndexOf(const WatchScope& scope);
   uint64_t FeedPosition(ShardId shard) const { return shards_[shard].feed.position(); }
   bool OverBudget() const { return queued_bytes_ > limits_.queued_bytes; }
+  bool MemoryIsShort() const { return queued_bytes_ > limits_.queued_bytes / 2; }
   // Lists the watcher for Flush if it has something to send or to read.
   void Schedule(WatchSubscriber& watcher, Instant now);
   // The first shard that has kept the watcher waiting for too long. `silent` lists the candidates among the feeds.
@@ -79,10 +80,13 @@ class WatchHub {
   void OnFeedCompacted(ShardId shard, Instant now);
   void FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t page_position, Instant now);
 
-  void StartCatchUp(WatchSubscriber& watcher);
+  void StartCatchUp(WatchSubscriber& watcher, Instant now);
   void OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const absl::StatusOr<ChangePage>& page,
                  Instant now);
-  void TakeOwnPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page, Instant now);
+  void HoldPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page, Instant now);
+  void TakeHeldPages(WatchSubscriber& watcher, Instant now);
+  // Queues the page's events, or gives the page up. Returns false if it must be held longer.
+  bool TakePage(WatchSubscriber& watcher, const HeldPage& page, Instant now);
 
   // Sends what is queued if the batch does not fit beside it. Returns whether it fits then.
   bool MakeRoom(WatchSubscriber& watcher, const WatchBatch& batch, Instant now);

@@ -301,6 +301,47 @@ TEST(WatchHubTest, CatchUpReadsAreLimited) {
   for (const TestWatcher& watcher : watchers) EXPECT_THAT(watcher.Events(), ElementsAre("initial PUT k=1"));
 }
 
+bool IsNotFirstShardsPage(const HubModel::PendingRead& pending) {
+  return pending.shard != 0 || !pending.read.loaded_through.has_value();
+}
+
+TEST(WatchHubTest, LaterShardsAreReadAheadAndDeliveredInOrder) {
+  HubModel model(8, {});
+  for (int i = 0; i < 6; ++i) model.Increment({absl::StrCat("k", i)});
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  model.Connect(watcher);
+  model.Settle(IsNotFirstShardsPage);
+  EXPECT_THAT(watcher.Events(), IsEmpty());
+  model.Settle(std::not_fn(IsNotFirstShardsPage));
+  EXPECT_TRUE(watcher.synced());
+  EXPECT_EQ(watcher.cache, model.State(watcher.request));
+}
+
+TEST(WatchHubTest, APageThatWasReadAheadLongAgoIsReadAgain) {
+  HubModel model(8, {});
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  model.Connect(watcher);
+  model.Settle(IsNotFirstShardsPage);
+  for (int i = 0; i < 20; ++i) model.Increment({absl::StrCat("k", i)});
+  model.Settle(IsNotFirstShardsPage);
+  model.now = model.now + absl::Minutes(5);
+  for (ModelShard& shard : model.shards) shard.trimmed = shard.last();
+  model.Settle();
+  EXPECT_EQ(watcher.status, std::nullopt);
+  EXPECT_EQ(watcher.cache, model.State(watcher.request));
+}
+
+TEST(WatchHubTest, ReadingAheadStaysWithinTheBudget) {
+  HubModel model(64, {.queued_bytes = 4000});
+  for (int i = 0; i < 300; ++i) model.Increment({absl::StrCat("k", i)});
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  model.Connect(watcher);
+  model.Settle(IsNotFirstShardsPage);
+  EXPECT_LE(model.hub.stats().queued_bytes, 4000U);
+  model.Settle();
+  EXPECT_EQ(watcher.cache, model.State(watcher.request));
+}
+
 TEST(WatchHubTest, StalledWatchersGiveTheNodesBudgetBack) {
   HubModel model(1, {.queued_bytes = 4000});
   TestWatcher stalled("k");

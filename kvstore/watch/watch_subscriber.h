@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "actor/base/time.h"
+#include "kvstore/watch/catch_up_reads.h"
 #include "kvstore/watch/watch_cursor.h"
 #include "kvstore/watch/watch_index.h"
 #include "kvstore/watch/watch_queue.h"
@@ -44,8 +45,9 @@ struct WatchSubscriber {
     if (queue.empty()) tracker.SaveLoading();
     queue.Push(std::move(batch), position_before);
   }
-  // Frees the queue. Its events will be read again.
+  // Frees the queue and the held pages. Their events will be read again.
   void Rewind() {
+    reads.held.clear();
     if (queue.empty()) return;
     queue.Drop([this](ShardId shard, uint64_t position) { tracker.FallBack(shard, position); });
     tracker.RestoreLoading();
@@ -67,7 +69,8 @@ struct WatchSubscriber {
   bool paced = false;  // whether many others get its queued events, too
 
   // About its own reads.
-  bool catches_up = false;  // one runs, or waits for its turn
+  CatchUpReads reads;
+  bool awaits_read = false;
   bool backing_off = false;
   Instant failing_since = Instant::Never();
 };

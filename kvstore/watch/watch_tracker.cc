@@ -45,9 +45,10 @@ void WatchTracker::FallBack(ShardId shard, uint64_t position) {
 }
 
 std::optional<WatchTracker::CatchUp> WatchTracker::CatchUpOf(size_t index) const {
-  if (modes_[index] != Mode::kLagging || index > progress_.loaded_shards) return std::nullopt;
+  if (modes_[index] != Mode::kLagging) return std::nullopt;
   CatchUp read{.shard = ShardAt(index), .after = progress_.positions[index]};
   if (index == progress_.loaded_shards) read.loaded_through = progress_.loaded_through;
+  if (index > progress_.loaded_shards) read.loaded_through.emplace();
   return read;
 }
 
@@ -55,10 +56,17 @@ std::optional<WatchTracker::CatchUp> WatchTracker::NextCatchUp(absl::FunctionRef
   const size_t first = reads_in_turn_ < kReadsPerTurn ? turn_ : turn_ + 1;
   for (size_t i = first; i < first + modes_.size(); ++i) {
     std::optional<CatchUp> read = CatchUpOf(i % modes_.size());
-    if (!read.has_value() || !reachable(read->shard)) continue;
+    if (!read.has_value() || IsAhead(read->shard) || !reachable(read->shard)) continue;
     reads_in_turn_ = i == turn_ ? reads_in_turn_ + 1 : 1;
     turn_ = i % modes_.size();
     return read;
+  }
+  return std::nullopt;
+}
+
+std::optional<WatchTracker::CatchUp> WatchTracker::NextReadAhead(absl::FunctionRef<bool(ShardId)> reachable) const {
+  for (size_t i = progress_.loaded_shards + 1; i < modes_.size(); ++i) {
+    if (modes_[i] == Mode::kLagging && reachable(ShardAt(i))) return CatchUpOf(i);
   }
   return std::nullopt;
 }

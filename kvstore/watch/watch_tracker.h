@@ -45,6 +45,9 @@ class WatchTracker {
 
   // Takes the lagging shards in turn.
   std::optional<CatchUp> NextCatchUp(absl::FunctionRef<bool(ShardId)> reachable);
+  // The first page of a shard whose turn in the initial state has not come. It cannot be applied while IsAhead.
+  std::optional<CatchUp> NextReadAhead(absl::FunctionRef<bool(ShardId)> reachable) const;
+  bool IsAhead(ShardId shard) const { return IndexOf(shard) > progress_.loaded_shards; }
   // False if the watcher was set back since.
   bool IsCurrent(const CatchUp& read) const { return CatchUpOf(IndexOf(read.shard)) == read; }
   // Joins the feed if the page reaches it.

@@ -126,36 +126,40 @@ class ActorService::Listing : public std::enable_shared_from_this<Listing> {
   }
 
  private:
+  int room() const { return static_cast<int>(request_.page_size()) - response_.actors_size(); }
+
   void Advance() {
-    for (; next_ < nodes_.size(); Skip()) {
-      const int room = static_cast<int>(request_.page_size()) - response_.actors_size();
-      if (room <= 0) {
-        response_.set_next_page_token(absl::StrCat(nodes_[next_], " ", token_));
-        break;
-      }
-      absl::StatusOr<Address<NodeAgent>> agent = cluster_.Lookup<NodeAgent>(AgentName(nodes_[next_]));
-      if (!agent.ok()) continue;
-      actor::v1::ListActorsRequest request = request_;
-      request.set_page_size(static_cast<uint32_t>(room));
-      request.set_page_token(token_);
-      // One node gets half of the time that is left: a frozen node must not cost the answers of all others.
-      const Duration left = deadline_ - cluster_.system().executor().Now();
-      agent->Ask(ListActorsHere{std::move(request)}, left / 2)
-          .Then([self = shared_from_this()](absl::StatusOr<actor::v1::ListActorsResponse> part) {
-            self->Take(std::move(part));
-          });
-      return;
+    if (next_ == nodes_.size()) return done_(std::move(response_));
+    if (room() == 0) {
+      response_.set_next_page_token(absl::StrCat(nodes_[next_], " ", token_));
+      return done_(std::move(response_));
     }
-    done_(std::move(response_));
+    // The first node often fills the page. If it does not, all others are asked at once.
+    while (parts_.size() < (next_ == 0 ? 1 : nodes_.size())) parts_.push_back(Ask(nodes_[parts_.size()]));
+    Future<actor::v1::ListActorsResponse> pending = std::move(parts_[next_]);
+    std::move(pending).Then([self = shared_from_this()](absl::StatusOr<actor::v1::ListActorsResponse> part) {
+      self->Take(std::move(part));
+    });
+  }
+
+  Future<actor::v1::ListActorsResponse> Ask(const std::string& node) const {
+    const absl::StatusOr<Address<NodeAgent>> agent = cluster_.Lookup<NodeAgent>(AgentName(node));
+    if (!agent.ok()) return ResolvedFuture<actor::v1::ListActorsResponse>(absl::UnavailableError("no agent"));
+    actor::v1::ListActorsRequest request = request_;
+    request.set_page_size(static_cast<uint32_t>(room()));
+    request.set_page_token(token_);
+    // A node gets half of the time that is left: a frozen node must not cost the answers of all others.
+    return agent->Ask(ListActorsHere{std::move(request)}, (deadline_ - cluster_.system().executor().Now()) / 2);
   }
 
   void Take(absl::StatusOr<actor::v1::ListActorsResponse> part) {
     if (part.status().code() == absl::StatusCode::kInvalidArgument) return done_(part.status());
     if (part.ok()) {
-      response_.MergeFrom(*part);
-      token_ = part->next_page_token();
-      response_.clear_next_page_token();
-      if (token_.empty()) ++next_;
+      const int taken = std::min(room(), part->actors_size());
+      for (int i = 0; i < taken; ++i) *response_.add_actors() = part->actors(i);
+      const bool more = room() == 0 && (taken < part->actors_size() || !part->next_page_token().empty());
+      token_ = more ? absl::StrCat(part->actors(taken - 1).id()) : "";
+      if (!more) ++next_;
     } else {
       Skip();
     }
@@ -172,6 +176,7 @@ class ActorService::Listing : public std::enable_shared_from_this<Listing> {
   const Instant deadline_;
   Done<actor::v1::ListActorsResponse> done_;
   std::vector<std::string> nodes_;
+  std::vector<Future<actor::v1::ListActorsResponse>> parts_;  // of the nodes that were asked
   size_t next_ = 0;
   std::string token_;
   actor::v1::ListActorsResponse response_;

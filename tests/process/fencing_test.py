@@ -230,7 +230,7 @@ class FencingTest(node.NodeTest):
 
             def after(name):
                 calls.append(name)
-                if calls.count(method) == count:
+                if calls.count(method) >= count:
                     restore.kill()
                     restore.wait()
 

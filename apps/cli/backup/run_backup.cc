@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
@@ -14,6 +15,7 @@
 #include "apps/cli/backup/backup_archive.h"
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/backup/backup_leased_keys.h"
+#include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/cluster_backup.h"
 #include "apps/cli/commands/local_path.h"
@@ -253,6 +255,40 @@ ExitCode CheckClusterIsEmpty(CommandCall call) {
       ExitCode::kRefused);
 }
 
+// The batches that are in flight together have at most kMaxPageBytes.
+ExitCode RestoreAllKeys(CommandCall call, const BackupReader& backup, ProgressLine& progress) {
+  CallWindow window;
+  std::vector<BackupReader::Keys> batches;
+  size_t count = 0, bytes = 0;
+  const auto flush = [&] {
+    const absl::Status written = window.Run(batches.size(), [&](size_t i) {
+      Patience patience(call, progress);
+      return patience.Try([&] { return call.api.backup().RestoreKeys(batches[i], patience.left()); });
+    });
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!written.ok()) return call.print.Failed(written, Printer::Effect::kWrites);
+    progress.Add(count);
+    batches.clear();
+    count = bytes = 0;
+    return ExitCode::kDone;
+  };
+  for (const BackupFile& bucket : backup.manifest().buckets()) {
+    auto keys = backup.Read(bucket);
+    if (!keys.ok()) return FilesFailed(call, keys.status());
+    for (BackupApi::Key& key : *keys) {
+      const size_t more = key.key.size() + key.value.size();
+      if (count == window.size() * kMaxBatchKeys || bytes + more > kMaxPageBytes) {
+        if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
+      }
+      if (count++ % kMaxBatchKeys == 0) batches.emplace_back();
+      bytes += more;
+      batches.back().push_back(std::move(key));
+    }
+    if (call.print.interrupted()) return call.print.Interrupted();
+  }
+  return flush();
+}
+
 }  // namespace
 
 ExitCode RunBackup(CommandCall call) {
@@ -305,32 +341,7 @@ ExitCode RunRestore(CommandCall call) {
   if (status->cluster_id == backup->manifest().cluster_id()) {
     call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
   }
-  std::vector<BackupApi::Key> batch;
-  size_t bytes = 0;
-  const auto flush = [&] {
-    if (batch.empty()) return ExitCode::kDone;
-    const absl::Status written = patience.Try([&] { return call.api.backup().RestoreKeys(batch, patience.left()); });
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!written.ok()) return call.print.Failed(written, Printer::Effect::kWrites);
-    progress.Add(batch.size());
-    batch.clear();
-    bytes = 0;
-    return ExitCode::kDone;
-  };
-  for (const BackupFile& bucket : backup->manifest().buckets()) {
-    auto keys = backup->Read(bucket);
-    if (!keys.ok()) return FilesFailed(call, keys.status());
-    for (BackupApi::Key& key : *keys) {
-      const size_t more = key.key.size() + key.value.size();
-      if (batch.size() == kMaxBatchKeys || bytes + more > kMaxPageBytes) {
-        if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
-      }
-      bytes += more;
-      batch.push_back(std::move(key));
-    }
-    if (call.print.interrupted()) return call.print.Interrupted();
-  }
-  if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
+  if (const ExitCode keys = RestoreAllKeys(call, *backup, progress); keys != ExitCode::kDone) return keys;
   // Last, because actors begin to run at once, and may read the keys.
   if (absl::Status written = actors.Write(); !written.ok()) {
     return ActorsNotRestored(call, written, Printer::Effect::kWrites);

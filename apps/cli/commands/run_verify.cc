@@ -4,9 +4,11 @@
 #include <optional>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
@@ -20,23 +22,25 @@ constexpr absl::Duration kForTheOthers = absl::Seconds(2);
 // To read all files of a node may take so long.
 constexpr absl::Duration kLongestNode = absl::Hours(2);
 
-// Compares the copies of one shard after the other, and remembers which nodes' copies it could not compare.
+// Compares the copies of shards, and remembers which nodes' copies it could not compare.
 class CopyComparison {
  public:
   CopyComparison(CommandCall call, const KvApi::MemberList& members, ProgressLine& progress)
-      : call_(call), progress_(progress), patience_(call, progress) {
+      : call_(call), progress_(progress) {
     for (const KvApi::MemberView& member : members.members) {
       if (member.state != "alive") silent_.insert(member.name);
     }
   }
 
-  absl::Status Compare(uint32_t shard) {
+  // Several threads may call this at once, but not during Record.
+  absl::StatusOr<BackupApi::ShardCopies> Compare(uint32_t shard) const {
+    Patience patience(call_, progress_);
     std::optional<BackupApi::ShardCopies> copies;
     // By node. The last attempt may have too little time left to find the same error again.
     std::map<std::string, std::string> causes;
-    const absl::Status compared = patience_.Try([&]() -> absl::Status {
+    const absl::Status compared = patience.Try([&]() -> absl::Status {
       // Copies that were not ready go on with their hashes meanwhile.
-      const absl::Duration timeout = hangs_ ? std::min(kForTheOthers, patience_.left()) : patience_.left();
+      const absl::Duration timeout = hangs_ ? std::min(kForTheOthers, patience.left()) : patience.left();
       auto answer = call_.api.backup().VerifyShard(shard, copies.has_value() ? copies->place : 0, timeout);
       if (!answer.ok()) return answer.status();
       copies = *std::move(answer);
@@ -52,21 +56,27 @@ class CopyComparison {
       return absl::UnavailableError(failed->error);
     });
     if (!copies.has_value()) return compared;
-    progress_.Add(copies->keys);
-    bytes_ += copies->bytes;
-    for (const BackupApi::Copy& copy : copies->copies) {
+    for (BackupApi::Copy& copy : copies->copies) {
+      if (!copy.error.empty() && !causes[copy.node].empty()) copy.error = causes[copy.node];
+    }
+    return *std::move(copies);
+  }
+
+  void Record(uint32_t shard, const BackupApi::ShardCopies& copies) {
+    progress_.Add(copies.keys);
+    bytes_ += copies.bytes;
+    for (const BackupApi::Copy& copy : copies.copies) {
       if (!copy.error.empty()) {
         silent_.insert(copy.node);
         hangs_ |= copy.not_ready;
         auto& [shards, why] = uncompared_[copy.node];
         ++shards;
-        why = causes[copy.node].empty() ? copy.error : causes[copy.node];
+        why = copy.error;
       } else if (!copy.differs_in.empty()) {
         differ_ = true;
         TellDifference(shard, copy);
       }
     }
-    return absl::OkStatus();
   }
 
   // Says which copies were not compared. Returns whether all are equal.
@@ -108,7 +118,6 @@ class CopyComparison {
 
   const CommandCall call_;
   ProgressLine& progress_;
-  Patience patience_;
   std::set<std::string> silent_;  // nodes that are not waited for
   bool hangs_ = false;            // whether one of them does not even refuse
   std::map<std::string, std::pair<uint64_t, std::string>> uncompared_;
@@ -152,10 +161,21 @@ ExitCode RunVerify(CommandCall call) {
   if (!members.ok()) return call.print.Failed(members.status(), Printer::Effect::kReads);
   ProgressLine progress(call.print.console(), "compared");
   CopyComparison comparison(call, *members, progress);
-  for (uint32_t shard = 0; shard < status->shards; ++shard) {
-    const absl::Status compared = comparison.Compare(shard);
+  CallWindow window;
+  for (uint32_t shard = 0; shard < status->shards;) {
+    std::vector<absl::StatusOr<BackupApi::ShardCopies>> results(
+        std::min<size_t>(window.size(), status->shards - shard));
+    const auto compare = [&](size_t i) {
+      results[i] = comparison.Compare(shard + static_cast<uint32_t>(i));
+      return results[i].status();
+    };
+    window.Run(results.size(), compare).IgnoreError();
     if (call.print.interrupted()) return call.print.Interrupted();
-    if (!compared.ok()) return call.print.Failed(compared, Printer::Effect::kReads, absl::StrCat("shard ", shard));
+    for (const absl::StatusOr<BackupApi::ShardCopies>& copies : results) {
+      if (!copies.ok())
+        return call.print.Failed(copies.status(), Printer::Effect::kReads, absl::StrCat("shard ", shard));
+      comparison.Record(shard++, *copies);
+    }
   }
   bool well = comparison.Finish();
   if (call.invocation.Has("--full")) {

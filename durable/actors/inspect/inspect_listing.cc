@@ -28,7 +28,8 @@ namespace api = actor::v1;
 
 // Each summary needs a head, which may have a megabyte.
 constexpr size_t kMaxSummaries = 100;
-constexpr size_t kConcurrentSummaries = 16;
+constexpr size_t kHeadBytesAtOnce = 16 << 20;
+constexpr size_t kLargeHeadsAtOnce = kHeadBytesAtOnce / kMaxValueBytes;
 
 // A token ends with the last name that was read. That of a topic or pool is replaced by one after all of its type.
 std::string SkipReservedType(const std::string& token) {
@@ -64,16 +65,17 @@ bool SkipOtherRowsOfActor(ShardId, KeyRecord& row) {
 }
 
 // Without `actor` if it has nothing stored.
-api::ListVirtualActorsResponse::Summary Summarize(const Inspection& inspection, const std::string& name,
-                                                  const absl::StatusOr<StoredHead>& stored) {
+api::ListVirtualActorsResponse::Summary Summarize(const Inspection& inspection, const std::string& key,
+                                                  const std::string& row) {
   api::ListVirtualActorsResponse::Summary summary;
-  if (!stored.ok() || HoldsData(stored->head)) summary.set_actor(name);
-  if (!stored.ok()) {
+  pb::ActorHead head;
+  const bool parsed = head.ParseFromString(row);
+  if (!parsed || HoldsData(head)) summary.set_actor(ActorOfKey(key).value_or(""));
+  if (!parsed) {
     summary.set_suspended(true);
-    summary.set_last_error(std::string(stored.status().message()));
+    summary.set_last_error(std::string(UnparsableRow(key).message()));
     return summary;
   }
-  const pb::ActorHead& head = stored->head;
   summary.set_backlog(head.inbox().size() + CountOverdueReminders(head, inspection.WallMillis()));
   summary.set_dead_letters(head.dead_letters());
   summary.set_reminders(static_cast<uint32_t>(head.reminders_size()));
@@ -90,10 +92,30 @@ Task<SummaryPage> SummarizeAll(Inspection inspection, api::ListVirtualActorsRequ
   if (!heads.ok()) co_return heads.status();
   SummaryPage page;
   if (heads->next_after.has_value()) page.last_tag = TagOfActorRow(*heads->next_after);
-  for (const PageEntry& row : heads->entries) {
-    absl::StatusOr<StoredHead> stored = StoredHead();
-    if (!stored->head.ParseFromString(row.record.value)) stored = UnparsableRow(row.key);
-    page.summaries.push_back(Summarize(inspection, ActorOfKey(row.key).value_or(""), stored));
+  for (const PageEntry& row : heads->entries)
+    page.summaries.push_back(Summarize(inspection, row.key, row.record.value));
+  co_return page;
+}
+
+// Reads the heads in one batch. Those that exceed their share of it follow, as many at once as are sure to fit.
+Task<SummaryPage> AddSummaries(Inspection inspection, std::vector<ReadKey> unread, SummaryPage page) {
+  for (size_t at_once = unread.size(); !unread.empty(); at_once = kLargeHeadsAtOnce) {
+    std::vector<ReadKey> reads;
+    for (; !unread.empty() && reads.size() < at_once; unread.pop_back()) {
+      reads.emplace_back(std::move(unread.back())).max_value_bytes =
+          at_once > kLargeHeadsAtOnce ? kHeadBytesAtOnce / at_once : SIZE_MAX;
+    }
+    Future<KeyReadings> pending = inspection.router.ReadEach(reads, inspection.TimeLeft());
+    const absl::StatusOr<KeyReadings> heads = co_await std::move(pending);
+    if (!heads.ok()) co_return heads.status();
+    for (size_t i = 0; i < reads.size(); ++i) {
+      const KeyReading& head = heads->readings[i];
+      if (head.left_out_bytes > 0) {
+        unread.push_back(std::move(reads[i]));
+      } else if (head.record.has_value()) {
+        page.summaries.push_back(Summarize(inspection, reads[i].key, head.record->value));
+      }
+    }
   }
   co_return page;
 }
@@ -120,21 +142,12 @@ Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActors
     while (tags.size() > limit) tags.erase(std::prev(tags.end()));
     page.last_tag = *tags.rbegin();
   }
-  for (auto next = tags.begin(); next != tags.end();) {
-    std::vector<std::pair<std::string, Future<StoredHead>>> reads;
-    for (; next != tags.end() && reads.size() < kConcurrentSummaries; ++next) {
-      const std::optional<std::string> name = ActorOfKey(*next);
-      if (!name.has_value()) continue;
-      Task<StoredHead> read = ReadHead(inspection.router, *name, inspection.deadline);
-      reads.emplace_back(*name, inspection.runtime.runner().Start(std::move(read), inspection.deadline));
-    }
-    for (auto& read : reads) {
-      const absl::StatusOr<StoredHead> stored = co_await std::move(read.second);
-      if (!stored.ok() && !absl::IsDataLoss(stored.status())) co_return stored.status();
-      page.summaries.push_back(Summarize(inspection, read.first, stored));
-    }
+  std::vector<ReadKey> heads;
+  for (const std::string& tag : tags) {
+    const std::optional<std::string> name = ActorOfKey(tag);
+    if (name.has_value()) heads.push_back({.key = ActorKeys(*name).Head(), .kind = SystemKind::kActor});
   }
-  co_return page;
+  co_return co_await AddSummaries(inspection, std::move(heads), std::move(page));
 }
 
 // A token is the hash tag of the last actor that was visited.

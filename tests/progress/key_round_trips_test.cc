@@ -58,6 +58,7 @@ TEST_F(KeyRoundTripsTest, SingleKeys) {
   EXPECT_EQ(OfOneKey(&KvService::Get), 2);
   EXPECT_EQ(OfOneKey(&KvService::SetTtl), 2);
   EXPECT_EQ(OfOneKey(&KvService::Delete), 2);
+  EXPECT_EQ(Trips(entry().kv(), &KvService::GetLimits), 0);
 }
 
 TEST_F(KeyRoundTripsTest, ManyKeysOfOneShard) {
@@ -90,6 +91,24 @@ TEST_F(KeyRoundTripsTest, Watches) {
     cluster_.simulator().RunUntil([&] { return watcher.cache.contains("key"); }, kTimeout);
   };
   EXPECT_EQ(RoundTripsOf(write_and_see), 2);
+}
+
+class WatchRoundTripsTest : public RoundTripFixture {
+ protected:
+  WatchRoundTripsTest() { cluster_.shards = 64; }
+};
+
+TEST_F(WatchRoundTripsTest, TheInitialStateAndAResumeReadShardsInParallel) {
+  Fill("key/a", 1000);
+  TestWatcher watcher("key/", /*prefix=*/true, /*initial_state=*/true);
+  {
+    const WatchHandle handle = entry().watch().Watch(watcher.request, watcher.Connect());
+    EXPECT_EQ(RoundTripsUntil([&] { return watcher.synced(); }), 11);
+  }
+  Fill("key/b", 1000);
+  EXPECT_EQ(watcher.cache.size(), 1000U);
+  const WatchHandle handle = entry().watch().Watch(watcher.request, watcher.Connect());
+  EXPECT_EQ(RoundTripsUntil([&] { return watcher.cache.size() == 2000; }), 6);
 }
 
 }  // namespace

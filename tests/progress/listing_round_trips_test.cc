@@ -1,26 +1,25 @@
 // The round trips of prefix deletes and listings, and of the calls for durable actors, topics and state pools.
-#include <google/protobuf/text_format.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
-#include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
 #include "apps/builtin/counter.h"
 #include "cluster/app/app_host.h"
 #include "durable/actors/inspect/actor_inspector.h"
+#include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/auth/auth_service.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/lease_service.h"
+#include "kvstore/replica/skipping_scan.h"
 #include "tests/progress/round_trip_fixture.h"
 
 namespace troupe::sim {
@@ -35,15 +34,6 @@ struct BuiltinApp {
   }
   App app;
 };
-
-template <typename Service, typename Request, typename Response>
-std::pair<Request, Response> MessagesOf(void (Service::*)(Request, Duration, Done<Response>));
-template <typename Service, typename Request, typename Response>
-std::pair<Request, Response> MessagesOf(void (Service::*)(Request, Duration, Done<Response>) const);
-template <typename Method>
-using RequestType = std::decay_t<typename decltype(MessagesOf(Method()))::first_type>;
-template <typename Method>
-using ResponseType = typename decltype(MessagesOf(Method()))::second_type;
 
 class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
  protected:
@@ -63,35 +53,6 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
   }
 
   Router& router() { return entry().kv().router(); }
-
-  // Sends `count` requests at once, with their numbers in place of each # in the text. All must succeed. Sets `trips_`,
-  // and gives the last response.
-  template <typename Service, typename Method>
-  ResponseType<Method> Send(Service& service, Method method, const std::string& text = "", int count = 1) {
-    ResponseType<Method> last;
-    int answered = 0;
-    trips_ = RoundTripsOf([&] {
-      for (int i = 0; i < count; ++i) {
-        RequestType<Method> request;
-        EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(absl::StrReplaceAll(text, {{"#", absl::StrCat(i)}}),
-                                                                  &request));
-        (service.*method)(request, kTimeout, [&](absl::StatusOr<ResponseType<Method>> response) {
-          EXPECT_EQ(response.status(), absl::OkStatus()) << text;
-          if (response.ok()) last = *std::move(response);
-          ++answered;
-        });
-      }
-      cluster_.simulator().RunUntil([&] { return answered == count; }, 2 * kTimeout);
-    });
-    EXPECT_EQ(answered, count);
-    return last;
-  }
-
-  template <typename Service, typename Method>
-  int Trips(Service& service, Method method, const std::string& text = "") {
-    Send(service, method, text);
-    return trips_;
-  }
 
   // Follows the tokens. Gives "ITEMS in ROUND_TRIPS".
   template <typename Service, typename Method>
@@ -120,13 +81,6 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
     return absl::StrCat(keys, " in ", trips);
   }
 
-  void Fill(const std::string& prefix, int keys) {
-    WriteKeys batch;
-    for (int i = 0; i < keys; ++i) batch.writes.push_back({.key = absl::StrCat(prefix, i), .value = "v"});
-    const Router::Ends outcomes = Await(router().WriteEach(std::move(batch), kTimeout)).value();
-    for (const auto& outcome : outcomes) ASSERT_EQ(outcome.status(), absl::OkStatus());
-  }
-
   // These call counter:0 and the following ones.
   static std::string Addition(int64_t amount) {
     return absl::StrCat(R"(actor: 'counter:#' message: 'Add' json: '{"n": ")", amount, R"("}')");
@@ -146,7 +100,6 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
   std::unique_ptr<DurableTopics> topics_;
   std::unique_ptr<StatePools> pools_;
   std::unique_ptr<ActorInspector> inspector_;
-  int trips_ = 0;
 };
 
 TEST_F(ListingRoundTripsTest, PrefixDeletes) {
@@ -239,7 +192,7 @@ TEST_F(ListingRoundTripsTest, Actors) {
       },
       absl::Minutes(10)));
   EXPECT_EQ(trips_, 2);
-  EXPECT_EQ(ListActors(attention), "30 in 6");
+  EXPECT_EQ(ListActors(attention), "30 in 4");
   EXPECT_EQ(Send(*inspector_, &ActorInspector::ReplayDeadLetters, "type: 'counter' all: true discard: true").count(),
             40U);
   EXPECT_LE(trips_, 20);
@@ -251,9 +204,15 @@ TEST_F(ListingRoundTripsTest, Topics) {
   EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "300 in 2");
   EXPECT_EQ(Trips(*topics_, &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
   EXPECT_EQ(Trips(*topics_, &DurableTopics::Fetch, "topic: 't0'"), 6);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::CreateTopic, "topic: 'new'"), 3);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::UpdateTopic, "topic: 'new' max_messages: 5"), 2);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::DescribeTopic, "topic: 'new'"), 2);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::CommitCursor, "topic: 't0' consumer: 'c' next: 2"), 2);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::DeleteConsumer, "topic: 't0' consumer: 'c'"), 2);
+  EXPECT_EQ(Trips(*topics_, &DurableTopics::DeleteTopic, "topic: 'new'"), 2);
   Send(*topics_, &DurableTopics::DeleteTopic, "topic: 't#'", 300);
   EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
-  EXPECT_EQ(ListActors(""), "0 in 4");
+  EXPECT_EQ(ListActors(""), "0 in 2");
 }
 
 TEST_F(ListingRoundTripsTest, StatePools) {
@@ -265,8 +224,77 @@ TEST_F(ListingRoundTripsTest, StatePools) {
       std::is_sorted(page.pools().begin(), page.pools().end(), [](auto& a, auto& b) { return a.pool() < b.pool(); }));
   EXPECT_EQ(Trips(*pools_, &StatePools::UpdateState, "pool: 'p0' operations { path: 'n' add_json: '1' }"), 2);
   EXPECT_EQ(Trips(*pools_, &StatePools::GetState, "pool: 'p0'"), 2);
+  EXPECT_EQ(Trips(*pools_, &StatePools::CreateStatePool, "pool: 'new'"), 3);
+  EXPECT_EQ(Trips(*pools_, &StatePools::SetStatePoolQuota, "pool: 'new' quota_bytes: 5000"), 2);
+  EXPECT_EQ(Trips(*pools_, &StatePools::DeleteStatePool, "pool: 'new'"), 2);
   Send(*pools_, &StatePools::DeleteStatePool, "pool: 'p#'", 300);
   EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "0 in 2");
+}
+
+TEST_F(ListingRoundTripsTest, StateWatches) {
+  Send(*pools_, &StatePools::CreateStatePool, "pool: 'p'");
+  int values = 0;
+  StateWatcher watcher{[&values](const auto&, const auto& next) {
+                         ++values;
+                         next();
+                       },
+                       [](const absl::Status&) {}};
+  const auto watch = pools_->WatchState(Parsed<messaging::v1::GetStateRequest>("pool: 'p'"), std::move(watcher));
+  EXPECT_EQ(RoundTripsUntil([&] { return values == 1; }), 2);
+  cluster_.simulator().RunFor(absl::Milliseconds(500));
+  Send(*pools_, &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
+  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 4);
+}
+
+// Copies the row of a deleted topic and of a deleted pool, which is quicker than deleting so many.
+TEST_F(ListingRoundTripsTest, ThousandsOfDeletedTopicsAndPoolsInOneShardCostNothing) {
+  Send(*topics_, &DurableTopics::CreateTopic, "topic: 'z#'", 3);
+  Send(*topics_, &DurableTopics::DeleteTopic, "topic: 'z0'");
+  Send(*pools_, &StatePools::CreateStatePool, "pool: 'z#'", 3);
+  Send(*pools_, &StatePools::DeleteStatePool, "pool: 'z0'");
+  for (const std::string type : {kTopicActorType, kStatePoolActorType}) {
+    const ReadKey read{.key = "h{" + type + ":z0}", .kind = SystemKind::kActor};
+    const std::string deleted = Await(router().Read(read, kTimeout)).value().record.value().value;
+    const ShardId shard = router().map().ShardOf("{" + type + ":z1}");
+    for (int batches = 0, id = 0; batches < 4; ++batches) {
+      WriteKeys batch;
+      while (batch.writes.size() < 1000) {
+        const std::string key = absl::StrCat("h{", type, ":", id++, "}");
+        if (router().map().ShardOf(key) == shard)
+          batch.writes.push_back({.key = key, .value = deleted, .kind = read.kind});
+      }
+      ASSERT_TRUE(Await(router().Write(std::move(batch), kTimeout)).ok());
+    }
+  }
+  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "2 in 2");
+  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "2 in 2");
+  EXPECT_EQ(ListActors(""), "0 in 2");
+}
+
+TEST_F(ListingRoundTripsTest, AShardThatHasSkippedItsLimitIsAskedAgain) {
+  const std::string value(kMaxValueBytes, 'v');
+  for (size_t i = 0; i <= kMaxSkippedBytes / value.size(); ++i) {
+    ASSERT_TRUE(cluster_.Set("entry", absl::StrCat("{tag}old", i), value).ok());
+  }
+  Fill("{tag}young", 3);
+  std::vector<std::string> sent;
+  const PageRequest request{
+      .prefix = "{tag}",
+      .max_entries = 100,
+      .filter = [&](ShardId, const KeyRecord& row) { return !sent.emplace_back(row.key).starts_with("{tag}old"); },
+      .skip = {.key_prefixes = {"{tag}old"}}};
+  EXPECT_EQ(RoundTripsOf([&] { EXPECT_EQ(Await(router().List(request, kTimeout)).value().entries.size(), 3U); }), 4);
+  EXPECT_EQ(sent.size(), 4U);
+}
+
+TEST_F(ListingRoundTripsTest, Inspection) {
+  Ask(1);
+  EXPECT_EQ(Trips(entry().app_host().router(), &CallRouter::Lookup, "actor: 'counter:0'"), 0);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ListTypes), 2);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::DescribeActor, "actor: 'counter:0'"), 3);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ReadEvents, "actor: 'counter:0'"), 2);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::DeleteActor, "actor: 'counter:0'"), 2);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ForgetType, "type: 'gone'"), 4);
 }
 
 }  // namespace

@@ -1,13 +1,18 @@
 // The round trips of leases, locks and elections, alone and in a crowd. An election is a lock whose entries have
 // values.
 #include <cstdint>
+#include <memory>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
+#include "server/http/lock_api.h"
 #include "tests/progress/round_trip_fixture.h"
 
 namespace troupe::sim {
@@ -216,6 +221,20 @@ TEST_F(LockRoundTripsTest, ObserversShareTheirReads) {
   EXPECT_EQ(HandOverByRelease(), 2);
   EXPECT_EQ(RoundTripsOf([&] { RunUntil([&] { return told > 0; }); }), 2);
   EXPECT_LE(RoundTripsOf([&] { RunUntil([&] { return told == kCrowd; }); }), 2);
+}
+
+TEST_F(LockRoundTripsTest, AListingTakesEightForSixteenLocks) {
+  const Principal ada{.user = std::make_shared<AuthUser>(AuthUser{"ada", {.admin = true}})};
+  for (const auto& [locks, expected] : {std::pair(0, 2), std::pair(16, 10), std::pair(32, 18)}) {
+    std::optional<std::string> body;
+    AnswerLocks(entry(), ada, {}, [&body](const auto& answer) { body = answer().body; });
+    EXPECT_EQ(RoundTripsUntil([&] { return body.has_value(); }), expected);
+    const std::vector<std::string> parts = absl::StrSplit(body.value_or(""), "holder");
+    EXPECT_EQ(std::ssize(parts) - 1, locks);
+    for (const uint64_t lease : Grant(16)) {
+      Send(entry().locks(), &LockService::Acquire, absl::StrCat("name: 'job", lease, "' lease: ", lease));
+    }
+  }
 }
 
 }  // namespace

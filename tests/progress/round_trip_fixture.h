@@ -4,14 +4,29 @@
 #ifndef TROUPE_TESTS_PROGRESS_ROUND_TRIP_FIXTURE_H_
 #define TROUPE_TESTS_PROGRESS_ROUND_TRIP_FIXTURE_H_
 
+#include <google/protobuf/text_format.h>
+
 #include <cmath>
 #include <memory>
 #include <string>
+#include <type_traits>
+#include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
 #include "tests/sim/cluster_fixture.h"
 #include "tests/sim/steady_disk.h"
 
 namespace troupe::sim {
+
+template <typename Service, typename Request, typename Response>
+std::pair<Request, Response> MessagesOf(void (Service::*)(Request, Duration, Done<Response>));
+template <typename Service, typename Request, typename Response>
+std::pair<Request, Response> MessagesOf(void (Service::*)(Request, Duration, Done<Response>) const);
+template <typename Method>
+using RequestType = std::decay_t<typename decltype(MessagesOf(Method()))::first_type>;
+template <typename Method>
+using ResponseType = typename decltype(MessagesOf(Method()))::second_type;
 
 class RoundTripFixture : public ClusterFixture {
  protected:
@@ -51,6 +66,54 @@ class RoundTripFixture : public ClusterFixture {
                    const Request& request) {
     return RoundTripsOf([&] { EXPECT_EQ(Call(service, method, request).status(), absl::OkStatus()); });
   }
+
+  template <typename Condition>
+  int RoundTripsUntil(Condition condition) {
+    return RoundTripsOf([&] { EXPECT_TRUE(cluster_.simulator().RunUntil(condition, absl::Minutes(1))); });
+  }
+
+  template <typename Message>
+  static Message Parsed(const std::string& text) {
+    Message message;
+    EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
+    return message;
+  }
+
+  // Sends `count` requests at once, with their numbers in place of each # in the text. All must succeed. Sets `trips_`,
+  // and gives the last response.
+  template <typename Service, typename Method>
+  ResponseType<Method> Send(Service& service, Method method, const std::string& text = "", int count = 1) {
+    ResponseType<Method> last;
+    int answered = 0;
+    trips_ = RoundTripsOf([&] {
+      for (int i = 0; i < count; ++i) {
+        const auto request = Parsed<RequestType<Method>>(absl::StrReplaceAll(text, {{"#", absl::StrCat(i)}}));
+        (service.*method)(request, kTimeout, [&](absl::StatusOr<ResponseType<Method>> response) {
+          EXPECT_EQ(response.status(), absl::OkStatus()) << text;
+          if (response.ok()) last = *std::move(response);
+          ++answered;
+        });
+      }
+      cluster_.simulator().RunUntil([&] { return answered == count; }, 2 * kTimeout);
+    });
+    EXPECT_EQ(answered, count);
+    return last;
+  }
+
+  template <typename Service, typename Method>
+  int Trips(Service& service, Method method, const std::string& text = "") {
+    Send(service, method, text);
+    return trips_;
+  }
+
+  void Fill(const std::string& prefix, int keys) {
+    WriteKeys batch;
+    for (int i = 0; i < keys; ++i) batch.writes.push_back({.key = absl::StrCat(prefix, i), .value = "v"});
+    const Router::Ends outcomes = Await(RouterOn("entry").WriteEach(std::move(batch), kTimeout)).value();
+    for (const auto& outcome : outcomes) ASSERT_EQ(outcome.status(), absl::OkStatus());
+  }
+
+  int trips_ = 0;
 };
 
 }  // namespace troupe::sim

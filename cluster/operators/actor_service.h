@@ -2,9 +2,9 @@
 // door of this room, which answers what operators ask of a cluster and knows nothing of keys and values.
 //
 // The way of one listing: the node that is asked for ListActors goes from node to node in the order of their names. It
-// asks the NodeAgent of each, which it finds under "node/" and the node's name, for a page of the actors there. It
-// answers when the caller's page is full or no node is left. A node that does not answer in its share of the time is
-// skipped and named as unreachable.
+// asks the NodeAgent of each, which it finds under "node/" and the node's name, for a page of the actors there. Unless
+// the first fills the page, the others are asked at once. It answers when the caller's page is full or no node is left.
+// A node that does not answer in its share of the time is skipped and named as unreachable.
 //
 // Read next: cluster/cluster.h (Lookup and Members, on which it stands).
 #ifndef TROUPE_CLUSTER_OPERATORS_ACTOR_SERVICE_H_

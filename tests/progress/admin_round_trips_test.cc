@@ -19,7 +19,7 @@ using AdminRoundTripsTest = RoundTripFixture;
 TEST_F(AdminRoundTripsTest, BackupAndVerification) {
   Fill("key", 200);
   const auto snapshot = Send(entry().backup(), &BackupService::OpenSnapshot);
-  EXPECT_EQ(trips_, 6);
+  EXPECT_EQ(trips_, 7);
   ASSERT_GT(snapshot.shards_size(), 0);
   const std::string view = absl::StrCat("moment: ", snapshot.shards(0).moment());
   EXPECT_EQ(Trips(entry().backup(), &BackupService::ReadShard, view), 1);
@@ -83,8 +83,9 @@ TEST_F(AdminRoundTripsTest, TheActorsOfAllNodes) {
 
 TEST_F(AdminRoundTripsTest, Placement) {
   EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::GetPlacement), 1);
-  EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::GetUpgrade), 3);
-  EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::FinalizeUpgrade), 3);
+  EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::GetUpgrade), 1);
+  EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::FinalizeUpgrade), 4)
+      << "with nothing left to upgrade";
   EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::ConfigurePlacement, "paused: true"), 4);
   EXPECT_EQ(Trips(entry().placement_service(), &PlacementService::DrainNode, "name: 'n3'"), 4);
   Start({"n4", "n5"});

@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/builtin/counter.h"
 #include "cluster/app/app_host.h"
+#include "durable/actors/actor_rows.h"
 #include "durable/actors/inspect/actor_inspector.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
@@ -198,6 +199,20 @@ TEST_F(ListingRoundTripsTest, Actors) {
   EXPECT_LE(trips_, 20);
 }
 
+TEST_F(ListingRoundTripsTest, LargeActorsThatNeedAttentionAreReadInASecondBatch) {
+  WriteKeys rows;
+  for (int i = 0; i < 100; ++i) {
+    const durable::ActorKeys keys(absl::StrCat("counter:", i));
+    internal::v1::ActorHead head;
+    head.set_dead_letters(1);
+    head.mutable_state()->mutable_protobuf()->resize(i < 3 ? 200'000 : 0);
+    rows.writes.push_back({.key = keys.Head(), .value = head.SerializeAsString(), .kind = SystemKind::kActor});
+    rows.writes.push_back({.key = keys.DeadLetterPrefix() + "1", .value = "", .kind = SystemKind::kActor});
+  }
+  ASSERT_TRUE(Await(router().WriteEach(std::move(rows), kTimeout)).ok());
+  EXPECT_EQ(ListActors("type: 'counter' sorted: true needing_attention: true"), "100 in 8") << "4 to find them";
+}
+
 TEST_F(ListingRoundTripsTest, Topics) {
   EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
   Send(*topics_, &DurableTopics::CreateTopic, "topic: 't#'", 300);
@@ -243,7 +258,7 @@ TEST_F(ListingRoundTripsTest, StateWatches) {
   EXPECT_EQ(RoundTripsUntil([&] { return values == 1; }), 2);
   cluster_.simulator().RunFor(absl::Milliseconds(500));
   Send(*pools_, &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
-  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 4);
+  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 5);
 }
 
 // Copies the row of a deleted topic and of a deleted pool, which is quicker than deleting so many.
@@ -292,9 +307,9 @@ TEST_F(ListingRoundTripsTest, Inspection) {
   EXPECT_EQ(Trips(entry().app_host().router(), &CallRouter::Lookup, "actor: 'counter:0'"), 0);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::ListTypes), 2);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::DescribeActor, "actor: 'counter:0'"), 3);
-  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ReadEvents, "actor: 'counter:0'"), 2);
-  EXPECT_EQ(Trips(*inspector_, &ActorInspector::DeleteActor, "actor: 'counter:0'"), 2);
-  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ForgetType, "type: 'gone'"), 4);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ReadEvents, "actor: 'counter:0'"), 4);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::DeleteActor, "actor: 'counter:0'"), 5);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::ForgetType, "type: 'gone'"), 7);
 }
 
 }  // namespace

@@ -373,7 +373,7 @@ void Store::Handle(CheckFiles, Reply<void> reply, Context& context) {
   }
   waiting_for_check_.push_back(std::move(reply));
   if (waiting_for_check_.size() > 1) return;
-  context.RunBlocking(
+  context.RunInBackground(
       [disk = around_.disk] {
         absl::Status checked = disk.logs.CheckFiles();
         return checked.ok() ? disk.states.CheckFiles() : checked;
@@ -408,13 +408,13 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   }
   Future<ConfirmedShards> confirmations = ConfirmReads(replicas, scan.request);
   auto run = [&states = around_.disk.states, &executor = context.system().executor(), map = around_.routes.shard_map(),
-              request = std::move(scan.request), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
-    return ScanConfirmed(states, map, std::move(shards), request, [&] { return executor.Now() < end; });
+              scan = std::move(scan), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
+    return ScanConfirmed(states, map, std::move(shards), scan.request, scan.skip, [&] { return executor.Now() < end; });
   };
   context.Then(std::move(confirmations), [context, run = std::move(run),
                                           reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
     if (!confirmed.ok()) return reply(confirmed.status());
-    context.RunBlocking(
+    context.RunInBackground(
         [run = std::move(run), shards = *std::move(confirmed)]() mutable -> absl::StatusOr<ShardScans> {
           return run(std::move(shards));
         },

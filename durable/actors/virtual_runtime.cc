@@ -159,7 +159,7 @@ struct VirtualRuntime::Parts {
   std::atomic<uint64_t> next_token;
   durable::TypeStatsTable stats;
   const TaskRunner runner{cluster.system(), kVirtualMailbox};
-  durable::HostDirectory hosts{cluster, [this] { return router.routes().shared_map()->version; }};
+  durable::HostDirectory hosts{cluster, router.routes()};
   durable::TellSender tells{calls};
   const durable::OwnerEnv owner_env{router, calls, tells,       hosts,
                                     runner, stats, head_memory, [this] { return next_token++; }};

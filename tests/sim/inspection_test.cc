@@ -337,6 +337,7 @@ TEST_F(InspectionTest, StoredDataIsShownWithoutALiveHostAndForASuspendedActor) {
 }
 
 TEST_F(InspectionTest, AFailingInboxAndTheOutboxBehindItAreShown) {
+  cluster_.founding_format = kTransactionsVersion;  // later, the inbox would overflow
   settings_.rejects_notes = true;
   StartCluster();
   Forward forward;

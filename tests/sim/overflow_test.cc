@@ -73,7 +73,7 @@ TEST_F(OverflowUpgradeTest, ADeadlockLosesNoMessageAndEndsWithTheUpgrade) {
   EXPECT_LT(Runs("order"), 24U);
   cluster_.node("n1")->placement_service().FinalizeUpgrade({}, ActorCluster::kTimeout, [](const auto&) {});
   Drain();
-  EXPECT_EQ(Stored("probe:ledger") + ",", Repeated("booked,", 240));
+  EXPECT_EQ(Stored("probe:ledger"), absl::StrJoin(std::vector<std::string>(240, "booked"), ","));
 }
 
 TEST_F(OverflowTest, MessagesTicksAndAsksKeepTheirOrderThroughARestart) {

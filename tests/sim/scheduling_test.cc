@@ -22,7 +22,7 @@ std::string Hosting(int concurrency, const std::vector<std::string>& types = {"j
   for (const std::string& type : types) {
     absl::StrAppend(&open, " types { name: '", type, "' durable: ", type == "session" ? "false" : "true", R"(
         turn_timeout_ms: 3600000 idle_timeout_ms: 600000 retry { max_duration_ms: 3600000 } methods { name: "add" }
-        methods { name: "get" read_only: true } methods { name: "sleep" } methods { name: "script" } })");
+        methods { name: "get" read_only: true } methods { name: "sleep" } methods { name: "reject" } })");
   }
   return open;
 }
@@ -181,6 +181,17 @@ TEST_F(SchedulingTest, RestartsOfNodesMakeNoSuspectsOfAWorkersJobs) {
   for (int i = 0; i < 30; ++i) EXPECT_EQ(Head(StrCat("job:", i)).last_suspect(), 0U);
 }
 
+TEST_F(SchedulingTest, TheWaitingBatchesOfALostOwnerDoNotRun) {
+  const std::string owner = cluster_.OwnerOf("job:0");
+  const FakeWorker& worker = Connect(OtherNodeThan(owner), Hosting(1, {"job", "long"}));
+  Tell(MethodCall(FindActor("long", [&](const auto& each) { return cluster_.OwnerOf(each) != owner; }), "sleep",
+                  "4000"));
+  Queue(40, 10);
+  cluster_.Kill(owner);
+  cluster_.RunFor(Seconds(6));
+  EXPECT_EQ(worker.turns, 1 + 40);
+}
+
 TEST_F(SchedulingTest, OnlyTheJobsThatRanOnACrashedWorkerAreSuspects) {
   FakeWorker& worker = Connect("n1", Hosting(3));
   Queue(30, 60'000);
@@ -221,7 +232,7 @@ TEST_F(SchedulingTest, AnArgumentGoesToAWorkerThatCanDecodeItOrSoonBecomesADeadL
 
 TEST_F(SchedulingTest, AHandlerEndsTheRetriesAndAReplayKeepsTheShortId) {
   Connect("n2", Hosting(1));
-  Tell(MethodCall("job:a", "script", "code: 14 no_retry: true"));
+  ASSERT_EQ(Tell(MethodCall("job:a", "reject", "0")), "accepted");
   for (const std::string& actor : std::vector<std::string>{"probe:a", "probe:東京", "probe:" + std::string(240, 'x')}) {
     world_.message_ids.clear();
     world_.broken = true;

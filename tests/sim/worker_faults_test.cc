@@ -291,6 +291,7 @@ TEST_P(HostlessTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   first.Kill();
   cluster_.RunFor(Seconds(1));
   for (int i = 0; i < kActors; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "add", "1")), "accepted");
+  Act("probe:a", "state_padding: 1");  // without a state, its head would expire meanwhile
   // This one waits for space in an inbox, or makes it overflow.
   for (int i = 0; i < 3; ++i) {
     ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' method: 'add' json: '1' }", kMaxTurnRows)), "")

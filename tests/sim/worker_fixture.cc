@@ -99,6 +99,9 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   }
   if (turn.method() == "script" || turn.method() == "peek") {
     CHECK(google::protobuf::TextFormat::ParseFromString(turn.json(), &done)) << turn.json();
+  } else if (turn.method() == "reject") {
+    done.set_code(static_cast<int>(absl::StatusCode::kUnavailable));
+    done.set_no_retry(true);
   } else if (turn.method() == "note") {
     notes.push_back(absl::StrCat(turn.sender(), " ", turn.json()));
     if (durable_types_.contains(TypeOfActor(run->invocation.actor()))) {

@@ -23,6 +23,8 @@ BatchProgress::BatchProgress(const pb::TurnBatch& batch, pb::BatchHandle handle,
                              Instant now)
     : actor_(batch.actor()),
       owner_(batch.owner()),
+      shard_(batch.shard()),
+      term_(batch.durable() ? batch.term() : 0),
       durable_(batch.durable()),
       resumable_(batch.resumable()),
       movable_(batch.movable()),
@@ -95,8 +97,7 @@ void BatchProgress::SetTurnKnown(bool known) {
 
 void BatchProgress::Refuse(const absl::Status& error, bool undecodable) {
   pb::TurnResults results;
-  // An owner of release 0.4 would come back at once after a refusal for overload.
-  if (movable_ || (resumable_ && ErrorOfCall(error).reason() != CallError::OVERLOADED)) {
+  if (resumable_) {
     if (!error.ok()) *results.mutable_refusal() = OutcomeOf(error);
     *results.mutable_refused_by() = HostIdOf(handle_.node(), worker());
     results.set_undecodable(undecodable);

@@ -66,6 +66,8 @@ class BatchProgress {
   const std::string& actor() const { return actor_; }
   const pb::BatchHandle& handle() const { return handle_; }
   uint64_t owner() const { return owner_; }
+  uint32_t shard() const { return shard_; }
+  uint64_t term() const { return term_; }
   Instant created() const { return created_; }
 
  private:
@@ -88,6 +90,8 @@ class BatchProgress {
 
   const std::string actor_;
   const uint64_t owner_;
+  const uint32_t shard_;
+  const uint64_t term_;
   const bool durable_;
   const bool resumable_;
   const bool movable_;

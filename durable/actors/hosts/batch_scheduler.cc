@@ -16,7 +16,8 @@ namespace {
 constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
 // A place is claimed within a round trip and a commit. A batch that comes later waits like any other.
 constexpr Duration kLongestReservation = absl::Seconds(2);
-// For asks and for stored messages, with an allowance for what each batch needs besides its bytes.
+// For asks and for stored messages, with an allowance for what each batch needs besides its bytes. Nested asks have as
+// much again.
 constexpr size_t kMaxQueuedBatchBytes = 32 << 20;
 constexpr size_t kQueuedBatchOverhead = 1024;
 
@@ -76,7 +77,10 @@ pb::BatchNeeds BatchScheduler::NeedsOf(const HostedBatch& hosted) const {
   *needs.mutable_refused_by() = batch.refused_by();
   if (batch.durable()) return needs;
   if (batch.last_host().node() == node_) needs.set_bound_to(batch.last_host().worker());
-  if (!batch.movable()) needs.set_bound_to(directory_.workers().Select(batch.actor(), needs).id().value);
+  if (batch.movable()) return needs;
+  // An earlier owner counts on the same worker until that refuses a turn.
+  *needs.mutable_messages() = batch.required_messages();
+  needs.set_bound_to(directory_.workers().Select(batch.actor(), needs).id().value);
   return needs;
 }
 
@@ -107,11 +111,11 @@ void BatchScheduler::Start(Address<TypeHost> built_in, pb::TurnBatch batch, Repl
     return Dispatch();
   }
   size_t& queued_bytes = queued_bytes_[hosted.batch_.awaited()];
-  if (hosts.empty() || queued_bytes >= kMaxQueuedBatchBytes) {
+  if (hosts.empty() || queued_bytes >= kMaxQueuedBatchBytes * (needs.priority() > kAskPriority ? 2 : 1)) {
     Dispatch();
     lock.Unlock();
     if (hosts.empty()) return progress.Refuse(directory_.workers().RefusalOf(hosted.batch_, needs));
-    return progress.Refuse(
+    return progress.Fail(
         Undelivered(CallError::OVERLOADED, "the host of " + progress.actor() + " is behind: retry later"));
   }
   queued_bytes += hosted.queued_bytes_ = hosted.batch_.ByteSizeLong() + kQueuedBatchOverhead;
@@ -173,6 +177,8 @@ bool BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
 }
 
 void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining) {
+  // Before cluster version 12, no other node could take the batches that wait for it.
+  if (draining && !directory_.upgraded()) directory_.workers().Remove(worker.id());
   MutexLock lock(mutex_);
   workers_[worker.id().value] = worker;
   if (!capacity.has_value()) workers_.erase(worker.id().value);
@@ -313,7 +319,10 @@ void BatchScheduler::Tick() {
   // Before cluster version 12, an owner can withdraw a batch only after a heartbeat: about a thousand a second in all.
   const Duration heartbeat =
       directory_.upgraded() ? kTurnTimeout : std::max(absl::Milliseconds(all.size()), 2 * kBatchTickInterval);
-  for (const auto& progress : all) progress->Tick(now, heartbeat);
+  for (const auto& progress : all) {
+    if (directory_.HasLaterLeader(progress->shard(), progress->term())) progress->Abandon("has lost its owner");
+    progress->Tick(now, heartbeat);
+  }
 
   Batches removed;
   std::vector<pb::BatchNeeds> waiting;

@@ -17,6 +17,7 @@
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/store/routes.h"
 
 namespace troupe::durable {
 namespace {
@@ -212,7 +213,11 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   remote.refreshed.reset();
 }
 
-bool HostDirectory::upgraded() const { return cluster_version_() >= kProgressVersion; }
+bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kProgressVersion; }
+
+bool HostDirectory::HasLaterLeader(uint32_t shard, uint64_t term) const {
+  return term != 0 && routes_.LeaderWithTerm(static_cast<ShardId>(shard)).term.value() > term;
+}
 
 std::vector<HostDirectory::Target> HostDirectory::PeersOf(std::string_view type) {
   if (!upgraded()) return {};
@@ -294,6 +299,10 @@ Future<ResultOf<M>> HostDirectory::AskRemote(const Target& target, M message, Du
 Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch, Target& target) {
   const std::string_view type = TypeOfActor(batch.actor());
   if (!batch.has_resume()) {
+    if (batch.has_place()) {
+      MutexLock lock(mutex_);
+      avoided_.erase(batch.place().node());
+    }
     const bool built_in = FindLocal(type) != nullptr;
     const std::string& home = built_in && batch.durable() ? node_ : batch.last_host().node();
     std::optional<Target> selected =
@@ -334,12 +343,11 @@ void HostDirectory::Withdraw(const Target& target, const std::string& actor, uin
   if (upgraded()) target.endpoint.Tell(std::move(request));
 }
 
-void HostDirectory::ReportAsk(const pb::OwnerCall& ask, bool ended) {
-  // Only a handler in C++ names a sender, and its host has no limit.
-  if (ask.callers().empty() || !ask.sender().empty()) return;
+void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended) {
   pb::HandlerAsk report;
   report.set_actor(*ask.callers().rbegin());
   report.set_callers(static_cast<uint32_t>(ask.callers_size()));
+  report.set_id(id);
   report.set_ended(ended);
   if (batches_.OnHandlerAsk(report)) return;
   for (const Target& peer : PeersOf(TypeOfActor(report.actor()))) peer.endpoint.Tell(report);

@@ -23,6 +23,10 @@
 #include "durable/actors/virtual_actor.h"
 #include "durable/actors/wire_messages.h"
 
+namespace troupe {
+class Routes;
+}  // namespace troupe
+
 namespace troupe::durable {
 
 class TypeClaim;
@@ -40,8 +44,7 @@ class HostDirectory {
     Address<VirtualEndpoint> endpoint;  // empty for this node
   };
 
-  HostDirectory(Cluster& cluster, std::function<uint32_t()> cluster_version)
-      : cluster_(cluster), cluster_version_(std::move(cluster_version)), node_(cluster.self().name) {}
+  HostDirectory(Cluster& cluster, Routes& routes) : cluster_(cluster), routes_(routes), node_(cluster.self().name) {}
 
   // A type's instances are divided among its hosts, so that they can use several threads.
   void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
@@ -73,6 +76,7 @@ class HostDirectory {
 
   // Whether all nodes know the messages of cluster version 12.
   bool upgraded() const;
+  bool HasLaterLeader(uint32_t shard, uint64_t term) const;
   // The other live nodes that host the type, if they do.
   std::vector<Target> PeersOf(std::string_view type);
 
@@ -81,7 +85,7 @@ class HostDirectory {
   Future<pb::TurnResults> Run(pb::TurnBatch batch, Target& target);
   void Withdraw(const Target& target, const std::string& actor, uint64_t owner);
   // Tells the host of an ask's last caller that its handler has begun or ceased to wait.
-  void ReportAsk(const pb::OwnerCall& ask, bool ended);
+  void ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended);
   // A check fails with UNKNOWN_MESSAGE only if it does on all nodes.
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
   // For other nodes' requests, too.
@@ -143,7 +147,7 @@ class HostDirectory {
                 Reply<pb::HostReport> reply);
 
   Cluster& cluster_;
-  const std::function<uint32_t()> cluster_version_;
+  Routes& routes_;
   const std::string node_;
   std::map<std::string, LocalType, std::less<>> local_;
 

@@ -13,6 +13,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <tuple>
@@ -121,8 +122,9 @@ class RunQueue {
     if (!hosts_.contains(id)) return;
     auto& lenders = hosts_.at(id).lenders;
     Lender& lender = lenders.try_emplace(ask.actor(), Lender{kAskPriority + ask.callers(), now}).first->second;
-    lender.asks += ask.ended() ? -1 : 1;
-    if (lender.asks <= 0) lenders.erase(ask.actor());
+    lender.asks.insert(ask.id());
+    if (ask.ended()) lender.asks.erase(ask.id());
+    if (lender.asks.empty()) lenders.erase(ask.actor());
     Fill(id, now);
   }
 
@@ -150,7 +152,7 @@ class RunQueue {
   struct Lender {
     uint32_t priority = 0;
     Instant since;
-    int asks = 0;
+    std::set<uint64_t> asks = {};
   };
   struct Host {
     bool Admits(const pb::BatchNeeds& needs, Instant now) const {
@@ -167,7 +169,7 @@ class RunQueue {
 
     size_t capacity = SIZE_MAX;
     size_t occupied = 0;
-    uint64_t jobs_taken = 0;
+    uint64_t jobs_taken = 0;  // without lent places
     bool draining = false;
     bool has_isolated = false;
     Instant closed_until;
@@ -204,7 +206,7 @@ class RunQueue {
       Job job = std::move(lane->jobs.extract(std::ranges::min_element(lane->jobs.begin(), end, {}, due)).mapped());
       job.place = Occupy(id, lane->needs);
       lane->last_turn = ++turns_;
-      ++host.jobs_taken;
+      if (host.occupied <= host.capacity) ++host.jobs_taken;
       if (lane->needs.crashes() < kCrashesToRunAlone) {
         placed_.push_back(std::move(job));
       } else {

@@ -77,6 +77,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
 }
 
 size_t WorkerHost::Capacity() const {
+  if (behind_) return 0;
   if (concurrency_ == 0) return kMaxInvocations;
   return concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
 }
@@ -99,6 +100,8 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   if (draining_ && PriorityOf(batch) <= kAskPriority) return (void)progress.Withdraw();
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
+    behind_ = true;
+    UpdateCapacity();
     return progress.Fail(
         Undelivered(CallError::OVERLOADED, "the worker that hosts " + actor + " is behind: retry later"));
   }
@@ -185,10 +188,11 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   // An invocation ends with its instance, so that is there.
   Instance& instance = *type.instances.Find(actor);
   const Instant now = context.Now();
+  const int reported = running.collected + result.turns_size();
   const bool wants_more = Collect(running, result, instance, now);
   if (result.more() && wants_more) return running.hosted.progress()->SetTurnKnown(true);
   running.hosted.progress()->Finish();
-  const bool abandoned = running.hosted.progress()->stop().stop_requested();
+  const bool abandoned = running.hosted.progress()->stop().stop_requested() || running.collected < reported;
   const bool requested = running.passivates;
   if (!result.more()) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
@@ -219,7 +223,8 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
   for (actor::v1::InvocationResult::Turn& reported : *result.mutable_turns()) {
     if (running.collected == batch.turns_size() || running.collected_bytes >= kFullWorkerMessageBytes) return false;
     const int i = running.collected++;
-    const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable();
+    const bool is_last = &reported == &*result.turns().rbegin() && !result.more();
+    const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && is_last;
     const bool passivates = reported.passivate();
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
     pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
@@ -282,6 +287,7 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
     ++running.type->stats.failed_turns;
     Passivate(*running.type, std::string(running.hosted.batch().actor()), PassivationReason::kFailed);
   }
+  if (sink_->unread_bytes() <= kMaxUnreadByWorker && std::exchange(behind_, false)) UpdateCapacity();
   for (auto& [name, type] : types_) Evict(type, context);
   Flush();
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);

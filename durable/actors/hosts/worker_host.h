@@ -125,6 +125,7 @@ class WorkerHost : public Actor<WorkerHost> {
   bool flushing_ = false;
   bool opened_ = false;
   bool accepts_requests_ = false;
+  bool behind_ = false;  // in reading its invocations
   bool draining_ = false;
 };
 

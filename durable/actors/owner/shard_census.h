@@ -61,6 +61,7 @@ class ShardCensus {
   // For the owner. Returns whether any actor is waiting.
   bool SetWaiting(const std::string& actor, Waiting waiting);
 
+  uint64_t term() const { return term_; }
   State state() const;
   // `before` is from state(), just before the scans that have found `scanned`.
   void OnCounted(const Rows& before, const Rows& scanned);

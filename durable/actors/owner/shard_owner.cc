@@ -229,6 +229,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
 
 void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context) {
   has_run_turns_ = true;
+  batch.set_shard(shard_);
+  batch.set_term(census_->term());
   if (const Instant deadline = actor->activation.first_deadline(); deadline != Instant::Never()) {
     batch.set_max_wait_ms(
         static_cast<uint32_t>(std::max<int64_t>(0, deadline.nanos() - context.Now().nanos()) / 1'000'000 + 1));

@@ -107,7 +107,11 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
         done_(std::move(done)),
         maybe_delivered_(call_.call().retry()) {
     ++router_.calls_;
-    router_.hosts_.ReportAsk(call_, /*ended=*/false);
+    // Only a handler in C++ names a sender, and its host has no limit.
+    if (!call_.callers().empty() && call_.sender().empty()) {
+      reported_as_ = router_.next_ask_++;
+      router_.hosts_.ReportAsk(call_, *reported_as_, /*ended=*/false);
+    }
     if (IsUserMessage(call_)) {
       const auto start = call_.kind() == pb::OwnerCall::ASK ? StartAskSpan : StartTellSpan;
       span_ = start(router_.cluster_.tracer(), *call_.mutable_call());
@@ -124,9 +128,9 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
 
   // A stopped executor drops the timer of a retry.
   ~RoutedCall() {
+    reported_as_.reset();
     if (!finished_)
-      Finish(CallFailure(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED, "this node is stopping"),
-             /*destroyed=*/true);
+      Finish(CallFailure(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED, "this node is stopping"));
   }
 
   // Begins the next attempt, if `last` is the latest.
@@ -230,11 +234,11 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
   }
 
-  void Finish(CallResult result, bool destroyed = false) {
+  void Finish(CallResult result) {
     if (finished_.exchange(true)) return;
     attempts_ = kNoMoreAttempts;
     --router_.calls_;
-    if (!destroyed) router_.hosts_.ReportAsk(call_, /*ended=*/true);
+    if (reported_as_.has_value()) router_.hosts_.ReportAsk(call_, *reported_as_, /*ended=*/true);
     if (own_id_.given()) {
       MutexLock lock(router_.mutex_);
       router_.ids_.Done(own_id_);
@@ -248,6 +252,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   const Instant began_;
   const Instant deadline_;
   RequestId own_id_;
+  std::optional<uint64_t> reported_as_;
   TraceSpan span_;
   Done<actor::v1::Reply> done_;  // for whoever sets finished_
   std::atomic<bool> finished_ = false;
@@ -274,7 +279,13 @@ absl::Status CheckVersionForCall(const Router& router, uint32_t needed, const st
 }
 
 VirtualRouter::VirtualRouter(Cluster& cluster, Router& router, HostDirectory& hosts, OwnerTable& owners, Random random)
-    : cluster_(cluster), router_(router), hosts_(hosts), owners_(owners), random_(random), ids_([this] {
+    : cluster_(cluster),
+      router_(router),
+      hosts_(hosts),
+      owners_(owners),
+      next_ask_(random.Split("asks").Next()),
+      random_(random),
+      ids_([this] {
         mutex_.AssertHeld();
         return random_.Next();
       }) {}

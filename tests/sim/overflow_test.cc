@@ -50,6 +50,12 @@ class OverflowTest : public ProbeFixture {
     EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }));
     EXPECT_EQ(CountRows("x"), 0U);
   }
+  absl::Status Delete(const std::string& actor) {
+    durable::pb::OwnerCall deletion;
+    deletion.set_kind(durable::pb::OwnerCall::DELETE);
+    deletion.mutable_call()->set_actor(actor);
+    return cluster_.Route(deletion, Seconds(60)).status();
+  }
   void Order() {
     const std::string order =
         "append: 'order' " + Repeated("sends { actor: 'probe:ledger' tag: 1 act { append: 'booked' } }", 20);
@@ -109,6 +115,14 @@ TEST_F(OverflowTest, CongestionReachesTheClientsOfHeavySendersAndEndsWithItsCaus
   EXPECT_EQ(Tell(ActCall("probe:a", through_b)), "accepted");
 }
 
+TEST_F(OverflowTest, AnActorWhoseInboxOverflowsWithItsOwnRequestsCanBeDeleted) {
+  Block("probe:a");
+  ActAndDeliver("probe:a", Repeated("sends { actor: 'probe:a' tag: 1 act { append: 'wrong' } }", 100));
+  EXPECT_EQ(Delete("probe:a"), absl::OkStatus());
+  Drain();
+  EXPECT_EQ(Runs("wrong"), 0U);
+}
+
 TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   Block("probe:b");
   ActAndDeliver("probe:client", Sends("probe:a", 14, Sends("probe:b", kMaxTurnRows)));
@@ -116,10 +130,7 @@ TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   EXPECT_LT(Head("probe:b").inbox().size(), kOverflowMessagesFactor * kLimit + kMaxTurnRows);
   EXPECT_TRUE(Head("probe:a").inbox().blocked());
   EXPECT_NE(Head("probe:a").inbox().error().find("the inbox of probe:b is flooded"), std::string::npos);
-  durable::pb::OwnerCall deletion;
-  deletion.set_kind(durable::pb::OwnerCall::DELETE);
-  deletion.mutable_call()->set_actor("probe:b");
-  EXPECT_EQ(cluster_.Route(deletion, Seconds(60)).status(), absl::OkStatus());
+  EXPECT_EQ(Delete("probe:b"), absl::OkStatus());
   Drain();
 }
 

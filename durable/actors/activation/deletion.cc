@@ -2,7 +2,6 @@
 
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
-#include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {
 namespace {
@@ -51,13 +50,17 @@ bool Deletion::Advance(const ActorTime& now) {
   return lists;
 }
 
+bool Deletion::awaits_outbox() const {
+  // Without an overflow, the outcomes always fit.
+  constexpr size_t kOutboxes = 4;
+  return blocks_calls() && !inbox_.queue().empty() && inbox_.queue().front().has_tag() &&
+         record_.head().outbox().size() >= kOutboxes * record_.settings().queue_limit;
+}
+
 bool Deletion::EmptyQueues(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
-  while (!inbox_.queue().empty() && !commits.full()) {
-    // The outcomes of an overflow's requests would not fit into memory.
-    if (inbox_.queue().front().has_tag() && record_.head().outbox().size() >= 4 * kMaxQueueMessages) break;
+  while (!inbox_.queue().empty() && !commits.full() && !awaits_outbox())
     inbox_.OnHandled(DeletedError(record_.name()), now);
-  }
   for (; !dead_letters_.empty() && !commits.full(); dead_letters_.pop_back()) record_.Delete(dead_letters_.back());
   if (!inbox_.empty() || !dead_letters_.empty()) return false;
   if (record_.head().dead_letters() == 0) {

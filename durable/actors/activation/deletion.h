@@ -35,6 +35,9 @@ class Deletion {
   // True once after a deletion has begun. The hosts must then drop the actor's instance.
   bool TakeBegun() { return std::exchange(begun_, false); }
   bool blocks_calls() const { return record_.head().deleting(); }
+  // The outcomes of the inbox's requests must leave before there is space for more. Meanwhile the actor accepts and
+  // deletes deliveries, because their sender may be waiting in the same way.
+  bool awaits_outbox() const;
   bool has_work() const { return blocks_calls() || IsPurging(record_.head().journal()); }
 
  private:

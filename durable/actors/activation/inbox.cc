@@ -44,8 +44,10 @@ absl::Status DamagedRow(const std::string& actor, const char* what) {
 
 void Inbox::Load(std::vector<pb::QueuedMessage> messages, bool in_process) {
   suspect_through_ = record_.head().last_suspect();
-  if (in_process && !messages.empty()) {
-    suspect_through_ = std::max(suspect_through_, messages[std::min(messages.size(), kMaxTurnsInBatch) - 1].sequence());
+  if (in_process) {
+    const uint64_t last = messages.size() >= kMaxTurnsInBatch ? messages[kMaxTurnsInBatch - 1].sequence()
+                                                              : overflow_.first() + kMaxTurnsInBatch;
+    suspect_through_ = std::max(suspect_through_, std::min(last, queue_.status().last()));
   }
   queue_.Load(std::move(messages));
   committed_ = committing_ = Current();
@@ -157,6 +159,9 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     if (absl::Status space = AdmitMessages(); !space.ok()) return space;
     pb::QueuedMessage message;
     if (!message.ParseFromString(**row)) return DamagedRow(record_.name(), "a dead letter");
+    if (overflow_.HasTick(message.reminder())) {
+      return Undelivered(CallError::MAILBOX_FULL, "another tick of that reminder is waiting in the inbox: retry later");
+    }
     message.clear_error();
     message.clear_failed_ms();
     message.set_sent_ms(now.wall_ms);

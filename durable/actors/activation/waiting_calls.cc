@@ -55,8 +55,12 @@ void WaitingCalls::Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, co
       record_.Fetch(RowOf(next->call));
     }
   }
-  while (!arrivals_.empty() && !record_.commits().full() && !deletion.blocks_calls()) {
-    const auto next = arrivals_.begin();
+  while (!arrivals_.empty() && !record_.commits().full()) {
+    const auto admissible = [&](const WaitingCall& each) {
+      return !deletion.blocks_calls() || (each.call.kind() == pb::OwnerCall::DELIVER && deletion.awaits_outbox());
+    };
+    const auto next = std::ranges::find_if(arrivals_, admissible);
+    if (next == arrivals_.end()) return;
     if (next->abandoned()) {
       Remove(arrivals_, next);
     } else if (next->call.kind() == pb::OwnerCall::ASK) {

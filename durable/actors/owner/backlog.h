@@ -39,7 +39,7 @@ class Backlog {
 
   // The key after which to scan now, if any. OnFound and OnScanned take the result.
   std::optional<std::string> BeginScan() {
-    if (scanning_ || !open()) return std::nullopt;
+    if (scanning_ || !names_.empty()) return std::nullopt;
     if (!cursor_.has_value() && std::exchange(needs_round_, false)) cursor_ = "";
     scanning_ = cursor_.has_value();
     return cursor_;

@@ -234,7 +234,7 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
     case HttpRoute::Handler::kChangeVirtualActors:
       return ChangeVirtualActors(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
     case HttpRoute::Handler::kMessaging:
-      return AnswerAboutMessaging(*parts_, request, respond);
+      return AnswerAboutMessaging(parts_->node, request, respond);
     case HttpRoute::Handler::kWebSocket:
       return RespondWith(respond, AnswerWebSocketHandshake(request, websocket_origins_, parts_->websocket));
     case HttpRoute::Handler::kKey:

@@ -22,26 +22,26 @@ constexpr std::string_view kMessagingPath = "/api/v1/messaging/";
 
 }  // namespace
 
-void AnswerAboutMessaging(const NodeParts& parts, const HttpRequest& request, HttpServer::Respond respond) {
+void AnswerAboutMessaging(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond) {
   namespace api = messaging::v1;
   const std::string what = request.path.substr(kMessagingPath.size());
   if (what == "subscriptions") {
     return AnswerQuery<api::ListSubscriptionsRequest, api::ListSubscriptionsResponse>(
-        std::bind_front(&PubSub::ListSubscriptions, &parts.pubsub), request, std::move(respond));
+        std::bind_front(&PubSub::ListSubscriptions, &node.pubsub()), request, std::move(respond));
   }
   if (what == "topics") {
     return AnswerQuery<api::ListTopicsRequest, api::ListTopicsResponse>(
-        std::bind_front(&DurableTopics::ListTopics, &parts.durable_topics), request, std::move(respond));
+        std::bind_front(&DurableTopics::ListTopics, &node.durable_topics()), request, std::move(respond));
   }
   if (what == "worker_pools") {
-    const auto list = [&parts](const auto&, Duration timeout, Done<api::ListWorkerPoolsResponse> done) {
-      parts.worker_pools.List(timeout, std::move(done));
+    const auto list = [&node](const auto&, Duration timeout, Done<api::ListWorkerPoolsResponse> done) {
+      node.worker_pools().List(timeout, std::move(done));
     };
     return AnswerQuery<api::ListWorkerPoolsRequest, api::ListWorkerPoolsResponse>(list, request, std::move(respond));
   }
   if (what == "state_pools") {
     return AnswerQuery<api::ListStatePoolsRequest, api::ListStatePoolsResponse>(
-        std::bind_front(&StatePools::ListStatePools, &parts.state_pools), request, std::move(respond));
+        std::bind_front(&StatePools::ListStatePools, &node.state_pools()), request, std::move(respond));
   }
   RespondWith(
       respond,

@@ -4,11 +4,11 @@
 #define TROUPE_SERVER_HTTP_MESSAGING_API_H_
 
 #include "server/http/http_server.h"
-#include "server/http/node_parts.h"
+#include "server/node/node.h"
 
 namespace troupe {
 
-void AnswerAboutMessaging(const NodeParts& parts, const HttpRequest& request, HttpServer::Respond respond);
+void AnswerAboutMessaging(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond);
 
 }  // namespace troupe
 

@@ -169,8 +169,8 @@ void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
   AddDurableTypes(parts.node.virtual_actors(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);
-  AddWorkerPools(parts.worker_pools.stats(), page);
-  AddPubSub(parts.pubsub.stats(), page);
+  AddWorkerPools(parts.node.worker_pools().stats(), page);
+  AddPubSub(parts.node.pubsub().stats(), page);
 }
 
 }  // namespace troupe

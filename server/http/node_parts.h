@@ -12,13 +12,9 @@
 namespace troupe {
 
 class AuditLog;
-class DurableTopics;
-class PubSub;
-class StatePools;
 class TlsContext;
 class TraceService;
 class WebSocketServer;
-class WorkerPools;
 struct OtlpStats;
 
 struct NodeParts {
@@ -29,10 +25,6 @@ struct NodeParts {
   std::string data_dir;
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
-  WorkerPools& worker_pools;
-  PubSub& pubsub;
-  const DurableTopics& durable_topics;
-  const StatePools& state_pools;
   WebSocketServer& websocket;
   const OtlpStats& otlp;
   const TraceService& traces;

@@ -17,6 +17,8 @@
 #include "durable/actors/type_stats.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/change_log.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
 #include "kvstore/admin/verifier.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
@@ -104,6 +106,12 @@ TurnCounts CountTurns(const durable::TypeStatsTable& table) {
 
 }  // namespace
 
+App WithReservedTypes(App app) {
+  DurableTopics::AddActorType(app);
+  StatePools::AddActorType(app);
+  return app;
+}
+
 TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env env)
     : TroupeNode(std::move(identity), std::move(seeds), std::move(facts), env, SavedMapOf(env)) {}
 
@@ -136,7 +144,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       placement_service_(cluster_, router_, placement_observer_),
       actor_service_(cluster_),
       auth_(cluster_, router_, env.tls, env.secure_random),
-      app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)),
+      app_host_(std::make_unique<AppHost>(cluster_, WithReservedTypes(env.app == nullptr ? App() : *env.app))),
       virtual_actors_(std::make_unique<VirtualRuntime>(
           cluster_, router_, app_host_->app(), env.budget.active_actor_bytes, env.random.Split("virtual actors"))) {
   EventLog& events = cluster_.health().events();
@@ -210,6 +218,15 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
   auth_.Start();
+  StartMessaging(env.random.Split("messaging"));
+}
+
+void TroupeNode::StartMessaging(Random random) {
+  const BackingNode backing{*system_, router_, *virtual_actors_};
+  durable_topics_ = std::make_unique<DurableTopics>(backing);
+  state_pools_ = std::make_unique<StatePools>(backing);
+  pubsub_ = std::make_unique<PubSub>(cluster_);
+  worker_pools_ = std::make_unique<WorkerPools>(cluster_, /*run=*/random.Next());
 }
 
 void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {

@@ -39,15 +39,19 @@ class App;
 class Beats;
 class AppHost;
 class ClusterClock;
+class DurableTopics;
 class LeaseService;
 class LockService;
 class Placement;
+class PubSub;
 class RaftInbox;
 class SnapshotInbox;
+class StatePools;
 class Store;
 class TxnService;
 class VirtualRuntime;
 class WatchService;
+class WorkerPools;
 
 // The shards of a cluster that troupe-node founds.
 inline constexpr ShardId kFoundingShards = 64;
@@ -94,6 +98,9 @@ struct Env {
   GossipSettings gossip = {};
 };
 
+// Adds the actor types of durable topics and state pools, as each node does. Validate the result before starting one.
+App WithReservedTypes(App app);
+
 class TroupeNode {
  public:
   // `seeds` are the addresses of nodes to join, or to find again. A node joins when its identity has no cluster id.
@@ -123,6 +130,10 @@ class TroupeNode {
   ActorService& actor_service() { return actor_service_; }
   NodeAuth& auth() { return auth_; }
   VirtualRuntime& virtual_actors() { return *virtual_actors_; }
+  PubSub& pubsub() { return *pubsub_; }
+  WorkerPools& worker_pools() { return *worker_pools_; }
+  DurableTopics& durable_topics() { return *durable_topics_; }
+  StatePools& state_pools() { return *state_pools_; }
   AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
   std::vector<swim::Member> members() const { return cluster_.Members(); }
@@ -140,6 +151,7 @@ class TroupeNode {
   // The public constructor reads the saved map.
   TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env, const ClusterMap& saved);
   void StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map);
+  void StartMessaging(Random random);
   void OnMap(const ClusterMap& map);
 
   std::unique_ptr<ActorSystem> system_;
@@ -173,6 +185,10 @@ class TroupeNode {
   NodeAuth auth_;
   std::unique_ptr<AppHost> app_host_;
   std::unique_ptr<VirtualRuntime> virtual_actors_;
+  std::unique_ptr<PubSub> pubsub_;
+  std::unique_ptr<WorkerPools> worker_pools_;
+  std::unique_ptr<DurableTopics> durable_topics_;
+  std::unique_ptr<StatePools> state_pools_;
 };
 
 }  // namespace troupe

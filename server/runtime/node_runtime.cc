@@ -93,10 +93,7 @@ ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
 }
 
 absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
-  App hosted = app;
-  DurableTopics::AddActorType(hosted);
-  StatePools::AddActorType(hosted);
-  absl::Status status = hosted.Validate();
+  absl::Status status = WithReservedTypes(app).Validate();
   if (status.ok()) status = thread_placement_.status();
   if (status.ok()) status = LoadTls();
   if (status.ok()) status = tracing_.Configure(options_.config);
@@ -105,7 +102,7 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   status = ListenForHttp();
   if (status.ok()) status = OpenFiles();
   grpc_->ReleaseConnections();
-  if (status.ok()) StartNode(parsed, hosted);
+  if (status.ok()) StartNode(parsed, app);
   return status;
 }
 
@@ -261,17 +258,14 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .gossip = GossipOf(config)});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
-  const BackingNode backing{node_->system(), node_->kv().router(), node_->virtual_actors()};
-  grpc_->AddMethods(DurableMessagingMethods(durable_topics_.emplace(backing), state_pools_.emplace(backing)));
+  grpc_->AddMethods(DurableMessagingMethods(node_->durable_topics(), node_->state_pools()));
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
   grpc_->AddMethods(AuthMethods(node_->auth().service()));
   grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
   grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
   grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
-  pubsub_ = std::make_unique<PubSub>(node_->cluster());
-  grpc_->AddMethods(PubSubMethods(*pubsub_, executor_));
-  worker_pools_ = std::make_unique<WorkerPools>(node_->cluster(), std::uniform_int_distribution<uint64_t>()(entropy));
-  grpc_->AddMethods(WorkerPoolMethods(*worker_pools_, executor_));
+  grpc_->AddMethods(PubSubMethods(node_->pubsub(), executor_));
+  grpc_->AddMethods(WorkerPoolMethods(node_->worker_pools(), executor_));
   grpc_->AddMethods(tracing_.Attach(node_->cluster()));
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());
@@ -316,20 +310,8 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*node_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  const NodeParts parts{*node_,
-                        transport_,
-                        executor_,
-                        files_.disk->disk(),
-                        files_.directory->path(),
-                        tls_.get(),
-                        access_.audit(),
-                        *worker_pools_,
-                        *pubsub_,
-                        *durable_topics_,
-                        *state_pools_,
-                        *websocket_,
-                        tracing_.stats(),
-                        tracing_.service()};
+  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), files_.directory->path(),
+                        tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    tracing_.service()};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

@@ -11,12 +11,8 @@
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
 #include "actor/executor/thread_executor.h"
-#include "cluster/pubsub/pubsub.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
-#include "cluster/workers/worker_pools.h"
-#include "durable/messaging/durable_topics.h"
-#include "durable/messaging/state_pools.h"
 #include "server/access/access_control.h"
 #include "server/grpc/grpc_server.h"
 #include "server/http/door.h"
@@ -124,11 +120,7 @@ class NodeRuntime {
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
   NodeTracing tracing_;
-  std::unique_ptr<PubSub> pubsub_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
-  std::unique_ptr<WorkerPools> worker_pools_;
-  std::optional<DurableTopics> durable_topics_;
-  std::optional<StatePools> state_pools_;
 };
 
 }  // namespace troupe

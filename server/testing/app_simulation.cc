@@ -35,7 +35,7 @@ AppSimulation::AppSimulation(const App& app, uint64_t seed, int nodes)
 
 void AppSimulation::SetApp(const std::string& node, const App& app) {
   CheckNode(node);
-  if (const absl::Status valid = app.Validate(); !valid.ok()) Fail(std::string(valid.message()));
+  if (const absl::Status valid = WithReservedTypes(app).Validate(); !valid.ok()) Fail(std::string(valid.message()));
   apps_[node] = app;
 }
 

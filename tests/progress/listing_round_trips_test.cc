@@ -28,11 +28,7 @@ namespace {
 
 // A base class, so that it outlives the nodes.
 struct BuiltinApp {
-  BuiltinApp() {
-    AddCounter(app);
-    DurableTopics::AddActorType(app);
-    StatePools::AddActorType(app);
-  }
+  BuiltinApp() { AddCounter(app); }
   App app;
 };
 
@@ -54,14 +50,13 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
 
   void SetUp() override {
     RoundTripFixture::SetUp();
-    const BackingNode node{entry().system(), router(), entry().virtual_actors()};
-    topics_ = std::make_unique<DurableTopics>(node);
-    pools_ = std::make_unique<StatePools>(node);
     inspector_ = std::make_unique<ActorInspector>(entry().cluster(), router(), entry().virtual_actors());
     // The entry node learns where each shard's leader is.
     Send(entry().kv(), &KvService::List);
   }
 
+  DurableTopics& topics() { return entry().durable_topics(); }
+  StatePools& pools() { return entry().state_pools(); }
   Router& router() { return entry().kv().router(); }
 
   // Sends `count` requests at once, with their numbers in place of each # in the text. All must succeed. Sets `trips_`,
@@ -143,8 +138,6 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
     return ListAll(*inspector_, &ActorInspector::ListVirtualActors, text);
   }
 
-  std::unique_ptr<DurableTopics> topics_;
-  std::unique_ptr<StatePools> pools_;
   std::unique_ptr<ActorInspector> inspector_;
   int trips_ = 0;
 };
@@ -246,27 +239,27 @@ TEST_F(ListingRoundTripsTest, Actors) {
 }
 
 TEST_F(ListingRoundTripsTest, Topics) {
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
-  Send(*topics_, &DurableTopics::CreateTopic, "topic: 't#'", 300);
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "300 in 2");
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::Fetch, "topic: 't0'"), 6);
-  Send(*topics_, &DurableTopics::DeleteTopic, "topic: 't#'", 300);
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "0 in 2");
+  Send(topics(), &DurableTopics::CreateTopic, "topic: 't#'", 300);
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "300 in 2");
+  EXPECT_EQ(Trips(topics(), &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::Fetch, "topic: 't0'"), 6);
+  Send(topics(), &DurableTopics::DeleteTopic, "topic: 't#'", 300);
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "0 in 2");
   EXPECT_EQ(ListActors(""), "0 in 4");
 }
 
 TEST_F(ListingRoundTripsTest, StatePools) {
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "0 in 2");
-  Send(*pools_, &StatePools::CreateStatePool, "pool: 'p#'", 300);
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "300 in 2");
-  const auto page = Send(*pools_, &StatePools::ListStatePools);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "0 in 2");
+  Send(pools(), &StatePools::CreateStatePool, "pool: 'p#'", 300);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "300 in 2");
+  const auto page = Send(pools(), &StatePools::ListStatePools);
   EXPECT_TRUE(
       std::is_sorted(page.pools().begin(), page.pools().end(), [](auto& a, auto& b) { return a.pool() < b.pool(); }));
-  EXPECT_EQ(Trips(*pools_, &StatePools::UpdateState, "pool: 'p0' operations { path: 'n' add_json: '1' }"), 2);
-  EXPECT_EQ(Trips(*pools_, &StatePools::GetState, "pool: 'p0'"), 2);
-  Send(*pools_, &StatePools::DeleteStatePool, "pool: 'p#'", 300);
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "0 in 2");
+  EXPECT_EQ(Trips(pools(), &StatePools::UpdateState, "pool: 'p0' operations { path: 'n' add_json: '1' }"), 2);
+  EXPECT_EQ(Trips(pools(), &StatePools::GetState, "pool: 'p0'"), 2);
+  Send(pools(), &StatePools::DeleteStatePool, "pool: 'p#'", 300);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "0 in 2");
 }
 
 }  // namespace

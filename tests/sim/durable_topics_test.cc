@@ -220,10 +220,7 @@ TEST_F(DurableTopicTest, AWaitingFetchGetsAMessageAfterALostReportOrANewLeader) 
   });
   expect_delivery("a frozen leader", absl::Milliseconds(500),
                   [&](Name owner, Name) { cluster_.Freeze(owner, absl::Seconds(8)); });
-  expect_delivery("a dead leader", absl::Milliseconds(500), [&](Name owner, Name) {
-    services_.erase(owner);
-    cluster_.Kill(owner);
-  });
+  expect_delivery("a dead leader", absl::Milliseconds(500), [&](Name owner, Name) { cluster_.Kill(owner); });
 
   Consume(absl::StrCat("topic: 't' from: ", next));
   cluster_.RunFor(absl::Seconds(1));
@@ -231,7 +228,7 @@ TEST_F(DurableTopicTest, AWaitingFetchGetsAMessageAfterALostReportOrANewLeader) 
 }
 
 TEST_F(DurableTopicTest, ReadersProbeALeaderThatHasNoChangeLog) {
-  for (const auto& [node, services] : services_) {
+  for (const std::string& node : cluster_.ReadyNodes()) {
     ChangeLog::Find(cluster_.node(node)->cluster(), kTopicActorType, node)->Stop();
   }
   CreateTopic();

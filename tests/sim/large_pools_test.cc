@@ -84,7 +84,6 @@ TEST_F(LargePoolTest, TransfersAreAtomicAndTakeEffectOnceThroughFaults) {
       cluster_.RunFor(absl::Microseconds(random.Next() % 500));
     }
     if (round % 3 == 0) {
-      services_.erase(owner);
       cluster_.Kill(owner);
     } else if (round % 3 == 1) {
       cluster_.Freeze(owner, absl::Seconds(4));

@@ -7,15 +7,14 @@
 
 #include <cstdint>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "cluster/app/app.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/durable_topics.h"
@@ -56,38 +55,23 @@ inline std::string TextOf(const absl::StatusOr<api::FetchResponse>& response) {
 
 class MessagingFixture : public ::testing::Test {
  protected:
-  struct NodeServices {
-    explicit NodeServices(const BackingNode& node) : topics(node), pools(node) {}
-    operator const DurableTopics&() const { return topics; }
-    operator const StatePools&() const { return pools; }
-    DurableTopics topics;
-    StatePools pools;
-  };
   template <typename Service, typename Request, typename Response>
   using Method = void (Service::*)(const Request&, Duration, Done<Response>) const;
 
   void SetUp() override {
-    DurableTopics::AddActorType(app_);
-    StatePools::AddActorType(app_);
-    cluster_.app = &app_;
     cluster_.shards = 2;
     cluster_.max_log_bytes = 1 << 20;
     StartAll();
   }
 
-  void StartAll() {
-    ASSERT_TRUE(cluster_.StartThree());
-    for (const std::string& name : cluster_.ReadyNodes()) {
-      TroupeNode& node = *cluster_.node(name);
-      services_.try_emplace(name, BackingNode{node.system(), node.kv().router(), node.virtual_actors()});
-    }
-  }
+  void StartAll() { ASSERT_TRUE(cluster_.StartThree()); }
 
   // Requests are in text format, and go to `via_`.
   template <typename Service, typename Request, typename Response>
   Pending<Response> Begin(Method<Service, Request, Response> method, const std::string& request) {
     Pending<Response> response;
-    const Service& service = services_.at(via_);
+    TroupeNode& node = *cluster_.node(via_);
+    const Service& service = std::get<Service&>(std::tie(node.durable_topics(), node.state_pools()));
     (service.*method)(FromText<Request>(request), kMessagingTimeout, ActorCluster::Into(response));
     return response;
   }
@@ -119,7 +103,7 @@ class MessagingFixture : public ::testing::Test {
   uint64_t TurnsIn(Duration duration) {
     const auto turns = [this] {
       uint64_t sum = 0;
-      for (const auto& [node, services] : services_) {
+      for (const std::string& node : cluster_.ReadyNodes()) {
         for (const auto& [type, stats] : cluster_.node(node)->virtual_actors().stats().All()) sum += stats->turns;
       }
       return sum;
@@ -132,7 +116,7 @@ class MessagingFixture : public ::testing::Test {
   // Repeats a long poll through `via_`, as an SDK does, until one has messages. Those go to `consumed_`.
   void Consume(const std::string& request) { Consume(via_, FromText<api::FetchRequest>(request + " wait_ms: 10000")); }
   void Consume(const std::string& node, const api::FetchRequest& request) {
-    services_.at(node).topics.Fetch(
+    cluster_.node(node)->durable_topics().Fetch(
         request, kMessagingTimeout, [=, this, alive = std::weak_ptr(alive_)](absl::StatusOr<api::FetchResponse> got) {
           if (alive.expired()) return;
           if (got.ok() && got->messages().empty()) {
@@ -143,7 +127,7 @@ class MessagingFixture : public ::testing::Test {
   }
   // A node that owns neither the actor nor is `other`.
   std::string Bystander(const std::string& actor, const std::string& other = "") {
-    for (const auto& [node, services] : services_) {
+    for (const std::string& node : cluster_.ReadyNodes()) {
       if (node != other && node != cluster_.OwnerOf(actor)) return node;
     }
     return "";
@@ -165,9 +149,9 @@ class MessagingFixture : public ::testing::Test {
   // Kills the owner, and continues through another node.
   void KillOwnerOf(const std::string& actor) {
     const std::string owner = cluster_.OwnerOf(actor);
-    ASSERT_EQ(services_.erase(owner), 1);
+    ASSERT_NE(owner, "");
     cluster_.Kill(owner);
-    via_ = services_.begin()->first;
+    via_ = cluster_.ReadyNodes().at(0);
   }
 
   // Records values as "VERSION JSON". While `stalled_`, the watcher takes one more and then waits for `resume_`.
@@ -181,7 +165,8 @@ class MessagingFixture : public ::testing::Test {
     const auto end = [this](const absl::Status& status) {
       watched_.push_back(absl::StatusCodeToString(status.code()));
     };
-    return services_.at("n3").pools.WatchState(FromText<api::GetStateRequest>("pool: 'p'" + more), {take, end});
+    return cluster_.node("n3")->state_pools().WatchState(FromText<api::GetStateRequest>("pool: 'p'" + more),
+                                                         {take, end});
   }
   std::vector<std::string> TakeWatched() {
     cluster_.RunFor(absl::Milliseconds(500));
@@ -193,9 +178,7 @@ class MessagingFixture : public ::testing::Test {
   std::vector<std::string> consumed_;
   int heartbeats_ = 0;
   bool stalled_ = false;
-  App app_;
   ActorCluster cluster_{/*seed=*/1};
-  std::map<std::string, NodeServices> services_;
   std::function<void()> resume_;
   std::string via_ = "n1";
   std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires before the nodes end their calls

@@ -13,7 +13,7 @@
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
 //   SystemKind::kActorDue  TIME{NAME}            empty: the actor has work at that time
 //
-// A row that release 0.3 would misread must be known to durable/messaging/row_versions.h.
+// A row that an earlier release would misread must be known to durable/messaging/row_versions.h.
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 

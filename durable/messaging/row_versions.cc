@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "durable/actors/schedule_forms.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/system_kind.h"
 #include "troupe/internal/v1/actor_rows.pb.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
@@ -21,21 +22,42 @@ bool MayGetDataRows(const actor::v1::StoredState& state) {
          (pool.quota_bytes() > 512 << 10 || pool.last_id() != 0);
 }
 
+uint32_t VersionNeededByHead(const std::string& value) {
+  internal::v1::ActorHead head;
+  if (!head.ParseFromString(value)) return kActorsVersion;
+  if (head.has_overflow()) return kProgressVersion;
+  if (head.deleting() || head.journal().purged() < head.journal().deleted() ||
+      std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) {
+    return kActorOperationsVersion;
+  }
+  return MayGetDataRows(head.state()) ? kDataRowsVersion : kActorsVersion;
+}
+
+uint32_t VersionNeededByMessage(const std::string& value, bool queued) {
+  internal::v1::QueuedMessage message;
+  if (!message.ParseFromString(value)) return kActorsVersion;
+  if (!message.id().empty()) return kProgressVersion;
+  return queued && message.has_tag() && !message.call().has_protobuf() ? kActorOperationsVersion : kActorsVersion;
+}
+
 }  // namespace
 
-bool IsVersion11Row(uint32_t kind, std::string_view key, const std::string& value) {
-  if (kind != static_cast<uint32_t>(SystemKind::kActor)) return false;
-  if (key.starts_with('d')) return true;
-  // durable/actors/journal_rows.h has the value.
-  if (key.starts_with('e')) return value.starts_with('\0');
-  if (key.starts_with('h')) {
-    internal::v1::ActorHead head;
-    if (!head.ParseFromString(value)) return false;
-    if (std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) return true;
-    return head.deleting() || head.journal().purged() < head.journal().deleted() || MayGetDataRows(head.state());
+uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::string& value) {
+  if (kind != static_cast<uint32_t>(SystemKind::kActor) || key.empty()) return kActorsVersion;
+  switch (key.front()) {
+    case 'd':
+      return kDataRowsVersion;
+    case 'e':  // durable/actors/journal_rows.h has the value
+      return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
+    case 'h':
+      return VersionNeededByHead(value);
+    case 'q':
+      return VersionNeededByMessage(value, /*queued=*/true);
+    case 'x':
+      return VersionNeededByMessage(value, /*queued=*/false);
+    default:
+      return kActorsVersion;
   }
-  internal::v1::QueuedMessage message;
-  return key.starts_with('q') && message.ParseFromString(value) && message.has_tag() && !message.call().has_protobuf();
 }
 
 }  // namespace troupe

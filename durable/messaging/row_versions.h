@@ -9,9 +9,12 @@
 
 namespace troupe {
 
-// Whether a cluster before version 11 would misread the row: it is or may lead to a data row, or holds several messages
-// of a topic, a request in JSON, a new form of schedule or an unfinished deletion. `kind` is a SystemKind.
-bool IsVersion11Row(uint32_t kind, std::string_view key, const std::string& value);
+// The lowest cluster version that reads the row correctly. `kind` is the SystemKind of an actor's row.
+//   12  an inbox that has overflowed, or a message with its own ID
+//   11  it is or may lead to a data row, or holds several messages of a topic, a request in JSON, a new form of
+//       schedule or an unfinished deletion
+//   10  any other
+uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::string& value);
 
 }  // namespace troupe
 

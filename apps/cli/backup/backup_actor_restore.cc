@@ -41,8 +41,9 @@ absl::Status ActorRestore::VerifyFiles() {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
-    has_version_11_rows_ |= std::ranges::any_of(
-        *rows, [](const BackupApi::SystemRow& row) { return IsVersion11Row(row.kind, row.key, row.value); });
+    for (const BackupApi::SystemRow& row : *rows) {
+      needed_version_ = std::max(needed_version_, VersionNeededByRow(row.kind, row.key, row.value));
+    }
     names += file.file();
     ++files_;
   }
@@ -52,9 +53,10 @@ absl::Status ActorRestore::VerifyFiles() {
 
 absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_version, bool again) {
   if (files_ == 0) return absl::OkStatus();
-  if (has_version_11_rows_ && cluster_version < kSharedEventRowsVersion) {
+  // Release 0.3 does not report its version. Whether it has actors at all shows below.
+  if (needed_version_ > kActorsVersion && cluster_version < needed_version_) {
     return absl::AlreadyExistsError(absl::StrCat(
-        "the backup has actors, state pools or durable topics that need cluster version ", kSharedEventRowsVersion,
+        "the backup has actors, state pools or durable topics that need cluster version ", needed_version_,
         "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
         "--skip-actors"));
   }

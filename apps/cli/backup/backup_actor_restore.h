@@ -50,7 +50,7 @@ class ActorRestore {
   ProgressLine& progress_;
   uint64_t id_ = 0;
   RowsDigest digest_;
-  bool has_version_11_rows_ = false;
+  uint32_t needed_version_ = 0;
   uint64_t files_ = 0;
   uint64_t complete_files_ = 0;
 };

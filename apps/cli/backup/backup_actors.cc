@@ -1,5 +1,6 @@
 #include "apps/cli/backup/backup_actors.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "clients/cpp/backup_wire.h"
@@ -39,7 +40,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
       progress_.Add(1);
     }
     if (row.key.starts_with('q')) ++actors_.queued_messages;
-    actors_.has_version_11_rows |= IsVersion11Row(row.kind, row.key, row.value);
+    actors_.needed_version = std::max(actors_.needed_version, VersionNeededByRow(row.kind, row.key, row.value));
     one.Clear();
     AddSystemRows({&row, 1}, one);
     one.AppendToString(&pending_);

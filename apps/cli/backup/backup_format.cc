@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/shell/json_fields.h"
 #include "apps/cli/shell/line_reader.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
@@ -23,7 +24,9 @@ constexpr char kSystemFileSuffix[] = ".rows";
 constexpr uint32_t kFormatWithoutSystemRows = 1;
 constexpr uint32_t kFormatWithoutActors = 2;
 constexpr uint32_t kFormatWithActors = 3;
-constexpr uint32_t kNewestBackupFormat = kFormatWithSharedEventRows;
+constexpr uint32_t kFormatWithVersion11Rows = 4;
+constexpr uint32_t kFormatWithVersion12Rows = 5;
+constexpr uint32_t kNewestBackupFormat = kFormatWithVersion12Rows;
 constexpr size_t kChecksumDigits = 16;
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -94,10 +97,15 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
   return names;
 }
 
+uint32_t BackupFormatForActors(uint32_t needed_version) {
+  if (needed_version >= kProgressVersion) return kFormatWithVersion12Rows;
+  return needed_version > kActorsVersion ? kFormatWithVersion11Rows : kFormatWithActors;
+}
+
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
   if (!manifest.has_actors()) {
     manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
-  } else if (manifest.format() != kFormatWithSharedEventRows) {
+  } else if (manifest.format() < kFormatWithActors) {
     manifest.set_format(kFormatWithActors);
   }
   google::protobuf::util::JsonPrintOptions options;

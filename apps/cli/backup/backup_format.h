@@ -55,8 +55,9 @@ std::string SystemFileName(const std::string& checksum);
 std::optional<std::string> ChecksumInFileName(const std::string& name);
 std::set<std::string> ListedFileNames(const BackupManifest& manifest);
 
-// Only the actors' rows show the need for this format, so EncodeManifest keeps it if the caller has set it.
-inline constexpr uint32_t kFormatWithSharedEventRows = 4;
+// The format for actors whose rows need this cluster version. The manifest does not show that, so EncodeManifest keeps
+// such a format if the caller has set it.
+uint32_t BackupFormatForActors(uint32_t needed_version);
 
 // The contents of MANIFEST. It gets the lowest format that the backup allows, so that no release restores only a part.
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest);

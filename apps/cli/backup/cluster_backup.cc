@@ -157,7 +157,7 @@ void ClusterBackup::AddActorsTo(BackupManifest& manifest) const {
   for (const CopiedShard& shard : shards_) {
     actors.set_count(actors.count() + shard.actors.count);
     actors.set_queued_messages(actors.queued_messages() + shard.actors.queued_messages);
-    if (shard.actors.has_version_11_rows) manifest.set_format(kFormatWithSharedEventRows);
+    manifest.set_format(std::max(manifest.format(), BackupFormatForActors(shard.actors.needed_version)));
     for (const auto& [stage, entry] : shard.actors.files) files.emplace(stage, &entry);
   }
   for (const auto& [stage, entry] : files) *actors.add_files() = *entry;

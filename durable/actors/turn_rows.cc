@@ -21,9 +21,13 @@ constexpr size_t kMaxRowsAhead = 256;
 const std::string& TurnRows::Get(uint64_t row) {
   pb::RowEffects& effects = *effects_.mutable_rows();
   if (const auto own = effects.written().find(row); own != effects.written().end()) return own->second;
-  effects.add_read(row);
   const auto& carried = batch_.rows().values();
-  if (const auto found = carried.find(row); found != carried.end()) return found->second;
+  const auto found = carried.find(row);
+  if (found == carried.end() && cache_ != nullptr) {
+    if (const std::string* const cached = cache_->Find(row)) return *cached;
+  }
+  effects.add_read(row);
+  if (found != carried.end()) return found->second;
   effects.set_lacking(true);
   static const std::string* const kEmpty = new std::string();
   return *kEmpty;
@@ -31,6 +35,14 @@ const std::string& TurnRows::Get(uint64_t row) {
 
 void TurnRows::Put(uint64_t row, std::string value) {
   (*effects_.mutable_rows()->mutable_written())[row] = std::move(value);
+  if (cache_ != nullptr) cache_->Erase(row);
+}
+
+void TurnRows::CacheReads() {
+  if (cache_ == nullptr || lacking()) return;
+  for (const uint64_t row : effects_.rows().read()) {
+    if (!effects_.rows().written().contains(row)) cache_->Put(row, batch_.rows().values().at(row));
+  }
 }
 
 size_t TurnRows::BytesPerRow() const { return ActorKeys(batch_.actor()).Data(0).size() + kDataRowOverhead; }

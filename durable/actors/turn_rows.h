@@ -15,6 +15,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "durable/actors/row_cache.h"
 #include "durable/actors/turn_context.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 
@@ -27,18 +28,25 @@ class TurnRows {
   static constexpr size_t kMaxRows = 8192;
   static constexpr size_t kMaxBytes = 3 << 20;
 
-  explicit TurnRows(const TurnContext& context) : TurnRows(context.batch_, context.effects_) {}
-  TurnRows(const internal::v1::TurnBatch& batch, internal::v1::TurnResult& effects)
-      : batch_(batch), effects_(effects) {}
+  // An actor that has a cache must pass it in each turn that writes rows.
+  explicit TurnRows(const TurnContext& context, RowCache* cache = nullptr)
+      : TurnRows(context.batch_, context.effects_, cache) {}
+  TurnRows(const internal::v1::TurnBatch& batch, internal::v1::TurnResult& effects, RowCache* cache = nullptr)
+      : batch_(batch), effects_(effects), cache_(cache) {
+    if (cache_ != nullptr) cache_->Follow(batch);
+  }
 
   // Whether the cluster's version allows data rows, as far as the owner knows.
   bool allowed() const { return batch_.rows_allowed(); }
   bool lacking() const { return effects_.rows().lacking(); }
 
-  // Empty if there is no such row. The reference is valid until the next Put.
+  // Empty if there is no such row. The reference is valid until the next Put or CacheReads.
   const std::string& Get(uint64_t row);
   // An empty value deletes the row.
   void Put(uint64_t row, std::string value);
+  // Adds the rows that this turn has read to the cache. A lacking turn adds none: its instance could be evicted for
+  // their size before each further attempt.
+  void CacheReads();
   // Lets the turn commit on a full disk.
   void MarkFreesSpace() { effects_.mutable_rows()->set_frees_space(true); }
 
@@ -54,6 +62,7 @@ class TurnRows {
 
   const internal::v1::TurnBatch& batch_;
   internal::v1::TurnResult& effects_;
+  RowCache* cache_;
 };
 
 // The host's part, for one batch. After a turn that lacks rows, the next ones run only to name the rows that they need,

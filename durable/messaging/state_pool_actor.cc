@@ -15,6 +15,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/row_cache.h"
 #include "durable/actors/turn_rows.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/json_document.h"
@@ -41,7 +42,9 @@ absl::StatusOr<uint64_t> PoolQuotaOf(uint64_t requested) {
 
 class StatePoolActor : public DurableActor<pb::StoredPool> {
  public:
-  size_t MemoryUsage() const override { return last_read_.has_value() ? last_read_->reading.value().json().size() : 0; }
+  size_t MemoryUsage() const override {
+    return cache_.bytes() + (last_read_.has_value() ? last_read_->reading.value().json().size() : 0);
+  }
 
   absl::StatusOr<api::CreateStatePoolResponse> Handle(const api::CreateStatePoolRequest& request, Context& context) {
     const absl::StatusOr<uint64_t> quota = PoolQuotaOf(request.quota_bytes());
@@ -89,6 +92,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     tombstone.mutable_garbage()->Swap(pool.mutable_garbage());
     pool = std::move(tombstone);
     last_read_.reset();
+    cache_.Clear();
     SchedulePurge(context);
     response.set_deleted(true);
     return response;
@@ -108,21 +112,22 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
   }
 
   void Handle(const pb::PurgePool&, Context& context) {
-    durable::TurnRows rows(context);
+    durable::TurnRows rows = RowsOf(context);
     PurgePoolGarbage(mutable_state(), kPurgedPoolRows, rows);
     SchedulePurge(context);
   }
 
   absl::StatusOr<pb::PoolReading> Handle(const api::GetStateRequest& request, const Context& context) const {
     if (!StatePoolExists(state())) return Missing(context);
+    durable::TurnRows rows = RowsOf(context);
     if (last_read_.has_value() && last_read_->commit == context.version() &&
         last_read_->reading.value().version() == state().version() &&
         std::ranges::equal(last_read_->path, request.path())) {
       return last_read_->reading;
     }
-    durable::TurnRows rows(context);
     absl::StatusOr<std::string> json = ReadPoolValue(state(), request.path(), rows);
     if (!json.ok()) return json.status();
+    rows.CacheReads();
     pb::PoolReading reading;
     reading.set_created(state().created());
     reading.mutable_value()->set_version(state().version());
@@ -131,7 +136,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     return reading;
   }
 
-  pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context&) const {
+  pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context& context) const {
+    RowsOf(context);  // or the cache would miss this batch, and start over
     pb::ProbedVersion probed;
     probed.set_version(state().version());
     return probed;
@@ -142,6 +148,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     return absl::NotFoundError(
         absl::StrCat("there is no state pool ", QuotedExcerpt(context.id()), ": create it first"));
   }
+
+  durable::TurnRows RowsOf(const Context& context) const { return durable::TurnRows(context, &cache_); }
 
   void SchedulePurge(Context& context) const {
     if (!state().garbage().empty()) context.RemindAfter("purge", kPoolPurgePause, pb::PurgePool());
@@ -155,7 +163,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     const uint64_t bytes_before = JsonBytesOf(pool);
     const PoolBacklog backlog = BacklogOf(pool);
     const int garbage_before = pool.garbage_size();
-    durable::TurnRows rows(context);
+    durable::TurnRows rows = RowsOf(context);
     PoolTree tree(pool, rows);
     if (absl::Status edited = edit(tree); !edited.ok() || rows.lacking()) return edited;
     if (JsonBytesOf(pool) > pool.quota_bytes()) {
@@ -193,6 +201,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     pb::PoolReading reading;
   };
   mutable std::optional<LastRead> last_read_;
+  mutable durable::RowCache cache_;
 };
 
 }  // namespace

@@ -180,6 +180,13 @@ groups:
         annotations:
           summary: "{{ $value }} actors of type {{ $labels.type }} have a blocked inbox."
           description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
+      - alert: TroupeRemindersUnschedulable
+        expr: sum by (type) (troupe_virtual_unschedulable_reminders) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} reminders of type {{ $labels.type }} cannot be scheduled, and do not fire."
+          description: "Run troupe status for the cause. Install a missing time zone on every node, and restart it."
       - alert: TroupeActorsSuspended
         expr: >
           sum by (type) (troupe_virtual_suspended_actors) > 0

@@ -121,8 +121,10 @@ class Packager:
             tree.copy(f"DEBIAN/{script}", DEBIAN / script, executable=True)
         return self.finish_deb(tree, self.in_programs, {
             "Section": "database",
-            # The system's CAs verify an OTLP collector, and cron reminders name time zones.
-            "Depends": f"adduser, ca-certificates, tzdata, {host.shared_library_depends(programs)}",
+            # The system's CAs verify an OTLP collector, and cron reminders name time zones. After Debian 12, whose
+            # tzdata provides tzdata-bookworm, aliases such as US/Eastern are in tzdata-legacy.
+            "Depends": "adduser, ca-certificates, tzdata, tzdata-legacy | tzdata-bookworm, "
+            + host.shared_library_depends(programs),
             "Description": "distributed key-value store and actor runtime\n"
             " Troupe shards keys over a cluster and replicates them with Raft. This package\n"
             " contains the server troupe-node, its systemd service, and the command-line\n"

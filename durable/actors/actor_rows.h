@@ -85,6 +85,9 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key);
 bool HoldsData(const pb::ActorHead& head);
 inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
+inline bool IsUnschedulable(const pb::ActorReminder& reminder) {
+  return reminder.has_postponement() && reminder.postponement().until_ms() == reminder.due_ms();
+}
 
 struct ActorTime {
   int64_t wall_ms = 0;

@@ -64,7 +64,8 @@ function reminders(actor) {
     return [dateTime(ms), ' ', seconds >= 0 ? h('span', {class: 'quiet'}, `in ${span(seconds)}`) : h('span', {class: 'warn'}, 'overdue')];
   };
   return table(['Name', 'Message', 'Due', 'Repeats'],
-    actor.reminders.map((each) => [h('code', null, each.name), shortName(each.message), due(each.due_ms), repeats(each)]));
+    actor.reminders.map((each) => [h('code', null, each.name), shortName(each.message),
+      each.error ? h('span', {class: 'bad'}, `cannot be scheduled: ${each.error}`) : due(each.due_ms), repeats(each)]));
 }
 
 function journalPage({first, last}, events) {

@@ -120,6 +120,9 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
     page.Gauge("troupe_virtual_blocked_inboxes",
                "Actors whose first queued message cannot proceed, in the shards that this node leads.", labels,
                static_cast<double>(sum.blocked()));
+    page.Gauge("troupe_virtual_unschedulable_reminders",
+               "Reminders whose next time cannot be computed, in the shards that this node leads.", labels,
+               static_cast<double>(sum.unschedulable_reminders()));
   }
 }
 

@@ -123,9 +123,10 @@ class ImageTest(sandbox.SandboxTest):
     def test_the_image_has_the_system_cas_and_the_time_zones(self):
         self.assertIn("BEGIN CERTIFICATE", (IMAGE.root / "/etc/ssl/certs/ca-certificates.crt").read_text())
         self.assertTrue((IMAGE.root / "/usr/share/zoneinfo/Europe/Berlin").is_file())
+        self.assertTrue((IMAGE.root / "/usr/share/zoneinfo/Asia/Calcutta").is_file())
         # A base image may have them by chance.
         depends = IMAGE.root.run("dpkg-query", "--show", "--showformat=${Depends}", "troupe").split(", ")
-        self.assertLessEqual({"ca-certificates", "tzdata"}, set(depends))
+        self.assertLessEqual({"ca-certificates", "tzdata", "tzdata-legacy | tzdata-bookworm"}, set(depends))
 
 
 class KubernetesTest(NetworkTest):

@@ -53,6 +53,7 @@ std::string ReminderText(const actor::v1::ReminderInfo& reminder) {
   }
   if (!reminder.cron().empty()) absl::StrAppend(&text, ", cron ", reminder.cron());
   if (!reminder.zone().empty()) absl::StrAppend(&text, " in ", reminder.zone());
+  if (!reminder.error().empty()) absl::StrAppend(&text, "; cannot be scheduled: ", reminder.error());
   return text;
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -36,15 +37,21 @@ uint64_t Reschedule(pb::ActorReminder& reminder, const ActorTime& now) {
   }
   const absl::StatusOr<CronSchedule> schedule = CronSchedule::Parse(reminder.cron());
   const absl::StatusOr<absl::TimeZone> zone = FindTimeZone(reminder.zone());
+  const int64_t first_ms = IsUnschedulable(reminder) ? reminder.postponement().since_ms() : reminder.due_ms();
   if (!schedule.ok() || !zone.ok()) {
-    LOG_EVERY_N(ERROR, 100) << "the reminder " << QuotedExcerpt(reminder.name()) << " is postponed by a minute: "
-                            << (zone.ok() ? schedule.status() : zone.status()).message();
     reminder.set_due_ms(now.After(absl::Minutes(1)));
+    pb::ActorReminder::Postponement& postponement = *reminder.mutable_postponement();
+    postponement.set_error(zone.ok() ? "invalid schedule" : std::string(zone.status().message()));
+    postponement.set_since_ms(first_ms);
+    postponement.set_until_ms(reminder.due_ms());
+    LOG_EVERY_N(ERROR, 100) << "the reminder " << QuotedExcerpt(reminder.name())
+                            << " is postponed by a minute: " << postponement.error();
     return 0;
   }
+  reminder.clear_postponement();
   const absl::Time wall = absl::FromUnixMillis(now.wall_ms);
   uint64_t ticks = 0;
-  for (absl::Time tick = absl::FromUnixMillis(reminder.due_ms()); tick <= wall && ticks <= kMaxCountedTicks; ++ticks) {
+  for (absl::Time tick = absl::FromUnixMillis(first_ms); tick <= wall && ticks <= kMaxCountedTicks; ++ticks) {
     tick = schedule->Next(tick, *zone);
   }
   reminder.set_due_ms(absl::ToUnixMillis(schedule->Next(wall, *zone)));

@@ -54,6 +54,7 @@ void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& respons
     info.set_interval_ms(reminder.interval_ms());
     info.set_cron(reminder.cron());
     info.set_zone(reminder.zone());
+    if (IsUnschedulable(reminder)) info.set_error(reminder.postponement().error());
   }
   if (head.journal().last() > head.journal().deleted()) {
     api::JournalInfo& journal = *response.mutable_journal();

@@ -18,6 +18,7 @@
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/inspect/inspection.h"
+#include "durable/actors/inspect/type_reporter.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -81,6 +82,13 @@ api::ListVirtualActorsResponse::Summary Summarize(const Inspection& inspection, 
   summary.set_suspended(head.has_suspension());
   summary.set_blocked(head.inbox().blocked());
   summary.set_last_error(head.has_suspension() ? head.suspension().error() : head.inbox().error());
+  for (const pb::ActorReminder& reminder : head.reminders()) {
+    if (!IsUnschedulable(reminder)) continue;
+    summary.set_unschedulable_reminders(summary.unschedulable_reminders() + 1);
+    if (!summary.last_error().empty()) continue;
+    summary.set_last_error(absl::StrCat("the reminder ", QuotedExcerpt(reminder.name()),
+                                        " cannot be scheduled: ", reminder.postponement().error()));
+  }
   return summary;
 }
 
@@ -137,6 +145,19 @@ Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActors
   co_return page;
 }
 
+// Includes all actors that need attention. Only its head shows an unschedulable reminder, so all heads are read while
+// the type has one.
+Task<SummaryPage> SummarizeCandidates(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
+  Future<ClusterCounts> counting = inspection.runtime.runner().Start(
+      TypeReporter::CountAll(inspection.cluster, inspection.shards(), inspection.HostTimeout()), inspection.deadline);
+  absl::StatusOr<SummaryPage> page = co_await SummarizeCounted(inspection, request, last);
+  if (!page.ok()) co_return page.status();
+  absl::StatusOr<ClusterCounts> counts = co_await std::move(counting);
+  if (!counts.ok()) co_return counts.status();
+  if (counts->by_type[request.type()].unschedulable_reminders() == 0) co_return *std::move(page);
+  co_return co_await SummarizeAll(inspection, request, last);
+}
+
 // A token is the hash tag of the last actor that was visited.
 Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::ListVirtualActorsRequest request,
                                                 std::string token) {
@@ -147,14 +168,15 @@ Task<api::ListVirtualActorsResponse> ListSorted(Inspection inspection, api::List
   if (!token.empty() && (!token.starts_with("{" + request.type() + ":") || token.size() >= kMaxKeyBytes / 2)) {
     co_return InvalidPageTokenError();
   }
-  const auto summarize = request.needing_attention() ? &SummarizeCounted : &SummarizeAll;
+  const auto summarize = request.needing_attention() ? &SummarizeCandidates : &SummarizeAll;
   absl::StatusOr<SummaryPage> page = co_await summarize(inspection, request, token);
   if (!page.ok()) co_return page.status();
   std::ranges::sort(page->summaries, {}, &api::ListVirtualActorsResponse::Summary::actor);
   api::ListVirtualActorsResponse response;
   response.set_next_page_token(absl::WebSafeBase64Escape(page->last_tag));
   for (api::ListVirtualActorsResponse::Summary& summary : page->summaries) {
-    const bool needs_attention = summary.backlog() + summary.dead_letters() > 0 || summary.suspended();
+    const bool needs_attention =
+        summary.backlog() + summary.dead_letters() + summary.unschedulable_reminders() > 0 || summary.suspended();
     if (summary.actor().empty() || (request.needing_attention() && !needs_attention)) continue;
     response.add_actors(summary.actor());
     *response.add_summaries() = std::move(summary);

@@ -27,7 +27,7 @@ void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Pr
 }
 
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
-  std::vector<Problem> waiting, suspended, blocked, failed;
+  std::vector<Problem> waiting, suspended, blocked, unschedulable, failed;
   for (const auto& [type, sum] : counts.by_type) {
     const std::string subject = "the actor type " + type;
     if (sum.backlog() > 0 && hosts.FindLocal(type) == nullptr && hosts.NodesOf(type).empty()) {
@@ -49,6 +49,14 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
            .remedy = absl::StrCat("fix the errors that troupe actor list ", type,
                                   " --attention shows, or run troupe actor skip ", type, ":ID")});
     }
+    if (sum.unschedulable_reminders() > 0) {
+      unschedulable.push_back(
+          {.summary = absl::StrCat(subject, " has ", Counted(sum.unschedulable_reminders(), "reminder", "reminders"),
+                                   " that cannot be scheduled: ", sum.reminder_error()),
+           .remedy = absl::StrCat("install tzdata and tzdata-legacy on every node and restart it, or set the reminders "
+                                  "again; troupe actor list ",
+                                  type, " --attention shows the actors")});
+    }
     if (sum.dead_letters() > 0) {
       failed.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.dead_letters(), "dead letter", "dead letters")),
@@ -60,6 +68,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
   AddWarnings(std::move(waiting), "a backlog and no worker", warnings);
   AddWarnings(std::move(suspended), "suspended actors", warnings);
   AddWarnings(std::move(blocked), "blocked inboxes", warnings);
+  AddWarnings(std::move(unschedulable), "reminders that cannot be scheduled", warnings);
   AddWarnings(std::move(failed), "dead letters", warnings);
   return warnings;
 }

@@ -34,6 +34,16 @@ int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
   return counter == nullptr ? nullptr : &(EntryOfType(by_type, TypeOfKey(key)).*counter);
 }
 
+ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms) {
+  Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked()};
+  for (const pb::ActorReminder& reminder : head.reminders()) {
+    if (!IsUnschedulable(reminder)) continue;
+    ++waiting.unschedulable_reminders;
+    waiting.reminder_error = reminder.postponement().error();
+  }
+  return waiting;
+}
+
 bool ShardCensus::Counts(std::string_view key) { return CounterForKey(key) != nullptr; }
 
 bool ShardCensus::OnRowWritten(const KeyWrite& write) {
@@ -54,14 +64,18 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   if (const auto before = type.by_actor.extract(hash)) {
     type.overdue_reminders -= before.mapped().overdue_reminders;
     type.blocked -= before.mapped().blocked ? 1 : 0;
+    type.unschedulable_reminders -= before.mapped().unschedulable_reminders;
     --waiting_actors_;
   }
   if (waiting.any() && waiting_actors_ == kMaxWaitingActors) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
-    type.by_actor.emplace(hash, waiting);
+    type.by_actor.emplace(hash,
+                          WaitingCounts{waiting.overdue_reminders, waiting.blocked, waiting.unschedulable_reminders});
     type.overdue_reminders += waiting.overdue_reminders;
     type.blocked += waiting.blocked ? 1 : 0;
+    type.unschedulable_reminders += waiting.unschedulable_reminders;
+    if (waiting.unschedulable_reminders > 0) type.reminder_error = waiting.reminder_error;
     ++waiting_actors_;
   }
   if (waiting_actors_ > 0) return true;
@@ -109,10 +123,14 @@ pb::ShardCounts ShardCensus::Report() const {
       pb::TypeCounts& counts = types[type];
       counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
       counts.set_blocked(waiting.blocked);
+      counts.set_unschedulable_reminders(waiting.unschedulable_reminders);
+      if (waiting.unschedulable_reminders > 0) counts.set_reminder_error(waiting.reminder_error);
     }
   }
   for (auto& [type, counts] : types) {
-    if (IsReservedActorType(type) || counts.backlog() + counts.dead_letters() + counts.suspended() == 0) continue;
+    const uint64_t sum =
+        counts.backlog() + counts.dead_letters() + counts.suspended() + counts.unschedulable_reminders();
+    if (IsReservedActorType(type) || sum == 0) continue;
     counts.set_type(type);
     *report.add_types() = std::move(counts);
   }
@@ -126,6 +144,8 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
     sum.set_blocked(sum.blocked() + part.blocked());
+    sum.set_unschedulable_reminders(sum.unschedulable_reminders() + part.unschedulable_reminders());
+    if (sum.reminder_error().empty()) sum.set_reminder_error(part.reminder_error());
   }
 }
 

@@ -1,4 +1,5 @@
-// Counts one shard's backlog, dead letters, and suspended and blocked actors by type, for one term of its leader.
+// Counts one shard's backlog, dead letters, suspended and blocked actors, and unschedulable reminders by type, for one
+// term of its leader.
 //
 // A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
 // shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
@@ -46,10 +47,14 @@ class ShardCensus {
 
   // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
   struct Waiting {
+    static Waiting Of(const pb::ActorHead& head, int64_t now_ms);
+
     uint32_t overdue_reminders = 0;
     bool blocked = false;
+    uint16_t unschedulable_reminders = 0;
+    std::string_view reminder_error = {};  // points into the head
 
-    bool any() const { return overdue_reminders > 0 || blocked; }
+    bool any() const { return overdue_reminders > 0 || blocked || unschedulable_reminders > 0; }
   };
 
   ShardCensus(ShardId shard, uint64_t term) : shard_(shard), term_(term) {}
@@ -69,10 +74,17 @@ class ShardCensus {
   pb::ShardCounts Report() const;
 
  private:
+  struct WaitingCounts {
+    uint32_t overdue_reminders = 0;
+    bool blocked = false;
+    uint16_t unschedulable_reminders = 0;
+  };
   struct WaitingOfType {
-    std::unordered_map<uint64_t, Waiting> by_actor;  // by the hash of its name
+    std::unordered_map<uint64_t, WaitingCounts> by_actor;  // by the hash of its name
     uint64_t overdue_reminders = 0;
     uint64_t blocked = 0;
+    uint64_t unschedulable_reminders = 0;
+    std::string reminder_error;  // the latest
   };
 
   const ShardId shard_;

@@ -177,7 +177,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (resumes) ReleaseHeldWakes(context);
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
   const pb::ActorHead& head = actor->activation.record().head();
-  const ShardCensus::Waiting waiting{CountOverdueReminders(head, now.wall_ms), head.inbox().blocked()};
+  const ShardCensus::Waiting waiting = ShardCensus::Waiting::Of(head, now.wall_ms);
   if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
   if (output.turns.has_value()) {
     has_run_turns_ = true;

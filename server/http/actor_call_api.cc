@@ -137,16 +137,20 @@ void ActorCallApi::Answer(TroupeNode& node, const Principal& principal, const Ht
   if (!call.ok()) return refuse(call.status());
   const absl::StatusOr<Duration> timeout = TimeoutIn(request);
   if (!timeout.ok()) return refuse(MalformedCall(timeout.status().message()));
-  if (std::cmp_greater(in_flight_.use_count(), kMaxCalls)) {
-    return refuse(Undelivered(
-        CallError::OVERLOADED,
-        absl::StrCat("this node has ", kMaxCalls, " actor calls in flight over HTTP; retry shortly, or use an SDK")));
+  // A named actor counts as a type of its own.
+  const std::string type = call->actor().substr(0, call->actor().find(':'));
+  const size_t bytes = request.body.size();
+  if (!slots_.Acquire(type, bytes)) {
+    return refuse(
+        Undelivered(CallError::OVERLOADED, absl::StrCat("this node has no room for another HTTP call to ",
+                                                        QuotedExcerpt(type), "; retry shortly, or use an SDK")));
   }
   if (!principal.unrestricted()) ScopeIdempotencyKey(principal, *call);
-  auto done = [in_flight = in_flight_, respond = std::move(respond)](auto result) mutable {
-    in_flight = nullptr;
-    respond(
-        [result = std::move(result)] { return result.ok() ? CallAnswer(*result) : CallErrorAnswer(result.status()); });
+  auto done = [this, type, bytes, respond = std::move(respond)](auto result) {
+    respond([this, type, bytes, result = std::move(result)] {
+      slots_.Release(type, bytes);
+      return result.ok() ? CallAnswer(*result) : CallErrorAnswer(result.status());
+    });
   };
   if (request.Query("tell") == "true") return router.Tell(*std::move(call), *timeout, std::move(done));
   router.Ask(*std::move(call), *timeout, std::move(done));

@@ -10,11 +10,11 @@
 #define TROUPE_SERVER_HTTP_ACTOR_CALL_API_H_
 
 #include <cstddef>
-#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "server/access/access_control.h"
+#include "server/http/call_slots.h"
 #include "server/http/http_server.h"
 
 namespace troupe {
@@ -26,16 +26,15 @@ std::string CalledActor(const HttpRequest& request);
 // For an error of the access check.
 HttpAnswer CallDenialAnswer(const HttpRequest& request, const absl::Status& denial);
 
-// Only one thread may use it.
+// Only the server's thread may use it, and it must outlast HttpServer::Stop.
 class ActorCallApi {
  public:
-  // Calls to slow actors must leave connections for probes and the console.
-  static constexpr size_t kMaxCalls = HttpServer::kMaxConnections / 2;
+  ActorCallApi(size_t max_calls, size_t max_bytes) : slots_(max_calls, max_bytes) {}
 
   void Answer(TroupeNode& node, const Principal& principal, const HttpRequest& request, HttpServer::Respond respond);
 
  private:
-  const std::shared_ptr<void> in_flight_ = std::make_shared<bool>();  // shared with each call
+  CallSlots slots_;
 };
 
 }  // namespace troupe

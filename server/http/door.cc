@@ -1,5 +1,6 @@
 #include "server/http/door.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -28,6 +29,14 @@ namespace {
 constexpr char kFiles[] = "/console/";
 // Enough for a token.
 constexpr uint64_t kMaxAnonymousBodyBytes = 4096;
+// Each takes about 50 KiB.
+constexpr size_t kMaxHttpConnections = 1536;
+// What actor calls leave for streams, probes and other requests.
+constexpr size_t kReservedConnections = 256;
+// Each of those other requests may hold megabytes, or ask all shards.
+constexpr size_t kMaxRunningRequests = 64;
+
+size_t MaxActorCalls(size_t connections) { return connections - std::min(connections / 2, kReservedConnections); }
 
 HttpAnswer FileAnswer(const std::string& name) {
   for (const ConsoleFile& file : ConsoleFiles()) {
@@ -58,10 +67,11 @@ RecordChange AuditOf(AuditLog& log, const HttpRoute& route, const Principal& pri
 
 absl::StatusOr<std::unique_ptr<Door>> Door::Open(const std::string& host_port, AccessControl& access,
                                                  std::shared_ptr<TlsContext> tls,
-                                                 std::vector<std::string> websocket_origins) {
-  absl::StatusOr<std::unique_ptr<HttpServer>> server = HttpServer::Listen(host_port, std::move(tls));
+                                                 std::vector<std::string> websocket_origins, Budget budget) {
+  absl::StatusOr<std::unique_ptr<HttpServer>> server = HttpServer::Listen(
+      host_port, std::move(tls), {.connections = kMaxHttpConnections, .buffered_bytes = budget.buffered_bytes});
   if (!server.ok()) return server.status();
-  std::unique_ptr<Door> door(new Door(*std::move(server), access, std::move(websocket_origins)));
+  std::unique_ptr<Door> door(new Door(*std::move(server), access, std::move(websocket_origins), budget));
   door->server_->Serve([door = door.get()](const HttpRequest& request,
                                            const HttpServer::Respond& respond) { door->Answer(request, respond); },
                        [door = door.get()](const HttpRequest& request) {
@@ -71,6 +81,13 @@ absl::StatusOr<std::unique_ptr<Door>> Door::Open(const std::string& host_port, A
                        });
   return door;
 }
+
+Door::Door(std::unique_ptr<HttpServer> server, AccessControl& access, std::vector<std::string> websocket_origins,
+           Budget budget)
+    : access_(access),
+      websocket_origins_(std::move(websocket_origins)),
+      actor_calls_(MaxActorCalls(server->max_connections()), budget.actor_call_bytes),
+      server_(std::move(server)) {}
 
 void Door::Serve(const NodeParts& parts) {
   absl::Notification served;
@@ -173,7 +190,22 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
   // A request with a body is admitted a second time here, since the upload may have outlasted a revocation.
   std::variant<Admitted, HttpAnswer> outcome = Admit(request);
   if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return RespondWith(hardened, std::move(*refusal));
-  Dispatch(std::get<Admitted>(outcome), request, hardened);
+  const Admitted& admitted = std::get<Admitted>(outcome);
+  if (admitted.route->IsProbe() || admitted.route->handler == HttpRoute::Handler::kActorCall) {
+    return Dispatch(admitted, request, hardened);
+  }
+  if (running_requests_ == kMaxRunningRequests) {
+    const absl::Status busy =
+        absl::UnavailableError("this node has too many HTTP requests in progress; try again soon");
+    return RespondWith(hardened, DenialAnswer(request, busy));
+  }
+  ++running_requests_;
+  Dispatch(admitted, request, [this, hardened](std::function<HttpAnswer()> make) {
+    hardened([this, make = std::move(make)] {
+      --running_requests_;
+      return make();
+    });
+  });
 }
 
 void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond) {

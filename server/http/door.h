@@ -8,6 +8,7 @@
 #ifndef TROUPE_SERVER_HTTP_DOOR_H_
 #define TROUPE_SERVER_HTTP_DOOR_H_
 
+#include <cstddef>
 #include <memory>
 #include <optional>
 #include <string>
@@ -28,11 +29,16 @@ namespace troupe {
 
 class Door {
  public:
+  struct Budget {
+    size_t buffered_bytes = 0;    // see HttpLimits
+    size_t actor_call_bytes = 0;  // the payloads of waiting calls
+  };
+
   // Opens the door. Until Serve there is only health: the node lives, and is not ready. `access` must outlive Close.
   // `tls` is null if TLS is off.
   static absl::StatusOr<std::unique_ptr<Door>> Open(const std::string& host_port, AccessControl& access,
                                                     std::shared_ptr<TlsContext> tls,
-                                                    std::vector<std::string> websocket_origins);
+                                                    std::vector<std::string> websocket_origins, Budget budget);
   ~Door() { Close(); }
 
   const std::string& address() const { return server_->address(); }
@@ -49,8 +55,8 @@ class Door {
     Principal principal;
   };
 
-  Door(std::unique_ptr<HttpServer> server, AccessControl& access, std::vector<std::string> websocket_origins)
-      : access_(access), websocket_origins_(std::move(websocket_origins)), server_(std::move(server)) {}
+  Door(std::unique_ptr<HttpServer> server, AccessControl& access, std::vector<std::string> websocket_origins,
+       Budget budget);
 
   // Needs only the request's head. The answer is a refusal.
   std::variant<Admitted, HttpAnswer> Admit(const HttpRequest& request);
@@ -67,6 +73,7 @@ class Door {
   std::shared_ptr<Live> live_;
   std::shared_ptr<WatchApi> watches_;
   ActorCallApi actor_calls_;
+  size_t running_requests_ = 0;  // without probes and actor calls
   Readiness readiness_;
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };

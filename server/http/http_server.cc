@@ -4,6 +4,7 @@
 #include <glog/logging.h>
 #include <microhttpd.h>
 #include <netdb.h>
+#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -29,16 +30,32 @@ constexpr Duration kSilence = absl::Seconds(5);
 constexpr int kAcceptsAtOnce = 64;
 constexpr size_t kMaxRefused = 256;
 constexpr uint64_t kMostDroppedBytes = 64 << 20;
+// Probes and small calls work while large bodies fill the buffers.
+constexpr size_t kUncountedBodyBytes = 4 << 10;
 constexpr size_t kStreamBufferBytes = 16 << 10;
 // Room for a request's first line and headers: a key has up to 4 KiB, and each byte may take three.
 constexpr size_t kHeaderBytes = 48 << 10;
 
 // What a caller gets who is one too many. The library has no part in this.
 std::string Full() {
-  const std::string why =
-      absl::StrCat("this node has ", HttpServer::kMaxConnections, " HTTP connections already; try again soon\n");
+  const std::string why = "this node has too many HTTP connections already; try again soon\n";
   return absl::StrCat("HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nConnection: close\r\n",
                       "Content-Type: text/plain\r\nContent-Length: ", why.size(), "\r\n\r\n", why);
+}
+
+HttpAnswer BuffersFull() {
+  return {503, "this node's HTTP buffers are full; try again soon\n", {{"Retry-After", "1"}}};
+}
+
+HttpAnswer ResponseDropped() {
+  return {502, "the request was handled, but its response was dropped because this node's HTTP buffers are full\n"};
+}
+
+// HTTP gets a quarter of the file descriptors. A connection with a TLS relay takes three.
+size_t AffordableConnections(bool tls) {
+  rlimit descriptors{};
+  if (getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return HttpLimits().connections;
+  return std::max<size_t>(HttpLimits().connections, descriptors.rlim_cur / 4 / (tls ? 3 : 1));
 }
 
 std::string NumericHost(const sockaddr_storage& address, socklen_t size) {
@@ -96,10 +113,11 @@ void HttpStream::Wake() {
 // Everything but the constructor, Serve and Stop runs on the loop's thread.
 class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(EventLoop& loop, std::vector<int> listeners, std::shared_ptr<TlsContext> tls)
+  Impl(EventLoop& loop, std::vector<int> listeners, std::shared_ptr<TlsContext> tls, HttpLimits limits)
       : loop_(loop),
+        limits_(limits),
         listeners_(std::move(listeners)),
-        relays_(tls == nullptr ? nullptr : std::make_shared<TlsRelays>(std::move(tls), 2 * kMaxConnections)) {}
+        relays_(tls == nullptr ? nullptr : std::make_shared<TlsRelays>(std::move(tls), 2 * limits.connections)) {}
   ~Impl() {
     for (const int fd : listeners_) close(fd);
   }
@@ -113,6 +131,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     Instant since;       // when its request began, or the one before was answered
     bool whole = false;  // whether the whole request is there
     bool streams = false;
+    bool idle = false;  // between two requests
     std::shared_ptr<const RemotePeer> peer;
   };
   // A request, from its first line to the end of its answer.
@@ -121,6 +140,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     bool has_headers = false;
     std::optional<HttpAnswer> refusal;  // sent once the body has been discarded
     bool asked = false;
+    size_t buffered_bytes = 0;
     std::optional<HttpAnswer> answer;
     MHD_Connection* suspended = nullptr;
   };
@@ -148,6 +168,9 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   void Listen(int listener);
   void Accept(int listener);
   bool HasRoom();
+  // Counts a body of this size in place of the exchange's last one. Returns false, and counts none, if there is no
+  // room.
+  bool Buffer(Exchange& exchange, size_t bytes);
   void Refuse(int fd);
   void Run();
   void RunSoon();
@@ -155,6 +178,8 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   size_t upgraded() const { return static_cast<size_t>(reservation_.use_count() - 1); }
 
   EventLoop& loop_;
+  const HttpLimits limits_;
+  size_t buffered_bytes_ = 0;
   std::vector<int> listeners_;
   std::shared_ptr<TlsRelays> relays_;                           // null without TLS
   std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
@@ -195,7 +220,7 @@ void HttpServer::Impl::Start(Handler handler, BodyScreen screen) {
   daemon_ =
       MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0,
                        nullptr, nullptr, &Impl::OnRequest, this, MHD_OPTION_CONNECTION_LIMIT,
-                       static_cast<unsigned>(kMaxConnections), MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeaderBytes,
+                       static_cast<unsigned>(limits_.connections), MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeaderBytes,
                        MHD_OPTION_URI_LOG_CALLBACK, &Impl::OnFirstLine, this, MHD_OPTION_NOTIFY_COMPLETED, &Impl::OnEnd,
                        this, MHD_OPTION_NOTIFY_CONNECTION, &Impl::OnConnection, this, MHD_OPTION_END);
   if (daemon_ == nullptr) {
@@ -298,14 +323,26 @@ void HttpServer::Impl::Accept(int listener) {
 }
 
 bool HttpServer::Impl::HasRoom() {
-  if (connections_.size() < kMaxConnections) return true;
-  const auto oldest = std::min_element(connections_.begin(), connections_.end(), [](const auto& a, const auto& b) {
-    return std::pair(a.second.whole, a.second.since) < std::pair(b.second.whole, b.second.since);
-  });
-  if (oldest->second.whole || EventLoop::Now() - oldest->second.since < kSilence) return false;
-  shutdown(oldest->second.fd, SHUT_RDWR);
+  if (connections_.size() < limits_.connections) return true;
+  const Instant now = EventLoop::Now();
+  const Connection* oldest = nullptr;
+  for (const auto& [connection, about] : connections_) {
+    const bool gives_way = about.idle || (!about.whole && now - about.since >= kSilence);
+    if (gives_way && (oldest == nullptr || about.since < oldest->since)) oldest = &about;
+  }
+  if (oldest == nullptr) return false;
+  shutdown(oldest->fd, SHUT_RDWR);
   MHD_run(daemon_);
-  return connections_.size() < kMaxConnections;
+  return connections_.size() < limits_.connections;
+}
+
+bool HttpServer::Impl::Buffer(Exchange& exchange, size_t bytes) {
+  buffered_bytes_ -= std::exchange(exchange.buffered_bytes, 0);
+  if (bytes <= kUncountedBodyBytes) return true;
+  if (buffered_bytes_ >= limits_.buffered_bytes) return false;
+  exchange.buffered_bytes = bytes;
+  buffered_bytes_ += bytes;
+  return true;
 }
 
 void HttpServer::Impl::Refuse(int fd) {
@@ -335,6 +372,7 @@ void HttpServer::Impl::OnConnection(void* self, MHD_Connection* connection, void
 void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection* connection) {
   Connection& about = static_cast<Impl*>(self)->connections_[connection];
   about.since = EventLoop::Now();
+  about.idle = false;
   auto exchange = std::make_shared<Exchange>();
   const std::string_view whole(uri);
   exchange->request.path = whole.substr(0, whole.find('?'));
@@ -347,6 +385,7 @@ void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** cont
   if (const auto about = server.connections_.find(connection); about != server.connections_.end()) {
     about->second.since = EventLoop::Now();
     about->second.whole = about->second.streams = false;
+    about->second.idle = true;
   }
   if (const auto stream = server.streams_.extract(connection); !stream.empty()) {
     stream.mapped()->gone_ = true;
@@ -355,6 +394,7 @@ void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** cont
   auto* const exchange = static_cast<ExchangePtr*>(std::exchange(*context, nullptr));
   if (exchange == nullptr) return;
   (**exchange).suspended = nullptr;
+  server.Buffer(**exchange, 0);
   delete exchange;
 }
 
@@ -386,12 +426,22 @@ MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr&
   if (!data.empty()) {
     // The rest is read and dropped.
     if (exchange->refusal.has_value()) return MHD_YES;
-    if (request.body.size() + data.size() > kMaxBodyBytes) exchange->refusal = too_large;
-    if (!exchange->refusal.has_value()) request.body.append(data);
+    const size_t bytes = request.body.size() + data.size();
+    if (bytes <= kMaxBodyBytes && Buffer(*exchange, bytes)) {
+      request.body.append(data);
+      return MHD_YES;
+    }
+    exchange->refusal = bytes > kMaxBodyBytes ? too_large : BuffersFull();
+    Buffer(*exchange, 0);
+    std::string().swap(request.body);
     return MHD_YES;
   }
   if (exchange->refusal.has_value()) return Send(connection, *exchange->refusal);
-  if (exchange->answer.has_value()) return Send(connection, *exchange->answer);
+  if (exchange->answer.has_value()) {
+    const MHD_Result queued = Send(connection, *exchange->answer);
+    std::string().swap(exchange->answer->body);  // the library has a copy
+    return queued;
+  }
   if (!std::exchange(exchange->asked, true)) Ask(connection, exchange);
   return MHD_YES;
 }
@@ -400,12 +450,17 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
   connections_[connection].whole = true;
   MHD_suspend_connection(connection);
   exchange->suspended = connection;
-  handler_(std::move(exchange->request), [weak = weak_from_this(), exchange](std::function<HttpAnswer()> make) {
+  // From here on, the handler limits what it keeps.
+  Buffer(*exchange, 0);
+  const bool reads = exchange->request.Reads();
+  handler_(std::move(exchange->request), [weak = weak_from_this(), exchange, reads](std::function<HttpAnswer()> make) {
     const auto self = weak.lock();
     if (self == nullptr) return;
-    self->loop_.Post([self, exchange, make = std::move(make)] {
+    self->loop_.Post([self, exchange, reads, make = std::move(make)] {
       if (exchange->suspended == nullptr) return;  // the connection has ended
       exchange->answer = make();
+      if (!self->Buffer(*exchange, exchange->answer->body.size()))
+        exchange->answer.emplace(reads ? BuffersFull() : ResponseDropped());
       MHD_resume_connection(std::exchange(exchange->suspended, nullptr));
       self->Run();
     });
@@ -462,17 +517,21 @@ MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& 
   }
   if (response == nullptr) return MHD_NO;
   for (const auto& [name, value] : answer.headers) MHD_add_response_header(response, name.c_str(), value.c_str());
+  // Clients that retry on their connections must not keep probes out.
+  const bool crowded = connections_.size() > limits_.connections - limits_.connections / 16;
+  if (crowded && answer.upgrade == nullptr) MHD_add_response_header(response, "Connection", "close");
   const MHD_Result queued = MHD_queue_response(connection, static_cast<unsigned>(answer.code), response);
   MHD_destroy_response(response);
   return queued;
 }
 
 absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Listen(const std::string& host_port,
-                                                               std::shared_ptr<TlsContext> tls) {
+                                                               std::shared_ptr<TlsContext> tls, HttpLimits limits) {
+  limits.connections = std::min(limits.connections, AffordableConnections(tls != nullptr));
   absl::StatusOr<ListeningSockets> taken = ListenAt(host_port);
   if (!taken.ok()) return taken.status();
-  std::unique_ptr<HttpServer> server(new HttpServer(std::move(taken->address)));
-  server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets), std::move(tls));
+  std::unique_ptr<HttpServer> server(new HttpServer(std::move(taken->address), limits.connections));
+  server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets), std::move(tls), limits);
   return server;
 }
 

@@ -1,5 +1,4 @@
-// A server of HTTP/1.1 for the few who look at a node: people, their browsers, and what collects metrics. The front
-// door of this room.
+// A server of HTTP/1.1 for clients, browsers, probes and collectors of metrics. The main header of this module.
 //
 // libmicrohttpd reads and writes HTTP. It runs on the loop of this object, so everything here happens on one thread of
 // its own, and no actor's worker is ever held. The way of one request: a connection is accepted, or refused when there
@@ -89,14 +88,21 @@ struct HttpAnswer {
   std::function<void(UpgradedSocket)> upgrade = nullptr;
 };
 
-//   Limits:   64 connections, of which 48 may be streams. A new one beyond them gets 503, unless an old one has sent no
-//             whole request for 5 s and gives way.
+struct HttpLimits {
+  size_t connections = 64;
+  // For all bodies above 4 KiB that are being received or sent. Beyond it, a request gets 503, and a response is
+  // replaced by 503, or by 502 if its request may have had an effect.
+  size_t buffered_bytes = 64 << 20;
+};
+
+//   Limits:   48 connections may be streams. A connection beyond the limit gets 503, unless an old one gives way: one
+//   that
+//             is idle between two requests, or has sent no whole request for 5 s.
 //             A body has at most 1 MiB (413). A request may take 30 s from its first bytes to the last ones of its
 //             answer. A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
 //   Threads:  Serve, loop and Stop may be used on any thread but the loop's.
 class HttpServer {
  public:
-  static constexpr size_t kMaxConnections = 64;
   static constexpr size_t kMaxStreams = 48;
   static constexpr size_t kMaxBodyBytes = 1 << 20;
   static constexpr Duration kMaxTime = absl::Seconds(30);
@@ -112,11 +118,14 @@ class HttpServer {
   // Takes the port, where connections wait until Serve. With `tls` it accepts both HTTPS and plaintext, and a request's
   // peer tells which it was. The errors are those of ListenAt.
   static absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& host_port,
-                                                            std::shared_ptr<TlsContext> tls = nullptr);
+                                                            std::shared_ptr<TlsContext> tls = nullptr,
+                                                            HttpLimits limits = {});
   ~HttpServer();
 
   // host:port, with the port that was taken.
   const std::string& address() const { return address_; }
+  // Below the requested limit if file descriptors are scarce.
+  size_t max_connections() const { return max_connections_; }
   EventLoop& loop() { return loop_; }
 
   void Serve(Handler handler, BodyScreen screen = nullptr);
@@ -126,9 +135,11 @@ class HttpServer {
 
  private:
   class Impl;
-  explicit HttpServer(std::string address) : address_(std::move(address)) {}
+  HttpServer(std::string address, size_t max_connections)
+      : address_(std::move(address)), max_connections_(max_connections) {}
 
   const std::string address_;
+  const size_t max_connections_;
   std::shared_ptr<Impl> impl_;
   EventLoop loop_;  // the last member, since its thread uses the others
 };

@@ -136,6 +136,42 @@ TEST_F(HttpServerTest, AnAnswerAfterTheEndIsDropped) {
   respond(must_not_run);
 }
 
+TEST_F(HttpServerTest, AnUnreadResponseFillsTheBuffersOnlyForLargeBodies) {
+  server_ = *HttpServer::Listen("127.0.0.1:0", nullptr, {.buffered_bytes = 1 << 20});
+  server_->Serve([](const HttpRequest& request, const HttpServer::Respond& respond) {
+    respond([size = std::stoul(request.path.substr(1))] { return HttpAnswer{200, std::string(size, 'x')}; });
+  });
+  const auto status_of = [this](const std::string& request, size_t body_bytes = 0) {
+    Caller caller(server_->address());
+    caller.Say(request + " HTTP/1.1\r\nHost: l\r\nConnection: close\r\nContent-Length: " + std::to_string(body_bytes) +
+               "\r\n\r\n" + std::string(body_bytes, 'x'));
+    return caller.Hear().substr(9, 3);
+  };
+  Caller slow(server_->address());
+  slow.Say("GET /33000000 HTTP/1.1\r\nHost: l\r\n\r\n");
+  slow.Hear("200 OK");
+  EXPECT_EQ(status_of("POST /100", 100), "200");
+  EXPECT_EQ(status_of("POST /100", 5000), "503");
+  EXPECT_EQ(status_of("GET /5000"), "503");
+  EXPECT_EQ(status_of("POST /5000"), "502");
+  slow.Leave();
+  while (status_of("POST /5000", 5000) != "200") continue;
+}
+
+TEST_F(HttpServerTest, AnIdleConnectionGivesWayAtOnce) {
+  server_ = *HttpServer::Listen("127.0.0.1:0", nullptr, {.connections = 1});
+  server_->Serve([](const HttpRequest&, const HttpServer::Respond& respond) {
+    respond([] { return HttpAnswer{200, "done"}; });
+  });
+  Caller idle(server_->address());
+  idle.Say("GET /x HTTP/1.1\r\nHost: l\r\n\r\n");
+  idle.Hear("done");
+  Caller probe(server_->address());
+  probe.Say(kAsk);
+  EXPECT_TRUE(absl::EndsWith(probe.Hear(), "done"));
+  EXPECT_EQ(idle.Hear(), "");
+}
+
 TEST_F(HttpServerTest, AStreamEndsWhenItsCallerDoesNotRead) {
   const std::shared_ptr<HttpStream> stream = ServeStream();
   Caller caller(server_->address());

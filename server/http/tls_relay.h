@@ -40,6 +40,8 @@ class TlsRelay {
   void CheckDeadlines(Instant now);
 
   bool finished() const { return state_ == State::kFinished; }
+  // Whether all is sent, and it waits only for the client to close.
+  bool closing() const { return state_ == State::kClosing; }
   // Whether the server has closed its end, and so no longer counts this connection.
   bool Abandoned() const { return HasHungUp(server_); }
 

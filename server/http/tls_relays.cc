@@ -5,6 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -13,6 +14,7 @@ namespace {
 
 // Small, so that the server notices a slow client soon, and little is left to send when it closes its end.
 constexpr int kPairBufferBytes = 32 << 10;
+constexpr std::ptrdiff_t kMaxClosingRelays = 128;
 
 }  // namespace
 
@@ -24,6 +26,8 @@ TlsRelays::TlsRelays(std::shared_ptr<TlsContext> context, size_t limit)
 TlsRelays::~TlsRelays() { close(epoll_); }
 
 int TlsRelays::Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded) {
+  const auto closing = [](const Entries::value_type& entry) { return entry.second.relay->closing(); };
+  if (std::ranges::count_if(entries_, closing) >= kMaxClosingRelays) Remove(std::ranges::find_if(entries_, closing));
   const size_t limit = limit_ + upgraded;
   for (auto next = entries_.begin(); next != entries_.end() && entries_.size() >= limit;) {
     const auto oldest = next++;

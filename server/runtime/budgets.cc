@@ -58,6 +58,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.sessions.calls, 64 << 10);
   scale(budgets.sessions.read_ahead_bytes, 256);
   scale(budgets.actor_call_bytes, 32);
+  scale(budgets.http_buffer_bytes, 16);
 
   RpcLimits& rpc = budgets.rpc;
   // One connection must leave some to the others.

@@ -28,7 +28,8 @@ std::vector<size_t> LimitsIn(const MemoryBudgets& budgets) {
                                 budgets.sessions.bytes,
                                 budgets.sessions.read_ahead_bytes,
                                 budgets.lane_queue_bytes,
-                                budgets.actor_call_bytes};
+                                budgets.actor_call_bytes,
+                                budgets.http_buffer_bytes};
   for (const Held kind : {Held::kRequestBytes, Held::kAnswerBytes, Held::kStreamBytes}) {
     limits.push_back(budgets.rpc.held[static_cast<size_t>(kind)]);
   }

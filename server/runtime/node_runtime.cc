@@ -150,9 +150,10 @@ absl::Status NodeRuntime::ListenForHttp() {
   }
   const absl::StatusOr<std::string> host_port = HttpAddress(config, address());
   if (host_port.ok() && host_port->empty()) return absl::OkStatus();
-  absl::StatusOr<std::unique_ptr<Door>> http = host_port.ok()
-                                                   ? Door::Open(*host_port, access_, tls_, config.websocket_origins)
-                                                   : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
+  const Door::Budget budget{budgets_.http_buffer_bytes, budgets_.actor_call_bytes};
+  absl::StatusOr<std::unique_ptr<Door>> http =
+      host_port.ok() ? Door::Open(*host_port, access_, tls_, config.websocket_origins, budget)
+                     : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
   if (!http.ok() && !config.http.empty()) return http.status();
   LOG_IF(WARNING, !http.ok()) << "no console and no metrics: " << http.status().message()
                               << "; --http gives them another port";

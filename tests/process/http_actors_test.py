@@ -1,9 +1,11 @@
 """POST /v1/actors, and the routes that change virtual actors, through Python's HTTP client and curl."""
 
+import collections
 import concurrent.futures
 import http.client
 import json
 import os
+import select
 import subprocess
 
 import claims
@@ -137,16 +139,41 @@ class CallTest(node.NodeTest):
         self.n1.release_syncs()
         self.assertEqual(self.post(ADD + "?timeout=1h", ONE, Idempotency_Key="k"), (200, {"value": "1"}))
 
-    def test_slow_calls_leave_connections_for_probes(self):
+    def begin(self, method, paths):
+        """Sends each request on a connection of its own. Returns those, and a function that counts the answered."""
+        connections, poll = [], select.poll()
+        for path in paths:
+            connection = http.client.HTTPConnection(self.n1.http_address, timeout=node.DEADLINE)
+            self.addCleanup(connection.close)
+            connection.request(method, path + "?timeout=28s", ONE.encode())
+            poll.register(connection.sock, select.POLLIN)
+            connections.append(connection)
+        return connections, lambda: len(poll.poll(0))
+
+    def test_a_thousand_waiting_calls_leave_room_for_probes_and_other_types(self):
+        if node.raise_descriptor_limit() < 4 * 1536:
+            self.skipTest("the limit on file descriptors is too low")
+        python_worker.start(self, self.n1, WORKER)
         self.value()
         self.n1.hold_syncs()
-        with concurrent.futures.ThreadPoolExecutor(40) as pool:
-            calls = [pool.submit(self.post, ADD + "?timeout=28s", ONE) for _ in range(40)]
-            node.wait_until("some calls are refused", lambda: sum(call.done() for call in calls) == 8)
-            self.assertEqual(self.n1.http("/livez")[0], 200)
-            self.n1.release_syncs()
-        self.assertEqual(sorted(call.result()[0] for call in calls), [200] * 32 + [429] * 8)
-        self.assertEqual(self.post(ADD, ONE), (200, {"value": "33"}))
+        # More than the node has connections.
+        calls, answered = self.begin("POST", [f"/v1/actors/counter:{i % 4}/Add" for i in range(1600)])
+        node.wait_until("the excess is refused", lambda: answered() == 576)
+        self.assertEqual(self.n1.http("/livez")[0], 200)
+        self.assertEqual(self.post("/v1/actors/cell:a/text", "1"), (200, "x"))
+        self.n1.release_syncs()
+        self.assertEqual(collections.Counter(call.getresponse().status for call in calls), {200: 1024, 429: 576})
+        self.assertEqual(sum(self.value(f"counter:{i}") for i in range(4)), 1024)
+        self.assertEqual(self.post(ADD, ONE), (200, {"value": "1"}))
+
+    def test_other_waiting_requests_have_a_limit_that_spares_probes(self):
+        self.n1.hold_syncs()
+        writes, answered = self.begin("PUT", ["/v1/kv/a"] * 70)
+        node.wait_until("the excess is refused", lambda: answered() == 6)
+        self.assertEqual(self.n1.http("/livez")[0], 200)
+        self.n1.release_syncs()
+        self.assertEqual([write.getresponse().status for write in writes].count(503), 6)
+        self.assertEqual(self.n1.http("/v1/kv/a")[0], 200)
 
     def test_a_call_continues_its_trace(self):
         self.post(ADD, ONE, traceparent=f"00-{TRACE}-00f067aa0ba902b7-01")

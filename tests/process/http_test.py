@@ -121,7 +121,7 @@ class OneNodeTest(node.NodeTest):
         self.assertIn(self.n1.http("/v1/kv/" + "k" * 100000)[0], (414, 431))
 
     def test_too_many_connections_are_refused_until_the_others_have_been_silent_for_long(self):
-        silent = [open_connection(self.n1) for _ in range(64)]
+        silent = [open_connection(self.n1) for _ in range(min(1536, node.raise_descriptor_limit() // 4))]
         self.addCleanup(lambda: [each.close() for each in silent])
         for each in silent[:60]:
             each.sendall(b"GET /livez HTTP/1.1\r\nHost: lo")

@@ -24,7 +24,7 @@ class HttpsLimitsTest(HttpsCase):
 
     def test_stalled_handshakes_count_as_connections_and_give_way(self):
         self.start()
-        for _ in range(64):
+        for _ in range(min(1536, node.raise_descriptor_limit() // 12)):
             self.stall()
         self.assertEqual(self.tcp().recv(12), b"HTTP/1.1 503")
         self.assertEqual(plain(self.metrics_address, "/livez")[0], 200)

@@ -12,6 +12,7 @@ import http.client
 import json
 import os
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -74,6 +75,13 @@ def clean_environment(**changes):
         environment.pop(name, None)
     environment.update(changes)
     return environment
+
+
+def raise_descriptor_limit():
+    """Returns the new limit, which is also that of a node."""
+    most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+    return most
 
 
 def lasting_address():

@@ -5,9 +5,11 @@
 
 #include <glog/logging.h>
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "server/testing/sim_disk.h"
 
@@ -26,9 +28,20 @@ class SteadyDisk final : public SimDisk {
   void Wipe() override { LOG(FATAL) << "the state store would keep its content"; }
   const MemoryDisk* content() const override { return disk_->content(); }
 
+  uint64_t lookups() const { return states_.lookups; }
+
  private:
+  struct CountingStore final : MemoryStateStore {
+    using MemoryStateStore::MemoryStateStore;
+    absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override {
+      lookups += keys.size();
+      return MemoryStateStore::Read(state, keys, from);
+    }
+    uint64_t lookups = 0;
+  };
+
   const std::unique_ptr<SimDisk> disk_ = NewMemoryDisk();
-  MemoryStateStore states_{disk_->content()->states};
+  CountingStore states_{disk_->content()->states};
 };
 
 }  // namespace troupe::sim

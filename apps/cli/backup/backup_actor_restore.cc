@@ -53,7 +53,7 @@ absl::Status ActorRestore::VerifyFiles() {
 
 absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_version, bool again) {
   if (files_ == 0) return absl::OkStatus();
-  // Release 0.3 does not report its version. Whether it has actors at all shows below.
+  // A cluster that cannot have actors at all gets its own message below.
   if (needed_version_ > kActorsVersion && cluster_version < needed_version_) {
     return absl::AlreadyExistsError(absl::StrCat(
         "the backup has actors, state pools or durable topics that need cluster version ", needed_version_,

@@ -87,7 +87,9 @@ class Version12BackupTest(RowsTest):
 
     def store_inbox(self, count, message=None, **head):
         numbers = range(1, count + 1)
-        self.store([row(f"q{{idle:a}}i{n:016x}", QueuedMessage(sequence=n, call=ADD, **message or {})) for n in numbers])
+        self.store(
+            [row(f"q{{idle:a}}i{n:016x}", QueuedMessage(sequence=n, call=ADD, **message or {})) for n in numbers]
+        )
         self.store(head_rows("idle:a", 2, inbox={"last": count, "size": count}, **head))
 
     def test_an_overflowed_inbox_is_restored_only_from_cluster_version_12_on(self):

@@ -45,9 +45,11 @@ type VirtualTypeInfo struct {
 	// The counts are lower bounds: a shard has not reported, or has too much to count.
 	Incomplete bool `protobuf:"varint,10,opt,name=incomplete,proto3" json:"incomplete,omitempty"`
 	// The actors whose inbox is blocked; see QueueInfo.
-	Blocked       uint64 `protobuf:"varint,11,opt,name=blocked,proto3" json:"blocked,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Blocked uint64 `protobuf:"varint,11,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	// The reminders that have a ReminderInfo.error. After a change of leader, they are counted within a minute.
+	UnschedulableReminders uint64 `protobuf:"varint,12,opt,name=unschedulable_reminders,json=unschedulableReminders,proto3" json:"unschedulable_reminders,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *VirtualTypeInfo) Reset() {
@@ -153,6 +155,13 @@ func (x *VirtualTypeInfo) GetIncomplete() bool {
 func (x *VirtualTypeInfo) GetBlocked() uint64 {
 	if x != nil {
 		return x.Blocked
+	}
+	return 0
+}
+
+func (x *VirtualTypeInfo) GetUnschedulableReminders() uint64 {
+	if x != nil {
+		return x.UnschedulableReminders
 	}
 	return 0
 }
@@ -268,7 +277,8 @@ type ListVirtualActorsRequest struct {
 	Sorted bool `protobuf:"varint,4,opt,name=sorted,proto3" json:"sorted,omitempty"`
 	// With `sorted`: only the IDs that begin with this.
 	IdPrefix string `protobuf:"bytes,5,opt,name=id_prefix,json=idPrefix,proto3" json:"id_prefix,omitempty"`
-	// With `sorted`: only actors that have messages in their inbox or dead letters, or are suspended.
+	// With `sorted`: only actors that have messages in their inbox, dead letters or unschedulable reminders, or are
+	// suspended.
 	NeedingAttention bool `protobuf:"varint,6,opt,name=needing_attention,json=needingAttention,proto3" json:"needing_attention,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
@@ -596,9 +606,12 @@ type ReminderInfo struct {
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	DueMs   int64  `protobuf:"varint,3,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	// With neither an interval nor a schedule, it fires once.
-	IntervalMs    int64  `protobuf:"varint,4,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
-	Cron          string `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
-	Zone          string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
+	IntervalMs int64  `protobuf:"varint,4,opt,name=interval_ms,json=intervalMs,proto3" json:"interval_ms,omitempty"`
+	Cron       string `protobuf:"bytes,5,opt,name=cron,proto3" json:"cron,omitempty"`
+	Zone       string `protobuf:"bytes,6,opt,name=zone,proto3" json:"zone,omitempty"`
+	// Why it cannot be scheduled, such as a time zone that the owner's system lacks. It does not fire meanwhile, and
+	// `due_ms` is the time of the next attempt.
+	Error         string `protobuf:"bytes,7,opt,name=error,proto3" json:"error,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -671,6 +684,13 @@ func (x *ReminderInfo) GetCron() string {
 func (x *ReminderInfo) GetZone() string {
 	if x != nil {
 		return x.Zone
+	}
+	return ""
+}
+
+func (x *ReminderInfo) GetError() string {
+	if x != nil {
+		return x.Error
 	}
 	return ""
 }
@@ -1816,13 +1836,14 @@ type ListVirtualActorsResponse_Summary struct {
 	DeadLetters uint32                 `protobuf:"varint,3,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
 	Reminders   uint32                 `protobuf:"varint,4,opt,name=reminders,proto3" json:"reminders,omitempty"`
 	WrittenMs   int64                  `protobuf:"varint,5,opt,name=written_ms,json=writtenMs,proto3" json:"written_ms,omitempty"`
-	// Why the first message in the inbox has failed, or cannot run.
+	// Why the first message in the inbox has failed, or cannot run; or else why a reminder cannot be scheduled.
 	LastError string `protobuf:"bytes,6,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
 	Suspended bool   `protobuf:"varint,7,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	// As in QueueInfo.
-	Blocked       bool `protobuf:"varint,8,opt,name=blocked,proto3" json:"blocked,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Blocked                bool   `protobuf:"varint,8,opt,name=blocked,proto3" json:"blocked,omitempty"`
+	UnschedulableReminders uint32 `protobuf:"varint,9,opt,name=unschedulable_reminders,json=unschedulableReminders,proto3" json:"unschedulable_reminders,omitempty"`
+	unknownFields          protoimpl.UnknownFields
+	sizeCache              protoimpl.SizeCache
 }
 
 func (x *ListVirtualActorsResponse_Summary) Reset() {
@@ -1911,6 +1932,13 @@ func (x *ListVirtualActorsResponse_Summary) GetBlocked() bool {
 	return false
 }
 
+func (x *ListVirtualActorsResponse_Summary) GetUnschedulableReminders() uint32 {
+	if x != nil {
+		return x.UnschedulableReminders
+	}
+	return 0
+}
+
 type ReadEventsResponse_Entry struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Sequence      uint64                 `protobuf:"varint,1,opt,name=sequence,proto3" json:"sequence,omitempty"`
@@ -1975,7 +2003,7 @@ var File_troupe_actor_v1_virtual_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
-	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xfd\x04\n" +
+	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xb6\x05\n" +
 	"\x0fVirtualTypeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12;\n" +
@@ -1990,7 +2018,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"incomplete\x18\n" +
 	" \x01(\bR\n" +
 	"incomplete\x12\x18\n" +
-	"\ablocked\x18\v \x01(\x04R\ablocked\x1aU\n" +
+	"\ablocked\x18\v \x01(\x04R\ablocked\x127\n" +
+	"\x17unschedulable_reminders\x18\f \x01(\x04R\x16unschedulableReminders\x1aU\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\x04R\x06active\x12!\n" +
@@ -2012,11 +2041,11 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x16\n" +
 	"\x06sorted\x18\x04 \x01(\bR\x06sorted\x12\x1b\n" +
 	"\tid_prefix\x18\x05 \x01(\tR\bidPrefix\x12+\n" +
-	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\xa0\x03\n" +
+	"\x11needing_attention\x18\x06 \x01(\bR\x10needingAttention\"\xd9\x03\n" +
 	"\x19ListVirtualActorsResponse\x12\x16\n" +
 	"\x06actors\x18\x01 \x03(\tR\x06actors\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12P\n" +
-	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xf0\x01\n" +
+	"\tsummaries\x18\x03 \x03(\v22.troupe.actor.v1.ListVirtualActorsResponse.SummaryR\tsummaries\x1a\xa9\x02\n" +
 	"\aSummary\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x18\n" +
 	"\abacklog\x18\x02 \x01(\rR\abacklog\x12!\n" +
@@ -2027,7 +2056,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
 	"last_error\x18\x06 \x01(\tR\tlastError\x12\x1c\n" +
 	"\tsuspended\x18\a \x01(\bR\tsuspended\x12\x18\n" +
-	"\ablocked\x18\b \x01(\bR\ablocked\"\x99\x01\n" +
+	"\ablocked\x18\b \x01(\bR\ablocked\x127\n" +
+	"\x17unschedulable_reminders\x18\t \x01(\rR\x16unschedulableReminders\"\x99\x01\n" +
 	"\rStoredPayload\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12%\n" +
 	"\x0eschema_version\x18\x02 \x01(\rR\rschemaVersion\x12\x1d\n" +
@@ -2043,7 +2073,7 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"last_error\x18\x04 \x01(\tR\tlastError\x12!\n" +
 	"\ffirst_number\x18\x05 \x01(\x04R\vfirstNumber\x12#\n" +
 	"\rfirst_message\x18\x06 \x01(\tR\ffirstMessage\x12\x18\n" +
-	"\ablocked\x18\a \x01(\bR\ablocked\"\x9c\x01\n" +
+	"\ablocked\x18\a \x01(\bR\ablocked\"\xb2\x01\n" +
 	"\fReminderInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x15\n" +
@@ -2051,7 +2081,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\vinterval_ms\x18\x04 \x01(\x03R\n" +
 	"intervalMs\x12\x12\n" +
 	"\x04cron\x18\x05 \x01(\tR\x04cron\x12\x12\n" +
-	"\x04zone\x18\x06 \x01(\tR\x04zone\"S\n" +
+	"\x04zone\x18\x06 \x01(\tR\x04zone\x12\x14\n" +
+	"\x05error\x18\a \x01(\tR\x05error\"S\n" +
 	"\vJournalInfo\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +

@@ -161,7 +161,7 @@ class ListVirtualActorsRequest(_message.Message):
 class ListVirtualActorsResponse(_message.Message):
     __slots__ = ["actors", "next_page_token", "summaries"]
     class Summary(_message.Message):
-        __slots__ = ["actor", "backlog", "blocked", "dead_letters", "last_error", "reminders", "suspended", "written_ms"]
+        __slots__ = ["actor", "backlog", "blocked", "dead_letters", "last_error", "reminders", "suspended", "unschedulable_reminders", "written_ms"]
         ACTOR_FIELD_NUMBER: _ClassVar[int]
         BACKLOG_FIELD_NUMBER: _ClassVar[int]
         BLOCKED_FIELD_NUMBER: _ClassVar[int]
@@ -169,6 +169,7 @@ class ListVirtualActorsResponse(_message.Message):
         LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
         SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+        UNSCHEDULABLE_REMINDERS_FIELD_NUMBER: _ClassVar[int]
         WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
         actor: str
         backlog: int
@@ -177,8 +178,9 @@ class ListVirtualActorsResponse(_message.Message):
         last_error: str
         reminders: int
         suspended: bool
+        unschedulable_reminders: int
         written_ms: int
-        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., suspended: bool = ..., blocked: bool = ...) -> None: ...
+        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ..., suspended: bool = ..., blocked: bool = ..., unschedulable_reminders: _Optional[int] = ...) -> None: ...
     ACTORS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     SUMMARIES_FIELD_NUMBER: _ClassVar[int]
@@ -236,20 +238,22 @@ class ReadEventsResponse(_message.Message):
     def __init__(self, events: _Optional[_Iterable[_Union[ReadEventsResponse.Entry, _Mapping]]] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., next: _Optional[int] = ...) -> None: ...
 
 class ReminderInfo(_message.Message):
-    __slots__ = ["cron", "due_ms", "interval_ms", "message", "name", "zone"]
+    __slots__ = ["cron", "due_ms", "error", "interval_ms", "message", "name", "zone"]
     CRON_FIELD_NUMBER: _ClassVar[int]
     DUE_MS_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     ZONE_FIELD_NUMBER: _ClassVar[int]
     cron: str
     due_ms: int
+    error: str
     interval_ms: int
     message: str
     name: str
     zone: str
-    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., due_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., due_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ..., error: _Optional[str] = ...) -> None: ...
 
 class ReplayDeadLettersRequest(_message.Message):
     __slots__ = ["actor", "all", "discard", "number", "page_token", "skip", "type"]
@@ -294,7 +298,7 @@ class StoredPayload(_message.Message):
     def __init__(self, type: _Optional[str] = ..., schema_version: _Optional[int] = ..., size_bytes: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class VirtualTypeInfo(_message.Message):
-    __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "workers"]
+    __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "unschedulable_reminders", "workers"]
     class Host(_message.Message):
         __slots__ = ["active", "active_bytes", "node"]
         ACTIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -325,6 +329,7 @@ class VirtualTypeInfo(_message.Message):
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    UNSCHEDULABLE_REMINDERS_FIELD_NUMBER: _ClassVar[int]
     WORKERS_FIELD_NUMBER: _ClassVar[int]
     active: int
     backlog: int
@@ -336,5 +341,6 @@ class VirtualTypeInfo(_message.Message):
     messages: _containers.RepeatedCompositeFieldContainer[_actor_pb2.MessageType]
     name: str
     suspended: int
+    unschedulable_reminders: int
     workers: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Worker]
-    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ..., blocked: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ..., blocked: _Optional[int] = ..., unschedulable_reminders: _Optional[int] = ...) -> None: ...

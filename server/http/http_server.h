@@ -96,8 +96,7 @@ struct HttpLimits {
 };
 
 //   Limits:   48 connections may be streams. A connection beyond the limit gets 503, unless an old one gives way: one
-//   that
-//             is idle between two requests, or has sent no whole request for 5 s.
+//             that is idle between two requests, or has sent no whole request for 5 s.
 //             A body has at most 1 MiB (413). A request may take 30 s from its first bytes to the last ones of its
 //             answer. A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
 //   Threads:  Serve, loop and Stop may be used on any thread but the loop's.

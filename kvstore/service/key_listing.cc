@@ -74,7 +74,8 @@ void KeyListing::AskNodes() {
       const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
       if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
       ScanShards& scan = by_node[{NodeOf(leader), in_shard_order() && shard == wanted.front()}];
-      if (scan.shards.empty()) scan.request = QuestionTo(shard, wanted).request;
+      if (scan.shards.empty())
+        scan = {.request = QuestionTo(shard, wanted).request, .shards = {}, .skip = request_.skip};
       scan.shards.push_back(shard);
     }
   }
@@ -126,7 +127,9 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
                       .range = request_.range},
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
-          .freshness = request_.consistency.Of(shard)};
+          .freshness = request_.consistency.Of(shard),
+          .bulk = true,
+          .skip = request_.skip};
 }
 
 void KeyListing::Advance() {
@@ -206,10 +209,6 @@ void KeyListing::ReadLargeValues() {
   }
   if (missing.empty()) return Answer();
   if (!request_.pinned_views.empty()) return RescanLargeValues(missing);
-  {
-    MutexLock lock(mutex_);
-    outstanding_ = missing.size();
-  }
   const Duration left = deadline_ - router_.executor().Now();
   std::vector<ReadKey> reads;
   reads.reserve(missing.size());
@@ -218,12 +217,26 @@ void KeyListing::ReadLargeValues() {
                      .freshness = request_.consistency.Of(page_.entries[i].shard),
                      .kind = request_.kind});
   }
-  for (size_t i = 0; i < missing.size(); ++i) {
-    router_.Read(std::move(reads[i]), left)
-        .Then([self = shared_from_this(), entry = missing[i]](absl::StatusOr<KeyReading> reading) {
-          self->TakeValue(entry, std::move(reading));
-        });
+  router_.ReadEach(std::move(reads), left).Then([self = shared_from_this()](absl::StatusOr<KeyReadings> values) {
+    values.ok() ? self->TakeValues(*std::move(values)) : self->Answer(values.status());
+  });
+}
+
+void KeyListing::TakeValues(KeyReadings values) {
+  size_t next = 0;
+  for (PageEntry& entry : std::exchange(page_.entries, {})) {
+    if (entry.left_out_bytes > 0) {
+      KeyReading& reading = values.readings[next++];
+      if (!reading.record.has_value()) continue;  // deleted since it was listed
+      entry.record = *std::move(reading.record);
+      entry.revision = reading.revision;
+      entry.ttl_ms = reading.ttl_ms;
+      entry.left_out_bytes = reading.left_out_bytes;
+    }
+    page_.entries.push_back(std::move(entry));
   }
+  // Values that have grown since they were listed may not all fit into their shard's answer.
+  ReadLargeValues();
 }
 
 // The page has all of a shard's keys between two of them, so these scans return no more than the page holds.
@@ -238,7 +251,8 @@ void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
   scans.reserve(ranges.size());
   for (const auto& [shard, range] : ranges) {
     ScanShard scan{.request = {.max_entries = kMaxPageEntries, .max_bytes = kMaxPageBytes, .range = range},
-                   .view = request_.pinned_views[shard]};
+                   .view = request_.pinned_views[shard],
+                   .bulk = true};
     scans.push_back(router_.Scan(shard, std::move(scan), deadline_ - router_.executor().Now()));
   }
   AllOf(std::move(scans)).Then([self = shared_from_this(), missing](auto results) {
@@ -254,34 +268,13 @@ void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
       if (!values.contains(entry.key)) failure.Update(absl::InternalError("a key has left the snapshot"));
       entry.record.value = std::move(values[entry.key]);
     }
-    {
-      MutexLock lock(self->mutex_);
-      self->failure_.Update(failure);
-    }
-    self->Answer();
+    self->Answer(failure);
   });
 }
 
-void KeyListing::TakeValue(size_t entry, absl::StatusOr<KeyReading> reading) {
-  {
-    MutexLock lock(mutex_);
-    if (!reading.ok()) {
-      if (failure_.ok()) failure_ = reading.status();
-    } else if (reading->record.has_value()) {
-      page_.entries[entry].record = *std::move(reading->record);
-      page_.entries[entry].revision = reading->revision;
-      page_.entries[entry].ttl_ms = reading->ttl_ms;
-      page_.entries[entry].left_out_bytes = 0;
-    }
-    if (--outstanding_ > 0) return;
-  }
-  // What is still missing has been removed since the shard gave the key.
-  std::erase_if(page_.entries, [](const PageEntry& each) { return each.left_out_bytes > 0; });
-  Answer();
-}
-
-void KeyListing::Answer() {
+void KeyListing::Answer(const absl::Status& status) {
   ReleasableMutexLock lock(mutex_);
+  failure_.Update(status);
   absl::Status failure = failure_;
   Reply<Page> reply = std::move(reply_);
   lock.Unlock();

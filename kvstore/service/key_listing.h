@@ -43,6 +43,8 @@ struct PageRequest {
   std::vector<ShardId> shards = {};
   // Runs on any thread, also after the deadline. The rows that it rejects take no room in the page.
   RowFilter filter = nullptr;
+  // Describes rows that the filter rejects, so that the shards need not send them.
+  SkipHint skip = {};
   // Counts the values that were left out, too.
   size_t max_bytes = kMaxPageBytes;
   // Larger values are left out of the chunks, so the filter does not see them. Otherwise each of 64 shards would send a
@@ -86,10 +88,10 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   ScanShard QuestionTo(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
-  void TakeValue(size_t entry, absl::StatusOr<KeyReading> reading);
+  void TakeValues(KeyReadings values);
   // The same from a snapshot, with one scan for each shard.
   void RescanLargeValues(const std::vector<size_t>& missing);
-  void Answer();
+  void Answer(const absl::Status& status = absl::OkStatus());
 
   Router& router_;
   const PageRequest request_;

@@ -13,7 +13,7 @@
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
 //   SystemKind::kActorDue  TIME{NAME}            empty: the actor has work at that time
 //
-// A row that release 0.3 would misread must be known to durable/messaging/row_versions.h.
+// A row that an earlier release would misread must be known to durable/messaging/row_versions.h.
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 
@@ -91,6 +91,9 @@ inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged()
 // Whether the inbox refuses further messages from other actors.
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
+inline bool IsUnschedulable(const pb::ActorReminder& reminder) {
+  return reminder.has_postponement() && reminder.postponement().until_ms() == reminder.due_ms();
+}
 
 struct ActorTime {
   int64_t wall_ms = 0;

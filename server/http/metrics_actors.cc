@@ -120,6 +120,9 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
     page.Gauge("troupe_virtual_blocked_inboxes",
                "Actors whose first queued message cannot proceed, in the shards that this node leads.", labels,
                static_cast<double>(sum.blocked()));
+    page.Gauge("troupe_virtual_unschedulable_reminders",
+               "Reminders whose next time cannot be computed, in the shards that this node leads.", labels,
+               static_cast<double>(sum.unschedulable_reminders()));
   }
 }
 
@@ -169,8 +172,8 @@ void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
   AddDurableTypes(parts.node.virtual_actors(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);
-  AddWorkerPools(parts.worker_pools.stats(), page);
-  AddPubSub(parts.pubsub.stats(), page);
+  AddWorkerPools(parts.node.worker_pools().stats(), page);
+  AddPubSub(parts.node.pubsub().stats(), page);
 }
 
 }  // namespace troupe

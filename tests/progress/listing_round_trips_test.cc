@@ -28,11 +28,7 @@ namespace {
 
 // A base class, so that it outlives the nodes.
 struct BuiltinApp {
-  BuiltinApp() {
-    AddCounter(app);
-    DurableTopics::AddActorType(app);
-    StatePools::AddActorType(app);
-  }
+  BuiltinApp() { AddCounter(app); }
   App app;
 };
 
@@ -45,14 +41,13 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
 
   void SetUp() override {
     RoundTripFixture::SetUp();
-    const BackingNode node{entry().system(), router(), entry().virtual_actors()};
-    topics_ = std::make_unique<DurableTopics>(node);
-    pools_ = std::make_unique<StatePools>(node);
     inspector_ = std::make_unique<ActorInspector>(entry().cluster(), router(), entry().virtual_actors());
     // The entry node learns where each shard's leader is.
     Send(entry().kv(), &KvService::List);
   }
 
+  DurableTopics& topics() { return entry().durable_topics(); }
+  StatePools& pools() { return entry().state_pools(); }
   Router& router() { return entry().kv().router(); }
 
   // Follows the tokens. Gives "ITEMS in ROUND_TRIPS".
@@ -98,8 +93,6 @@ class ListingRoundTripsTest : private BuiltinApp, public RoundTripFixture {
     return ListAll(*inspector_, &ActorInspector::ListVirtualActors, text);
   }
 
-  std::unique_ptr<DurableTopics> topics_;
-  std::unique_ptr<StatePools> pools_;
   std::unique_ptr<ActorInspector> inspector_;
 };
 
@@ -214,59 +207,59 @@ TEST_F(ListingRoundTripsTest, LargeActorsThatNeedAttentionAreReadInASecondBatch)
 }
 
 TEST_F(ListingRoundTripsTest, Topics) {
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
-  Send(*topics_, &DurableTopics::CreateTopic, "topic: 't#'", 300);
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "300 in 2");
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::Fetch, "topic: 't0'"), 6);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::CreateTopic, "topic: 'new'"), 3);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::UpdateTopic, "topic: 'new' max_messages: 5"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::DescribeTopic, "topic: 'new'"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::CommitCursor, "topic: 't0' consumer: 'c' next: 2"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::DeleteConsumer, "topic: 't0' consumer: 'c'"), 2);
-  EXPECT_EQ(Trips(*topics_, &DurableTopics::DeleteTopic, "topic: 'new'"), 2);
-  Send(*topics_, &DurableTopics::DeleteTopic, "topic: 't#'", 300);
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "0 in 2");
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "0 in 2");
+  Send(topics(), &DurableTopics::CreateTopic, "topic: 't#'", 300);
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "300 in 2");
+  EXPECT_EQ(Trips(topics(), &DurableTopics::Append, "topic: 't0' messages { data: 'a' }"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::Fetch, "topic: 't0'"), 6);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::CreateTopic, "topic: 'new'"), 3);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::UpdateTopic, "topic: 'new' max_messages: 5"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::DescribeTopic, "topic: 'new'"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::CommitCursor, "topic: 't0' consumer: 'c' next: 2"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::DeleteConsumer, "topic: 't0' consumer: 'c'"), 2);
+  EXPECT_EQ(Trips(topics(), &DurableTopics::DeleteTopic, "topic: 'new'"), 2);
+  Send(topics(), &DurableTopics::DeleteTopic, "topic: 't#'", 300);
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "0 in 2");
   EXPECT_EQ(ListActors(""), "0 in 2");
 }
 
 TEST_F(ListingRoundTripsTest, StatePools) {
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "0 in 2");
-  Send(*pools_, &StatePools::CreateStatePool, "pool: 'p#'", 300);
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "300 in 2");
-  const auto page = Send(*pools_, &StatePools::ListStatePools);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "0 in 2");
+  Send(pools(), &StatePools::CreateStatePool, "pool: 'p#'", 300);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "300 in 2");
+  const auto page = Send(pools(), &StatePools::ListStatePools);
   EXPECT_TRUE(
       std::is_sorted(page.pools().begin(), page.pools().end(), [](auto& a, auto& b) { return a.pool() < b.pool(); }));
-  EXPECT_EQ(Trips(*pools_, &StatePools::UpdateState, "pool: 'p0' operations { path: 'n' add_json: '1' }"), 2);
-  EXPECT_EQ(Trips(*pools_, &StatePools::GetState, "pool: 'p0'"), 2);
-  EXPECT_EQ(Trips(*pools_, &StatePools::CreateStatePool, "pool: 'new'"), 3);
-  EXPECT_EQ(Trips(*pools_, &StatePools::SetStatePoolQuota, "pool: 'new' quota_bytes: 5000"), 2);
-  EXPECT_EQ(Trips(*pools_, &StatePools::DeleteStatePool, "pool: 'new'"), 2);
-  Send(*pools_, &StatePools::DeleteStatePool, "pool: 'p#'", 300);
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "0 in 2");
+  EXPECT_EQ(Trips(pools(), &StatePools::UpdateState, "pool: 'p0' operations { path: 'n' add_json: '1' }"), 2);
+  EXPECT_EQ(Trips(pools(), &StatePools::GetState, "pool: 'p0'"), 2);
+  EXPECT_EQ(Trips(pools(), &StatePools::CreateStatePool, "pool: 'new'"), 3);
+  EXPECT_EQ(Trips(pools(), &StatePools::SetStatePoolQuota, "pool: 'new' quota_bytes: 5000"), 2);
+  EXPECT_EQ(Trips(pools(), &StatePools::DeleteStatePool, "pool: 'new'"), 2);
+  Send(pools(), &StatePools::DeleteStatePool, "pool: 'p#'", 300);
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "0 in 2");
 }
 
 TEST_F(ListingRoundTripsTest, StateWatches) {
-  Send(*pools_, &StatePools::CreateStatePool, "pool: 'p'");
+  Send(pools(), &StatePools::CreateStatePool, "pool: 'p'");
   int values = 0;
   StateWatcher watcher{[&values](const auto&, const auto& next) {
                          ++values;
                          next();
                        },
                        [](const absl::Status&) {}};
-  const auto watch = pools_->WatchState(Parsed<messaging::v1::GetStateRequest>("pool: 'p'"), std::move(watcher));
+  const auto watch = pools().WatchState(Parsed<messaging::v1::GetStateRequest>("pool: 'p'"), std::move(watcher));
   EXPECT_EQ(RoundTripsUntil([&] { return values == 1; }), 2);
   cluster_.simulator().RunFor(absl::Milliseconds(500));
-  Send(*pools_, &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
+  Send(pools(), &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
   EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 5);
 }
 
 // Copies the row of a deleted topic and of a deleted pool, which is quicker than deleting so many.
 TEST_F(ListingRoundTripsTest, ThousandsOfDeletedTopicsAndPoolsInOneShardCostNothing) {
-  Send(*topics_, &DurableTopics::CreateTopic, "topic: 'z#'", 3);
-  Send(*topics_, &DurableTopics::DeleteTopic, "topic: 'z0'");
-  Send(*pools_, &StatePools::CreateStatePool, "pool: 'z#'", 3);
-  Send(*pools_, &StatePools::DeleteStatePool, "pool: 'z0'");
+  Send(topics(), &DurableTopics::CreateTopic, "topic: 'z#'", 3);
+  Send(topics(), &DurableTopics::DeleteTopic, "topic: 'z0'");
+  Send(pools(), &StatePools::CreateStatePool, "pool: 'z#'", 3);
+  Send(pools(), &StatePools::DeleteStatePool, "pool: 'z0'");
   for (const std::string type : {kTopicActorType, kStatePoolActorType}) {
     const ReadKey read{.key = "h{" + type + ":z0}", .kind = SystemKind::kActor};
     const std::string deleted = Await(router().Read(read, kTimeout)).value().record.value().value;
@@ -281,8 +274,8 @@ TEST_F(ListingRoundTripsTest, ThousandsOfDeletedTopicsAndPoolsInOneShardCostNoth
       ASSERT_TRUE(Await(router().Write(std::move(batch), kTimeout)).ok());
     }
   }
-  EXPECT_EQ(ListAll(*topics_, &DurableTopics::ListTopics), "2 in 2");
-  EXPECT_EQ(ListAll(*pools_, &StatePools::ListStatePools), "2 in 2");
+  EXPECT_EQ(ListAll(topics(), &DurableTopics::ListTopics), "2 in 2");
+  EXPECT_EQ(ListAll(pools(), &StatePools::ListStatePools), "2 in 2");
   EXPECT_EQ(ListActors(""), "0 in 2");
 }
 

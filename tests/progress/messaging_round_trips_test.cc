@@ -1,7 +1,6 @@
 // The round trips of pub/sub and worker pools. Subscribers and workers are at another node than the caller.
 #include <cstddef>
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -29,15 +28,11 @@ class MessagingRoundTripsTest : public RoundTripFixture {
  protected:
   void SetUp() override {
     RoundTripFixture::SetUp();
-    for (const char* node : {"entry", "n1", "n2", "n3"}) {
-      pubsubs_.try_emplace(node, cluster_.node(node)->cluster());
-      pools_.try_emplace(node, cluster_.node(node)->cluster(), pubsubs_.size() << 32);
-    }
     cluster_.simulator().RunFor(absl::Seconds(5));
   }
 
-  PubSub& PubSubOn(const std::string& node) { return pubsubs_.at(node); }
-  WorkerPools& PoolsOn(const std::string& node) { return pools_.at(node); }
+  PubSub& PubSubOn(const std::string& node) { return cluster_.node(node)->pubsub(); }
+  WorkerPools& PoolsOn(const std::string& node) { return cluster_.node(node)->worker_pools(); }
 
   auto ExpectSuccess() {
     answered_ = false;
@@ -52,8 +47,6 @@ class MessagingRoundTripsTest : public RoundTripFixture {
 
  private:
   bool answered_ = false;
-  std::map<std::string, PubSub> pubsubs_;
-  std::map<std::string, WorkerPools> pools_;
 };
 
 TEST_F(MessagingRoundTripsTest, PublishAndSubscribe) {

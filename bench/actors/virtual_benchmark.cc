@@ -12,12 +12,20 @@ absl::Status AwaitSteadyCluster(TroupeCluster& nodes) {
   return status.ok() ? nodes.AwaitLeaders() : status;
 }
 
+absl::Status RestartAll(TroupeCluster& nodes) {
+  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
+    absl::Status status = nodes.Restart(node);
+    if (status.ok()) status = nodes.AwaitHealth();
+    if (!status.ok()) return status;
+  }
+  return AwaitSteadyCluster(nodes);
+}
+
 absl::Status RunVirtualBenchmark(const BenchRun& run) {
-  const std::vector<BenchRun::Part> parts = {{"ask", MeasureAsks},
-                                             {"durable", MeasureDurableWrites},
-                                             {"hot", MeasureHotActor},
-                                             {"memory", MeasureActorMemory},
-                                             {"failover", MeasureOwnerFailover}};
+  const std::vector<BenchRun::Part> parts = {
+      {"ask", MeasureAsks},           {"durable", MeasureDurableWrites},  {"hot", MeasureHotActor},
+      {"memory", MeasureActorMemory}, {"failover", MeasureOwnerFailover}, {"backlog", MeasureBacklog},
+      {"drain", MeasureBacklogDrain}};
   std::vector<std::string> known(parts.size());
   std::ranges::transform(parts, known.begin(), &BenchRun::Part::name);
   for (const std::string& name : run.config.only) {

@@ -27,9 +27,15 @@ absl::Status MeasureHotActor(const BenchRun& run);
 absl::Status MeasureActorMemory(const BenchRun& run);
 // The time from killing a node to the replies of actors that it owned.
 absl::Status MeasureOwnerFailover(const BenchRun& run);
+// The share of unequal workers' places that a backlog keeps in use, also after adding one and after a rolling restart.
+absl::Status MeasureBacklog(const BenchRun& run);
+// How fast 100,000 waiting actors get their turns, compared with 10,000, and the nodes' peak memory.
+absl::Status MeasureBacklogDrain(const BenchRun& run);
 
 // Starts three nodes if there are none. Returns when they are healthy and balanced, and each leads shards.
 absl::Status AwaitSteadyCluster(TroupeCluster& nodes);
+// A rolling restart, followed by AwaitSteadyCluster.
+absl::Status RestartAll(TroupeCluster& nodes);
 
 }  // namespace troupe::bench
 

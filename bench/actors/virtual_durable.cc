@@ -88,15 +88,6 @@ ActorFootprint FootprintOf(const TroupeCluster& nodes) {
   return sum;
 }
 
-absl::Status RestartAll(TroupeCluster& nodes) {
-  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
-    absl::Status status = nodes.Restart(node);
-    if (status.ok()) status = nodes.AwaitHealth();
-    if (!status.ok()) return status;
-  }
-  return AwaitSteadyCluster(nodes);
-}
-
 // Records the microseconds until each reply.
 absl::Status KillOwner(const BenchRun& run, TroupeCluster& nodes, size_t victim, CounterLoad& counters,
                        Histogram& micros) {

@@ -58,6 +58,16 @@ class VirtualSmokeTest(unittest.TestCase):
         values = self.measure("failover")
         self.assertTrue(0 < values["p50_s"] <= values["p99_s"] <= 1.01 * values["last_reply_s"] + 0.001, values)
 
+    def test_a_backlog_uses_a_share_of_the_places(self):
+        values = self.measure("backlog")
+        self.assertEqual(list(values), ["steady.share", "added_worker.share", "restarted.share"])
+        self.assertTrue(all(0 <= share <= 1 for share in values.values()) and any(values.values()), values)
+
+    def test_a_long_drain_is_compared_with_a_short_one(self):
+        values = self.measure("drain")
+        self.assertGreater(min(values.values()), 0, values)
+        self.assertAlmostEqual(values["ratio"] * values["short.per_s"] / values["long.per_s"], 1, delta=0.01)
+
     def test_an_unknown_part_is_a_usage_error(self):
         done = subprocess.run([BENCH, "virtual", "--only=asks"], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stdout), (2, ""))

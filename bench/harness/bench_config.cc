@@ -31,7 +31,7 @@ troupe-bench actors [--json]                the actor runtime alone, in about 5 
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
 troupe-bench scale [--json]                 rebalancing, the planner and gossip, in about 3 minutes
 troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
-troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 15 minutes
+troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 18 minutes
 troupe-bench load --help                    a load tester for durable actors, which has its own flags
 ./run bench messaging --help                pub/sub and the SDKs; it runs "troupe-bench client HOST:PORT..."
 
@@ -45,13 +45,13 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
 --runs=N            timed runs of each case (default 5; for scale 1; production and virtual measure memory once;
-                    virtual kills ten owners for each run)
+                    virtual kills ten owners for each run, and measures drain once)
 --quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
-                    production: any of tls,memory; virtual: any of ask,durable,hot,memory,failover
+                    production: any of tls,memory; virtual: any of ask,durable,hot,memory,failover,backlog,drain
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
                     them), which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other

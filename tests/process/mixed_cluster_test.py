@@ -14,6 +14,7 @@ from unittest import mock
 import claims
 import node
 import tls_peers
+from backlogs import Backlog
 from bank_workloads import Bank
 from coordination_client import DirectClient, FailoverClient, Txn, calls_of_version_11, increment
 from coordination_workloads import WorkloadTest
@@ -386,6 +387,32 @@ class Release04Test(SinceRelease03Test):
             pools.UpdateState(update, timeout=node.DEADLINE)
             found = pools.GetState(state_pools_pb2.GetStateRequest(pool=name), timeout=node.DEADLINE)
             self.assertEqual(json.loads(found.json), {**document, "n": count})
+
+    def check_backlog_with_nested_asks(self, on_old: list[str], on_new: list[str]) -> None:
+        """The arguments are the types of two workers, which are connected to an old node and to a new one."""
+        n1 = self.start(self.node("n1"), OLD, "--shards=6")
+        n2 = self.join(n1, "n2", NEW)
+        self.await_copies(self.join(n1, "n3", NEW))
+        self.troupe(n2, "status", "--wait=balanced", "--timeout=50s")
+        backlog = Backlog(self, n2)
+        workers = {backlog.start_worker(*types, nodes=[member], concurrency=2).pid: types
+                   for member, types in ((n1, on_old), (n2, on_new))}
+        parents = [f"parent:{number}" for number in range(100)]
+        backlog.queue(parents)
+
+        turns = [turn for parent in parents for turn in backlog.final_state(parent)]
+        self.assertEqual([turn["reply"] for turn in turns], [1] * len(parents))
+        self.assertEqual({turn["worker"] for turn in turns}, {pid for pid in workers if "parent" in workers[pid]})
+        self.assertEqual({backlog.describe(parent).owner for parent in parents}, {"n1", "n2", "n3"})
+
+    def test_a_backlog_with_nested_asks_drains_on_workers_at_both_releases(self) -> None:
+        self.check_backlog_with_nested_asks(["parent", "child"], ["parent", "child"])
+
+    def test_a_backlog_drains_if_all_nested_asks_need_the_full_worker_at_an_old_node(self) -> None:
+        self.check_backlog_with_nested_asks(["parent", "child"], ["parent"])
+
+    def test_a_backlog_drains_if_all_nested_asks_need_the_full_worker_at_a_new_node(self) -> None:
+        self.check_backlog_with_nested_asks(["parent"], ["parent", "child"])
 
     def test_finalizing_under_load_excludes_the_old_release_only_if_it_raises_the_version(self) -> None:
         raises_version = node.NEWEST_VERSION > self.OLD_VERSION

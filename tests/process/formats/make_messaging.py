@@ -93,9 +93,9 @@ def second_run(endpoint: str, backup: pathlib.Path) -> None:
     cli(endpoint, "backup", str(backup))
 
 
-def pack(work: pathlib.Path, archive: pathlib.Path) -> None:
+def pack(work: pathlib.Path, archive: pathlib.Path, *further: str) -> None:
     excluded = ["--exclude=LOG*", "--exclude=LOCK", "--exclude=PEERS"]
-    subprocess.run(["tar", "-C", work, "-czf", archive, "--sparse", *excluded, "n1", "backup"], check=True)
+    subprocess.run(["tar", "-C", work, "-czf", archive, "--sparse", *excluded, "n1", "backup", *further], check=True)
 
 
 def main(version: str) -> None:

@@ -55,6 +55,8 @@ class Ledger:
         ctx.remind(name, "tick", name, after=15)
 
     async def cancel(self, ctx, name):
+        while (DIRECTORY / "held").exists():
+            await asyncio.sleep(0.02)
         ctx.cancel_reminder(name)
 
     async def tick(self, ctx, name):

@@ -110,12 +110,13 @@ class Recorder:
             client.actor("crasher:a").tell("crash")
             for _ in range(4):
                 self.start_worker("crasher").wait(60)
-            self.start_worker("ledger")
+        with self.node(stop=signal.SIGKILL) as client:
+            self.start_worker("shop", "ledger")
             for name in ("kept", "cancelled"):
                 client.actor(LEDGER).ask("remind", name)
-        with self.node(stop=signal.SIGKILL) as client:
+            # This message holds up the inbox. Without a worker, the reminders would not fire.
+            (self.work / "held").touch()
             client.actor(LEDGER).tell("cancel", "cancelled")
-            self.start_worker("shop")
             # The two ticks come after 1,500 requests, and before 100 more.
             for _ in range(15):
                 client.actor(SHOP).ask("order", 100)

@@ -1,4 +1,5 @@
 // Inboxes beyond their limit, which is 4 messages here, and the congestion that they cause.
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -7,7 +8,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/owner/owner_table.h"
 #include "gtest/gtest.h"
-#include "tests/sim/probe_fixture.h"
+#include "tests/sim/operations_fixture.h"
 
 namespace troupe::sim {
 namespace {
@@ -19,7 +20,7 @@ std::string Sends(const std::string& actor, size_t count, const std::string& act
   return Repeated(StrCat("sends { actor: '", actor, "' act { ", act, " } } "), count);
 }
 
-class OverflowTest : public ProbeFixture {
+class OverflowTest : public OperationsFixture {
  protected:
   static constexpr size_t kLimit = 4;
 
@@ -128,6 +129,7 @@ TEST_F(OverflowTest, ARunawaySenderIsStoppedAndItsTargetCanBeDeleted) {
   ActAndDeliver("probe:client", Sends("probe:a", 14, Sends("probe:b", kMaxTurnRows)));
   cluster_.RunFor(Seconds(10));
   EXPECT_LT(Head("probe:b").inbox().size(), kOverflowMessagesFactor * kLimit + kMaxTurnRows);
+  EXPECT_EQ(std::ranges::count(Warnings(), R"(the inbox of "probe:b" is flooded)"), 1);
   EXPECT_TRUE(Head("probe:a").inbox().blocked());
   EXPECT_NE(Head("probe:a").inbox().error().find("the inbox of probe:b is flooded"), std::string::npos);
   EXPECT_EQ(Delete("probe:b"), absl::OkStatus());

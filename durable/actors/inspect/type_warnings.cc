@@ -7,6 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
 #include "durable/actors/inspect/type_reporter.h"
 #include "durable/actors/virtual_runtime.h"
 #include "support/text.h"
@@ -27,7 +28,7 @@ void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Pr
 }
 
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
-  std::vector<Problem> waiting, suspended, blocked, unschedulable, failed;
+  std::vector<Problem> waiting, suspended, flooded, blocked, unschedulable, failed;
   for (const auto& [type, sum] : counts.by_type) {
     const std::string subject = "the actor type " + type;
     if (sum.backlog() > 0 && hosts.FindLocal(type) == nullptr && hosts.NodesOf(type).empty()) {
@@ -42,6 +43,10 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
                                    ", whose state no host can read"),
            .remedy =
                absl::StrCat("deploy a program that can; troupe actor list ", type, " --attention has the errors")});
+    }
+    if (!sum.flooded().empty()) {
+      flooded.push_back({.summary = absl::StrCat("the inbox of ", QuotedExcerpt(sum.flooded()), " is flooded"),
+                         .remedy = "its senders wait until it drains; look for actors that send without end"});
     }
     if (sum.blocked() > 0) {
       blocked.push_back(
@@ -67,6 +72,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
   std::vector<Problem> warnings;
   AddWarnings(std::move(waiting), "a backlog and no worker", warnings);
   AddWarnings(std::move(suspended), "suspended actors", warnings);
+  AddWarnings(std::move(flooded), "a flooded inbox", warnings);
   AddWarnings(std::move(blocked), "blocked inboxes", warnings);
   AddWarnings(std::move(unschedulable), "reminders that cannot be scheduled", warnings);
   AddWarnings(std::move(failed), "dead letters", warnings);

@@ -34,8 +34,8 @@ int64_t* ShardCensus::Rows::CounterOf(std::string_view key) {
   return counter == nullptr ? nullptr : &(EntryOfType(by_type, TypeOfKey(key)).*counter);
 }
 
-ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms) {
-  Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked()};
+ShardCensus::Waiting ShardCensus::Waiting::Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit) {
+  Waiting waiting{CountOverdueReminders(head, now_ms), head.inbox().blocked(), IsFlooded(head, queue_limit)};
   for (const pb::ActorReminder& reminder : head.reminders()) {
     if (!IsUnschedulable(reminder)) continue;
     ++waiting.unschedulable_reminders;
@@ -61,6 +61,7 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
   const uint64_t hash = XXH3_64bits(actor.data(), actor.size());
   MutexLock lock(mutex_);
   WaitingOfType& type = EntryOfType(waiting_, TypeOfActor(actor));
+  if (waiting.flooded || type.flooded == actor) type.flooded = waiting.flooded ? actor : "";
   if (const auto before = type.by_actor.extract(hash)) {
     type.overdue_reminders -= before.mapped().overdue_reminders;
     type.blocked -= before.mapped().blocked ? 1 : 0;
@@ -122,6 +123,7 @@ pb::ShardCounts ShardCensus::Report() const {
     for (const auto& [type, waiting] : waiting_) {
       pb::TypeCounts& counts = types[type];
       counts.set_backlog(counts.backlog() + waiting.overdue_reminders);
+      counts.set_flooded(waiting.flooded);
       counts.set_blocked(waiting.blocked);
       counts.set_unschedulable_reminders(waiting.unschedulable_reminders);
       if (waiting.unschedulable_reminders > 0) counts.set_reminder_error(waiting.reminder_error);
@@ -143,6 +145,7 @@ void AddShardCounts(const pb::ShardCounts& shard, std::map<std::string, pb::Type
     sum.set_backlog(sum.backlog() + part.backlog());
     sum.set_dead_letters(sum.dead_letters() + part.dead_letters());
     sum.set_suspended(sum.suspended() + part.suspended());
+    if (sum.flooded().empty()) sum.set_flooded(part.flooded());
     sum.set_blocked(sum.blocked() + part.blocked());
     sum.set_unschedulable_reminders(sum.unschedulable_reminders() + part.unschedulable_reminders());
     if (sum.reminder_error().empty()) sum.set_reminder_error(part.reminder_error());

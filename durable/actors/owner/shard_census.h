@@ -47,14 +47,15 @@ class ShardCensus {
 
   // What only an actor's head shows. Such an actor is in the due index, so each new owner loads it.
   struct Waiting {
-    static Waiting Of(const pb::ActorHead& head, int64_t now_ms);
+    static Waiting Of(const pb::ActorHead& head, int64_t now_ms, size_t queue_limit);
 
     uint32_t overdue_reminders = 0;
     bool blocked = false;
+    bool flooded = false;
     uint16_t unschedulable_reminders = 0;
     std::string_view reminder_error = {};  // points into the head
 
-    bool any() const { return overdue_reminders > 0 || blocked || unschedulable_reminders > 0; }
+    bool any() const { return overdue_reminders > 0 || blocked || flooded || unschedulable_reminders > 0; }
   };
 
   ShardCensus(ShardId shard, uint64_t term) : shard_(shard), term_(term) {}
@@ -86,6 +87,7 @@ class ShardCensus {
     uint64_t blocked = 0;
     uint64_t unschedulable_reminders = 0;
     std::string reminder_error;  // the latest
+    std::string flooded;         // likewise; its senders retry, so each is noted again
   };
 
   const ShardId shard_;

@@ -187,7 +187,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (output.withdraws) env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());
   const pb::ActorHead& head = actor->activation.record().head();
-  const ShardCensus::Waiting waiting = ShardCensus::Waiting::Of(head, now.wall_ms);
+  const ShardCensus::Waiting waiting = ShardCensus::Waiting::Of(head, now.wall_ms, settings.queue_limit);
   if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
   if (output.turns.has_value()) RunTurns(actor, *std::move(output.turns), context);
   if (output.page.has_value()) {

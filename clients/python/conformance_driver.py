@@ -4,6 +4,8 @@ import asyncio
 import base64
 import concurrent.futures
 import contextlib
+import dataclasses
+import datetime
 import functools
 import json
 import os
@@ -46,6 +48,24 @@ class Command(dict[str, Any]):
         emit({"stream": self["id"], "event": event})
 
 
+@dataclasses.dataclass
+class Mail:
+    to: str
+
+
+@dataclasses.dataclass
+class ExtendedMail(Mail):
+    urgent: bool = False
+
+
+def schedule(order: Json) -> Json:
+    if "cron" in order:
+        return {"cron": order["cron"]}
+    if "at" in order:
+        return {"at": datetime.datetime.fromisoformat(order["at"])}
+    return {"every" if order.get("repeat") else "after": order["ms"] / 1000}
+
+
 def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
     """With `blocking`, the methods `run` and `relay` are plain ones, and otherwise they are async."""
     worker = troupe.Worker()
@@ -64,6 +84,8 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
     def outage(order: Json) -> troupe.TroupeError:
         if order.get("later_ms"):
             return troupe.RetryLaterError(order["later_ms"] / 1000, "outage")
+        if order.get("no_retry"):
+            return troupe.DoNotRetryError("outage", code=troupe.Code.UNAVAILABLE)
         return troupe.UnavailableError("outage")
 
     def ask(order: Json) -> Any:
@@ -108,8 +130,11 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             ctx.send(order["to"], order.get("method", "add"), order.get("arg", order.get("n")))
 
         def remind(self, ctx: troupe.Context, order: Json) -> None:
-            schedule = {"every" if order.get("repeat") else "after": order["ms"] / 1000}
-            ctx.remind("r", order.get("method", "tick"), order.get("arg", order.get("n")), **schedule)
+            method, argument = order.get("method", "tick"), order.get("arg", order.get("n"))
+            ctx.remind("r", method, argument, zone=order.get("zone", ""), **schedule(order))
+
+        def mail(self, ctx: troupe.Context, mail: Mail) -> int:
+            return self._add(ctx, 1)
 
         @troupe.internal
         def tick(self, ctx: troupe.Context, n: int) -> None:
@@ -119,8 +144,9 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             ctx.delete_state()
 
         def request(self, ctx: troupe.Context, order: Json) -> None:
-            context = order.get("context", ...)
-            ctx.request(order["to"], order["method"], order.get("arg", ...), reply_to=self.replied, context=context)
+            argument, context = order.get("arg", ...), order.get("context", ...)
+            for _ in range(order.get("times", 1)):
+                ctx.request(order["to"], order["method"], argument, reply_to=self.replied, context=context)
 
         @troupe.on_reply
         def replied(self, ctx: troupe.Context, outcome: troupe.Outcome) -> None:
@@ -147,6 +173,8 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
         def _run_in_thread(self, ctx: troupe.Context, order: Json) -> int:
             step, seconds = started(ctx, order), order.get("ms", 0) / 1000
+            while order.get("hold") and client.get(order["hold"]):
+                time.sleep(0.05)
             if order.get("stubborn"):
                 time.sleep(seconds)
             elif ctx.wait_cancelled(seconds):
@@ -162,7 +190,10 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             return self._add(ctx, order.get("n", 0))
 
         async def _run_async(self, ctx: troupe.Context, order: Json) -> int:
-            step, end = started(ctx, order), time.monotonic() + order.get("ms", 0) / 1000
+            step = started(ctx, order)
+            while order.get("hold") and await client.get(order["hold"]):
+                await asyncio.sleep(0.05)
+            end = time.monotonic() + order.get("ms", 0) / 1000
             while (left := end - time.monotonic()) > 0:
                 try:
                     await asyncio.sleep(left)
@@ -195,6 +226,9 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
                 c.event(step="passivated", actor=ctx.actor)
 
     class Extended(Counter):
+        def mail(self, ctx: troupe.Context, mail: ExtendedMail) -> int:  # type: ignore[override]
+            return self._add(ctx, 10 if mail.urgent else 1)
+
         def label(self, ctx: troupe.Context, label: str) -> Any:
             state: Json = ctx.state or self._memory
             previous, state["label"] = state.get("label", ""), label
@@ -205,6 +239,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         c["type"],
         state={"count": 0} if c["durable"] else None,
         schema_version=c["schema_version"],
+        typed=c.get("typed", False),
         turn_timeout=c.seconds("turn_timeout_ms"),
         retry=troupe.RetryPolicy(
             max_attempts=policy.get("max_attempts") or None,

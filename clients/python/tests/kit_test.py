@@ -298,6 +298,22 @@ class Scenarios:
         self.assertEqual(self.kit.replay("box:b"), 1)
         self.assertEqual((self.kit.state("box:b"), self.kit.dead_letters("box:b")), ({"n": 1}, []))
 
+    def test_a_method_can_refuse_further_attempts_and_a_replay_keeps_the_id(self):
+        for actor in ("box:a", "box:東京", "box:" + "x" * 256):
+            self.events.clear()
+            self.kit.tell(actor, "do", self.failing(troupe.DoNotRetryError("no such card")))
+            self.assertEqual([each.error for each in self.kit.dead_letters(actor)], ["no such card"])
+            self.kit.replay(actor)
+            self.assertEqual(self.events, [self.events[0]] * 2)
+            for each in (self.events[0], self.do(lambda ctx: ctx.message_id, actor, idempotency_key="é" * 128)):
+                self.assertRegex(each, "^[!-~]{1,100}$")
+
+    def test_an_option_of_a_reminder_that_would_have_no_effect_is_refused(self):
+        for when in ({"at": datetime.datetime(2140, 1, 1, 9)}, {"after": 60}, {"every": 60}):
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, "zone applies only to cron"):
+                self.do(lambda ctx, when=when: ctx.remind("r", "get", zone="Asia/Tokyo", **when))
+        self.assertRaises(troupe.InvalidArgumentError, self.do, lambda ctx: ctx.remind("r", "", after=60))
+
     def test_retrying_later_uses_up_no_attempt_and_asks_pass_meanwhile(self):
         self.kit.tell("box:a", "do", self.failing(*[troupe.RetryLaterError(0.1)] * 4, troupe.RetryLaterError(3600)))
         self.kit.advance_until(lambda: len(self.events) == 5)
@@ -377,7 +393,8 @@ class Scenarios:
         self.do(lambda ctx: ctx.remind("r", "add", 1, cron="@yearly", zone="Asia/Kolkata"))
         [reminder] = self.kit.reminders("box:a")
         self.assertEqual((reminder.cron, reminder.due.strftime("%m-%d %H:%M")), ("@yearly", "12-31 18:30"))
-        for bad in ({"cron": "0 0 L * *"}, {"cron": "@daily", "zone": "localtime"}, {"cron": "@daily", "zone": "Mars"}):
+        zones = ("localtime", "Mars", "PST", "America/New_york", "Europe//Berlin", "right/UTC", "+01:00")
+        for bad in ({"cron": "0 0 L * *"}, *({"cron": "@daily", "zone": zone} for zone in zones)):
             self.assert_fails("INVALID_ARGUMENT", "MALFORMED", self.do, lambda ctx, o=bad: ctx.remind("r", "get", **o))
 
     def test_hooks_surround_each_object(self):
@@ -463,6 +480,13 @@ class LocalTest(Scenarios, unittest.TestCase):
         self.kit.tell("box:a", "do", self.failing(*[OSError()] * 9))
         self.kit.advance_until(lambda: self.kit.dead_letters("box:a"))
         self.assertEqual((len(self.events), (self.kit.now - began).total_seconds()), (5, 8.5))
+
+    def test_an_undecodable_argument_has_the_default_policy(self):
+        self.kit.host(self.worker(retry=troupe.RetryPolicy(max_duration=3600)))
+        self.kit.tell("box:a", "add")
+        self.kit.tell("box:b", "do", self.failing(*[troupe.InvalidArgumentError("the handler's own")] * 9))
+        self.kit.advance(8.5)
+        self.assertEqual([len(self.kit.dead_letters(actor)) for actor in ("box:a", "box:b")], [1, 0])
 
     def test_ticks_that_cannot_run_are_merged(self):
         index = self.turn(lambda ctx: self.events.append(ctx.missed_ticks))

@@ -936,7 +936,42 @@ class SlowHandlerTest(Hosting):
         self.assertEqual([list(each.callers) for each in calls], [["c:1", "a:1"], []])
 
 
+class EventLoopTest(ScriptedNode):
+    async def test_a_client_explains_that_it_belongs_to_one_loop(self):
+        async def answer(*_):
+            return kv_pb2.SetResponse()
+
+        requests, client = self.serve("Set", kv_pb2.SetRequest, answer), troupe.AsyncClient(self.endpoint, timeout=30)
+        await asyncio.to_thread(asyncio.run, client.set("k", "v"))
+        for call in (client.set("k", "v"), client.publish("t", "v"), client.watch("k"), anext(client.scan("k"))):
+            with self.assertRaisesRegex(troupe.ClosedError, "AsyncClient belongs to the event loop"):
+                await call
+        self.assertEqual(len(requests), 1)
+        await client.close()
+
+
 class ContextTest(Hosting):
+    async def test_a_turn_does_not_wait_for_a_thread_that_waits_for_it(self):
+        async def answer(*_):
+            # The target has an earlier turn, which the node has placed without callers.
+            self.invoke(2, "earlier")
+            await until(done.is_set)
+            return actor_pb2.Reply()
+
+        self.serve("Ask", actor_pb2.Call, answer)
+        done = self.gate()
+
+        class Actor:
+            def outer(self, ctx):
+                ctx.ask("a:2", "m")
+
+            def earlier(self, ctx):
+                done.set()
+
+        await self.host(Actor, threads=1, concurrency=2)
+        self.invoke(1, "outer")
+        self.assertEqual([(await self.result()).turns[0].code for _ in range(2)], [0, 0])
+
     async def test_an_ask_ends_when_its_turn_is_abandoned(self):
         async def never(*_):
             await asyncio.Event().wait()

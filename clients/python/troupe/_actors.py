@@ -8,6 +8,7 @@ from typing import Any
 from ._callers import callers
 from ._connection import Connection, R, Rpc
 from ._encoding import from_json, to_text
+from ._places import asking
 from ._proto import actor_pb2
 from ._retry import Retry
 from ._shapes import shape_of, to_argument
@@ -32,7 +33,8 @@ def reply_decoder(reply_type: Any) -> Callable[[str], Any]:
 
 async def ask(connection: Connection, call: actor_pb2.Call, timeout: float | None) -> str:
     """Returns the reply as JSON."""
-    return (await _send(connection, _ASK, call, timeout)).json
+    with asking():
+        return (await _send(connection, _ASK, call, timeout)).json
 
 
 async def tell(connection: Connection, call: actor_pb2.Call, timeout: float | None) -> None:

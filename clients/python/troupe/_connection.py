@@ -106,6 +106,8 @@ class Connection:
     def _start_over(self) -> None:
         # The program may have given `random` the same seed in all its processes.
         self.node = random.SystemRandom().randrange(len(self.endpoints)) if self._spread else 0
+        # That of the first call. Channels and tasks cannot move to another.
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._current: dict[int, Link] = {}
         self._links: set[Link] = set()
         self._ids = RequestIds()
@@ -129,9 +131,11 @@ class Connection:
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Runs `work` until it ends or the connection is closed."""
-        if self._closed:
+        try:
+            self.check_open()
+        except ClosedError:
             work.close()
-        self.check_open()
+            raise
         # Background work outlives the trace and the turn that started it.
         with trace(None), calling_as([]):
             task = asyncio.create_task(work)
@@ -142,6 +146,12 @@ class Connection:
     def check_open(self) -> None:
         if self._closed:
             raise ClosedError("the client is closed")
+        loop = asyncio.get_running_loop()
+        self._loop = self._loop or loop
+        if loop is not self._loop:
+            raise ClosedError(
+                "an AsyncClient belongs to the event loop of its first call; create one in each loop, or use Client"
+            )
 
     async def close(self) -> None:
         self._closed = True

@@ -157,9 +157,16 @@ class Context(Generic[S]):
         cron: str | None = None,
         zone: str = "",
     ) -> None:
-        """Sets or replaces a durable reminder that calls `method`. Give one of `after`, `at`, `every` and `cron`."""
+        """Sets or replaces a durable reminder that calls `method`. Give one of `after`, `at`, `every` and `cron`.
+
+        `zone` is the time zone of `cron`, by default UTC. An `at` without `tzinfo` is in the worker's local time.
+        """
         if sum(each is not None for each in (after, at, every, cron)) != 1:
             raise InvalidArgumentError("a reminder needs exactly one of after, at, every and cron")
+        if zone and cron is None:
+            raise InvalidArgumentError("zone applies only to cron; for at, use a datetime with tzinfo=ZoneInfo(zone)")
+        if not method:
+            raise InvalidArgumentError("a reminder needs a method; use cancel_reminder to remove one")
         if after is not None:
             at = self.time + datetime.timedelta(seconds=after)
         self._effects_for("remind").reminders.add(

@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._encoding import BadValueError
+from ._places import Occupant, Places
 from ._streams import log
 from .errors import Code, RetryLaterError, TroupeError
 
@@ -65,23 +66,24 @@ class Handlers:
     """The threads and limits of one service. They outlast its streams, as a thread that cannot be stopped does."""
 
     def __init__(self, concurrency: int, threads: int) -> None:
-        self.places = asyncio.Semaphore(concurrency)
-        self.thread_places = asyncio.Semaphore(threads)
+        self.places = Places(concurrency)
+        self.thread_places = Places(threads)
         self.threads = _Threads()
 
     def close(self) -> None:
         self.threads.close()
 
 
-class Job:
+class Job(Occupant):
     """Work that calls handlers one after another: an invocation, a task, or the messages of a subscription."""
 
     def __init__(self, handlers: Handlers, *, urgent: bool = False) -> None:
         """An urgent job is exempt from the limits."""
+        super().__init__()
         self.cancelled = threading.Event()
         self._handlers = handlers
         self._urgent = urgent
-        self._has_place = self._in_thread = False
+        self._in_thread = False
         self._task: asyncio.Task[None] | None = None
         self._on_end: Callable[[], None] | None = None
 
@@ -90,7 +92,7 @@ class Job:
 
         async def run() -> None:
             if not self._urgent:
-                self._has_place = await self._handlers.places.acquire()
+                await self._handlers.places.acquire(self)
             await work()
 
         self._on_end = on_end
@@ -129,14 +131,13 @@ class Job:
 
         def done(result: Any, error: BaseException | None) -> None:
             self._in_thread = False
-            if not self._urgent:
-                self._handlers.thread_places.release()
+            self._handlers.thread_places.release(self)
             if not outcome.done():
                 outcome.set_result((result, error))
             self._end_if_idle()
 
         if not self._urgent:
-            await self._handlers.thread_places.acquire()
+            await self._handlers.thread_places.acquire(self)
         self._in_thread = True
         try:
             self._handlers.threads.run(function, done)
@@ -147,8 +148,7 @@ class Job:
     def _end_if_idle(self) -> None:
         if self._on_end and self._task and self._task.done() and not self._in_thread:
             on_end, self._on_end = self._on_end, None
-            if self._has_place:
-                self._handlers.places.release()
+            self._handlers.places.release(self)
             on_end()
 
 

@@ -6,16 +6,17 @@ import functools
 import json
 import time
 from collections.abc import AsyncIterator, Callable
-from typing import Protocol
+from typing import Any, Protocol
 
 from . import _actors
 from ._asks import Asker, Asks
 from ._callers import calling_as
 from ._connection import Connection, Rpc
 from ._context import Context
-from ._encoding import from_json, to_count, to_json, to_millis
+from ._encoding import BadValueError, from_json, to_count, to_json, to_millis
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
+from ._places import current_occupant
 from ._proto import host_pb2 as pb
 from ._shapes import ANY, to_message
 from ._streams import AsyncService, start
@@ -23,6 +24,7 @@ from ._tracing import trace
 from ._worker import Method, Worker
 from .errors import (
     Code,
+    DoNotRetryError,
     FailedPreconditionError,
     InvalidArgumentError,
     OutOfRangeError,
@@ -66,6 +68,20 @@ def _too_old(feature: str) -> TroupeError:
     return TroupeError(f"the cluster is too old for {feature}; {remedy}", code=Code.UNIMPLEMENTED)
 
 
+class _UndecodableError(BadValueError):
+    """The argument does not fit this worker's method. It may fit another's."""
+
+
+def _arguments(method: Method, turn: pb.Invocation.Turn) -> list[Any]:
+    if method.needs_argument and not turn.json:
+        raise _UndecodableError(f"{turn.method!r} needs an argument")
+    field = f"the argument of {turn.method!r}"
+    try:
+        return [method.decode(from_json(turn.json, field), field)] if turn.json else []
+    except InvalidArgumentError as error:
+        raise _UndecodableError(str(error)) from None
+
+
 class _Invocation:
     """Some turns of one instance."""
 
@@ -99,6 +115,7 @@ class _Invocation:
             self._asks.end()
 
     async def _run(self) -> None:
+        current_occupant.set(self._job)
         overdue_at = time.monotonic() + _BATCH_TIME
         try:
             state = await self._load()
@@ -151,8 +168,13 @@ class _Invocation:
             return await self._turn(turn, state)
         except Exception as error:
             code, text = describe(error, f"the method {turn.method!r} of {self._wire.actor!r}")
-            delay = to_millis(error.delay) if isinstance(error, RetryLaterError) else 0
-            return pb.InvocationResult.Turn(code=code, error=text, retry_after_ms=delay)
+            return pb.InvocationResult.Turn(
+                code=code,
+                error=text,
+                retry_after_ms=to_millis(error.delay) if isinstance(error, RetryLaterError) else 0,
+                no_retry=isinstance(error, DoNotRetryError),
+                undecodable=isinstance(error, _UndecodableError),
+            )
         finally:
             self._asks.end()
 
@@ -160,10 +182,7 @@ class _Invocation:
         method = self._type.methods.get(turn.method)
         if method is None:
             raise TroupeError(f"this worker has no method {turn.method!r}", code=Code.UNIMPLEMENTED)
-        field = f"the argument of {turn.method!r}"
-        arguments = [method.decode(from_json(turn.json, field), field)] if turn.json else []
-        if method.needs_argument and not arguments:
-            raise InvalidArgumentError(f"{turn.method!r} needs an argument")
+        arguments = _arguments(method, turn)
 
         context = self._context(turn, state)
         self._callers = [*turn.callers, self._wire.actor]

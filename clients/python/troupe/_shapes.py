@@ -203,7 +203,7 @@ class _Record(Shape):
         loaded = {name: _member(self._shapes[name].load, value, name, item) for name, item in value.items()}
         try:
             record = self._cls(**{name: item for name, item in loaded.items() if self._fields[name].init})
-        except (TypeError, ValueError) as error:
+        except (TypeError, ValueError, AssertionError) as error:
             raise Unfit(f"is not a valid {self.name}: {error}") from None
         for name, item in loaded.items():
             if not self._fields[name].init:

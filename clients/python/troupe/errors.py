@@ -100,7 +100,7 @@ class AccessError(TroupeError):
 
 
 class ClosedError(TroupeError):
-    """The client has been closed, or the object was inherited through a fork."""
+    """The client has been closed or belongs to another event loop, or the object was inherited through a fork."""
 
     code = Code.CANCELLED
 
@@ -118,6 +118,15 @@ class RetryLaterError(TroupeError):
         delay = min(delay, 3600) if delay > 0.001 else 0.001
         super().__init__(message or f"try again in {delay:g} s")
         self.delay = delay
+
+
+class DoNotRetryError(TroupeError):
+    """An actor's method raises this to make a queued message a dead letter at once, whatever the retry policy says.
+
+    The sender of a request and the caller of an ask get its `code` and message instead.
+    """
+
+    code = Code.FAILED_PRECONDITION
 
 
 _CLASSES: dict[int, type[TroupeError]] = {

@@ -143,10 +143,11 @@ class InvocationResult(_message.Message):
         reply_method: str
         def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_state", "error", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells"]
+        __slots__ = ["code", "deletes_state", "error", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
+        NO_RETRY_FIELD_NUMBER: _ClassVar[int]
         PASSIVATE_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
         REPLY_JSON_FIELD_NUMBER: _ClassVar[int]
@@ -154,9 +155,11 @@ class InvocationResult(_message.Message):
         SENDS_FIELD_NUMBER: _ClassVar[int]
         STATE_JSON_FIELD_NUMBER: _ClassVar[int]
         TELLS_FIELD_NUMBER: _ClassVar[int]
+        UNDECODABLE_FIELD_NUMBER: _ClassVar[int]
         code: int
         deletes_state: bool
         error: str
+        no_retry: bool
         passivate: bool
         reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
         reply_json: str
@@ -164,7 +167,8 @@ class InvocationResult(_message.Message):
         sends: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         state_json: str
         tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ...) -> None: ...
+        undecodable: bool
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

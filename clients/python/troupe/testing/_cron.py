@@ -1,6 +1,7 @@
 """A node's cron schedules. The library cronsim follows the same calendar, but has another syntax."""
 
 import datetime
+import functools
 import re
 import zoneinfo
 
@@ -17,6 +18,8 @@ _NICKNAMES = {
 }
 _ITEM = re.compile(r"(?:\*|([0-9]+|[A-Z]{3})(?:-([0-9]+|[A-Z]{3}))?)(/[0-9]+)?")
 _MAX_BYTES = 256
+# ZoneInfo also takes zones with leap seconds, and ignores case if the file system does.
+_zone_names = functools.cache(zoneinfo.available_timezones)
 
 
 def _is_sunday(value: str, *numbers: str) -> bool:
@@ -39,10 +42,9 @@ def _zone(name: str) -> datetime.tzinfo:
         return datetime.UTC
     if name == "localtime":
         raise ValueError('"localtime" may differ between nodes: name the time zone')
-    try:
-        return zoneinfo.ZoneInfo(name)
-    except (KeyError, ValueError, OSError):
-        raise ValueError(f"no time zone {name!r:.70}") from None
+    if (key := name.removeprefix("posix/")) not in _zone_names():
+        raise ValueError(f"no time zone {name!r:.70}")
+    return zoneinfo.ZoneInfo(key)
 
 
 def next_tick(schedule: str, zone: str, after: int) -> int:

@@ -223,8 +223,8 @@ class _LocalRuntime:
 
     async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
         turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
-        number = f"key-{call.idempotency_key}" if call.idempotency_key else next(self._numbers)
-        turn.message_id = f"{actor.name}#{number}"
+        number = _rules.digest(call.idempotency_key) if call.idempotency_key else next(self._numbers)
+        turn.message_id = _rules.message_id(actor.name, number)
         async with actor.busy:
             try:
                 if result := self._receipt(actor, call, "ask"):
@@ -256,7 +256,7 @@ class _LocalRuntime:
     def _enqueue(
         self, actor: StoredActor, turn: pb.Invocation.Turn, request: pb.InvocationResult.Send | None = None
     ) -> None:
-        turn.message_id = f"{actor.name}#{next(self._numbers)}"
+        turn.message_id = turn.message_id or _rules.message_id(actor.name, next(self._numbers))
         actor.inbox.append(Message(turn, request))
         self._queued[actor.name] = actor
 
@@ -311,7 +311,8 @@ class _LocalRuntime:
             declared, link = self._declared[type_of(actor.name)], self._hosted[type_of(actor.name)]
             effects = await self._invoke(actor, turn, declared, link)
             if effects.code:
-                return Result("", error_for(effects.code, effects.error, "APPLICATION"), effects.retry_after_ms)
+                failure = error_for(effects.code, effects.error, "APPLICATION")
+                return Result("", failure, effects.retry_after_ms, effects.no_retry, effects.undecodable)
             _rules.check_turn(declared, effects, self._durable)
             _rules.check_turn_size(effects, reply_is_stored)
             if actor.durable and reply_is_stored:

@@ -1,5 +1,6 @@
 """A node's rules for calls and for the effects of a turn, with its errors. See docs/reference/limits.md."""
 
+import hashlib
 import re
 from collections.abc import Mapping
 
@@ -18,6 +19,8 @@ MAX_CALL_BYTES = 1 << 20
 MAX_QUEUED_BYTES = 512 << 10
 
 _TYPE = re.compile(r"[A-Za-z0-9_.-]{1,100}")
+# Visible ASCII, without the double quote and the backslash.
+_FITS_MESSAGE_ID = re.compile(r"[!#-\[\]-~]{1,62}")
 _RESERVED_TYPES = ("troupe.topic", "troupe.state")
 _CODES = {
     "UNKNOWN_ACTOR": Code.NOT_FOUND,
@@ -49,6 +52,14 @@ def is_transient(error: TroupeError) -> bool:
 
 def size(text: str) -> int:
     return len(text.encode())
+
+
+def digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:32]
+
+
+def message_id(actor: str, suffix: int | str) -> str:
+    return f"{actor if _FITS_MESSAGE_ID.fullmatch(actor) else digest(actor)}#{suffix}"
 
 
 def check_limit(what: str, amount: int, limit: int) -> None:

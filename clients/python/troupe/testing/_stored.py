@@ -27,6 +27,8 @@ class Result:
     reply: str = ""
     error: TroupeError | None = None
     retry_after: int = 0
+    no_retry: bool = False
+    undecodable: bool = False
     # What a turn that was undone would have sent.
     sends: Sequence[pb.InvocationResult.Send] = ()
 
@@ -57,13 +59,15 @@ class Message:
             pause = 1000 if self.stalls < _MAX_STALLS else None
         elif result.retry_after:
             pause, self.failing_since = max(result.retry_after, 100), None
+        elif result.no_retry:
+            pause = None
         elif self.request and reason != "UNKNOWN_MESSAGE" and not _rules.is_transient(result.error):
             pause = None
         else:
             self.failures += 1
             self.failing_since = now if self.failing_since is None else self.failing_since
             # A node learns the policy from the result of a turn.
-            policy = pb.RetryPolicy() if reason == "UNKNOWN_MESSAGE" else policy
+            policy = pb.RetryPolicy() if reason == "UNKNOWN_MESSAGE" or result.undecodable else policy
             pause = _rules.retry_pause(policy, self.failures, now - self.failing_since)
         self.retry_at = now + (pause or 0)
         return pause is not None

@@ -13,10 +13,12 @@ type Durable = troupe.DurableContext<State>;
 interface Steps {
   tag?: string;
   ms?: number;
+  hold?: string;
   stubborn?: boolean;
   crash?: "exit" | "throw";
   outage?: string;
   later_ms?: number;
+  no_retry?: boolean;
   ask?: { actor: string; arg?: unknown };
   n?: number;
 }
@@ -25,6 +27,14 @@ interface Onward {
   n?: number;
   method?: string;
   arg?: unknown;
+}
+
+interface When {
+  ms: number;
+  repeat?: boolean;
+  at?: string;
+  cron?: string;
+  zone?: string;
 }
 
 interface Target {
@@ -63,6 +73,18 @@ function refuse(): never {
   throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
 }
 
+function scheduleOf({ ms, repeat, at, cron, zone }: When): troupe.Schedule {
+  if (cron !== undefined) return { cron, zone };
+  if (at !== undefined) return { atMs: Date.parse(at), zone };
+  return repeat ? { everyMs: ms, zone } : { afterMs: ms, zone };
+}
+
+function decodeMail(argument: unknown, extended = false): unknown {
+  const { to, urgent } = argument as Record<string, unknown>;
+  if (typeof to !== "string" || (urgent !== undefined && !extended)) throw new TypeError("it is not a mail");
+  return argument;
+}
+
 function hooksOf(around: Surroundings) {
   return {
     onActivate({ actor, id }: troupe.HookContext<State>) {
@@ -74,17 +96,19 @@ function hooksOf(around: Surroundings) {
 }
 
 async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
-  const { tag, ms = 0, stubborn, crash, outage, later_ms, ask, n = 0 } = steps;
+  const { tag, hold, ms = 0, stubborn, crash, outage, later_ms, no_retry, ask, n = 0 } = steps;
   around.emit({ tag, step: "started", id: context.messageId });
+  const client = around.clientOf(context);
+  while (hold !== undefined && (await client.kv.get(hold))) await wait(50);
   const signal = stubborn ? undefined : context.signal;
   await wait(ms, signal);
   around.emit({ tag, step: signal?.aborted ? "cancelled" : "waited" });
   signal?.throwIfAborted();
   if (crash === "exit") await around.exit();
   if (crash === "throw") abruptly();
-  const client = around.clientOf(context);
   if (outage !== undefined && (await client.kv.get(outage))) {
     if (later_ms !== undefined) throw new troupe.RetryLaterError(later_ms, "outage");
+    if (no_retry) throw new troupe.DoNotRetryError("outage", "UNAVAILABLE");
     throw new troupe.TroupeError("UNAVAILABLE", "outage");
   }
   try {
@@ -106,6 +130,7 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       return (context.state.count += n);
     },
     get: (context: Context) => context.state.count,
+    mail: (context: Context, { urgent }: { urgent?: boolean }) => (context.state.count += urgent ? 10 : 1),
     fail(context: Context, n: number) {
       context.state.count += n;
       refuse();
@@ -135,7 +160,9 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       },
     }),
   } as Record<string, troupe.ActorMethod<Context>>;
-  const definition = { name, state, turnTimeoutMs, readOnly: ["get"], ...(command.hooks && hooksOf(around)) };
+  const decoders = { mail: (argument: unknown) => decodeMail(argument, command.extended) };
+  const hooks = command.hooks && hooksOf(around);
+  const definition = { name, state, turnTimeoutMs, decoders, readOnly: ["get"], ...hooks };
   if (!command.durable) return troupe.virtualActor({ ...definition, methods: common });
   return troupe.durableActor<State, string>({
     ...definition,
@@ -152,15 +179,16 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       forward(context: Durable, { to, n, method = "add", arg = n }: Onward & { to: string }) {
         context.send(to, method, arg);
       },
-      remind(context: Durable, { ms, repeat, n, method = "tick", arg = n }: Onward & { ms: number; repeat?: boolean }) {
-        context.remind("r", repeat ? { everyMs: ms } : { afterMs: ms }, method, arg);
+      remind(context: Durable, { n, method = "tick", arg = n, ...when }: Onward & When) {
+        context.remind("r", scheduleOf(when), method, arg);
       },
       tick(context: Durable, n: number) {
         context.state.count += n;
       },
       clear: (context: Durable) => context.deleteState(),
-      request(context: Durable, { to, method, arg, context: given }: Target & { context?: unknown }) {
-        context.request(to, method, arg, { replyTo: "replied", context: given });
+      request(context: Durable, order: Target & { context?: unknown; times?: number }) {
+        const { to, method, arg, context: given, times = 1 } = order;
+        for (let i = 0; i < times; i++) context.request(to, method, arg, { replyTo: "replied", context: given });
       },
       replied({ sender, state }: Durable, { context, reply, error }: troupe.Outcome) {
         around.emit({ step: "replied", sender, context, ...(error ? { failure: describe(error) } : { reply }) });

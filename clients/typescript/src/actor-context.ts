@@ -52,7 +52,7 @@ export interface ActorContext<State> extends HookContext<State> {
   passivate(): void;
 }
 
-/** `atMs` counts from 1970. The default zone is UTC. */
+/** `atMs` counts from 1970. Only `cron` takes a zone, which is UTC by default. */
 export type Schedule = { afterMs: number } | { atMs: number } | { everyMs: number } | { cron: string; zone?: string };
 
 /** What became of a request. `context` is the one that was given to it, or null. */

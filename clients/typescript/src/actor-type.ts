@@ -1,7 +1,7 @@
 import type { ActorContext, DurableContext, HookContext } from "./actor-context.js";
 import type { TypedActorType } from "./typed-calls.js";
 
-/** Annotate the argument with the type that callers send. It is parsed JSON, and is not checked. */
+/** Annotate the argument with the type that callers send. It is parsed JSON, which only `decoders` check. */
 export type ActorMethod<Context> = (context: Context, argument: never) => unknown;
 
 export interface ActorDefinition<State, Context, Name extends string> {
@@ -10,6 +10,11 @@ export interface ActorDefinition<State, Context, Name extends string> {
   /** Makes the initial state. */
   state: () => State;
   methods: Record<Name, ActorMethod<Context>>;
+  /**
+   * For some methods, a function that gets the parsed argument and returns it for the handler, such as a schema's
+   * `parse`. If it throws, the message goes to another worker, or soon becomes a dead letter.
+   */
+  decoders?: NoInfer<Partial<Record<Name, (argument: unknown) => unknown>>>;
   /** Methods without effects, whose asks are not written to the log. */
   readOnly?: readonly NoInfer<Name>[];
   /** Methods that only reminders and other actors may send. */

@@ -10,7 +10,7 @@ export type { Client, ClientOptions } from "./client.js";
 export type { CommitOptions, ConsumeOptions, DurableTopic } from "./durable-topic.js";
 export type { Fetched, FetchOptions, Retention, StoredMessage, TopicInfo } from "./durable-topic.js";
 export type { Condition, Entry } from "./entry.js";
-export { type Code, ConditionFailedError, type Reason, RetryLaterError } from "./errors.js";
+export { type Code, ConditionFailedError, DoNotRetryError, type Reason, RetryLaterError } from "./errors.js";
 export { TroupeError, UnknownOutcomeError } from "./errors.js";
 export type { HandlerContext } from "./handler-context.js";
 export type { HostOptions } from "./host.js";

@@ -25,7 +25,9 @@ function declareRetry(name: string, policy: RetryPolicy): MessageInitShape<typeo
 /** Checks a type's options, and gives them as a node takes them. */
 export function declare(type: ActorType): MessageInitShape<typeof HostRequest_TypeSchema> {
   const { name, durable, schemaVersion, idleTimeoutMs, methods, retry } = type;
-  const { readOnly = [], internal = [], replies = [] } = type;
+  const { readOnly = [], internal = [], replies = [], decoders = {} } = type;
+  const stray = Object.keys(decoders).find((method) => !Object.hasOwn(methods, method));
+  if (stray !== undefined) invalid(`${name} has a decoder for ${stray}, but no such method`);
   return {
     name,
     durable,

@@ -80,6 +80,25 @@ export class RetryLaterError extends TroupeError {
   }
 }
 
+/**
+ * An actor's handler throws this to make a queued message a dead letter at once, whatever the retry policy says. The
+ * sender of a request and the caller of an ask get the code and the message instead.
+ */
+export class DoNotRetryError extends TroupeError {
+  override name = "DoNotRetryError";
+
+  constructor(message: string, code: Code = "FAILED_PRECONDITION") {
+    super(code, message);
+  }
+}
+
+/** The argument does not fit this worker's method. It may fit another's. */
+export class UndecodableError extends TroupeError {
+  constructor(method: string, cause: unknown) {
+    super("INVALID_ARGUMENT", `cannot decode the argument of ${method}: ${messageOf(cause)}`);
+  }
+}
+
 export function invalid(message: string): never {
   throw new TroupeError("INVALID_ARGUMENT", message);
 }
@@ -115,8 +134,16 @@ export function guarded<A extends unknown[]>(
   return (...values) => void call(values).catch(onError);
 }
 
+interface HandlerFailure {
+  code: number;
+  error: string;
+  retryAfterMs?: number;
+  noRetry?: boolean;
+  undecodable?: boolean;
+}
+
 /** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
-export function handlerFailure(thrown: unknown): { code: number; error: string; retryAfterMs?: number } {
+export function handlerFailure(thrown: unknown): HandlerFailure {
   const text = messageOf(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
   const error = text.replace(/\p{Surrogate}/gu, "\ufffd") || "the handler failed";
   const failure = (code: Code) => ({ code: CODES.indexOf(code) + 1, error });
@@ -125,6 +152,8 @@ export function handlerFailure(thrown: unknown): { code: number; error: string; 
       const retryAfterMs = Math.min(Math.max(Math.ceil(thrown.delayMs), 1), MAX_RETRY_DELAY_MS);
       return { ...failure("UNAVAILABLE"), retryAfterMs };
     }
+    if (thrown instanceof DoNotRetryError) return { ...failure(codeNamed(thrown.code)), noRetry: true };
+    if (thrown instanceof UndecodableError) return { ...failure(thrown.code), undecodable: true };
     if (thrown instanceof TroupeError && CODES.includes(thrown.code)) return failure(thrown.code);
   } catch {
     // Even `instanceof` throws for a revoked proxy.

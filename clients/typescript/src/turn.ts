@@ -6,7 +6,7 @@ import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
 import type { Client } from "./client.js";
 import { needsVersion } from "./cluster-version.js";
-import { codeNamed, invalid, TroupeError } from "./errors.js";
+import { codeNamed, invalid, TroupeError, UndecodableError } from "./errors.js";
 import type {
   Invocation,
   Invocation_Turn,
@@ -14,8 +14,8 @@ import type {
   InvocationResult_SendSchema,
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { fromJson, toJson } from "./json.js";
+import { encodeSchedule } from "./schedule.js";
 import type { OwnMethod } from "./typed-calls.js";
-import { uint64 } from "./values.js";
 import { WatchedPromise } from "./watched-promise.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
@@ -44,6 +44,16 @@ function outcomeOf(method: string, argument: unknown): Outcome {
   if (typeof message === "string") return { context, error: new TroupeError(codeNamed(code), message) };
   if (reply === undefined) invalid(`${method} is among the type's replies, so it takes only the outcome of a request`);
   return { context, reply };
+}
+
+async function argumentOf({ replies, decoders = {} }: ActorType, { method, json }: Invocation_Turn): Promise<unknown> {
+  const decode = Object.hasOwn(decoders, method) ? decoders[method] : undefined;
+  try {
+    const argument = replies?.includes(method) ? outcomeOf(method, fromJson(json)) : fromJson(json);
+    return decode ? await decode(argument) : argument;
+  } catch (error) {
+    throw new UndecodableError(method, error);
+  }
 }
 
 /** The context of one run of a handler, which collects its effects. */
@@ -109,11 +119,12 @@ export class Turn implements DurableContext<unknown> {
 
   /** Runs the handler, and returns its reply as JSON. */
   async run(): Promise<string> {
-    const { method, json } = this.message;
+    const { method } = this.message;
     const handler = Object.hasOwn(this.type.methods, method) ? this.type.methods[method] : undefined;
     if (!handler) throw new TroupeError("UNIMPLEMENTED", `this host has no method ${JSON.stringify(method)}`);
     try {
-      const argument = this.type.replies?.includes(method) ? outcomeOf(method, fromJson(json)) : fromJson(json);
+      const argument = await argumentOf(this.type, this.message);
+      this.signal.throwIfAborted();
       return toJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
     } finally {
       this.returned = true;
@@ -174,9 +185,9 @@ export class Turn implements DurableContext<unknown> {
 
   remind(name: string, schedule: Schedule, method: string | OwnMethod<never>, argument?: unknown): void {
     if (this.isLate("remind")) return;
-    const zone = "zone" in schedule ? schedule.zone : undefined;
+    if (!nameOf(method)) invalid("a reminder needs a method; use cancelReminder to remove one");
     const json = toJson(argument, "argument");
-    this.reminders.push({ name, method: nameOf(method), json, schedule: this.encodeSchedule(schedule), zone });
+    this.reminders.push({ name, method: nameOf(method), json, ...encodeSchedule(schedule, this.timeMs) });
   }
 
   cancelReminder(name: string): void {
@@ -202,14 +213,5 @@ export class Turn implements DurableContext<unknown> {
     const error = new TroupeError("FAILED_PRECONDITION", "the handler has returned; make it await its work");
     this.host.log(`${this.site} called ${effect} too late, so that has no effect`, error);
     return true;
-  }
-
-  private encodeSchedule(schedule: Schedule): Reminder["schedule"] {
-    if ("cron" in schedule) return { case: "cron", value: schedule.cron };
-    if (!Object.values(schedule).some(Number.isFinite))
-      invalid("the schedule needs afterMs, atMs or everyMs as a finite number, or cron");
-    if ("everyMs" in schedule) return { case: "everyMs", value: uint64("everyMs", schedule.everyMs) };
-    if ("atMs" in schedule) return { case: "atMs", value: uint64("atMs", schedule.atMs) };
-    return { case: "atMs", value: BigInt(this.timeMs) + uint64("afterMs", schedule.afterMs) };
   }
 }

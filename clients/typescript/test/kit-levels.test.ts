@@ -67,6 +67,50 @@ test("by default, a message is tried five times in 8.5 s", async (t) => {
   assert.deepEqual([times, (await kit.deadLetters("t:1")).length], [[0, 100, 500, 2100, 8500], 1]);
 });
 
+test("an argument that its decoder refuses has the default policy", async (t) => {
+  const type = durableActor({
+    name: "t",
+    state: () => 0,
+    retry: { maxDurationMs: 3_600_000 },
+    methods: { add: (context, n: number) => (context.state += n), get: (context) => context.state },
+    decoders: { add: (n) => (typeof n === "number" ? Math.round(n) : assert.fail("no number")) },
+  });
+  const kit = await startInProcess([type], quiet);
+  t.after(() => kit.close());
+  for (const n of ["one", 1.9]) await kit.client.actor("t:1").tell("add", n);
+  await kit.advance(8500);
+  assert.equal((await kit.deadLetters("t:1"))[0]?.error, "cannot decode the argument of add: no number");
+  assert.equal(await kit.client.actor(type, "1").ask("get"), 2);
+  await assert.rejects(kit.deploy([{ ...type, decoders: { ad: Number } }]), /decoder for ad, but no such method/);
+});
+
+test("in this process, a burst of requests beyond all queues completes", async (t) => {
+  const type = durableActor({
+    name: "t",
+    state: () => 0,
+    methods: {
+      order(context) {
+        for (let i = 0; i < 100; i++) context.request("t:ledger", "book", null, { replyTo: "booked" });
+      },
+      book: (context) => ++context.state,
+      booked: (context) => ++context.state,
+    },
+    replies: ["booked"],
+  });
+  const kit = await startInProcess([type]);
+  t.after(() => kit.close());
+  await Promise.all(Array.from({ length: 60 }, () => kit.client.actor("t:shop").tell("order")));
+  assert.equal(await kit.state("t:shop"), 6000);
+});
+
+test("without a tz database, abbreviations and a wrong case are still refused", (t) => {
+  const { TZDIR = "" } = process.env;
+  t.after(() => (process.env.TZDIR = TZDIR));
+  process.env.TZDIR = join(temporaryDirectory(t), "missing");
+  for (const zone of ["PST", "America/New_york"]) assert.throws(() => parseCron("@daily", zone), /no time zone/);
+  for (const zone of ["GMT", "Asia/Kolkata"]) parseCron("@daily", zone);
+});
+
 test("in this process, other calls and actors that never rest get a clear error", async (t) => {
   const kit = await startInProcess([clock], { settleTimeoutMs: 50 });
   t.after(() => kit.close());

@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { type ActorContext, actorName, type AskOptions, durableActor, type DurableContext } from "../src/api.js";
 import { type HookContext, type Outcome, RetryLaterError, type Schedule, TroupeError } from "../src/api.js";
-import { type Code, virtualActor } from "../src/api.js";
+import { type Code, DoNotRetryError, virtualActor } from "../src/api.js";
 import { startInProcess, startWithNode, type TestKit } from "../src/testing/index.js";
 
 interface State {
@@ -256,6 +256,43 @@ scenario("a failing message holds up the inbox, becomes a dead letter, and is re
   assert.deepEqual(await kit.deadLetters("d:1"), [letter]);
   assert.equal(await kit.replay("d:1"), 1);
   assert.deepEqual([await kit.state("d:1"), await kit.deadLetters("d:1")], [{ n: 11 }, []]);
+});
+
+scenario("a handler can refuse further attempts, and a replay keeps the ID", async ({ kit, ask, seen, faults }) => {
+  for (const actor of ["d:1", "d:東京", `d:${"x".repeat(256)}`]) {
+    faults.push(new DoNotRetryError("no such card"));
+    await kit.client.actor(actor).tell("flaky");
+    assert.equal((await kit.deadLetters(actor))[0]?.error, "no such card");
+    await kit.replay(actor);
+    assert.deepEqual(seen, [seen[0], seen[0]]);
+    await ask(actor, "flaky", null, { idempotencyKey: "é".repeat(128) });
+    for (const id of seen.splice(0)) assert.match(String(id), /^[!-~]{1,100}$/);
+  }
+});
+
+scenario("a handler can ask while its worker drains", async ({ kit, ask, hooks }) => {
+  const argument = { to: "d:2", method: "get" };
+  const reply = ask("d:1", "ask", { to: "v:1", method: "ask", argument, ms: 200 });
+  while (hooks.length === 0) await Promise.race([reply, setTimeout(1)]);
+  await kit.deploy([]);
+  assert.equal(await reply, 0);
+});
+
+scenario("each option of a schedule takes effect or is refused", async ({ ask }) => {
+  const zones = ["PST", "America/New_york", "Asia/KolKata", "Utc", "SystemV/EST5", "+01:00", "right/UTC", "Europe"];
+  for (const when of [
+    ...zones.map((zone) => ({ cron: "@daily", zone })),
+    { cron: "@daily", timeZone: "Asia/Tokyo" },
+    { cron: "@daily", afterMs: 1000 },
+    { everyMs: 1000, atMs: 1000 },
+    { everyMs: 1000, zone: "Asia/Tokyo" },
+  ]) {
+    await assert.rejects(ask("d:1", "remind", { when }), { code: "INVALID_ARGUMENT" }, JSON.stringify(when));
+  }
+  await assert.rejects(ask("d:1", "remind", { when: { afterMs: 1000 }, method: "" }), { code: "INVALID_ARGUMENT" });
+  for (const zone of ["Asia/Kolkata", "Etc/GMT+5", "America/Argentina/Salta"]) {
+    await ask("d:1", "remind", { when: { cron: "@yearly", zone } });
+  }
 });
 
 scenario("reminders fire, repeat, and are replaced and cancelled", async ({ kit, ask, until }) => {

@@ -1,6 +1,7 @@
 // Cron schedules by the rules of the node's actor/timers/cron.h. The libraries on npm differ from those in steps, in
 // combining the day fields, and when clocks change.
 import { invalid } from "../errors.js";
+import { isZoneName } from "./zone-names.js";
 
 const MINUTE = 60_000;
 const DAY = 86_400_000;
@@ -58,8 +59,7 @@ class Zone {
     } catch {
       invalid(`no time zone "${name}"`);
     }
-    // Intl also takes offsets, and ignores case.
-    if (!/^[A-Z][^/]*(\/[A-Z][^/]*)*$/.test(name)) invalid(`no time zone "${name}"`);
+    if (!isZoneName(name, this.format.resolvedOptions().timeZone)) invalid(`no time zone "${name}"`);
   }
 
   offsetAt(time: number): number {

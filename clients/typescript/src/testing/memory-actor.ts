@@ -2,10 +2,10 @@ import { setImmediate } from "node:timers/promises";
 
 import type { HostRequest_Type, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { CallFailure, handlerError } from "./call-failure.js";
-import { fits, Inbox, type Message, type Queued } from "./memory-inbox.js";
+import { Inbox, type Message, type Queued, type RetryHints } from "./memory-inbox.js";
 import { changeReminders, type StoredReminder } from "./memory-reminders.js";
 import type { MemoryWorker } from "./memory-worker.js";
-import { checkTurn, type Declarations, methodOf, typeOf } from "./node-rules.js";
+import { checkTurn, type Declarations, messageIdOf, methodOf, typeOf } from "./node-rules.js";
 import type { SendLog } from "./unhandled.js";
 
 /** What an actor needs of its node. */
@@ -13,7 +13,8 @@ export interface Surroundings {
   readonly nowMs: number;
   readonly declarations: Declarations;
   readonly sendLog: SendLog;
-  workerOf(type: string): MemoryWorker | undefined;
+  /** A worker that drains still takes what a `nested` ask needs. */
+  workerOf(type: string, nested: boolean): MemoryWorker | undefined;
   /** Called after each turn, with that turn if it has committed. */
   onTurn(actor: MemoryActor, committed?: InvocationResult_Turn): void;
 }
@@ -29,7 +30,7 @@ export interface Ask extends Message {
 
 /** A reply as JSON, or an error. */
 export type Answer = string | CallFailure;
-type Attempt = { answer: Answer; retryAfterMs?: number; turn?: InvocationResult_Turn };
+type Attempt = { answer: Answer; hints?: RetryHints; turn?: InvocationResult_Turn };
 
 const DEFAULT_IDLE_MS = 120_000;
 const DEFAULT_TURN_MS = 30_000;
@@ -41,7 +42,7 @@ export class MemoryActor {
   schemaVersion = 0;
   version = 0n;
   readonly inbox = new Inbox();
-  outbox: (Message & { actor: string })[] = [];
+  readonly outbox: (Message & { actor: string })[] = [];
   reminders = new Map<string, StoredReminder>();
   /** The first may be running. */
   readonly asks = new Map<Ask, { afterInbox: number }>();
@@ -92,7 +93,8 @@ export class MemoryActor {
       // Actors that send to each other without end must not starve the timers.
       await setImmediate();
       this.fireReminders();
-      const worker = this.node.workerOf(this.type.name);
+      const nested = [...this.asks.keys()].some(({ callers }) => callers.length > 0);
+      const worker = this.node.workerOf(this.type.name, nested);
       const refusal = this.suspended && this.suspended.worker === worker ? this.suspended.failure : undefined;
       const [ask, { afterInbox = Infinity } = {}] = this.asks.entries().next().value ?? [];
       const queued = this.inbox.status.retryMs <= this.node.nowMs ? this.inbox.messages[0] : undefined;
@@ -122,12 +124,12 @@ export class MemoryActor {
   }
 
   private async runQueued(worker: MemoryWorker, message: Queued): Promise<void> {
-    const attempt = await this.attempt(worker, { ...message, messageId: `${this.name}#${message.sequence}` });
+    const attempt = await this.attempt(worker, { ...message, messageId: messageIdOf(this.name, message.id) });
     if (!attempt) return;
-    const { answer, retryAfterMs = 0, turn } = attempt;
+    const { answer, hints = {}, turn } = attempt;
     const { durable, retry } = this.type;
     const failed = durable && typeof answer !== "string";
-    if (failed && !this.inbox.onFailure(message, answer, retryAfterMs, retry, this.node.nowMs)) return;
+    if (failed && !this.inbox.onFailure(message, answer, hints, retry, this.node.nowMs)) return;
     this.inbox.remove((each) => each === message);
     if (message.sender && message.replyMethod) {
       const outcome =
@@ -144,7 +146,7 @@ export class MemoryActor {
   private async attempt(worker: MemoryWorker, message: Message & Partial<Ask>): Promise<Attempt | undefined> {
     const { name, type, node } = this;
     const { method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent } = message;
-    let retryAfterMs;
+    let hints;
     try {
       const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
       if (readOnly && type.durable && !declared.readOnly) throw this.nestedChange(callers?.at(-1));
@@ -169,7 +171,7 @@ export class MemoryActor {
         this.suspended = { worker, failure: new CallFailure("SUSPENDED", text) };
         return undefined;
       }
-      retryAfterMs = turn.retryAfterMs;
+      hints = turn;
       node.sendLog.add(name, turn);
       const stored = !declared.readOnly || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
@@ -179,7 +181,7 @@ export class MemoryActor {
     } catch (error) {
       if (!(error instanceof CallFailure)) throw error;
       const answer = error.why === "TOO_LARGE" ? new CallFailure(error.why, error.text, "DELIVERED") : error;
-      return { answer, retryAfterMs };
+      return { answer, hints };
     }
   }
 
@@ -190,8 +192,6 @@ export class MemoryActor {
   }
 
   private commit(turn: InvocationResult_Turn, timeMs: number): void {
-    if (!fits([...this.outbox, ...turn.sends]))
-      throw new CallFailure("MAILBOX_FULL", `the outbox of ${this.name} is full: retry later`);
     this.reminders = changeReminders(this.name, this.reminders, turn.reminders, timeMs);
     this.inbox.remove(({ reminder }) => turn.reminders.some(({ name }) => name === reminder));
     this.outbox.push(...turn.sends);

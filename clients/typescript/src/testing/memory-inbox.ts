@@ -1,4 +1,4 @@
-import type { RetryPolicy } from "../gen/troupe/actor/v1/host_pb.js";
+import type { InvocationResult_Turn, RetryPolicy } from "../gen/troupe/actor/v1/host_pb.js";
 import type { CallFailure } from "./call-failure.js";
 import { bytesOf, LIMITS, retryPauseMs } from "./node-rules.js";
 
@@ -13,17 +13,17 @@ export interface Message {
   contextJson?: string;
 }
 
-export type Queued = Message & { sequence: number };
+/** `id` is the first `sequence` that it had, which a replay keeps. */
+export type Queued = Message & { sequence: number; id: number };
+
+/** What a worker has said about retrying a failed turn. */
+export type RetryHints = Partial<Pick<InvocationResult_Turn, "retryAfterMs" | "noRetry" | "undecodable">>;
 
 const MAX_STALLS = 600;
 const STALL_PAUSE_MS = 1000;
 const MIN_DEFERRAL_MS = 100;
 const WAIT_FOR_HANDLER_MS = 3_600_000;
 const DEAD_LETTERS_FULL_PAUSE_MS = 30_000;
-
-export function fits(queue: readonly Message[]): boolean {
-  return queue.length <= LIMITS.queueMessages && bytesOf(...queue.map(({ json }) => json)) <= LIMITS.queueBytes;
-}
 
 const fresh = () => ({ failures: 0, stalls: 0, sinceMs: NaN, retryMs: -Infinity, error: "", lacksHandler: false });
 
@@ -35,12 +35,15 @@ export class Inbox {
   /** About the first message. */
   status = fresh();
 
+  /** It refuses tells. Sends, requests and replies still enter. */
   get full(): boolean {
-    return !fits([...this.messages, { method: "", json: "" }]);
+    const { messages } = this;
+    return messages.length >= LIMITS.queueMessages || bytesOf(...messages.map(({ json }) => json)) > LIMITS.queueBytes;
   }
 
   push(message: Message): void {
-    this.messages.push({ ...message, sequence: ++this.last });
+    const sequence = ++this.last;
+    this.messages.push({ id: sequence, ...message, sequence });
   }
 
   remove(matches: (message: Queued) => boolean): void {
@@ -58,7 +61,7 @@ export class Inbox {
   onFailure(
     message: Queued,
     failure: CallFailure,
-    retryAfterMs: number,
+    { retryAfterMs = 0, noRetry = false, undecodable = false }: RetryHints,
     policy: RetryPolicy | undefined,
     nowMs: number,
   ) {
@@ -68,14 +71,14 @@ export class Inbox {
     if (retryAfterMs > 0) {
       status.sinceMs = NaN;
       pauseMs = Math.max(retryAfterMs, MIN_DEFERRAL_MS);
-    } else if (failure.why === "UNKNOWN_ACTOR" || failure.why === "MAILBOX_FULL") {
+    } else if (failure.why === "UNKNOWN_ACTOR") {
       if (++status.stalls < MAX_STALLS) pauseMs = STALL_PAUSE_MS;
     } else if (failure.why === "UNKNOWN_MESSAGE" && !message.replyMethod) {
       if (!status.lacksHandler) pauseMs = WAIT_FOR_HANDLER_MS;
       status.lacksHandler = true;
-    } else if (!(message.replyMethod && failure.final)) {
+    } else if (!noRetry && !(message.replyMethod && failure.final)) {
       if (Number.isNaN(status.sinceMs)) status.sinceMs = nowMs;
-      const applies = failure.why === "UNKNOWN_MESSAGE" ? undefined : policy;
+      const applies = failure.why === "UNKNOWN_MESSAGE" || undecodable ? undefined : policy;
       pauseMs = retryPauseMs(applies, ++status.failures, nowMs - status.sinceMs);
     }
     if (pauseMs === undefined && !message.replyMethod) {

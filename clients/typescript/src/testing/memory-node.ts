@@ -15,7 +15,8 @@ import { CallFailure } from "./call-failure.js";
 import { type Answer, type Ask, MemoryActor, type Surroundings } from "./memory-actor.js";
 import type { Message } from "./memory-inbox.js";
 import { MemoryWorker } from "./memory-worker.js";
-import { bytesOf, checkDeclarations, checkLimit, LIMITS, methodOf, typeOf, unknownType } from "./node-rules.js";
+import { bytesOf, checkDeclarations, checkLimit, digest, LIMITS, messageIdOf } from "./node-rules.js";
+import { methodOf, typeOf, unknownType } from "./node-rules.js";
 import { SendLog } from "./unhandled.js";
 
 type Route = (request: Uint8Array, options: UnaryOptions) => Promise<Uint8Array>;
@@ -42,8 +43,6 @@ export class MemoryNode implements Backend, Transport, Surroundings {
   readonly declarations = new Map<string, HostRequest_Type>();
   private readonly actors = new Map<string, MemoryActor>();
   private readonly workers = new Map<string, MemoryWorker>();
-  /** Those whose outbox is not empty. */
-  private readonly senders = new Set<MemoryActor>();
   private asks = 0;
 
   private readonly routes = new Map([
@@ -137,9 +136,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     for (const worker of this.workers.values()) worker.finish();
   }
 
-  workerOf(type: string): MemoryWorker | undefined {
+  workerOf(type: string, nested = false): MemoryWorker | undefined {
     const worker = this.workers.get(type);
-    return worker?.open ? worker : undefined;
+    return worker?.open || (nested && worker?.busy) ? worker : undefined;
   }
 
   onTurn(actor: MemoryActor, committed?: InvocationResult_Turn): void {
@@ -153,15 +152,10 @@ export class MemoryNode implements Backend, Transport, Surroundings {
         this.log(`a tell of "${method}" from ${actor.name} to ${target} is dropped`, error);
       }
     }
-    // This turn may also have made space for the messages of others.
-    for (const sender of this.senders.add(actor)) {
-      sender.outbox = sender.outbox.filter((message) => {
-        const target = this.actor(message.actor);
-        if (target.inbox.full) return true;
-        this.enqueue(target, { ...message, sender: sender.name });
-        return false;
-      });
-      if (sender.outbox.length === 0) this.senders.delete(sender);
+    for (const message of actor.outbox.splice(0)) {
+      const target = this.actor(message.actor);
+      target.inbox.push({ ...message, sender: actor.name });
+      target.wake();
     }
   }
 
@@ -173,9 +167,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
   }
 
   /** A node forgets a type that is not durable when its last worker leaves. */
-  private reachable(name: string): MemoryActor {
+  private reachable(name: string, nested = false): MemoryActor {
     const actor = this.actor(name);
-    if (!actor.type.durable && !this.workerOf(actor.type.name)) throw unknownType(name);
+    if (!actor.type.durable && !this.workerOf(actor.type.name, nested)) throw unknownType(name);
     return actor;
   }
 
@@ -184,7 +178,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     if (!name.includes(":")) throw new CallFailure("UNKNOWN_ACTOR", `no exposed actor is named "${name}"`);
     if (call.message === "") throw new CallFailure("MALFORMED", "the call must name one of the actor's methods");
     checkLimit("the payload", bytesOf(jsonOf(call)), "bytes", LIMITS.payloadBytes);
-    const actor = this.reachable(name);
+    const actor = this.reachable(name, call.callers.length > 0);
     if (idempotencyKey !== "" && !actor.type.durable) {
       throw new CallFailure("MALFORMED", `${name} is not durable, so it accepts no idempotency key`);
     }
@@ -233,14 +227,14 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     if (actor.asks.size >= LIMITS.queueMessages) {
       throw new CallFailure("MAILBOX_FULL", `too many calls wait for ${actor.name}: retry later`);
     }
-    const id = idempotencyKey === "" ? `ask-${++this.asks}` : `key-${Buffer.from(idempotencyKey).toString("hex")}`;
+    const id = idempotencyKey === "" ? `ask-${++this.asks}` : digest(idempotencyKey);
     const cleanups: (() => void)[] = [];
     const result = await new Promise<Answer | RpcError>((resolve) => {
       const answer = (result: Answer | RpcError) => {
         actor.asks.delete(ask);
         resolve(result);
       };
-      const messageId = `${actor.name}#${id}`;
+      const messageId = messageIdOf(actor.name, id);
       const ask: Ask = {
         method,
         json: jsonOf(call),

@@ -23,6 +23,10 @@ export class MemoryWorker implements TransportStream {
     onAbort(signal, () => this.finish(new RpcError("CANCELLED", "the stream was cancelled")));
   }
 
+  get busy(): boolean {
+    return this.running.size > 0;
+  }
+
   newInstance(): bigint {
     return ++this.lastId;
   }

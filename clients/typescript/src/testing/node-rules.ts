@@ -1,4 +1,6 @@
 // What a node checks of declarations, calls and turns. See durable/actors/actor_limits.h and worker_turns.cc.
+import { createHash } from "node:crypto";
+
 import { codeOf, messageOf } from "../errors.js";
 import type { HostRequest_Method, HostRequest_Type, RetryPolicy } from "../gen/troupe/actor/v1/host_pb.js";
 import type { InvocationResult_Reminder, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
@@ -28,6 +30,8 @@ export const LIMITS = {
 };
 
 const TYPE_NAME = /^[\w.-]{1,100}$/;
+// Visible ASCII, without the double quote and the backslash.
+const FITS_MESSAGE_ID = /^[!#-[\]-~]{1,62}$/;
 const RESERVED_TYPES = ["troupe.topic", "troupe.state"];
 const BUILT_IN_TYPES = ["counter", ...RESERVED_TYPES];
 const END_OF_9999_MS = 253_402_300_799_999n;
@@ -35,6 +39,12 @@ const END_OF_9999_MS = 253_402_300_799_999n;
 export const bytesOf = (...texts: string[]) => texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0);
 export const typeNameOf = (actor: string) => actor.split(":", 1).join();
 const isMethodName = (name: string) => name !== "" && bytesOf(name) <= 128;
+
+export const digest = (text: string) => createHash("sha256").update(text).digest("hex").slice(0, 32);
+
+export function messageIdOf(actor: string, suffix: number | string): string {
+  return `${FITS_MESSAGE_ID.test(actor) ? actor : digest(actor)}#${suffix}`;
+}
 
 export function checkLimit(subject: string, amount: number, what: string, limit: number): void {
   if (amount > limit) throw new CallFailure("TOO_LARGE", `${subject} has ${amount} ${what}, and the limit is ${limit}`);

@@ -97,7 +97,7 @@ func Handle[S, Arg, Reply any](t *ActorType[S], method string,
 		if err := decodeJSON("argument", text, &arg); err != nil {
 			// A queued message has no caller that would see this.
 			turn.scope.logger().Error("troupe: the argument does not fit the handler", "error", err)
-			return "", Errorf(codes.InvalidArgument, "the argument of %q does not fit a %T: %v", method, arg, err)
+			return "", undecodableError{fmt.Errorf("the argument of %q does not fit a %T: %v", method, arg, err)}
 		}
 		reply, err := handler(ctx, turn, arg)
 		if _, none := any(reply).(None); none || err != nil {

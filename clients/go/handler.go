@@ -31,11 +31,34 @@ func (e *RetryLaterError) Error() string {
 // Unwrap returns the cause.
 func (e *RetryLaterError) Unwrap() error { return e.Cause }
 
+// DoNotRetryError is the error of DoNotRetry.
+type DoNotRetryError struct{ Cause error }
+
+// DoNotRetry makes an error with which an actor's handler turns a queued message into a dead letter at once, whatever
+// the retry policy says. The sender of a request and the caller of an ask get the cause instead, with
+// codes.FailedPrecondition unless it has a code. DoNotRetry(nil) is nil.
+func DoNotRetry(cause error) error {
+	if cause == nil {
+		return nil
+	}
+	return &DoNotRetryError{cause}
+}
+
+func (e *DoNotRetryError) Error() string { return fmt.Sprint(e.Cause) }
+
+// Unwrap returns the cause.
+func (e *DoNotRetryError) Unwrap() error { return e.Cause }
+
+// undecodableError says that the argument does not fit this worker's handler. It may fit another's.
+type undecodableError struct{ error }
+
 // handlerFailure is the wire form of a handler's error.
 type handlerFailure struct {
 	code         int32
 	message      string
 	retryAfterMs uint32
+	noRetry      bool
+	undecodable  bool
 }
 
 func failureOf(err error) *handlerFailure {
@@ -44,7 +67,15 @@ func failureOf(err error) *handlerFailure {
 		return nil
 	}
 	failure := &handlerFailure{code: int32(codes.Unknown), message: err.Error()}
-	if later := (*RetryLaterError)(nil); errors.As(err, &later) {
+	if final := (*DoNotRetryError)(nil); errors.As(err, &final) {
+		failure.code, failure.noRetry = int32(codes.FailedPrecondition), true
+		if err == error(final) {
+			err = final.Cause
+		}
+	}
+	if _, failure.undecodable = err.(undecodableError); failure.undecodable {
+		failure.code = int32(codes.InvalidArgument)
+	} else if later := (*RetryLaterError)(nil); !failure.noRetry && errors.As(err, &later) {
 		failure.code, failure.retryAfterMs = int32(codes.Unavailable), max(1, millis32(min(later.Delay, time.Hour)))
 	} else if e := (*Error)(nil); errors.As(err, &e) && e.Code != codes.OK {
 		failure.code = int32(e.Code)

@@ -100,7 +100,9 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 		return err
 	}, func(f *handlerFailure) {
 		if f != nil {
-			result = &turnResult{Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs}
+			result = &turnResult{
+				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
+			}
 		}
 	})
 	return !result.Passivate && (result.Code == 0 || message.MessageId == "")

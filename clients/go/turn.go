@@ -174,10 +174,16 @@ func (t *Turn[S]) RemindCron(name, cron, zone, method string, arg any) {
 
 // CancelReminder removes a reminder, if it exists.
 func (t *Turn[S]) CancelReminder(name string) {
-	t.effect("CancelReminder", func() { t.remind(name, "", nil, "") })
+	t.effect("CancelReminder", func() {
+		t.encode("", nil, name)
+		t.result.Reminders = append(t.result.Reminders, &actorv1.InvocationResult_Reminder{Name: name})
+	})
 }
 
 func (t *Turn[S]) remind(name, method string, arg any, zone string) *actorv1.InvocationResult_Reminder {
+	if method == "" {
+		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "a reminder needs a method; use CancelReminder to remove one"))
+	}
 	reminder := &actorv1.InvocationResult_Reminder{
 		Name: name, Method: method, Json: t.encode("argument", arg, name, method, zone), Zone: zone,
 	}

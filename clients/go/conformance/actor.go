@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -31,10 +32,26 @@ type labelled struct {
 // order is the argument of the methods that send a message or set a reminder.
 type order struct {
 	To, Method     string
-	Ms, N          int64
+	At, Cron, Zone string
+	Ms, N, Times   int64
 	Arg, Context   json.RawMessage
 	Repeat, Fail   bool
 	IdempotencyKey string `json:"idempotency_key"`
+}
+
+type mail struct{ To string }
+
+// UnmarshalJSON refuses the fields of later versions, which encoding/json would drop.
+func (m *mail) UnmarshalJSON(text []byte) error {
+	type fields mail
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	return decoder.Decode((*fields)(m))
+}
+
+type extendedMail struct {
+	To     string
+	Urgent bool
 }
 
 type outcome = troupe.Outcome[json.RawMessage, json.RawMessage]
@@ -77,13 +94,11 @@ func counterType[S any, Counting interface {
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "remind", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
-		if method := cmp.Or(o.Method, "tick"); o.Repeat {
-			t.RemindEvery("r", millis(o.Ms), method, o.argument())
-		} else {
-			t.RemindAt("r", t.Now.Add(millis(o.Ms)), method, o.argument())
-		}
-		return troupe.None{}, nil
+		return troupe.None{}, remind(t, o)
 	})
+	if !c.Extended {
+		troupe.Handle(t, "mail", func(_ context.Context, t *troupe.Turn[S], _ mail) (int64, error) { return add(t, 1), nil })
+	}
 	troupe.Handle(t, "tick", func(_ context.Context, t *troupe.Turn[S], n int64) (troupe.None, error) {
 		add(t, n)
 		return troupe.None{}, nil
@@ -93,7 +108,9 @@ func counterType[S any, Counting interface {
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "request", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
-		t.Request(o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+		for range cmp.Or(o.Times, 1) {
+			t.Request(o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+		}
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "replied", func(_ context.Context, t *troupe.Turn[S], o outcome) (troupe.None, error) {
@@ -141,6 +158,28 @@ func counterType[S any, Counting interface {
 	return t
 }
 
+func remind[S any](t *troupe.Turn[S], o order) error {
+	switch method := cmp.Or(o.Method, "tick"); {
+	case o.Cron != "":
+		t.RemindCron("r", o.Cron, o.Zone, method, o.argument())
+	case o.At != "":
+		zone, err := time.LoadLocation(o.Zone)
+		if err != nil {
+			return err
+		}
+		at, err := time.ParseInLocation("2006-01-02T15:04:05", o.At, zone)
+		if err != nil {
+			return err
+		}
+		t.RemindAt("r", at, method, o.argument())
+	case o.Repeat:
+		t.RemindEvery("r", millis(o.Ms), method, o.argument())
+	default:
+		t.RemindAt("r", t.Now.Add(millis(o.Ms)), method, o.argument())
+	}
+	return nil
+}
+
 func addHooks[S any](t *troupe.ActorType[S], emit func(step, actor string)) {
 	t.OnActivate = func(_ context.Context, actor string, _ *S) error {
 		if emit("activated", actor); actor == t.Name+":broken" {
@@ -160,6 +199,12 @@ func labelledType(d *driver, client *troupe.Client, c command) *troupe.ActorType
 		previous, t.State.Label = t.State.Label, label
 		return previous, nil
 	})
+	troupe.Handle(t, "mail", func(_ context.Context, t *troupe.Turn[labelled], m extendedMail) (int64, error) {
+		if m.Urgent {
+			return t.State.add(10), nil
+		}
+		return t.State.add(1), nil
+	})
 	return t
 }
 
@@ -167,7 +212,9 @@ func labelledType(d *driver, client *troupe.Client, c command) *troupe.ActorType
 type script struct {
 	Tag, Crash, Outage string
 	Ms, N              int64
+	Hold               string
 	Stubborn           bool
+	NoRetry            bool   `json:"no_retry"`
 	LaterMs            *int64 `json:"later_ms"`
 	Ask                *struct {
 		Actor string
@@ -176,6 +223,13 @@ type script struct {
 }
 
 func (s script) run(ctx context.Context, client *troupe.Client, emit func(object)) error {
+	for ; s.Hold != ""; time.Sleep(50 * time.Millisecond) {
+		if _, err := client.Get(ctx, s.Hold); errors.Is(err, troupe.ErrNotFound) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
 	cancelled := ctx.Done()
 	if s.Stubborn {
 		cancelled = nil
@@ -214,6 +268,8 @@ func (s script) checkOutage(ctx context.Context, client *troupe.Client) error {
 		return nil
 	case err != nil:
 		return err
+	case s.NoRetry:
+		return troupe.DoNotRetry(troupe.Errorf(codes.Unavailable, "outage"))
 	case s.LaterMs != nil:
 		return troupe.RetryLater(millis(*s.LaterMs), errors.New("outage"))
 	}

@@ -49,6 +49,17 @@ func TestDefaultPolicyTriesFiveTimes(t *testing.T) {
 	}
 }
 
+func TestUndecodableArgumentHasTheDefaultPolicy(t *testing.T) {
+	patient := newType("account", nil)
+	patient.Retry = troupe.RetryPolicy{MaxDuration: time.Hour}
+	f := fixture{t, troupetest.InProcess(t, patient)}
+	for _, arg := range []any{"one", 1} {
+		f.equal(f.Client().Tell(t.Context(), "account:a", "add", arg), nil)
+	}
+	f.Advance(8500 * time.Millisecond)
+	f.equal([]int{len(f.DeadLetters("account:a")), f.state("a").Balance}, []int{1, 1})
+}
+
 func TestTicksAreMergedWhileTheInboxWaits(t *testing.T) {
 	missed := make(chan uint64, 100)
 	f := fixture{t, troupetest.InProcess(t)}

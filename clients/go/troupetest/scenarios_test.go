@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -197,6 +198,57 @@ func TestRetriesAndDeadLetters(t *testing.T) {
 	})
 }
 
+func TestDoNotRetryAndMessageIDs(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		ids, short := make(chan string, 10), regexp.MustCompile(`^[!-~]{1,100}$`)
+		f.hostBoth(scripts{"pay": func(_ context.Context, turn *turn) error {
+			ids <- turn.MessageID
+			return fmt.Errorf("pay: %w", troupe.DoNotRetry(errors.New("no such card")))
+		}})
+		for _, id := range []string{"a", "東京", strings.Repeat("x", 256)} {
+			actor := accounts.run.Actor(id)
+			f.equal(accounts.run.Tell(f.Context(), f.Client(), id, "pay"), nil)
+			f.equal(f.Replay(actor), 1)
+			f.equal(f.DeadLetters(actor), []troupetest.DeadLetter{{Method: "run", Arg: `"pay"`, Error: "pay: no such card"}})
+			key := troupe.WithIdempotencyKey(strings.Repeat("é", 128))
+			f.expectError(codes.FailedPrecondition, "APPLICATION", actor, "run", "pay", key)
+			f.equal(len(ids), 3)
+			told, replayed, asked := <-ids, <-ids, <-ids
+			f.equal([]any{replayed, short.MatchString(told), short.MatchString(asked)}, []any{told, true, true})
+		}
+	})
+}
+
+func TestArgumentGoesToAWorkerThatCanDecodeIt(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.hostBoth(nil)
+		f.expect(1, "account:a", "add", 1)
+		next := &troupe.ActorType[account]{Name: "account", Durable: true}
+		troupe.Handle(next, "add", func(_ context.Context, _ *turn, list []int) (int, error) { return len(list), nil })
+		f.Host(next)
+		f.expect(2, "account:a", "add", []int{1, 1})
+		f.expectError(codes.InvalidArgument, "APPLICATION", "account:a", "add", "one")
+	})
+}
+
+func TestHandlerAsksWhileItsWorkerDrains(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		workers, drained := make(chan *troupe.Worker, 1), make(chan error, 1)
+		workers <- f.Host(newType("account", scripts{"ask": func(ctx context.Context, turn *turn) (err error) {
+			go func() { drained <- (<-workers).Drain(f.Context()) }()
+			for err == nil { // until the worker takes no client's ask
+				probe, cancel := context.WithTimeout(f.Context(), 300*time.Millisecond)
+				_, err = accounts.get.Ask(probe, f.Client(), "probe", none{})
+				cancel()
+			}
+			_, err = accounts.get.Ask(ctx, turn, "b", none{})
+			return err
+		}}))
+		f.expect(0, "account:a", "run", "ask")
+		f.equal(receive(f.T, drained), nil)
+	})
+}
+
 func TestReminders(t *testing.T) {
 	atBothLevels(t, func(f fixture) {
 		var setAt atomic.Int64
@@ -258,11 +310,16 @@ func TestInvalidEffectsFailTheTurn(t *testing.T) {
 			"interval":        func(t *turn) { t.RemindEvery("r", 99*time.Millisecond, "add", 1) },
 			"cron":            func(t *turn) { t.RemindCron("r", "0 0 30 2 *", "", "add", 1) },
 			"zone":            func(t *turn) { t.RemindCron("r", "@daily", "Local", "add", 1) },
+			"zone's path":     func(t *turn) { t.RemindCron("r", "@daily", "Europe//Berlin", "add", 1) },
+			"abbreviation":    func(t *turn) { t.RemindCron("r", "@daily", "PST", "add", 1) },
+			"leap seconds":    func(t *turn) { t.RemindCron("r", "@daily", "right/UTC", "add", 1) },
 		},
+		"APPLICATION":   {"no method": func(t *turn) { t.RemindAt("r", t.Now, "", 1) }},
 		"UNKNOWN_ACTOR": {"type": func(t *turn) { t.Send("other:b", "add", 1) }},
 	}
 	codeOfReason := map[string]codes.Code{
 		"TOO_LARGE": codes.OutOfRange, "MALFORMED": codes.InvalidArgument, "UNKNOWN_ACTOR": codes.NotFound,
+		"APPLICATION": codes.InvalidArgument,
 	}
 	s := scripts{"within": effect(times(400, func(t *turn, _ int) { t.Send("account:c", "add", 1) }))}
 	for _, group := range cases {

@@ -110,7 +110,8 @@ type HostRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Open    *HostRequest_Open      `protobuf:"bytes,1,opt,name=open,proto3" json:"open,omitempty"`
 	Results []*InvocationResult    `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// The worker wants no further invocations. The node ends the stream with OK once it has all results.
+	// The worker wants no further invocations, except those with `callers` while one of its handlers waits in an ask.
+	// The node ends the stream with OK once it has all results.
 	Drain bool `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
 	// How many handlers of earlier streams are still running. They count towards `concurrency`. Sent with `open`, and
 	// whenever it changes.
@@ -607,8 +608,9 @@ type HostRequest_Open struct {
 	Types []*HostRequest_Type `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
 	// For logs. At most 128 bytes.
 	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
-	// How many invocations the worker runs at once, 1 to 16,384. Others wait at the node, where no time limit runs. An
-	// invocation with `callers` never waits, because its caller may hold the place that it would wait for.
+	// How many invocations the worker runs at once, 1 to 16,384. Others wait at the node, where no time limit runs. The
+	// worker must start an invocation with `callers` at once: the node has lent it the place of a handler that waits in
+	// an ask.
 	//
 	// A worker that sets this must end every invocation with a result, also an abandoned one, once its handler has
 	// returned: until then it counts. 0 means 16,384, and that an abandoned invocation no longer counts.
@@ -676,7 +678,8 @@ type Invocation_Turn struct {
 	Json string `protobuf:"bytes,2,opt,name=json,proto3" json:"json,omitempty"`
 	// The actor that sent the message; empty for a client and a reminder.
 	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
-	// Unique in the cluster, and the same each time that the message is handled. Release 0.3 sets none for an ask.
+	// Unique in the cluster, and the same each time that the message is handled, also after a replay. From cluster
+	// version 12 on, a new one has at most 100 visible ASCII characters. Release 0.3 sets none for an ask.
 	MessageId string `protobuf:"bytes,4,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The reminder that sent the message, and how many of its ticks were skipped.
 	Reminder    string `protobuf:"bytes,5,opt,name=reminder,proto3" json:"reminder,omitempty"`
@@ -1027,7 +1030,13 @@ type InvocationResult_Turn struct {
 	Tells []*InvocationResult_Send `protobuf:"bytes,9,rep,name=tells,proto3" json:"tells,omitempty"`
 	// Drops the instance after this turn, if it has succeeded. The worker must stop after such a turn, and the node
 	// then names the instance in HostResponse.passivated. Any method may ask for it.
-	Passivate     bool `protobuf:"varint,10,opt,name=passivate,proto3" json:"passivate,omitempty"`
+	Passivate bool `protobuf:"varint,10,opt,name=passivate,proto3" json:"passivate,omitempty"`
+	// With `code`: the handler wants no further attempt. A queued message becomes a dead letter at once, and the sender
+	// of a request gets the error. Releases before 0.5 ignore this field and the next.
+	NoRetry bool `protobuf:"varint,11,opt,name=no_retry,json=noRetry,proto3" json:"no_retry,omitempty"`
+	// With `code` INVALID_ARGUMENT: the handler has not run, because its argument cannot be decoded. The node tries the
+	// other workers. If none can decode it, the turn fails, and the default retry policy replaces that of the type.
+	Undecodable   bool `protobuf:"varint,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1132,6 +1141,20 @@ func (x *InvocationResult_Turn) GetPassivate() bool {
 	return false
 }
 
+func (x *InvocationResult_Turn) GetNoRetry() bool {
+	if x != nil {
+		return x.NoRetry
+	}
+	return false
+}
+
+func (x *InvocationResult_Turn) GetUndecodable() bool {
+	if x != nil {
+		return x.Undecodable
+	}
+	return false
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1198,7 +1221,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"tracestate\x12\x18\n" +
 	"\acallers\x18\t \x03(\tR\acallers\x12\x1b\n" +
 	"\tread_only\x18\n" +
-	" \x01(\bR\breadOnly\"\xfd\x06\n" +
+	" \x01(\bR\breadOnly\"\xba\a\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
@@ -1220,7 +1243,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\x9d\x03\n" +
+	"\bschedule\x1a\xda\x03\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1234,7 +1257,9 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs\x12<\n" +
 	"\x05tells\x18\t \x03(\v2&.troupe.actor.v1.InvocationResult.SendR\x05tells\x12\x1c\n" +
 	"\tpassivate\x18\n" +
-	" \x01(\bR\tpassivate2V\n" +
+	" \x01(\bR\tpassivate\x12\x19\n" +
+	"\bno_retry\x18\v \x01(\bR\anoRetry\x12 \n" +
+	"\vundecodable\x18\f \x01(\bR\vundecodable2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 

@@ -1,7 +1,10 @@
 package memnode
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,6 +40,8 @@ const (
 var (
 	typeNameFormat = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
 	controlChars   = regexp.MustCompile(`[[:cntrl:]]`)
+	// Visible ASCII, without the double quote and the backslash.
+	fitsMessageID = regexp.MustCompile(`^[!#-\[\]-~]{1,62}$`)
 )
 
 type actor struct {
@@ -83,6 +88,8 @@ type message struct {
 	reminder             string
 	missedTicks          uint64
 	traceparent          string
+	// The workers that could not decode the argument in this attempt.
+	refusedBy []*worker
 	// For a request.
 	replyMethod, context string
 	// For a call.
@@ -148,6 +155,19 @@ func (n *Node) find(name string) (*actor, *failure) {
 
 func unknownType(name string) *failure {
 	return refusal(unknownActor, "no node hosts the actor type %q: pass it to Host", name)
+}
+
+func digest(text string) string { return fmt.Sprintf("%.16x", sha256.Sum256([]byte(text))) }
+
+func (a *actor) messageID(suffix any) string {
+	if fitsMessageID.MatchString(a.name) {
+		return fmt.Sprint(a.name, "#", suffix)
+	}
+	return fmt.Sprint(digest(a.name), "#", suffix)
+}
+
+func (a *actor) hasNestedAsk() bool {
+	return slices.ContainsFunc(a.calls, func(m *message) bool { return len(m.call.GetCallers()) > 0 })
 }
 
 func (a *actor) dueTimes() []time.Time {

@@ -3,7 +3,6 @@ package memnode
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -90,7 +89,7 @@ func (n *Node) acceptAsk(m *message) (*actor, *failure) {
 		n.nested[m] = struct{}{}
 	}
 	if key := m.call.IdempotencyKey; key != "" {
-		m.id = fmt.Sprintf("%s#key-%x", a.name, key)
+		m.id = a.messageID(digest(key))
 	}
 	return a, nil
 }
@@ -163,7 +162,7 @@ func (n *Node) enqueue(a *actor, m *message) *failure {
 
 func (n *Node) deliver(a *actor, m *message) {
 	m.sequence = n.nextID()
-	m.id = fmt.Sprint(a.name, "#", m.sequence)
+	m.id = cmp.Or(m.id, a.messageID(m.sequence)) // A replay keeps it.
 	queue := a.queueFor(m)
 	*queue = append(*queue, m)
 	n.wake(a)

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -12,6 +14,8 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 	"troupe.invalid/troupe.git/clients/go/internal/cron"
 )
+
+var zoneNameFormat = regexp.MustCompile(`^[\w+-]+(/[\w+-]+)*$`)
 
 type reminder struct {
 	*actorv1.InvocationResult_Reminder
@@ -70,8 +74,9 @@ func (r *reminder) plan(now time.Time) error {
 			return err
 		}
 		zone, err := time.LoadLocation(r.Zone)
-		if err != nil {
-			return err
+		// LoadLocation also takes paths, and zones with leap seconds.
+		if err != nil || !zoneNameFormat.MatchString(r.Zone) || strings.HasPrefix(r.Zone, "right/") {
+			return fmt.Errorf("no time zone %.70q", r.Zone)
 		}
 		r.next = func(last time.Time) time.Time { return parsed.Next(last, zone) }
 	default:

@@ -103,7 +103,7 @@ func (n *Node) timeOut(t *turn, limit time.Duration) {
 		n.endTurn(t)
 		a.passivate()
 		text := fmt.Sprintf("the handler of %s has exceeded its time limit of %v", a.name, limit)
-		n.fail(t, handlerFailure(codes.DeadlineExceeded, text), 0)
+		n.fail(t, handlerFailure(codes.DeadlineExceeded, text), nil)
 	}
 }
 
@@ -115,8 +115,14 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 		return
 	}
 	outcome := reported.Turns[0]
+	if outcome.Undecodable {
+		m.refusedBy = append(m.refusedBy, a.worker)
+		if other, _ := n.selectWorker(a, m); other != nil {
+			return
+		}
+	}
 	if outcome.Code != 0 {
-		n.fail(t, handlerFailure(codes.Code(outcome.Code), outcome.Error), millis(outcome.RetryAfterMs))
+		n.fail(t, handlerFailure(codes.Code(outcome.Code), outcome.Error), outcome)
 		return
 	}
 	reminders, f := n.checkEffects(t, outcome)
@@ -124,7 +130,7 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 		if !a.durable || f.reason == tooLarge {
 			f.delivery = actorv1.CallError_DELIVERED
 		}
-		n.fail(t, f, 0)
+		n.fail(t, f, nil)
 		return
 	}
 	r := result{reply: cmp.Or(outcome.ReplyJson, "null")}
@@ -136,9 +142,10 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 	n.applyEffects(t, outcome, reminders)
 }
 
-// fail ends a call, or decides when a queued message is tried again.
-func (n *Node) fail(t *turn, f *failure, retryAfter time.Duration) {
-	a := t.actor
+// fail ends a call, or decides when a queued message is tried again. reported is nil unless the worker failed the turn.
+func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn) {
+	a, retryAfter := t.actor, millis(reported.GetRetryAfterMs())
+	t.message.refusedBy = nil
 	if a.isFront(t.message) {
 		a.front.lacks = ""
 	}
@@ -153,8 +160,10 @@ func (n *Node) fail(t *turn, f *failure, retryAfter time.Duration) {
 		} else {
 			front.retryAt, front.lacks = n.now.Add(time.Second), f.text
 		}
-	case t.message.replyMethod != "" && !f.transient():
+	case reported.GetNoRetry(), t.message.replyMethod != "" && !f.transient():
 		n.giveUp(a, f)
+	case reported.GetUndecodable():
+		n.countFailure(a, f, nil)
 	default:
 		n.countFailure(a, f, t.declared.Retry)
 	}

@@ -160,13 +160,18 @@ func (n *Node) isHosted(a *actor) bool {
 func (n *Node) selectWorker(a *actor, m *message) (*worker, *failure) {
 	f := refusal(hostUnavailable, "no worker hosts %s: pass its type to Host", a.name)
 	for _, w := range append([]*worker{a.worker}, n.workers...) {
-		if w != nil && !w.draining && w.types[a.typeName] != nil {
+		if w != nil && w.takes(a) && !slices.Contains(m.refusedBy, w) {
 			if f = w.checkCapable(a, m); f == nil {
 				return w, nil
 			}
 		}
 	}
 	return nil, f
+}
+
+// takes holds during a drain only for what the ask of a handler needs.
+func (w *worker) takes(a *actor) bool {
+	return w.types[a.typeName] != nil && (!w.draining || (len(w.turns) > 0 && a.hasNestedAsk()))
 }
 
 func (w *worker) checkCapable(a *actor, m *message) *failure {

@@ -10,9 +10,9 @@ import claims  # noqa: E402
 from sdk_profile import RUNS_SLOW, SDK  # noqa: E402
 
 MODULES = ["store_scenarios", "batch_scenarios", "transaction_scenarios", "listing_scenarios", "lock_scenarios",
-           "actor_scenarios", "request_scenarios", "handler_scenarios", "crash_scenarios", "deployment_scenarios",
-           "messaging_scenarios", "retention_scenarios", "setup_scenarios", "credential_scenarios", "fault_scenarios",
-           "waiting_scenarios"]
+           "actor_scenarios", "request_scenarios", "handler_scenarios", "scheduling_scenarios", "crash_scenarios",
+           "deployment_scenarios", "messaging_scenarios", "retention_scenarios", "setup_scenarios",
+           "credential_scenarios", "fault_scenarios", "waiting_scenarios"]
 
 
 def load_tests(loader, _tests, _pattern):

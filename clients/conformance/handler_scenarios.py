@@ -1,5 +1,6 @@
 """Hosted actors whose handlers are slow, fail, or ask each other."""
 
+import datetime
 import itertools
 import json
 from typing import Any
@@ -155,6 +156,43 @@ class RetryTest(HostingScenario):
         self.await_count("a", 1)
         self.assertEqual(self.dead_letters("a"), [])
 
+    def test_a_handler_can_refuse_further_attempts(self) -> None:
+        worker = self.host(self.peer, retry={"max_duration_ms": 3600_000})
+        run = {"outage": self.outage, "no_retry": True}
+        self.send_run("a", op="tell", tag="told", **run).result()
+        [letter] = node.wait_until("it is a dead letter", lambda: self.dead_letters("a"))
+        self.assertEqual(letter.error, "outage")
+        self.assert_fails(self.send_run("a", tag="asked", **run), "UNAVAILABLE", reason="APPLICATION")
+        self.ask("b", "request", arg={"to": self.actor("a"), "method": "run", "arg": {"tag": "requested", **run}})
+        self.await_count("b", 1)
+        worker.close()
+        events = worker.events_so_far()
+        self.assertEqual([event["tag"] for event in started(events)], ["told", "asked", "requested"])
+        self.assertEqual(events[-1]["failure"]["code"], "UNAVAILABLE")
+        self.assertEqual(self.dead_letters("a"), [letter])
+
+    def test_a_message_keeps_its_id_through_replays(self) -> None:
+        worker = self.host(self.peer, retry={"max_attempts": 1})
+        for actor_id in ("a", "東京"):
+            self.send_run(actor_id, op="tell", tag=actor_id, outage=self.outage).result()
+            first = self.await_step(worker, "started", actor_id)["id"]
+            for _ in range(2):
+                node.wait_until("it is a dead letter", lambda actor_id=actor_id: self.dead_letters(actor_id))
+                self.replay(actor_id)
+                self.assertEqual(self.await_step(worker, "started", actor_id)["id"], first)
+
+    def test_a_message_id_fits_a_header_and_an_idempotency_key(self) -> None:
+        worker = self.host(self.peer)
+        actor_ids = ("a", "東京", "京都", 'a "b"', "x" * 256, "x" * 255 + "y")
+        calls = (("tell", {}), ("ask", {}), ("ask", {"idempotency_key": "é" * 128}))
+        ids = set()
+        for actor_id, (op, options) in itertools.product(actor_ids, calls):
+            self.sdk.call(op, actor=self.actor(actor_id), method="run", arg={"tag": "id"}, **options)
+            message_id = self.await_step(worker, "started", "id")["id"]
+            self.assertRegex(message_id, r"\A[!#-~]{1,100}\Z")
+            ids.add(message_id)
+        self.assertEqual(len(ids), len(actor_ids) * len(calls))
+
     def test_a_transient_error_is_not_stored_under_an_idempotency_key(self) -> None:
         worker = self.host(self.peer)
         asks = [{"actor": self.actor(actor_id), "method": "run", "idempotency_key": "k",
@@ -173,6 +211,24 @@ class RetryTest(HostingScenario):
         self.host(self.peer)
         self.assertEqual(self.send_run("a", crash="throw", n=100).error()["reason"], "APPLICATION")
         self.assertEqual(self.ask("a", "add", arg=1), 1)
+
+
+@needs("hosting")
+class TimeZoneTest(HostingScenario):
+    def due_in_utc(self) -> str:
+        [reminder] = self.describe("a").reminders
+        return f"{datetime.datetime.fromtimestamp(reminder.due_ms / 1000, datetime.UTC):%m-%d %H:%M}"
+
+    def test_a_zone_takes_effect_or_is_refused(self) -> None:
+        self.host(self.peer)
+        tokyo = {"n": 1, "zone": "Asia/Tokyo"}
+        self.ask("a", "remind", arg={"cron": "0 9 1 6 *", **tokyo})
+        self.assertEqual(self.due_in_utc(), "06-01 00:00")
+        once = self.sdk.send("ask", actor=self.actor("a"), method="remind", arg={"at": "2140-01-01T09:00:00", **tokyo})
+        if error := once.outcome()["error"]:
+            self.assertEqual(error["code"], "INVALID_ARGUMENT")
+            self.assertIn("zone", error["message"])
+        self.assertEqual(self.due_in_utc(), "06-01 00:00" if error else "01-01 00:00")
 
 
 @needs("hosting")

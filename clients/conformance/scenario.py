@@ -5,6 +5,7 @@ import functools
 import os
 import re
 import unittest
+from collections.abc import Iterator
 from typing import Any
 
 import node
@@ -170,6 +171,12 @@ class HostingScenario(Scenario):
     def actor(self, actor_id: object) -> str:
         return f"{self.name}:{actor_id}"
 
+    def placements(self) -> Iterator[tuple[Driver, Driver]]:
+        """Drivers for an old and a new worker: on one node, and then on two. Each pair gets a type of its own."""
+        for old in (self.peer, self.sdk):
+            self.name += "x"
+            yield old, self.peer
+
     def send_run(self, actor_id: object, op: str = "ask", **arg: Any) -> Command:
         return self.sdk.send(op, actor=self.actor(actor_id), method="run", arg=arg)
 
@@ -187,6 +194,10 @@ class HostingScenario(Scenario):
     def dead_letters(self, actor_id: object) -> list[virtual_pb2.DeadLetterInfo]:
         request = virtual_pb2.ListDeadLettersRequest(actor=self.actor(actor_id))
         return list(self._inspection().ListDeadLetters(request, timeout=node.DEADLINE).dead_letters)
+
+    def replay(self, actor_id: object) -> None:
+        request = virtual_pb2.ReplayDeadLettersRequest(actor=self.actor(actor_id), all=True)
+        self._inspection().ReplayDeadLetters(request, timeout=node.DEADLINE)
 
     def _inspection(self) -> virtual_pb2_grpc.VirtualActorServiceStub:
         return virtual_pb2_grpc.VirtualActorServiceStub(self.cluster.nodes[0].channel)

@@ -107,6 +107,15 @@ class DeploymentTest(HostingScenario):
                 self.assert_fails(ask, "INVALID_ARGUMENT", reason="APPLICATION")
                 self.assertEqual(self.ask("a", "get"), 1)
 
+    def test_the_turns_around_an_undecodable_one_run_once(self) -> None:
+        self.host(self.peer, durable=False, typed=True)
+        self.sdk.call("set", key=self.key, value=b"")
+        self.send_run("a", op="tell", hold=self.name).result()
+        for to in ("ada", 5, "bob", 6, "eve"):
+            self.sdk.call("tell", actor=self.actor("a"), method="mail", arg={"to": to})
+        self.sdk.call("delete", key=self.key)
+        self.assertEqual(self.ask("a", "get"), 3)
+
     @slow
     def test_a_message_that_no_worker_can_decode_soon_becomes_a_dead_letter(self) -> None:
         for driver in (self.sdk, self.peer):

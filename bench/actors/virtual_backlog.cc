@@ -17,9 +17,9 @@ namespace troupe::bench {
 namespace {
 
 // Three nodes, their workers, and jobs that wait for those. A job is one tell to an actor of its own.
-class Backlog {
+class BacklogCluster {
  public:
-  explicit Backlog(const BenchRun& run) : run_(run), nodes_(run, {.flags = {"--memory=256MiB"}}) {}
+  explicit BacklogCluster(const BenchRun& run) : run_(run), nodes_(run, {.flags = {"--memory=256MiB"}}) {}
 
   // Queues the jobs while a worker with one place runs, and then adds the other two workers.
   absl::Status Start(size_t jobs, uint32_t medium, uint32_t large) {
@@ -120,7 +120,7 @@ absl::Status MeasureBacklog(const BenchRun& run) {
   // All jobs are queued first, because new ones would hide what has happened to those that waited.
   constexpr absl::Duration kTimeForRestarts = absl::Seconds(45);
   const absl::Duration length = 3 * run.config.runs * run.config.seconds + kTimeForRestarts;
-  Backlog backlog(run);
+  BacklogCluster backlog(run);
   absl::Status status = backlog.Start((1 + medium + large + added) * (length / kJobLength), medium, large);
   if (status.ok()) status = backlog.MeasureShare("backlog.steady.share");
   if (status.ok()) status = backlog.AddWorker(added);
@@ -133,7 +133,7 @@ absl::Status MeasureBacklogDrain(const BenchRun& run) {
   const size_t few = run.config.quick ? 1000 : 10'000, many = run.config.quick ? 2000 : 100'000;
   const auto drain = [&](const std::string& name, size_t jobs) {
     return run.InNewDirectory([&](const BenchRun& part) {
-      Backlog backlog(part);
+      BacklogCluster backlog(part);
       const absl::Status started = backlog.Start(jobs, /*medium=*/31, /*large=*/96);
       return started.ok() ? backlog.MeasureDrain(name, few) : started;
     });

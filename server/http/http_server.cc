@@ -323,6 +323,8 @@ void HttpServer::Impl::Accept(int listener) {
 }
 
 bool HttpServer::Impl::HasRoom() {
+  // The library reports the end of a response, and the start of the next request, only when it runs again.
+  if (connections_.size() >= limits_.connections) Run();
   if (connections_.size() < limits_.connections) return true;
   const Instant now = EventLoop::Now();
   const Connection* oldest = nullptr;

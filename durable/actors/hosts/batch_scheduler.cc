@@ -104,7 +104,7 @@ void BatchScheduler::Start(Address<TypeHost> built_in, pb::TurnBatch batch, Repl
     hosts = queue_.HostsFor(needs);
   }
   if (stopping_ && progress.suspect()) hosts.clear();
-  Place place = hosted.batch_.place().node() == node_ ? Claim(hosted.batch_.place().id(), hosts) : Place();
+  HostPlace place = hosted.batch_.place().node() == node_ ? Claim(hosted.batch_.place().id(), hosts) : HostPlace();
   if (place.host == 0) place = queue_.Take(needs, hosts, preferred, progress.actor(), now);
   if (place.host != 0) {
     Deliver(std::move(hosted), place);
@@ -186,14 +186,14 @@ void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<
   Dispatch();
 }
 
-uint64_t BatchScheduler::Hold(Place place) {
+uint64_t BatchScheduler::Hold(HostPlace place) {
   reserved_[++last_id_] = {place, executor_.Now() + kLongestReservation};
   return last_id_;
 }
 
-Place BatchScheduler::Claim(uint64_t id, const HostProcesses& hosts) {
+HostPlace BatchScheduler::Claim(uint64_t id, const HostProcesses& hosts) {
   const auto reserved = reserved_.extract(id);
-  const Place place = reserved.empty() ? Place() : reserved.mapped().first;
+  const HostPlace place = reserved.empty() ? HostPlace() : reserved.mapped().first;
   if (std::ranges::count(hosts, place.host) > 0) return place;
   queue_.Release(place, "", executor_.Now());
   return {};
@@ -261,7 +261,7 @@ void BatchScheduler::Dequeue(const HostedBatch& hosted) {
   queued_bytes_[hosted.batch_.awaited()] -= hosted.queued_bytes_;
 }
 
-void BatchScheduler::Deliver(HostedBatch hosted, Place place) {
+void BatchScheduler::Deliver(HostedBatch hosted, HostPlace place) {
   Dequeue(hosted);
   const Address<TypeHost> built_in = std::move(hosted.built_in_);
   const Address<WorkerHost> worker = workers_.contains(place.host) ? workers_.at(place.host) : Address<WorkerHost>();
@@ -274,7 +274,7 @@ void BatchScheduler::Deliver(HostedBatch hosted, Place place) {
   built_in ? built_in.Tell(HostedBatch(std::move(hosted))) : worker.Tell(HostedBatch(std::move(hosted)));
 }
 
-void BatchScheduler::Deliver(RemoteRequest remote, Place place) {
+void BatchScheduler::Deliver(RemoteRequest remote, HostPlace place) {
   const pb::BatchNeeds& needs = remote.request.needs();
   const HostProcesses hosts = queue_.HostsFor(needs);
   pb::Places places;

@@ -57,7 +57,7 @@ class HostedBatch {
   std::shared_ptr<BatchProgress> progress_;
   Address<TypeHost> built_in_;  // empty for a worker's type
   size_t queued_bytes_ = 0;
-  Place place_;
+  HostPlace place_;
   BatchScheduler* scheduler_ = nullptr;  // once it holds a place
 };
 
@@ -94,16 +94,16 @@ class BatchScheduler {
   pb::BatchNeeds NeedsOf(const HostedBatch& hosted) const;
   // With an empty name, those of all actors.
   Batches BatchesOf(std::string_view actor) const TROUPE_EXCLUDES(mutex_);
-  uint64_t Hold(Place place) TROUPE_REQUIRES(mutex_);
+  uint64_t Hold(HostPlace place) TROUPE_REQUIRES(mutex_);
   // Ends a reservation. Gives its place if that is at one of `hosts`.
-  Place Claim(uint64_t id, const HostProcesses& hosts) TROUPE_REQUIRES(mutex_);
+  HostPlace Claim(uint64_t id, const HostProcesses& hosts) TROUPE_REQUIRES(mutex_);
   void Dequeue(const HostedBatch& hosted) TROUPE_REQUIRES(mutex_);
   void RequestPlaces(const pb::BatchNeeds& needs) TROUPE_EXCLUDES(mutex_);
   // Gives another node's places to the lane's first batches, and leaves the unused ones in `places`.
   void MoveBatches(const std::string& lane, const std::string& node, pb::Places& places) TROUPE_EXCLUDES(mutex_);
   // These release the mutex for a while.
-  void Deliver(HostedBatch hosted, Place place) TROUPE_REQUIRES(mutex_);
-  void Deliver(RemoteRequest remote, Place place) TROUPE_REQUIRES(mutex_);
+  void Deliver(HostedBatch hosted, HostPlace place) TROUPE_REQUIRES(mutex_);
+  void Deliver(RemoteRequest remote, HostPlace place) TROUPE_REQUIRES(mutex_);
   void Dispatch() TROUPE_REQUIRES(mutex_);
   void OnEnded(const HostedBatch& hosted);
   void Tick();
@@ -116,7 +116,7 @@ class BatchScheduler {
   Queue queue_ TROUPE_GUARDED_BY(mutex_);
   std::unordered_multimap<std::string_view, std::shared_ptr<BatchProgress>> batches_ TROUPE_GUARDED_BY(mutex_);
   std::map<HostProcess, Address<WorkerHost>> workers_ TROUPE_GUARDED_BY(mutex_);
-  std::map<uint64_t, std::pair<Place, Instant>> reserved_ TROUPE_GUARDED_BY(mutex_);
+  std::map<uint64_t, std::pair<HostPlace, Instant>> reserved_ TROUPE_GUARDED_BY(mutex_);
   std::set<std::pair<std::string, std::string>> requests_ TROUPE_GUARDED_BY(mutex_);  // in flight: lane and node
   std::array<size_t, 2> queued_bytes_ TROUPE_GUARDED_BY(mutex_) = {};                 // by TurnBatch.awaited
   uint64_t last_id_ TROUPE_GUARDED_BY(mutex_) = 0;

@@ -39,7 +39,7 @@ inline constexpr uint32_t kCrashesToRunAlone = 4;
 // For nested asks before cluster version 12, when nodes do not report the handlers that wait.
 inline constexpr uint32_t kNeverWaits = UINT32_MAX;
 
-struct Place {
+struct HostPlace {
   HostProcess host = 0;  // 0 for no place
   bool isolated = false;
 };
@@ -50,7 +50,7 @@ class RunQueue {
   struct Job {
     Work work;
     HostProcess preferred = 0;  // the one that has the instance
-    Place place = {};
+    HostPlace place = {};
   };
   struct Lane {
     pb::BatchNeeds needs;
@@ -86,8 +86,8 @@ class RunQueue {
   }
 
   // Takes a free place, if there is one. No waiting job could have used it.
-  Place Take(const pb::BatchNeeds& needs, const HostProcesses& hosts, HostProcess preferred, std::string_view actor,
-             Instant now) {
+  HostPlace Take(const pb::BatchNeeds& needs, const HostProcesses& hosts, HostProcess preferred, std::string_view actor,
+                 Instant now) {
     std::tuple<bool, bool, uint64_t, HostProcess> best;
     for (const HostProcess id : hosts) {
       const Host& host = hosts_.at(id);
@@ -95,7 +95,7 @@ class RunQueue {
       best =
           std::max(best, {!host.draining, id == preferred, XXH3_64bits_withSeed(actor.data(), actor.size(), id), id});
     }
-    return std::get<3>(best) == 0 ? Place() : Occupy(std::get<3>(best), needs);
+    return std::get<3>(best) == 0 ? HostPlace() : Occupy(std::get<3>(best), needs);
   }
 
   void Push(const pb::BatchNeeds& needs, const HostProcesses& hosts, Job job, Instant since, Instant now) {
@@ -105,7 +105,7 @@ class RunQueue {
     for (const HostProcess id : hosts) Fill(id, now);
   }
 
-  void Release(Place place, const std::string& actor, Instant now) {
+  void Release(HostPlace place, const std::string& actor, Instant now) {
     const auto found = hosts_.find(place.host);
     if (found == hosts_.end()) return;
     Host& host = found->second;
@@ -177,7 +177,7 @@ class RunQueue {
     std::map<std::string, Lender> lenders;
   };
 
-  Place Occupy(HostProcess id, const pb::BatchNeeds& needs) {
+  HostPlace Occupy(HostProcess id, const pb::BatchNeeds& needs) {
     Host& host = hosts_.at(id);
     ++host.occupied;
     host.has_isolated |= needs.crashes() != 0;

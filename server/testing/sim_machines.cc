@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/owner_table.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 namespace {

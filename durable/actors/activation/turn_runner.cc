@@ -396,7 +396,8 @@ void TurnRunner::CheckInvariants() const {
       CHECK_LT(std::exchange(last_queued, turn.number), turn.number) << "messages run in order";
       CHECK_EQ(inbox_.IsSuspect(turn.number), inbox_.start_counted()) << "a suspect's start is counted first";
     } else {
-      CHECK(ask != calls_.asks().end() && (ask++)->number == turn.number) << "a batch has the first asks";
+      CHECK(ask != calls_.asks().end() && ask->number == turn.number) << "a batch has the first asks";
+      ++ask;
     }
   }
 }

@@ -34,6 +34,7 @@ class ActorTrial {
   }
   // Calls and streams end while the client and the workers exist.
   ~ActorTrial() {
+    restarting_ = true;
     for (const char* node : kNodes) KillNode(node);
   }
 
@@ -55,6 +56,7 @@ class ActorTrial {
     for (const char* node : kNodes) cluster_.sync_times[node] = Milliseconds(env_.sync_ms);
     for (const WorkerShape& shape : env_.workers) AddWorker(shape);
     findings_.Disturb();
+    findings_.set_observer([this] { ObserveLeaders(); });
     Sample();
     return Await("the workers are not accepted, or leaders keep changing", [this] {
       return findings_.CalmSince(Now()) && std::ranges::all_of(workers_, &SimulatedWorker::serving);
@@ -169,7 +171,7 @@ class ActorTrial {
                  [this] { return cluster_.ReadyNodes().size() == 3 && cluster_.NodesMayFail("n1") == 1; });
   }
 
-  void Sample() {
+  void ObserveLeaders() {
     uint64_t terms = 0;
     if (!restarting_) {
       for (const char* node : kNodes) {
@@ -178,9 +180,13 @@ class ActorTrial {
       }
     }
     if (std::exchange(terms_, terms) != terms || restarting_) {
-      if (findings_.CalmSince(Now())) findings_.Note("leaders change");
+      if (Now() >= findings_.calm_from()) findings_.Note("leaders change");
       findings_.Disturb();
     }
+  }
+
+  void Sample() {
+    ObserveLeaders();
     for (SimulatedWorker& worker : workers_) CheckPlaces(worker);
     cluster_.After(kSampleInterval, [this] { Sample(); });
   }

@@ -2,8 +2,10 @@
 #ifndef TROUPE_TESTS_PROGRESS_FINDINGS_H_
 #define TROUPE_TESTS_PROGRESS_FINDINGS_H_
 
+#include <functional>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
@@ -21,7 +23,12 @@ class Findings {
   Instant Now() const { return simulator_.Now(); }
   void Disturb() { calm_from_ = Now() + recovery_; }
   Instant calm_from() const { return calm_from_; }
-  bool CalmSince(Instant time) const { return time >= calm_from_; }
+  // `observe` looks for disturbances that nothing announces.
+  void set_observer(std::function<void()> observe) { observe_ = std::move(observe); }
+  bool CalmSince(Instant time) const {
+    observe_();
+    return time >= calm_from_;
+  }
 
   void Note(const std::string& event) { absl::StrAppend(&events_, " ", Stamp(), " ", event, ";"); }
   // Keeps the first violation of each check.
@@ -44,6 +51,7 @@ class Findings {
   const Duration recovery_;
   const Instant began_ = Now();
   Instant calm_from_ = Now();
+  std::function<void()> observe_ = [] {};
   std::string events_;
   std::map<std::string, std::string> violations_;
 };

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/app/call_error.h"
 #include "durable/actors/activation/reminders.h"
 #include "durable/actors/actor_limits.h"
 
@@ -51,7 +52,14 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   turns_.ApplyResults(now);
   output.tells = effects_.TakeTells();
   if (!durable_) {
-    output.withdraws = turns_.TakeWithdrawal();
+    // A turn for the old owner would replace the instance of the new one. Only tells cannot be retried there.
+    const auto must_move = [&] {
+      return conditions.deposed && !calls_.asks().empty() && calls_.asks().front().call.kind() == pb::OwnerCall::ASK;
+    };
+    while (!turns_.has_batch() && must_move()) {
+      calls_.Fail(calls_.asks().begin(), Undelivered(CallError::HOST_UNAVAILABLE, record_.name() + " is moving"));
+    }
+    output.withdraws = must_move() || turns_.TakeWithdrawal();
     output.turns = turns_.NextBatch(now, /*checks_state=*/false);
     return output;
   }

@@ -28,6 +28,7 @@ struct ActorConditions {
   // It may be kSomeHosts without background work, and if there is a host and no attempt has failed.
   HostsVersion hosts = kSomeHosts;
   bool backlogged = false;          // other actors of its type have waited longer for a place
+  bool deposed = false;             // the shard has another owner by now
   std::string_view congested = {};  // see Outbox::congested
 };
 

@@ -165,15 +165,12 @@ std::vector<std::string> BatchScheduler::BeginStop() {
   return actors;
 }
 
-bool BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
+void BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
   MutexLock lock(mutex_);
-  const auto [first, end] = batches_.equal_range(ask.actor());
-  const auto running =
-      std::find_if(first, end, [](const auto& each) { return each.second->placed() && !each.second->ended(); });
-  if (running == end) return false;
-  queue_.OnHandlerAsk(running->second->worker(), ask, executor_.Now());
+  for (auto [next, end] = batches_.equal_range(ask.actor()); next != end; ++next) {
+    if (!next->second->ended()) queue_.OnHandlerAsk(next->second->worker(), ask, executor_.Now());
+  }
   Dispatch();
-  return true;
 }
 
 void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining) {
@@ -205,7 +202,8 @@ void BatchScheduler::Reserve(pb::PlaceRequest request, Reply<pb::Places> reply) 
   const Instant now = executor_.Now();
   const Instant since = Instant::FromNanos(now.nanos() - int64_t{request.waited_ms()} * 1'000'000);
   MutexLock lock(mutex_);
-  queue_.Push(needs, queue_.HostsFor(needs), {RemoteRequest{std::move(request), std::move(reply)}, kAnotherNode}, since,
+  queue_.Push(needs, queue_.HostsFor(needs),
+              {RemoteRequest{std::move(request), std::move(reply), now + kLongestReservation}, kAnotherNode}, since,
               now);
   Dispatch();
 }
@@ -325,27 +323,33 @@ void BatchScheduler::Tick() {
   }
 
   Batches removed;
+  std::vector<Reply<pb::Places>> expired;
   std::vector<pb::BatchNeeds> waiting;
   {
     MutexLock lock(mutex_);
     std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
     while (!reserved_.empty() && reserved_.begin()->second.second <= now) Claim(reserved_.begin()->first, {});
     for (auto& [key, lane] : queue_.lanes()) {
-      std::erase_if(lane.jobs, [&, hostless = lane.hosts.empty()](const auto& entry) {
-        mutex_.AssertHeld();
-        if (!kIsBatch(entry)) return !std::get<RemoteRequest>(entry.second.work).reply.awaited();
-        const auto& hosted = std::get<HostedBatch>(entry.second.work);
-        if (!hostless && !hosted.progress_->ended()) return false;
-        Dequeue(hosted);
-        removed.push_back(hosted.progress_);
-        return true;
-      });
+      for (auto next = lane.jobs.begin(); next != lane.jobs.end();) {
+        const auto job = next++;
+        auto* const remote = std::get_if<RemoteRequest>(&job->second.work);
+        const auto* const hosted = std::get_if<HostedBatch>(&job->second.work);
+        if (remote != nullptr && remote->expires <= now) {
+          expired.push_back(std::move(remote->reply));
+          lane.jobs.erase(job);
+        } else if (hosted != nullptr && (lane.hosts.empty() || hosted->progress_->ended())) {
+          Dequeue(*hosted);
+          removed.push_back(hosted->progress_);
+          lane.jobs.erase(job);
+        }
+      }
       waiting.push_back(lane.needs);
     }
     queue_.Tick(now);
     ticking_ = false;
     Dispatch();
   }
+  for (Reply<pb::Places>& reply : expired) reply(pb::Places());
   for (const auto& progress : removed) progress->Withdraw();
   for (const pb::BatchNeeds& needs : waiting) RequestPlaces(needs);
 }

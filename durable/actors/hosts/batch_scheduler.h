@@ -70,8 +70,7 @@ class BatchScheduler {
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
   void Withdraw(const pb::WithdrawBatch& request);
   void AbandonAllOf(uint64_t owner);
-  // Returns whether that handler runs here.
-  bool OnHandlerAsk(const pb::HandlerAsk& ask);
+  void OnHandlerAsk(const pb::HandlerAsk& ask);
 
   void Reserve(pb::PlaceRequest request, Reply<pb::Places> reply);
   void Release(const pb::Places& places);
@@ -87,6 +86,7 @@ class BatchScheduler {
   struct RemoteRequest {
     pb::PlaceRequest request;
     Reply<pb::Places> reply;
+    Instant expires;
   };
   using Queue = RunQueue<std::variant<HostedBatch, RemoteRequest>>;
   using Batches = std::vector<std::shared_ptr<BatchProgress>>;

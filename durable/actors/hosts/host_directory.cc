@@ -349,7 +349,8 @@ void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended)
   report.set_callers(static_cast<uint32_t>(ask.callers_size()));
   report.set_id(id);
   report.set_ended(ended);
-  if (batches_.OnHandlerAsk(report)) return;
+  // After a change of leader, an actor can run on two nodes.
+  batches_.OnHandlerAsk(report);
   for (const Target& peer : PeersOf(TypeOfActor(report.actor()))) peer.endpoint.Tell(report);
 }
 

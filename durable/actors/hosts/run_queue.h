@@ -56,6 +56,7 @@ class RunQueue {
     pb::BatchNeeds needs;
     HostProcesses hosts;
     uint64_t last_turn = 0;
+    Instant used = {};
     std::multimap<Instant, Job> jobs = {};
   };
 
@@ -100,7 +101,7 @@ class RunQueue {
 
   void Push(const pb::BatchNeeds& needs, const HostProcesses& hosts, Job job, Instant since, Instant now) {
     const auto [lane, is_new] = lanes_.try_emplace(needs.SerializeAsString());
-    if (is_new) lane->second = Lane{needs, hosts, ++turns_};
+    if (is_new) lane->second = Lane{needs, hosts, ++turns_, now};
     lane->second.jobs.emplace(since, std::move(job));
     for (const HostProcess id : hosts) Fill(id, now);
   }
@@ -129,7 +130,10 @@ class RunQueue {
   }
 
   void Tick(Instant now) {
-    std::erase_if(lanes_, [](const auto& lane) { return lane.second.jobs.empty(); });
+    for (auto& [key, lane] : lanes_) {
+      if (!lane.jobs.empty()) lane.used = now;
+    }
+    std::erase_if(lanes_, [now](const auto& lane) { return now - lane.second.used >= kEmptyLaneLifetime; });
     for (const auto& [id, host] : hosts_) Fill(id, now);
   }
 
@@ -146,6 +150,8 @@ class RunQueue {
   // Among the first jobs of a lane, one that prefers another host counts as this much younger.
   static constexpr Duration kMovePenalty = absl::Milliseconds(100);
   static constexpr size_t kJobsCompared = 16;
+  // A lane keeps its turn while another node renews its request.
+  static constexpr Duration kEmptyLaneLifetime = absl::Seconds(1);
   // One in so many places ignores the priorities.
   static constexpr uint64_t kFairPlaceInterval = 4;
 
@@ -164,7 +170,7 @@ class RunQueue {
       const auto lent = static_cast<size_t>(std::ranges::count_if(lenders, [&](const auto& each) {
         return needs.priority() >= each.second.priority || now - each.second.since >= kShallowLoanDelay;
       }));
-      return lent > 0 && occupied - lent - alone.has_value() < std::max<size_t>(capacity, 1);
+      return lent > 0 && occupied - lent - alone.has_value() < capacity;
     }
 
     size_t capacity = SIZE_MAX;

@@ -179,7 +179,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   OwnerSettings& settings = table_.settings();
   if (settings.cluster_version < kNewestClusterVersion)
     settings.cluster_version = env_.router.routes().shared_map()->version;
-  ActorConditions conditions{shortage_, hosts, actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open()};
+  ActorConditions conditions{shortage_, hosts, actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open(),
+                             !*leads_};
   if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
   Activation::Output output = actor->activation.Advance(now, conditions);
   if (settings.checks_invariants) actor->activation.CheckInvariants(now);
@@ -477,9 +478,7 @@ void ShardOwner::Handle(CacheTick, Context& context) {
 
 void ShardOwner::Handle(ResignShard, Context& context) {
   scheduler_.Stop();
-  for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) {
-    if (actor->activation.durable()) Abort(actor, NotOwnerError(), context);
-  }
+  for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
   OnActorLeft(context);
 }
 

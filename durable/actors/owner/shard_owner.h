@@ -29,7 +29,7 @@ struct WakeActor {
   std::string name;
   int64_t row_ms = 0;  // see Activation::Wake
 };
-// The term has ended. The owner stops once its actors that are not durable have handled what they had accepted.
+// The term has ended. The owner stops once its actors that are not durable have handled their accepted tells.
 struct ResignShard {
   static constexpr bool kControl = true;
 };

@@ -18,8 +18,8 @@
 #include <string_view>
 #include <tuple>
 #include <utility>
+#include <vector>
 
-#include "absl/container/inlined_vector.h"
 #include "actor/base/time.h"
 #include "durable/actors/wire_messages.h"
 
@@ -31,7 +31,7 @@ inline constexpr HostProcess kThisProcess = UINT64_MAX;
 // Topics and state pools run no user's code, so they do not make way for a suspect.
 inline constexpr HostProcess kReservedTypes = UINT64_MAX - 1;
 inline constexpr HostProcess kAnotherNode = UINT64_MAX - 2;
-using HostProcesses = absl::InlinedVector<HostProcess, 8>;
+using HostProcesses = std::vector<HostProcess>;
 
 // After these numbers of crashes, a message runs beside no other such message, and beside no other at all.
 inline constexpr uint32_t kCrashesToIsolate = 2;

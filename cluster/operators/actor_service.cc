@@ -176,7 +176,7 @@ class ActorService::Listing : public std::enable_shared_from_this<Listing> {
   const Instant deadline_;
   Done<actor::v1::ListActorsResponse> done_;
   std::vector<std::string> nodes_;
-  std::vector<Future<actor::v1::ListActorsResponse>> parts_;  // of the nodes that were asked
+  std::vector<Future<actor::v1::ListActorsResponse>> parts_;  // one for each node asked
   size_t next_ = 0;
   std::string token_;
   actor::v1::ListActorsResponse response_;

@@ -32,7 +32,7 @@ struct PlannedMessage {
   std::string actor;
   int rank = 0;
   const PlannedMessage* cause = nullptr;    // whose turn sends it; null for a client's
-  const PlannedMessage* outcome = nullptr;  // of a request
+  const PlannedMessage* outcome = nullptr;  // for a request
   // The handler works for half of `time`, makes its asks one by one, and works for the other half.
   Duration time;
   std::vector<const PlannedMessage*> asks;

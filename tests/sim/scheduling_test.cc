@@ -153,14 +153,6 @@ TEST_F(SchedulingTest, AnInstanceIsPassivatedWhenItsActorMoves) {
   EXPECT_FALSE(first.instances.contains(stale));
 }
 
-TEST_F(SchedulingTest, AnInstanceIsPassivatedWhenTheNodeRejectsItsTurn) {
-  const FakeWorker& worker = Connect("n2");
-  EXPECT_EQ(Call("tally:a", "script", "sends { actor: 'nobody:b' method: 'm' }"), "UNKNOWN_ACTOR NOT_DELIVERED");
-  EXPECT_EQ(Act("probe:a", "state_padding: 1000000"), "TOO_LARGE DELIVERED");
-  EXPECT_EQ(worker.passivated, 1);
-  EXPECT_EQ(world_.hooks.back(), "probe:a failed");
-}
-
 TEST_F(SchedulingTest, ActiveActorsKeepTheirInstancesForTheirIdleTimeoutWhenWorkersJoin) {
   const std::string open = Hosting(4, {"job", "session"});
   const FakeWorker& first = Connect("n2", open);

@@ -25,7 +25,7 @@ using AskId = std::pair<uint64_t, uint64_t>;
 struct OwnerIdentity {
   uint64_t token = 0;
   OwnerSettings settings = {};
-  uint64_t last_number = 0;  // of a state or an ask
+  uint64_t last_number = 0;  // given to a state or an ask
   // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
   std::map<AskId, uint32_t> crashes = {};
   int64_t crashes_expire_ms = 0;

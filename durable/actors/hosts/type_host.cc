@@ -74,7 +74,6 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
       }
       const bool deferred = rows.Defers(result);
       if (deferred) reply = absl::AbortedError("");
-      const bool succeeded = reply.ok();
       instance->Finish(*call, batch.turns(i), turn, std::move(reply), result);
       if (deferred) {
         now = context.Now();
@@ -82,10 +81,8 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
         break;
       }
       ShareWrittenRows(result, batch);
-      // A handler cannot know that its turn was rejected, so its instance may cache what was not stored.
-      const bool rejected = result.outcome().has_failure();
-      if ((rejected ? succeeded && batch.durable() : turn.passivates()) && !instance->passivated()) {
-        Drop(batch.actor(), rejected ? PassivationReason::kFailed : PassivationReason::kRequested);
+      if (turn.passivates() && !result.outcome().has_failure() && !instance->passivated()) {
+        Drop(batch.actor(), PassivationReason::kRequested);
       }
       const Instant began = std::exchange(now, context.Now());
       hosted_.stats->turn_nanos.Record(static_cast<uint64_t>(now.nanos() - began.nanos()));

@@ -226,7 +226,6 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     const bool is_last = &reported == &*result.turns().rbegin() && !result.more();
     const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && is_last;
     const bool passivates = reported.passivate();
-    const bool succeeded = reported.code() == 0;
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
     pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
     const auto span = running.spans.find(i);
@@ -244,8 +243,7 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     if (!progress.Add(std::move(turn), now)) return false;
     ++type.stats.turns;
     if (failed) ++type.stats.failed_turns;
-    // A handler cannot know that its turn was rejected, so its instance may cache what was not stored.
-    if (failed ? succeeded && batch.durable() : passivates) running.passivates = true;
+    if (!failed && passivates) running.passivates = true;
     // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
     // inbox must wait for this one. Only a durable turn may run again.
     if (failed && batch.durable()) return false;

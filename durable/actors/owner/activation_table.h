@@ -28,7 +28,7 @@ struct OwnedActor {
   bool commit_refused = false;  // its last commit has certainly had no effect
   bool aborted = false;
   InboxStage stage = InboxStage::kNone;  // as its Backlog counts it
-  HostDirectory::Target target;          // of its last batch
+  HostDirectory::Target target;          // where its last batch went
 };
 
 class ActivationTable {

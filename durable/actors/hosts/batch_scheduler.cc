@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/type_host.h"

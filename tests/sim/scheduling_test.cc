@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "durable/actors/virtual_runtime.h"
 #include "gtest/gtest.h"
 #include "tests/sim/worker_fixture.h"
 

@@ -1,5 +1,5 @@
 # Alerts for a Troupe cluster. Each says what is wrong and what to do first. The nodes are expected as targets of a job
-# with "troupe" in its name, as in docs/operating/monitoring.md.
+# with "troupe" in its name, as in docs/operating/monitoring.md. Each job is one cluster, so every aggregation keeps `job`.
 groups:
   - name: troupe
     rules:
@@ -12,7 +12,7 @@ groups:
           summary: "The node at {{ $labels.instance }} is unreachable."
           description: "A three-node cluster tolerates one failed node. Restart this one on its data directory."
       - alert: TroupeMembersMissing
-        expr: max(troupe_members{state=~"suspect|dead"}) > 0
+        expr: max by (job) (troupe_members{state=~"suspect|dead"}) > 0
         for: 1m
         labels:
           severity: warning
@@ -20,7 +20,7 @@ groups:
           summary: "{{ $value }} members are suspect or dead."
           description: "Run troupe members. Restart the node, or run troupe decommission NAME if it is gone for good."
       - alert: TroupeShardsWithoutLeader
-        expr: sum(troupe_raft_leaders) < max(troupe_shards)
+        expr: sum by (job) (troupe_raft_leaders) < max by (job) (troupe_shards)
         for: 1m
         labels:
           severity: critical
@@ -28,7 +28,7 @@ groups:
           summary: "Only {{ $value }} shards have a reachable leader."
           description: "The other shards are unavailable. Run troupe status to see which nodes are missing."
       - alert: TroupeShardStalled
-        expr: max by (shard) (troupe_shard_stalled) > 0
+        expr: max by (job, shard) (troupe_shard_stalled) > 0
         for: 1m
         labels:
           severity: critical
@@ -52,7 +52,7 @@ groups:
           summary: "The worker threads of the node at {{ $labels.instance }} hang."
           description: "Restart the node. Its log names the actors that hold the threads."
       - alert: TroupeProblem
-        expr: max(troupe_problems) > 0
+        expr: max by (job) (troupe_problems) > 0
         for: 5m
         labels:
           severity: warning
@@ -61,8 +61,8 @@ groups:
           description: "Run troupe status for each problem and its remedy."
       - alert: TroupeCallsFail
         expr: >
-          sum(rate(troupe_kv_requests_total{code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|INTERNAL|UNKNOWN|DATA_LOSS"}[5m]))
-          > 0.01 * sum(rate(troupe_kv_requests_total[5m]))
+          sum by (job) (rate(troupe_kv_requests_total{code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|INTERNAL|UNKNOWN|DATA_LOSS"}[5m]))
+          > 0.01 * sum by (job) (rate(troupe_kv_requests_total[5m]))
         for: 5m
         labels:
           severity: critical
@@ -70,7 +70,7 @@ groups:
           summary: "{{ $value | humanize }} requests per second are failing, more than 1%."
           description: "Check troupe events and the node logs."
       - alert: TroupeWritesSlow
-        expr: histogram_quantile(0.99, sum by (le) (rate(troupe_kv_request_seconds_bucket{op="set"}[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(troupe_kv_request_seconds_bucket{op="set"}[5m]))) > 0.25
         for: 10m
         labels:
           severity: warning
@@ -78,7 +78,7 @@ groups:
           summary: "The p99 latency of set is {{ $value | humanizeDuration }}."
           description: "Compare troupe_log_round_seconds across nodes to find a slow disk."
       - alert: TroupeCopyBehind
-        expr: max by (shard) (troupe_raft_entries_behind) > 10000
+        expr: max by (job, shard) (troupe_raft_entries_behind) > 10000
         for: 10m
         labels:
           severity: warning
@@ -86,7 +86,7 @@ groups:
           summary: "A replica of shard {{ $labels.shard }} lags by {{ $value }} log entries."
           description: "Run troupe shards {{ $labels.shard }}. Until the replica catches up, the shard tolerates no further failure."
       - alert: TroupeUnderReplicated
-        expr: max(troupe_under_replicated_shards) > 0
+        expr: max by (job) (troupe_under_replicated_shards) > 0
         for: 15m
         labels:
           severity: warning
@@ -95,7 +95,8 @@ groups:
           description: "Run troupe rebalance. Start the nodes that are down, or add a node that can take their replicas."
       - alert: TroupeMovesStuck
         expr: >
-          max(troupe_replica_moves{state="active"}) > 0 and max(changes(troupe_cluster_map_epoch[30m])) == 0
+          max by (job) (troupe_replica_moves{state="active"}) > 0
+          and max by (job) (changes(troupe_cluster_map_epoch[30m])) == 0
         for: 30m
         labels:
           severity: warning
@@ -103,7 +104,7 @@ groups:
           summary: "{{ $value }} replica moves are running, but none has finished for an hour."
           description: "Run troupe rebalance, and check the disks and logs of the nodes that the moves name."
       - alert: TroupeRebalancingPaused
-        expr: max(troupe_rebalancing_paused) > 0
+        expr: max by (job) (troupe_rebalancing_paused) > 0
         for: 24h
         labels:
           severity: warning
@@ -143,21 +144,21 @@ groups:
           summary: "{{ $labels.instance }} cannot load its changed TLS files, and still uses the old ones."
           description: "Run troupe status for the cause. Repair the files before the node restarts, or it will not start."
       - alert: TroupeActorsCrash
-        expr: sum by (instance) (increase(troupe_actor_restarts_total[10m])) > 5
+        expr: sum by (job, instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:
           severity: warning
         annotations:
           summary: "Actors on {{ $labels.instance }} restarted {{ $value | humanize }} times in ten minutes."
           description: "Run troupe tree for the reason of each actor's last restart."
       - alert: TroupeDeadLetters
-        expr: sum by (type) (increase(troupe_virtual_dead_letters_total[10m])) > 0
+        expr: sum by (job, type) (increase(troupe_virtual_dead_letters_total[10m])) > 0
         labels:
           severity: warning
         annotations:
           summary: "{{ $value | humanize }} messages to actors of type {{ $labels.type }} became dead letters in ten minutes."
           description: "Run troupe actor dead-letters {{ $labels.type }}, and fix the cause of the errors."
       - alert: TroupeDeadLettersStored
-        expr: sum by (type) (troupe_virtual_stored_dead_letters) > 0
+        expr: sum by (job, type) (troupe_virtual_stored_dead_letters) > 0
         for: 15m
         labels:
           severity: warning
@@ -165,7 +166,7 @@ groups:
           summary: "{{ $value }} dead letters are stored for actors of type {{ $labels.type }}."
           description: "Fix the errors that troupe actor dead-letters {{ $labels.type }} shows, and run troupe actor replay {{ $labels.type }}."
       - alert: TroupeBacklogWithoutWorker
-        expr: sum by (type) (troupe_virtual_backlog) > 0 unless sum by (type) (troupe_virtual_hosts) > 0
+        expr: sum by (job, type) (troupe_virtual_backlog) > 0 unless sum by (job, type) (troupe_virtual_hosts) > 0
         for: 2m
         labels:
           severity: warning
@@ -173,7 +174,7 @@ groups:
           summary: "{{ $value }} messages wait for actors of type {{ $labels.type }}, which has no worker."
           description: "Start a worker or node that hosts the type. Run troupe actor list to watch the backlog drain."
       - alert: TroupeInboxesBlocked
-        expr: sum by (type) (troupe_virtual_blocked_inboxes) > 0
+        expr: sum by (job, type) (troupe_virtual_blocked_inboxes) > 0
         for: 2m
         labels:
           severity: warning
@@ -181,7 +182,7 @@ groups:
           summary: "{{ $value }} actors of type {{ $labels.type }} have a blocked inbox."
           description: "Fix the errors that troupe actor list {{ $labels.type }} --attention shows, or run troupe actor skip {{ $labels.type }}:ID."
       - alert: TroupeRemindersUnschedulable
-        expr: sum by (type) (troupe_virtual_unschedulable_reminders) > 0
+        expr: sum by (job, type) (troupe_virtual_unschedulable_reminders) > 0
         labels:
           severity: warning
         annotations:
@@ -189,8 +190,8 @@ groups:
           description: "Run troupe status for the cause. Install a missing time zone on every node, and restart it."
       - alert: TroupeActorsSuspended
         expr: >
-          sum by (type) (troupe_virtual_suspended_actors) > 0
-          or sum by (type) (increase(troupe_virtual_suspensions_total[10m])) > 0
+          sum by (job, type) (troupe_virtual_suspended_actors) > 0
+          or sum by (job, type) (increase(troupe_virtual_suspensions_total[10m])) > 0
         labels:
           severity: warning
         annotations:

@@ -49,7 +49,20 @@ class PrometheusTest(tls_cluster.TlsTest):
         firing = [{"labels": f'{{alertname="{alert}",type="{kind}"}}', "value": 1} for alert, kind in (
             ("TroupeBacklogWithoutWorker", "down"), ("TroupeDeadLettersStored", "up"), ("TroupeActorsSuspended", "up"),
             ("TroupeInboxesBlocked", "up"), ("TroupeRemindersUnschedulable", "up"))]
-        check = {"expr": 'count by (alertname, type) (ALERTS{alertstate="firing"})', "eval_time": "20m",
+        self.assert_firing(series, "type", firing)
+
+    def test_one_cluster_hides_no_alert_of_another(self):
+        values = {"raft_leaders": (0, 64), "shards": (64, 64), "virtual_backlog": (5, 0), "virtual_hosts": (0, 1)}
+        series = [{"series": f'troupe_{name}{{job="{job}"}}', "values": f"{value}+0x30"}
+                  for name, pair in values.items() for job, value in zip(("troupe", "troupe-staging"), pair)]
+        firing = [{"labels": f'{{alertname="{alert}",job="troupe"}}', "value": 1}
+                  for alert in ("TroupeShardsWithoutLeader", "TroupeBacklogWithoutWorker")]
+        self.assert_firing(series, "job", firing)
+        without_job = r"\b(sum|max|min|avg|count) ?(\(|by \((?!job))"
+        self.assertNotRegex(node.read_text(os.path.join(OPS, "alerts.yml")), without_job)
+
+    def assert_firing(self, series, label, firing):
+        check = {"expr": f'count by (alertname, {label}) (ALERTS{{alertstate="firing"}})', "eval_time": "20m",
                  "exp_samples": firing}
         path = os.path.join(self.directory, "alerts_test.yml")
         with open(path, "w") as file:

@@ -33,7 +33,18 @@ using namespace data_dir_io;
 using namespace node_file;
 using NodeFile = DataDir::NodeFile;
 
-// Returns OK when `path` can be founded: it holds only volume metadata, and what an interrupted Open has left.
+// Whether `path` is a readable directory with nothing but volume metadata.
+bool IsEmptyVolume(const std::filesystem::path& path) {
+  std::error_code error;
+  auto entry = std::filesystem::directory_iterator(path, error);
+  for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
+    if (!IsVolumeMetadata(entry->path().filename())) return false;
+  }
+  return !error;
+}
+
+// Returns OK when `path` can be founded: it holds only volume metadata, empty volumes for the stores, and what an
+// interrupted Open has left.
 absl::Status CheckEmpty(const std::string& path) {
   std::error_code error;
   std::string other;  // the first foreign entry, by name
@@ -41,6 +52,7 @@ absl::Status CheckEmpty(const std::string& path) {
   for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
     std::string name = entry->path().filename();
     if (name == "LOCK" || name == "NODE.tmp" || IsVolumeMetadata(name)) continue;
+    if ((name == "log" || name == "state") && IsEmptyVolume(entry->path())) continue;
     if (name == "log" || name == "state" || name == "STORE") {
       return absl::DataLossError(absl::StrCat(
           path, " has a store, but no NODE, which says whose it is",

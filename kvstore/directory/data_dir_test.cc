@@ -322,9 +322,21 @@ TEST_F(DataDirTest, SavesAsManyPeersAsItCanReadBack) {
   EXPECT_EQ(Open().value()->peers(), std::vector(16, address));
 }
 
+TEST_F(DataDirTest, EmptyVolumesForTheStoresAreNoStore) {
+  fs::create_directories(path_ + "/log/lost+found");
+  fs::create_directory(root_ + "/volume");
+  fs::create_directory_symlink(root_ + "/volume", path_ + "/state");
+  ASSERT_TRUE(Open().value()->founded());
+  // Once there was a store, they are volumes that are not mounted.
+  ASSERT_TRUE(Open().value()->MarkStoreMade().ok());
+  fs::remove(path_ + "/NODE");
+  EXPECT_TRUE(absl::IsDataLoss(Open().status()));
+}
+
 TEST_F(DataDirTest, RefusesStateWithoutNode) {
   Found();
   fs::create_directory(path_ + "/state");
+  Write(path_ + "/state/CURRENT", "");
   fs::remove(path_ + "/NODE");
   const absl::Status refused = Open().status();
   EXPECT_TRUE(absl::IsDataLoss(refused));

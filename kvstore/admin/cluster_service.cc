@@ -85,6 +85,21 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   return requests;
 }
 
+// Gossip does not outlast a restart, so only the map knows a node that has been down since `started`.
+std::vector<swim::Member> MembersWithMissingNodes(Cluster& cluster, const Routes& routes, Instant started) {
+  const auto name_of = [](const swim::Member& member) { return member.node.name; };
+  const std::vector<std::string> missing = routes.UnknownNodes();
+  std::vector<swim::Member> members = cluster.Members();
+  const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+  for (const ClusterMap::Node& node : map->nodes) {
+    if (std::ranges::count(missing, node.name) == 0 || !map->HasReplicas(node)) continue;
+    if (std::ranges::count(members, node.name, name_of) > 0) continue;
+    members.push_back({.node = {{node.name, node.id}, /*address=*/""}, .state = swim::State::kDead, .since = started});
+  }
+  std::ranges::sort(members, {}, name_of);
+  return members;
+}
+
 void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) {
   constexpr uint64_t kStuckAfterMs = 10'000;
   const ShardState* oldest = nullptr;
@@ -284,7 +299,7 @@ void ClusterService::ListMembers(const cluster::v1::ListMembersRequest&, Duratio
   const Duration uptime = now - facts_.started;
   cluster::v1::ListMembersResponse response;
   response.set_asked(cluster_.self().name);
-  for (const swim::Member& member : cluster_.Members()) {
+  for (const swim::Member& member : MembersWithMissingNodes(cluster_, router_.routes(), facts_.started)) {
     cluster::v1::MemberInfo& out = *response.add_members();
     out.set_name(member.node.name);
     out.set_state(ToProto(member.state));

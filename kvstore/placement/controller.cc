@@ -203,12 +203,19 @@ void PlacementController::PlanLegacyMap(Context& context) {
   });
 }
 
-// A node that was decommissioned while it was dead cannot leave gossip by itself.
+// A dead node cannot leave gossip by itself, whether it was decommissioned, or the map has dropped it as an application
+// node or never admitted it.
 void PlacementController::ForgetRemovedNodes(Context& context) {
+  const auto is_removed = [](const ClusterMap::Node& node) { return node.state == ClusterMap::NodeState::kRemoved; };
   for (const swim::Member& member : host_.cluster.Members()) {
-    const ClusterMap::Node* node = member.state == swim::State::kDead ? map_.Find(member.node.id) : nullptr;
-    if (node == nullptr || node->state != ClusterMap::NodeState::kRemoved) continue;
-    context.Then(host_.cluster.Forget(node->name, kAskTimeout), [](const absl::Status&) {});
+    if (member.state != swim::State::kDead) continue;
+    // Gossip has one entry for each name, which may stand for another directory that is expected back.
+    const auto expected = [&](const auto& node) { return node.name == member.node.name && !is_removed(node); };
+    const bool dropped = map_.version >= kScaleOutVersion && context.Now() - member.since >= host_.replace_after &&
+                         std::ranges::none_of(map_.nodes, expected);
+    const ClusterMap::Node* node = map_.Find(member.node.id);
+    if (!dropped && (node == nullptr || !is_removed(*node))) continue;
+    context.Then(host_.cluster.Forget(member.node.name, kAskTimeout), [](const absl::Status&) {});
   }
 }
 

@@ -30,8 +30,9 @@ void Cluster::Start() {
       // It has its own thread, since a node that answers late would be taken for dead.
       SpawnOptions{
           .mailbox_capacity = kMailbox, .overflow = Overflow::kDropOldest, .dispatch = Dispatch::Pinned("membership")},
-      MembershipOptions{options_.self, options_.seeds, options_.swim, options_.random, options_.refused}, &directory_,
-      &transport_, &actors_, &junk_, &memory_, &health_);
+      MembershipOptions{options_.self, options_.seeds, options_.swim, options_.random, options_.refused,
+                        options_.is_storage_node},
+      &directory_, &transport_, &actors_, &junk_, &memory_, &health_);
   // The name is free, since no other actor has a name on this node yet.
   (void)system_.Register("membership", membership_);
   transport_.Start(*this);

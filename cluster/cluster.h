@@ -64,6 +64,8 @@ struct ClusterOptions {
   std::function<void(absl::Status)> refused = [](absl::Status) {};
   swim::Config swim = {};
   Random random = Random(0);
+  // Whether this node has replicas or takes any (membership/lineage.h). Called on the membership's thread.
+  std::function<bool()> is_storage_node = [] { return true; };
 };
 
 //   Threads:  any thread may call anything, but Start and Stop once each.

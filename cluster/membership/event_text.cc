@@ -30,6 +30,11 @@ std::string RefusalText(const swim::Event& event) {
                           " has seen a later state of it\n  start the node on its newest directory. If that is lost, "
                           "keep this one, and start the node with --join and another, empty --data-dir; if the others "
                           "have no quorum without it, see troupe-node recover --help");
+    case swim::Event::Reason::kAhead:
+      return absl::StrCat(
+          "the storage nodes were rolled back, and this node remembers a later state of them: node ", Other(event),
+          " is one\n  this node has no replicas: start it with --join and another, empty --data-dir. If "
+          "the rollback was a mistake, restart the storage nodes on their newest directories instead");
     case swim::Event::Reason::kRecovered:
       return absl::StrCat("this cluster was recovered without this node, and continues at node ", Other(event),
                           "\n  keep this directory, since it may have writes that the recovered cluster lacks; to add "
@@ -116,6 +121,13 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                                   event.other->address, " still runs in the old one"),
           .remedy = "stop all nodes that were not in the recovery: what clients write there is not in this cluster"};
     case Kind::kDiverged:
+      if (event.reason == swim::Event::Reason::kOutdated) {
+        return Problem{.summary = absl::StrCat("application node ", event.other->name, " at ", event.other->address,
+                                               " has seen a later state of the data directory of ", node.name),
+                       .remedy = absl::StrCat("if all storage nodes were rolled back on purpose, restart ",
+                                              event.other->name, " with another, empty --data-dir; otherwise restart ",
+                                              node.name, " on its newest directory")};
+      }
       return Problem{
           .summary = absl::StrCat("node ", event.other->name, " at ", event.other->address,
                                   " is ignored: its data directory or this node's is a copy, or was rolled back"),

@@ -14,6 +14,7 @@ constexpr size_t kMaxSessions = 16384;
 constexpr size_t kMaxHeldMessages = 4;
 constexpr int kGracePeriods = 3;
 constexpr int kMaxHoldPeriods = 2;
+constexpr int kObjectionPeriods = 10;
 constexpr Duration kReportInterval = absl::Seconds(10);
 
 bool IsAboutJoining(const swim::Message& message) {
@@ -24,11 +25,12 @@ bool IsAboutJoining(const swim::Message& message) {
 }  // namespace
 
 Lineage::Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved,
-                 Instant now, Duration probe_period)
+                 Instant now, Duration probe_period, std::function<bool()> is_storage_node)
     : swim_(swim),
       seeds_(std::move(seeds)),
       period_(std::max(probe_period, swim::Config().probe_period)),
-      started_(now) {
+      started_(now),
+      is_storage_node_(std::move(is_storage_node)) {
   const bool own =
       file_.ParseFromString(saved) && file_.cluster_id() == swim.cluster_id() && file_.node_id() == swim.self().id;
   if (!own) file_.Clear();
@@ -38,11 +40,13 @@ Lineage::Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_
 Lineage::Stamp Lineage::StampFor(const std::string& address) const {
   Stamp stamp;
   *stamp.mutable_sender() = self_;
+  stamp.set_no_replicas(!is_storage_node_());
   const auto found = sessions_.find(address);
   if (found == sessions_.end()) return stamp;
   const Session& session = found->second;
   stamp.set_recipient(session.process.token());
   if (const Mark* seen = SeenOf(session.node)) *stamp.mutable_seen() = *seen;
+  stamp.set_previous_generation(session.previous_generation);
   stamp.set_checked(session.self_checked);
   stamp.set_passed(session.self_passed.value_or(false));
   stamp.set_accepts(BothPassed(session));
@@ -71,6 +75,8 @@ Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std:
         effects.accepted.push_back(std::move(held));
     }
   }
+  effects.generation_reused = accepts && stamp.has_value() && stamp->recipient() == self_.token() &&
+                              stamp->previous_generation() == swim_.self().generation && !is_storage_node_();
   Report(now, session, effects);
   const bool is_new = accepts && Remember(session);
   if (is_new || !settled_ || accepts != raft_peers_.contains(session.node.address)) Refresh(now, effects);
@@ -82,7 +88,11 @@ Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
     std::erase_if(sessions_, [this](const auto& entry) { return !raft_peers_.contains(entry.first); });
   }
   Session& session = sessions_[node.address];
-  if (session.process.token() != token || session.node.id != node.id) session = {};
+  if (session.process.token() != token || session.node.id != node.id) {
+    const uint64_t previous = session.node.id == node.id ? session.node.generation : 0;
+    session = {};
+    session.previous_generation = previous;
+  }
   session.node = node;
   session.process.set_token(token);
   session.process.set_generation(node.generation);
@@ -91,6 +101,7 @@ Lineage::Session& Lineage::SessionOf(const swim::Node& node, uint64_t token) {
 
 bool Lineage::Update(Session& session, const Stamp& stamp) const {
   session.process.set_progress(std::max(session.process.progress(), stamp.sender().progress()));
+  session.no_replicas = stamp.no_replicas();
   if (stamp.recipient() != self_.token()) return true;
   const bool is_news = !session.self_passed.has_value() || session.self_checked != stamp.seen().token();
   session.self_passed = !stamp.has_seen() || HasPassed(stamp.seen());
@@ -133,32 +144,53 @@ bool Lineage::HasRival(const Session& session) const {
          member->node.address != session.node.address;
 }
 
+bool Lineage::IsSeedOrMember(const swim::Node& node) const {
+  const std::optional<swim::Member> member = swim_.Find(node.name);
+  return (member.has_value() && swim::IsActive(member->state) && member->node.address == node.address) ||
+         std::ranges::count(seeds_, node.address) > 0;
+}
+
+bool Lineage::ClusterWasRolledBack() const {
+  std::set<std::string> remembered, outdated, running;
+  for (const auto& peer : file_.peers()) remembered.insert(peer.second.name());
+  for (const auto& [address, session] : sessions_) {
+    if (PeerHasPassed(session) != false || HasRival(session) || !IsSeedOrMember(session.node)) continue;
+    outdated.insert(session.node.name);
+    if (session.process.progress() > 0) running.insert(session.node.name);
+  }
+  return outdated == remembered || running.size() > remembered.size() / 2;
+}
+
 void Lineage::Report(Instant now, Session& session, Effects& effects) {
   if (session.process.token() == 0) return;
   const std::optional<bool> peer_passed = PeerHasPassed(session);
   const bool outdated = session.self_passed == false && peer_passed == true && !HasRival(session);
   if (!outdated && peer_passed != false) return;
-  const std::optional<swim::Member> member = swim_.Find(session.node.name);
-  const bool is_member =
-      member.has_value() && swim::IsActive(member->state) && member->node.address == session.node.address;
   swim::Event event{
       .kind = swim::Event::Kind::kDiverged, .member = *swim_.Find(swim_.self().name), .other = session.node};
-  if (outdated && (is_member || std::ranges::count(seeds_, session.node.address) > 0)) {
+  const bool accused = outdated && IsSeedOrMember(session.node);
+  const bool ahead = !outdated && !is_storage_node_() && ClusterWasRolledBack();
+  if (accused) event.reason = swim::Event::Reason::kOutdated;
+  if (ahead) event.reason = swim::Event::Reason::kAhead;
+  if (accused && session.no_replicas && !met_storage_node_) {
+    objectors_[session.node.address] = now;
+    settled_ = false;
+  }
+  if (ahead || (accused && !session.no_replicas)) {
     event.kind = swim::Event::Kind::kRefused;
-    event.reason = swim::Event::Reason::kOutdated;
     refused_ = true;
     effects.raft_peers.emplace();
-    // Without any stored process, each restart would bring the generation closer to passing.
-    if (file_.runs().empty() && self_.progress() == 0 && !saving_) effects.save = FileWith(0).SerializeAsString();
   } else if (now < session.next_report) {
     return;
   }
+  // Without any stored process, each restart would bring the generation closer to passing.
+  if (accused && file_.runs().empty() && self_.progress() == 0 && !saving_.has_value()) Save(0, effects);
   session.next_report = now + kReportInterval;
   effects.events.push_back(std::move(event));
 }
 
 bool Lineage::Remember(const Session& session) {
-  if (!settled_ || session.process.progress() == 0) return false;
+  if (!settled_ || session.no_replicas || session.process.progress() == 0) return false;
   auto& peers = *file_.mutable_peers();
   if (peers.size() >= kMaxRememberedPeers && !peers.contains(session.node.id)) {
     // The directory that has run for the shortest time is the least likely to return.
@@ -189,6 +221,8 @@ Lineage::Effects Lineage::Tick(Instant now) {
     // Older releases answer a ping too.
     Send(member.node.address, swim::Ping{.target = member.node.name}, /*reply=*/false, effects);
   });
+  std::erase_if(objectors_, [&](const auto& objector) { return now - objector.second > kObjectionPeriods * period_; });
+  for (const auto& [address, heard] : objectors_) Send(address, swim::Gossip{}, /*reply=*/false, effects);
   Refresh(now, effects);
   return effects;
 }
@@ -216,25 +250,30 @@ internal::v1::LineageFile Lineage::FileWith(uint64_t progress) const {
 }
 
 void Lineage::Refresh(Instant now, Effects& effects) {
-  if (refused_) return;
+  if (refused_ || !objectors_.empty()) return;
   std::set<std::string> accepted;
   for (const auto& [address, session] : sessions_) {
     if (Accepts(session)) accepted.insert(address);
   }
   settled_ = settled_ || now - started_ >= kGracePeriods * period_ || HasHeardFromAll(accepted);
   if (!settled_) return;
+  for (const std::string& address : accepted) met_storage_node_ |= !sessions_.at(address).no_replicas;
   if (accepted != raft_peers_) effects.raft_peers = raft_peers_ = std::move(accepted);
 
   // A node that has no peers has no witnesses either.
-  if (saving_ || now < next_save_ || sessions_.empty()) return;
-  saving_ = true;
+  if (saving_.has_value() || now < next_save_ || sessions_.empty()) return;
   next_save_ = now + kSaveInterval;
-  effects.save = FileWith(self_.progress() + 1).SerializeAsString();
+  Save(self_.progress() + 1, effects);
+}
+
+void Lineage::Save(uint64_t progress, Effects& effects) {
+  saving_ = progress;
+  effects.save = FileWith(progress).SerializeAsString();
 }
 
 void Lineage::OnSaved(bool ok) {
-  saving_ = false;
-  if (ok && !refused_) self_.set_progress(self_.progress() + 1);
+  if (ok && !refused_ && saving_.has_value()) self_.set_progress(*saving_);
+  saving_.reset();
 }
 
 void Lineage::Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const {

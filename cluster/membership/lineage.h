@@ -15,11 +15,17 @@
 // have answered. Otherwise it could form a quorum with a peer that knows no better, just before the one that does is
 // heard. Until then it announces nothing, so a start that is refused leaves no trace at its peers.
 //
+// An application node, which has no replicas, has no vote to forget, so its peers do not record its progress. They keep
+// what they saw while it had replicas. It is a witness, but its word ends no storage node: one that it finds outdated
+// stays out of Raft while the witness runs, unless it has met another storage node there already. The witness itself
+// ends if the whole cluster was rolled back, since its cluster map may be one that the others never wrote.
+//
 // A peer without stamps, of release 0.3 or older, is accepted unchecked.
 #ifndef TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
 #define TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -39,6 +45,7 @@ struct LineageEffects {
   std::vector<swim::Event> events;
   std::optional<std::set<std::string>> raft_peers;  // the addresses whose Raft messages count, if they have changed
   std::optional<std::string> save;                  // OnSaved must follow
+  bool generation_reused = false;                   // by a restored application node, which must take the next one
 };
 
 class Lineage {
@@ -50,8 +57,9 @@ class Lineage {
   static constexpr Duration kSaveInterval = absl::Milliseconds(2500);
 
   // `swim` must outlive this object. `saved` is ignored if it is another node's or another cluster's.
-  Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved, Instant now,
-          Duration probe_period = swim::Config().probe_period);
+  Lineage(
+      const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved, Instant now,
+      Duration probe_period = swim::Config().probe_period, std::function<bool()> is_storage_node = [] { return true; });
 
   Stamp StampFor(const std::string& address) const;
   Effects Receive(Instant now, swim::Message message, const std::optional<Stamp>& stamp);
@@ -68,6 +76,8 @@ class Lineage {
   struct Session {
     swim::Node node;
     Mark process;  // the token is 0 if the peer sends no stamps
+    bool no_replicas = false;
+    uint64_t previous_generation = 0;
     std::optional<bool> self_passed;
     uint64_t self_checked = 0;
     bool peer_passed = false;
@@ -89,11 +99,15 @@ class Lineage {
   bool Accepts(const Session& session) const {
     return session.process.token() == 0 || (BothPassed(session) && !HasRival(session));
   }
+  bool IsSeedOrMember(const swim::Node& node) const;
+  // Whether all storage nodes that this node remembers are outdated, or most of them are and run regardless.
+  bool ClusterWasRolledBack() const;
   void Report(Instant now, Session& session, Effects& effects);
   // Returns whether the peer's process is new.
   bool Remember(const Session& session);
   bool HasHeardFromAll(const std::set<std::string>& accepted) const;
   internal::v1::LineageFile FileWith(uint64_t progress) const;
+  void Save(uint64_t progress, Effects& effects);
   void Refresh(Instant now, Effects& effects);
   void Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const;
 
@@ -101,14 +115,18 @@ class Lineage {
   const std::vector<std::string> seeds_;
   const Duration period_;  // the unit of waiting for peers: the probe period, or its default if that is longer
   const Instant started_;
+  const std::function<bool()> is_storage_node_;
   internal::v1::LineageFile file_;  // without this process
   Mark self_;                       // its progress is what is on the disk
   bool settled_ = false;            // the grace period is over
   bool refused_ = false;            // the process may take a while to end
-  bool saving_ = false;
+  bool met_storage_node_ = false;   // one has been a Raft peer, so this node may be part of a quorum
+  std::optional<uint64_t> saving_;  // the progress that is being written
   Instant next_save_ = Instant::FromNanos(INT64_MIN);
   std::map<std::string, Session> sessions_;  // by address
   std::set<std::string> raft_peers_;
+  // The application nodes that keep this node out of Raft, by address, and when each was last heard.
+  std::map<std::string, Instant> objectors_;
 };
 
 }  // namespace troupe

@@ -20,6 +20,7 @@ struct MembershipOptions {
   Random random;
   // Called when this node must not go on in the cluster; ends the process.
   std::function<void(absl::Status)> refused;
+  std::function<bool()> is_storage_node = [] { return true; };
 };
 
 }  // namespace troupe

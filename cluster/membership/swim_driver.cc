@@ -37,7 +37,7 @@ void SwimDriver::Start(Instant now) {
   ShowMembers();
   if (const std::optional<std::string> saved = memory_.SavedLineage()) {
     lineage_ = std::make_unique<Lineage>(core_, options_.seeds, options_.random.Split("lineage").Next(), *saved, now,
-                                         options_.swim.probe_period);
+                                         options_.swim.probe_period, options_.is_storage_node);
   }
 }
 
@@ -88,6 +88,11 @@ void SwimDriver::CarryOut(LineageEffects effects, Context& context) {
                         });
   }
   if (!effects.events.empty()) told_(effects.events, context);
+  if (effects.generation_reused) {
+    swim::Effects raised;
+    core_.SkipGeneration(context.Now(), raised);
+    CarryOut(std::move(raised), context);
+  }
   for (const swim::Message& message : effects.accepted) Deliver(message, context);
 }
 

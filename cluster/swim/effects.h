@@ -30,7 +30,8 @@ struct Event {
     kForeign,    // `other`, which is of another cluster, answers in the place of `member`, which is gone
     kTaken,      // `other`, which is of another cluster, takes this node for a member of its own
     kReplaced,   // `other` still runs in the cluster from which this one was recovered
-    kDiverged,   // `other` and this node have seen different histories of one of their data directories
+    kDiverged,   // `other` and this node have seen different histories of one of their data directories; with
+                 // kOutdated it is this node's, and `other` has no replicas
   };
   // Why this node is refused.
   enum class Reason {
@@ -40,6 +41,7 @@ struct Event {
     kNamesake,     // `other` is another node with this one's name, and outranks it
     kOutdated,     // `other` has seen a later state of this node's data directory
     kRecovered,    // `other` is in the cluster that a recovery has made of this one
+    kAhead,        // this node has no replicas, and has seen later states of the storage nodes, such as `other`
   };
   Kind kind;
   Member member;

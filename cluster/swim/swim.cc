@@ -51,6 +51,13 @@ bool Swim::LetGo(Instant now, const std::string& name, Effects& effects) {
   return true;
 }
 
+void Swim::SkipGeneration(Instant now, Effects& effects) {
+  if (refused_ || leaving_) return;
+  Step step{now, effects};
+  RaiseGeneration(step, self_.generation + 1);
+  Arm(step);
+}
+
 bool Swim::FromThisCluster(const Message& message) const {
   return !cluster_id_.empty() && message.cluster_id == cluster_id_;
 }

@@ -49,6 +49,8 @@ class Swim {
   // Tells all that a dead member does not come back, as if it had left. Returns false if it is not dead. If it lives
   // after all, it hears that and refutes it.
   bool LetGo(Instant now, const std::string& name, Effects& effects);
+  // Moves on to the next generation, because an earlier process has used this one.
+  void SkipGeneration(Instant now, Effects& effects);
   // From now on, joiners that support only an older cluster version are refused for good. Never lowers the version.
   void RequireVersion(uint32_t version);
   void Receive(Instant now, const Message& message, Effects& effects);

@@ -122,7 +122,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                 .seeds = std::move(seeds),
                 .refused = env.refused,
                 .swim = SwimConfigOf(env.gossip),
-                .random = env.random.Split("cluster")},
+                .random = env.random.Split("cluster"),
+                .is_storage_node = [this, storage = env.placement.storage] { return storage || has_replicas_; }},
                *system_, env.transport, env.memory),
       refused_(env.refused),
       decommissioned_(env.decommissioned),
@@ -276,6 +277,7 @@ void TroupeNode::OnMap(const ClusterMap& map) {
                      "--join and an empty --data-dir")));
   }
   if (map.version >= kScaleOutVersion) cluster_.RequireVersion(map.version);
+  has_replicas_ = self != nullptr && map.HasReplicas(*self);
   routes_.SetMap(map);
   store_.Tell(CarryOutMap{map});
   if (!removed || std::exchange(removed_, true)) return;

@@ -168,6 +168,7 @@ class TroupeNode {
   const bool has_copies_;
   const bool is_member_;
   const bool awaits_map_;
+  std::atomic<bool> has_replicas_ = has_copies_;  // follows the map
   Address<Store> store_;
   Address<Placement> placement_;
   std::unique_ptr<RaftInbox> raft_inbox_;

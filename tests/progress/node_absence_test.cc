@@ -81,5 +81,94 @@ TEST_F(NodeAbsenceTest, AnApplicationNodeThatWasOnlyCutOffReturnsAndAStorageNode
   EXPECT_TRUE(Eventually([&] { return cluster_.Get("app", "key") == "first"; }));
 }
 
+class RollbackTest : public NodeAbsenceTest {
+ protected:
+  // Copies the stopped nodes' directories, runs them for a while, and leaves them stopped on the copies.
+  void RollBack(const std::vector<std::string>& nodes) {
+    for (const std::string& node : nodes) {
+      cluster_.Kill(node);
+      cluster_.Snapshot(node);
+    }
+    Start(nodes);
+    Pass(12);
+    ASSERT_TRUE(cluster_.Set("app", "key", "second").ok());
+    for (const std::string& node : nodes) cluster_.Remount(node);
+  }
+
+  void ExpectOnlyTheApplicationNodeToExit() {
+    Pass(10);
+    for (const std::string& node : storage_) ASSERT_EQ(cluster_.refused(node), "");
+    EXPECT_THAT(cluster_.refused("app"), HasSubstr("this node has no replicas: start it with --join and another"));
+    EXPECT_EQ(cluster_.Get("n1", "key"), "first");
+    cluster_.Wipe("app");
+    Start({"app"});
+    EXPECT_EQ(cluster_.Get("app", "key"), "first");
+  }
+};
+
+TEST_F(RollbackTest, ALateApplicationNodeDoesNotStopTheCluster) {
+  RollBack(storage_);
+  cluster_.Kill("app");
+  StartThree();
+  cluster_.Start("app");
+  ExpectOnlyTheApplicationNodeToExit();
+  EXPECT_TRUE(Eventually([&] { return Problems("n1").empty(); })) << Problems("n1");
+}
+
+TEST_F(RollbackTest, ALateApplicationNodeDoesNotStopABareQuorum) {
+  RollBack(storage_);
+  cluster_.Kill("app");
+  Start({"n1", "n2"});
+  Pass(5);
+  cluster_.Start("app");
+  ExpectOnlyTheApplicationNodeToExit();
+}
+
+TEST_F(RollbackTest, ARunningApplicationNodeExitsOnceAllStorageNodesAreRolledBack) {
+  RollBack(storage_);
+  for (const std::string& node : storage_) {
+    EXPECT_TRUE(cluster_.up("app"));
+    cluster_.Start(node);
+    Pass(6);
+  }
+  ExpectOnlyTheApplicationNodeToExit();
+}
+
+TEST_F(RollbackTest, AnApplicationNodeKeepsARolledBackNodeFromElectingOneThatIsBehind) {
+  cluster_.Kill("n2");
+  RollBack({"n3"});
+  cluster_.Kill("n1");
+  Start({"n2", "n3"});
+  Pass(20);
+  EXPECT_FALSE(cluster_.Set("n2", "key", "third").ok());
+  EXPECT_THAT(Problems("n3"), HasSubstr("has seen a later state of the data directory of n3"));
+  Start({"n1"});
+  Pass(10);
+  EXPECT_THAT(cluster_.refused("n3"), HasSubstr("is a copy, or was rolled back"));
+  EXPECT_EQ(cluster_.Get("app", "key"), "second");
+  cluster_.Remount("n3");
+  StartThree();
+}
+
+TEST_F(RollbackTest, ARestoredApplicationNodeStartsAsANewGeneration) {
+  const uint64_t copied = cluster_.node("app")->identity().generation;
+  RollBack({"app"});
+  Start({"app"});
+  Pass(10);
+  ASSERT_EQ(cluster_.refused("app"), "");
+  EXPECT_EQ(cluster_.node("app")->identity().generation, copied + 2);
+  EXPECT_EQ(cluster_.Get("app", "key"), "second");
+  EXPECT_EQ(Problems("n1"), "");
+}
+
+TEST_F(RollbackTest, ANodeThatHasHadReplicasSinceTheCopyIsRefusedWithoutStorageToo) {
+  app_stores_ = true;
+  RollBack({"app"});
+  app_stores_ = false;
+  cluster_.Start("app");
+  Pass(5);
+  EXPECT_THAT(cluster_.refused("app"), HasSubstr("is a copy, or was rolled back"));
+}
+
 }  // namespace
 }  // namespace troupe::sim

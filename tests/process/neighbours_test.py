@@ -203,7 +203,7 @@ class ForgetTest(node.NodeTest):
         n1.kill()
         n1.start(listen=n1.address)
         node.wait_until("n1 is back", lambda: n2.members()["n1"] == n1.members().get("n2") == "ALIVE")
-        self.assertEqual(n1.members().get("n3", "LEFT"), "LEFT")
+        node.wait_until("n1 has learned from n2 that n3 is forgotten", lambda: n1.members().get("n3") == "LEFT")
         n3.start(listen=n3.address)
         for asked in (n1, n2):
             node.wait_until("%s sees n3 again" % asked.name, lambda: asked.members().get("n3") == "ALIVE")

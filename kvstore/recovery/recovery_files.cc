@@ -7,9 +7,11 @@
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/data_dir_io.h"
+#include "support/encoding.h"
 
 namespace troupe::recovery {
 namespace {
@@ -23,11 +25,13 @@ absl::Status NotOurs(const std::string& path, const char* what, const char* step
 }
 
 absl::Status ReadJson(const std::string& path, const char* what, const char* step, google::protobuf::Message& message) {
-  const absl::StatusOr<std::string> json = file::Read(path, kMaxJsonBytes);
+  absl::StatusOr<std::string> json = file::Read(path, kMaxJsonBytes);
   if (absl::IsInvalidArgument(json.status()) || absl::IsOutOfRange(json.status())) {
     return NotOurs(path, what, step, absl::StrCat("it is ", json.status().message()));
   }
   if (!json.ok()) return data_dir_io::FileError(json.status(), "read " + path);
+  json = DecodeTextFile(*std::move(json));
+  if (!json.ok()) return absl::InvalidArgumentError(absl::StrCat(path, ": ", json.status().message()));
   if (json->empty()) return NotOurs(path, what, step, "it is empty");
   const auto parsed = google::protobuf::util::JsonStringToMessage(*json, &message);
   if (parsed.ok()) return absl::OkStatus();

@@ -55,9 +55,9 @@ class RecoverTest(node.NodeTest):
     def refusal(self, *arguments, code=1):
         return self.recover(*arguments, code=code).stderr
 
-    def save(self, name, text):
+    def save(self, name, text, **options):
         path = os.path.join(self.directory, name)
-        with open(path, "w") as file:
+        with open(path, "w", **options) as file:
             file.write(text)
         return path
 
@@ -212,6 +212,17 @@ class RecoverTest(node.NodeTest):
         self.save(os.path.join(n1.data_dir, "state", "GIVEN-UP"), "found damaged\n")
         self.assertNotIn("LOST", self.recover("--yes", n1.data_dir).stdout)
         self.assertEqual(self.keys_of(n1.start()), keys)
+
+    def test_reports_and_plans_may_be_saved_on_windows(self):
+        n1 = self.start_node("--shards=2")
+        n1.kv.Set(kv_pb2.SetRequest(key=b"kept", value=b"v"), timeout=node.DEADLINE)
+        n1.stop()
+        report = self.recover("inspect", n1.data_dir).stdout
+        self.assertIn("iconv -f UTF-16", self.refusal("plan", self.save("wide.json", report, encoding="utf-16")))
+        notepad = {"encoding": "utf-8-sig", "newline": "\r\n"}
+        plan = self.recover("plan", self.save("n1.json", report, **notepad)).stdout
+        self.recover("apply", self.save("plan.json", plan, **notepad), n1.data_dir)
+        self.assertEqual(self.keys_of(n1.start()), [b"kept"])
 
     def test_bad_arguments_and_files_get_clear_errors(self):
         n1 = self.start_node("--shards=2")

@@ -5,8 +5,8 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/run.h"
-#include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/encoding.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -115,12 +115,12 @@ ExitCode CallActor(CommandCall call, Send send) {
   if (!json.ok()) return call.print.Error(std::string(json.status().message()), ExitCode::kUsage);
   // BytesOf may have cut an oversize payload inside a character. The client rejects it for its size.
   if (json->size() <= kMaxValueBytes) {
-    absl::Status text = CheckEncoding(*json);
-    if (text.ok() && !IsUtf8(*json)) text = absl::InvalidArgumentError("the payload is not UTF-8");
-    if (!text.ok()) {
-      return PrintCallFailure(call, ActorApi::WithCallError(text, CallError::MALFORMED, CallError::NOT_DELIVERED));
+    json = DecodeTextFile(*std::move(json));
+    if (json.ok() && !IsUtf8(*json)) json = absl::InvalidArgumentError("the payload is not UTF-8");
+    if (!json.ok()) {
+      return PrintCallFailure(call,
+                              ActorApi::WithCallError(json.status(), CallError::MALFORMED, CallError::NOT_DELIVERED));
     }
-    if (json->starts_with(kByteOrderMark)) json->erase(0, kByteOrderMark.size());
   }
   const absl::Status status = send(arguments[0].text, arguments[1].text, *std::move(json), options);
   return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);

@@ -9,7 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/shell/line_reader.h"
+#include "support/encoding.h"
 #include "support/text.h"
 
 namespace troupe {

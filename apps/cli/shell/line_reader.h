@@ -12,11 +12,6 @@
 
 namespace troupe {
 
-inline constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-
-// Fails, with the remedy, for a text that starts like UTF-16, UTF-32 or gzip.
-absl::Status CheckEncoding(std::string_view start);
-
 // Lines end in LF or CRLF, or in CR if there is no LF where the first line could end. A UTF-8 byte order mark is
 // dropped from every line, since files get concatenated. The reader never waits for input past an LF, so a program can
 // feed it line by line through a pipe.

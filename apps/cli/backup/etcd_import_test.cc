@@ -1,4 +1,4 @@
-// import --format=etcd. tests/process/etcd_import_test.py runs it with the real etcdctl.
+// import --format=etcd and consul. tests/process/etcd_import_test.py runs the first with the real etcdctl.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -138,6 +138,64 @@ TEST_F(EtcdImportTest, WithoutTheFlagTheErrorNamesIt) {
 TEST_F(EtcdImportTest, AFailedWriteEndsTheImport) {
   api_.failure = absl::UnavailableError("no leader");
   EXPECT_THAT(Import(ResponseOf(EntryOf("k", "v"))), EndsWith("error: \"k\": no leader\n|4"));
+}
+
+using ConsulImportTest = EtcdImportTest;
+
+// In the layout of `consul kv export`.
+constexpr char kConsulExport[] =
+    "[\n\t{\n\t\t\"key\": \"app/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t},\n"
+    R"({"key":"app/port","flags":0,"value":"ODA4MA=="},{"key":"a\u0026é","flags":18446744073709551615,"value":"AP8K"}])";
+
+TEST_F(ConsulImportTest, DecodesTheValuesAndNamesTheKeysWithFlags) {
+  const std::map<std::string, std::string> expected = {{"app/", ""}, {"app/port", "8080"}, {"a&é", "\0\xff\n"s}};
+  for (const std::string& input : {kConsulExport + "\n"s, "\xef\xbb\xbf"s + kConsulExport}) {
+    EXPECT_EQ(Import(input, "--format=consul"),
+              "OK  3 keys written\n|warning: \"a&é\" is imported without its flags\n|0");
+    EXPECT_EQ(TakeKeys(), expected);
+  }
+  EXPECT_EQ(Import("[]\n", "--format=consul"), "OK  0 keys written\n||0");
+}
+
+TEST_F(ConsulImportTest, ReadsTheResponseOfTheHttpApi) {
+  EXPECT_THAT(Import(R"([{"LockIndex":0,"Key":"a","Flags":0,"Value":null,"CreateIndex":1,"ModifyIndex":2},)"
+                     R"({"Key":"lock","Value":"eA==","Session":"adf4238a"}])",
+                     "--format=consul"),
+              EndsWith("skipped \"lock\": it has a lease\n|0"));
+  EXPECT_EQ(TakeKeys(), (std::map<std::string, std::string>{{"a", ""}}));
+}
+
+TEST_F(ConsulImportTest, OtherInputIsRefusedWithItsCause) {
+  const std::pair<std::string, const char*> rows[] = {
+      {kCaptured, "expected a JSON array, found an object; --format=consul reads"},
+      {"null", "found null"},
+      {"[][]", "more text follows"},
+      {R"(["app/port"])", "expected an object, found a string"},
+      {R"([{"key":7,"value":""}])", "not a string"},
+      {R"([{"key":"k"}])", R"("value" is missing)"},
+      {R"([{"key":"k","value":8080}])", "not valid base64"},
+      {R"([{"key":"k","value":"yes"}])", "not valid base64"},
+      {R"([{"key":"k","value":"","Value":""}])", "given twice"},
+      {R"([{"key":"k","value":"fast","ttl_ms":5}])", "not a field of Consul"},
+      {R"([{"key":"k","value":"","namespace":"a"},{"key":"k","value":"","namespace":"b"}])", "another namespace"},
+  };
+  for (const auto& [input, cause] : rows) {
+    EXPECT_THAT(Import(input, "--format=consul"), AllOf(HasSubstr(cause), EndsWith("|2")));
+  }
+  const std::string whole = kConsulExport;
+  for (size_t size = 1; size < whole.size(); ++size) {
+    ASSERT_THAT(Import(whole.substr(0, size), "--format=consul"), HasSubstr("the input is truncated")) << size;
+  }
+  EXPECT_TRUE(api_.entries.empty());
+}
+
+TEST_F(ConsulImportTest, WithoutTheFlagNoBase64IsStoredAsText) {
+  EXPECT_EQ(Import(kConsulExport, ""), "|error: the input is an export of Consul; add --format=consul\n|2");
+  EXPECT_THAT(Import(R"({"key":"app/port","flags":0,"value":"ODA4MA=="})", ""), HasSubstr("--format=consul"));
+  EXPECT_THAT(Import(R"({"key":"aw==","mod_revision":2,"value":"dg=="})", ""), HasSubstr("--format=etcd"));
+  EXPECT_TRUE(api_.entries.empty());
+  EXPECT_THAT(Import(R"({"key":"app/port","flags":0,"value_base64":"ODA4MA=="})", ""), EndsWith("|0"));
+  EXPECT_EQ(api_.entries["app/port"].value, "8080");
 }
 
 }  // namespace

@@ -1,14 +1,12 @@
 #include "apps/cli/backup/etcd_json.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/shell/json_fields.h"
 #include "support/text.h"
@@ -36,10 +34,8 @@ const char* TakeEtcdField(const JsonField& field, ImportRecord& record) {
     return field.type == JsonType::kNumber || field.type == JsonType::kString ? nullptr : "must be a number";
   }
   if (field.name != "key" && field.name != "value") return "is not a field of etcd";
-  // etcd always pads, which tells base64 from most decoded text.
-  const bool padded = field.type == JsonType::kString && field.text.size() % 4 == 0;
   std::string& bytes = field.name == "key" ? record.key : record.value;
-  return padded && absl::Base64Unescape(field.text, &bytes) ? nullptr : "is not valid base64";
+  return DecodePaddedBase64(field, bytes) ? nullptr : "is not valid base64";
 }
 
 absl::StatusOr<ImportRecord> ParseEtcdEntry(const JsonField& entry) {
@@ -82,22 +78,13 @@ absl::Status CheckEtcdResponse(const std::vector<JsonField>& fields, bool has_ke
 }  // namespace
 
 absl::Status ReadEtcdJson(std::istream& in, const std::function<absl::Status(ImportRecord)>& take) {
-  uint64_t entries = 0;
-  absl::Status taken;
-  const auto take_entry = [&](const JsonField& entry) {
-    absl::StatusOr<ImportRecord> record = ParseEtcdEntry(entry);
-    if (!record.ok()) return record.status();
-    ++entries;
-    taken = take(*std::move(record));
-    return taken;
+  bool has_keys = false;
+  const auto parse = [&has_keys](const JsonField& entry) {
+    has_keys = true;
+    return ParseEtcdEntry(entry);
   };
-  const auto fields = ParseJsonStream(in, {.name = "kvs", .max_item_bytes = kMaxImportLineBytes, .take = take_entry});
-  if (fields.ok()) return CheckEtcdResponse(*fields, entries > 0);
-  if (!taken.ok()) return taken;
-  const absl::Status& error = fields.status();
-  if (entries > 0)
-    return {error.code(), absl::StrCat("after ", Counted(entries, "key", "keys"), ": ", error.message())};
-  return {error.code(), absl::StrCat(error.message(), absl::IsOutOfRange(error) ? "" : kEtcdCommand)};
+  const auto fields = ReadImportArray(in, {.name = "kvs", .parse = parse, .remedy = kEtcdCommand}, take);
+  return fields.ok() ? CheckEtcdResponse(*fields, has_keys) : fields.status();
 }
 
 bool LooksLikeEtcdJson(std::string_view start) {

@@ -55,6 +55,20 @@ absl::Status WithRemedy(const absl::Status& error, std::string_view line) {
   return Malformed(error.message(), remedy);
 }
 
+// An entry that jq has cut out of another store's export has our names, but base64 in them.
+absl::Status CheckNotForeign(const std::vector<JsonField>& fields) {
+  const auto value = std::ranges::find(fields, "value", &JsonField::name);
+  for (const JsonField& field : fields) {
+    const bool consul = field.name == "flags" && field.type == JsonType::kNumber;
+    if (!consul && field.name != "mod_revision" && field.name != "modRevision") continue;
+    if (std::string bytes; value == fields.end() || !DecodePaddedBase64(*value, bytes)) break;
+    return Malformed("this looks like an entry from ", consul ? "Consul" : "etcd",
+                     ", whose value is base64; import the unchanged export with --format=", consul ? "consul" : "etcd",
+                     ", or remove ", Quoted(field.name), " to store the text as it is");
+  }
+  return absl::OkStatus();
+}
+
 absl::Status TakeBytes(FieldsByRole& fields, const char* role, std::string& bytes) {
   const auto found = fields.find(role);
   if (found == fields.end()) return Malformed("\"", role, "\" is missing or null; give it as a string");
@@ -105,6 +119,7 @@ absl::Status FillRecord(FieldsByRole fields, ImportRecord& record) {
 absl::StatusOr<ImportRecord> ParseImportRecord(std::string_view line) {
   absl::StatusOr<std::vector<JsonField>> fields = ParseJsonFields(line);
   if (!fields.ok()) return WithRemedy(fields.status(), line);
+  if (absl::Status own = CheckNotForeign(*fields); !own.ok()) return own;
   ImportRecord record;
   FieldsByRole known;
   for (JsonField& field : *fields) {
@@ -120,6 +135,30 @@ absl::StatusOr<ImportRecord> ParseImportRecord(std::string_view line) {
   if (status.ok()) return record;
   if (!CheckKey(record.key).ok()) return status;
   return absl::Status(status.code(), absl::StrCat("key ", Quoted(record.key, kMaxShownBytes), ": ", status.message()));
+}
+
+absl::StatusOr<std::vector<JsonField>> ReadImportArray(std::istream& in, const ImportArray& array,
+                                                       const std::function<absl::Status(ImportRecord)>& take) {
+  uint64_t entries = 0;
+  absl::Status taken;
+  const auto take_entry = [&](const JsonField& entry) {
+    absl::StatusOr<ImportRecord> record = array.parse(entry);
+    if (!record.ok()) return record.status();
+    ++entries;
+    taken = take(*std::move(record));
+    return taken;
+  };
+  auto fields = ParseJsonStream(in, {.name = array.name, .max_item_bytes = kMaxImportLineBytes, .take = take_entry});
+  if (fields.ok()) return fields;
+  if (!taken.ok()) return taken;
+  const absl::Status& error = fields.status();
+  if (entries > 0)
+    return absl::Status{error.code(), absl::StrCat("after ", Counted(entries, "key", "keys"), ": ", error.message())};
+  return absl::Status{error.code(), absl::StrCat(error.message(), absl::IsOutOfRange(error) ? "" : array.remedy)};
+}
+
+bool DecodePaddedBase64(const JsonField& field, std::string& bytes) {
+  return field.type == JsonType::kString && field.text.size() % 4 == 0 && absl::Base64Unescape(field.text, &bytes);
 }
 
 }  // namespace troupe

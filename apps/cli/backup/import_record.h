@@ -5,11 +5,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <istream>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "apps/cli/shell/json_fields.h"
 
 namespace troupe {
 
@@ -27,6 +30,20 @@ struct ImportRecord {
 // Errors: INVALID_ARGUMENT for a malformed line, OUT_OF_RANGE for a key, value or TTL that the server would refuse.
 // Messages name the key if it could be read, and are safe to print.
 absl::StatusOr<ImportRecord> ParseImportRecord(std::string_view line);
+
+// The array of keys in another store's export.
+struct ImportArray {
+  std::string_view name;  // as in StreamedJsonArray
+  std::function<absl::StatusOr<ImportRecord>(const JsonField& entry)> parse;
+  const char* remedy = "";  // follows an error that comes before the first key
+};
+
+// Calls `take` with each key, and stops with its first error. Returns the fields around the array.
+absl::StatusOr<std::vector<JsonField>> ReadImportArray(std::istream& in, const ImportArray& array,
+                                                       const std::function<absl::Status(ImportRecord)>& take);
+
+// etcd and Consul always pad, which tells base64 from most decoded text.
+bool DecodePaddedBase64(const JsonField& field, std::string& bytes);
 
 }  // namespace troupe
 

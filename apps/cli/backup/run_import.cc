@@ -1,4 +1,4 @@
-// import: writes the keys from an export, or from the output of etcdctl.
+// import: writes the keys from an export, or from the output of etcdctl or consul.
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_leased_keys.h"
+#include "apps/cli/backup/consul_json.h"
 #include "apps/cli/backup/etcd_json.h"
 #include "apps/cli/backup/import_record.h"
 #include "apps/cli/commands/local_path.h"
@@ -59,7 +60,11 @@ class Importer {
       if (const ExitCode code = WriteBatch(batch); code != ExitCode::kDone) return code;
       const uint64_t line = lines_.line_number();
       if (!read.ok()) {
-        if (line == 1 && LooksLikeEtcdJson(line_ + std::string(lines_.buffered()))) {
+        const std::string start = line == 1 ? line_ + std::string(lines_.buffered()) : "";
+        if (LooksLikeConsulJson(start)) {
+          return call_.print.Error("the input is an export of Consul; add --format=consul", ExitCode::kUsage);
+        }
+        if (LooksLikeEtcdJson(start)) {
           return call_.print.Error("the input is the output of etcdctl; add --format=etcd", ExitCode::kUsage);
         }
         NoteResume(line);
@@ -142,17 +147,15 @@ class Importer {
   uint64_t leased_keys_ = 0;
 };
 
-// One import with --format=etcd. Its input is one line that nobody can edit, so it reports the keys that are beyond a
-// limit, and continues.
-class EtcdImporter {
+// One import from etcd or Consul. Its input is one document that cannot be resumed, so it reports the keys that are
+// beyond a limit, and continues.
+class ForeignImporter {
  public:
-  explicit EtcdImporter(CommandCall call)
-      : call_(call),
-        progress_(call.print.console(), "imported"),
-        values_plausible_(call.invocation.Has("--allow-empty")) {}
+  ForeignImporter(CommandCall call, bool allow_empty)
+      : call_(call), progress_(call.print.console(), "imported"), values_plausible_(allow_empty) {}
 
-  ExitCode Run(std::istream& in) {
-    absl::Status status = ReadEtcdJson(in, [this](ImportRecord record) { return Take(std::move(record)); });
+  ExitCode Run(std::istream& in, decltype(&ReadEtcdJson) read) {
+    absl::Status status = read(in, [this](ImportRecord record) { return Take(std::move(record)); });
     if (status.ok()) status = WriteBatch();
     if (call_.print.interrupted()) return call_.print.Interrupted();
     const std::string written = Counted(progress_.keys(), "key", "keys") + " written";
@@ -178,6 +181,10 @@ class EtcdImporter {
       ++oversize_keys_;
       call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxShownValueBytes), ": ", valid.message()));
     } else {
+      for (const std::string& field : record.unknown_fields) {
+        call_.print.Note(
+            absl::StrCat("warning: ", Quoted(record.key, kMaxKeyBytes), " is imported without its ", field));
+      }
       batch_bytes_ += record.key.size() + record.value.size();
       batch_.push_back({std::move(record.key), std::move(record.value)});
     }
@@ -222,12 +229,18 @@ class EtcdImporter {
 ExitCode RunImport(CommandCall call) {
   const std::string format = call.invocation.Has("--format") ? call.invocation.ValuesOf("--format").back() : "jsonl";
   const bool etcd = format == "etcd";
-  if (!etcd && format != "jsonl") {
-    return UsageError(call, "--format: " + Quoted(format, kMaxShownValueBytes) + " is not jsonl or etcd");
+  if (!etcd && format != "consul" && format != "jsonl") {
+    return UsageError(call, "--format: " + Quoted(format, kMaxShownValueBytes) + " is not jsonl, etcd or consul");
   }
-  if (etcd && call.invocation.Has("--from-line")) return UsageError(call, "--from-line is only for --format=jsonl");
+  if (format != "jsonl" && call.invocation.Has("--from-line")) {
+    return UsageError(call, "--from-line is only for --format=jsonl");
+  }
   if (!etcd && call.invocation.Has("--allow-empty")) return UsageError(call, "--allow-empty needs --format=etcd");
-  const auto run = [&](std::istream& in) { return etcd ? EtcdImporter(call).Run(in) : Importer(call, in).Run(); };
+  const auto run = [&](std::istream& in) {
+    if (format == "jsonl") return Importer(call, in).Run();
+    if (etcd) return ForeignImporter(call, call.invocation.Has("--allow-empty")).Run(in, ReadEtcdJson);
+    return ForeignImporter(call, /*allow_empty=*/true).Run(in, ReadConsulJson);
+  };
 
   const std::string& name = call.invocation.arguments[0].text;
   if (name == "-") {

@@ -159,16 +159,17 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "FILE"}},
        .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
-                 {"--format", "FORMAT", "jsonl for an export (default), or etcd for the JSON of etcdctl get"},
+                 {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
                  {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
-       .summary = "write the keys from an export or from etcd",
+       .summary = "write the keys from an export, from etcd or from Consul",
        .details = "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
                   "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
                   "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
                   "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
                   "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
-                  "It names and skips the keys with a lease, and those beyond a limit, for which it exits with 5.",
-       .examples = "import keys.jsonl\nimport --format=etcd etcd.json"},
+                  "--format=consul reads the output of: consul kv export PREFIX\n"
+                  "Both name and skip the keys with a lease, and those beyond a limit, which gives exit code 5.",
+       .examples = "import keys.jsonl\nimport --format=etcd etcd.json\nimport --format=consul consul.json"},
   };
 }
 

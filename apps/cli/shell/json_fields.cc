@@ -34,7 +34,10 @@ std::string CauseOf(const nlohmann::json::exception& error) {
 class FieldCollector final : public nlohmann::json::json_sax_t {
  public:
   explicit FieldCollector(const JsonLimits& limits, StreamedJsonArray array = {})
-      : limits_(limits), array_(std::move(array)) {}
+      : limits_(limits), array_(std::move(array)) {
+    // A bare array is read as the only field of an object.
+    if (array_.take != nullptr && array_.name.empty()) depth_ = 1;
+  }
 
   bool null() override { return Value(JsonType::kNull); }
   bool boolean(bool value) override { return Value(JsonType::kBoolean, value ? "true" : "false"); }
@@ -78,6 +81,9 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
   bool InStreamedArray() const { return array_.take != nullptr && fields_.back().name == array_.name; }
 
   bool BeginStreamedArray(JsonType type) {
+    if (array_.name.empty()) {
+      return type == JsonType::kArray || Fail(absl::StrCat("expected a JSON array, found ", JsonTypeName(type)));
+    }
     const std::string name = Quoted(array_.name);
     if (std::ranges::count(fields_, array_.name, &JsonField::name) > 1) return Fail(name + " is given twice");
     if (type == JsonType::kArray || type == JsonType::kNull) return true;
@@ -181,7 +187,7 @@ absl::StatusOr<std::vector<JsonField>> ParseJsonStream(std::istream& in, const S
   if (valid) limited >> std::ws;
   if (!buffer.status().ok()) return buffer.status();
   if (buffer.size() == 0) return absl::InvalidArgumentError("the input is empty");
-  if (valid && !buffer.at_end()) return absl::InvalidArgumentError("more text follows the JSON object");
+  if (valid && !buffer.at_end()) return absl::InvalidArgumentError("more text follows the JSON");
   if (!valid && buffer.at_end()) {
     return absl::InvalidArgumentError(
         absl::StrCat("the input is truncated: it ends inside the JSON, at byte ", buffer.size()));

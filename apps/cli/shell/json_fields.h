@@ -40,12 +40,12 @@ absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, co
 
 // A top-level array whose items are handed over one at a time, each with its own fields.
 struct StreamedJsonArray {
-  std::string_view name;
+  std::string_view name;      // of the object's field; empty if the input is the array itself
   size_t max_item_bytes = 0;  // also limits the text before the first item, and after the last
   std::function<absl::Status(const JsonField& item)> take;
 };
 
-// Reads one object of any size in bounded memory, and returns its fields, with `array` left empty. It stops with the
+// Reads an input of any size in bounded memory, and returns its fields, with `array` left empty. It stops with the
 // first error of `take`, with OUT_OF_RANGE for an item that is too large, or with INVALID_ARGUMENT.
 absl::StatusOr<std::vector<JsonField>> ParseJsonStream(std::istream& in, const StreamedJsonArray& array);
 

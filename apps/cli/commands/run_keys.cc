@@ -226,7 +226,8 @@ ExitCode RunSet(CommandCall call) {
   if (call.invocation.Has("--if-absent")) condition = Condition::IfAbsent();
   if (call.invocation.Has("--if-present")) condition = Condition::IfPresent();
   if (call.invocation.Has("--if-version")) {
-    condition = Condition::IfVersion(call.invocation.NumberOf("--if-version", 0));
+    const uint64_t version = call.invocation.NumberOf("--if-version", 0);
+    condition = version == 0 ? Condition::IfAbsent() : Condition::IfVersion(version);
   }
   if (call.invocation.Has("--if-value")) {
     const auto [expected, expected_code] = ValueOf(call, call.invocation.flags.find("--if-value")->second);

@@ -207,6 +207,14 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   if (!statements.ok()) {
     return Printer(console_, settings_, place).Error(MessageOf(statements.status()), ExitCode::kUsage);
   }
+  // What follows a ; and is no command may be the rest of a value, so the command before it must not run either.
+  for (size_t i = 1; i < statements->size() && !settings_.keep_going; ++i) {
+    const Statement& words = (*statements)[i];
+    const absl::Status valid = ParseArguments(words, settings_, Source::kLine).status();
+    if (valid.ok()) continue;
+    return Printer(console_, settings_, place)
+        .Error(WithEtcdHint(valid, words) + "\n  no command was run; a value with ; needs quotes", ExitCode::kUsage);
+  }
   ExitCode first = ExitCode::kDone;
   for (const Statement& words : *statements) {
     const absl::StatusOr<Invocation> invocation = ParseArguments(words, settings_, Source::kLine);

@@ -35,7 +35,8 @@ class Session {
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
   // Executes commands that ; or line ends separate. Stops at the first command that does not end with 0, and returns
-  // its code; with keep_going the others are executed as well, and the code stays the same.
+  // its code; with keep_going the others are executed as well, and the code stays the same. Without it, none is
+  // executed unless all can be parsed.
   ExitCode ExecuteText(std::string_view text);
 
   // Executes one command a line, to the end of the input, in the same way. Errors are told with the line's number.

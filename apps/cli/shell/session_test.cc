@@ -530,6 +530,22 @@ TEST_F(SessionTest, TextStopsAtTheFirstNoAndEndsWithItsCode) {
   EXPECT_EQ(Do("get a; get a").err, "error: interrupted\n");
 }
 
+TEST_F(SessionTest, NoPartOfALineRunsUnlessAllItsCommandsAreValid) {
+  api_.Put("dsn", "old");
+  for (const char* line : {"set dsn host=db;port=5", "set dsn read;set", "del dsn; get a; get a --nonsense"}) {
+    const Seen seen = Do(line);
+    EXPECT_EQ(seen.code, 2) << line;
+    EXPECT_TRUE(seen.err.ends_with("no command was run; a value with ; needs quotes\n")) << seen.err;
+    EXPECT_EQ(api_.entries["dsn"].value, "old") << line;
+  }
+}
+
+TEST_F(SessionTest, VersionZeroIsThatOfAMissingKey) {
+  EXPECT_EQ(Do("set k first --if-version=0").code, 0);
+  EXPECT_EQ(Do("set k second --if-version=0").code, 1);
+  EXPECT_EQ(api_.entries["k"].value, "first");
+}
+
 TEST_F(SessionTest, TextOfTheCommandLineIsRun) {
   settings_.commands = "set a 1; get a";
   EXPECT_EQ(Do(*settings_.commands), (Seen{"OK  version 1   shard 11\n\"1\"\n", "", 0}));

@@ -267,6 +267,13 @@ class CompletionTest(ReplTest):
         self.press_tab_after("b", "ob ")
         self.enter("", '"v"')
 
+    def test_tab_inserts_only_what_all_keys_share(self):
+        for key in [b"app/cache/%d" % i for i in range(100, 130)] + [b"app/db"]:
+            self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=key))
+        self.start_repl()
+        self.press_tab_after("get app/", "app/cache/100 +app/cache/101", "get app/")
+        self.enter("db", '"app/db"')
+
     def test_tab_completes_a_flag(self):
         self.start_repl()
         self.press_tab_after("set a 1 --if-a", "bsent ")
@@ -318,6 +325,7 @@ class ShellCompletionTest(node.NodeTest):
         "troupe get user:": ["1", "2"],
         "troupe get us": ["user:1", "user:2"],
         "troupe --color=never get a=": ["b"],
+        "troupe get app/": [f"app/cache/{i}" for i in range(10, 30)] + ["app/db"],
         "troupe get '": [],
         "troupe set --if-a": ["--if-absent"],
         "troupe set with": [r"with\ \$\(touch\ oops\)"],
@@ -331,7 +339,8 @@ class ShellCompletionTest(node.NodeTest):
 
     def test_bash_offers_commands_flags_keys_and_nodes(self):
         n1 = self.start_node()
-        for key in ("user:1", "user:2", "a=b", "with $(touch oops)"):
+        many = [f"app/cache/{i}" for i in range(10, 40)]
+        for key in ("user:1", "user:2", "a=b", "with $(touch oops)", "app/db", *many):
             n1.kv.Set(kv_pb2.SetRequest(key=key.encode(), value=b"x"), timeout=node.DEADLINE)
         bash = """
             source <(troupe completion bash)
@@ -343,12 +352,12 @@ class ShellCompletionTest(node.NodeTest):
 
         def press_tab():
             """The script offers nothing if the node takes 300 ms to answer, as it may on a busy machine."""
-            lines = [line for line in self.OFFERS if not offers.get(line)]
+            lines = [line for line in self.OFFERS if line not in offers or len(offers[line]) < len(self.OFFERS[line])]
             done = subprocess.run(["bash", "-euc", bash, "bash", *lines], env=environment, cwd=self.directory,
                                   capture_output=True, text=True, timeout=node.DEADLINE)
             self.assertEqual((done.returncode, done.stderr), (0, ""))
             offers.update(zip(lines, map(shlex.split, done.stdout.splitlines())))
-            return all(offers[line] for line, expected in self.OFFERS.items() if expected)
+            return all(len(offers[line]) >= len(expected) for line, expected in self.OFFERS.items())
 
         node.wait_until("the node answers each completion in time", press_tab)
         self.assertEqual(offers, self.OFFERS)

@@ -13,12 +13,18 @@ namespace troupe {
 namespace {
 
 // What a shell asks the cluster for. A cluster that does not answer at once completes nothing.
-constexpr char kListKeysCommand[] = "troupe --timeout=300ms list --keys-only --limit=20 -o plain -- ";
+constexpr char kListKeysCommand[] = "troupe --timeout=300ms list --keys-only -o plain ";
 constexpr char kNodes[] = "troupe --timeout=300ms members -o plain 2>/dev/null | cut -f1";
 // Only exposed actors have a json_template. Field 8 is the name.
 constexpr char kExposedActors[] =
     "troupe --timeout=300ms actors -o json 2>/dev/null | grep json_template | cut -d'\"' -f8 | cut -d@ -f1";
 constexpr char kActorTypes[] = "troupe --timeout=300ms actor list -o plain 2>/dev/null | cut -f1 | sed 's/$/:/'";
+
+// A shell inserts what all words share, so the last key must be among them.
+std::string ListKeysIn(const char* prefix) {
+  return absl::StrCat(kListKeysCommand, "--limit=20 -- ", prefix, " 2>/dev/null && ", kListKeysCommand,
+                      "--limit=1 --reverse -- ", prefix, " 2>/dev/null");
+}
 
 std::string InQuotes(std::string_view text) {
   return absl::StrCat("'", absl::StrReplaceAll(Absl(text), {{"'", "'\\''"}}), "'");
@@ -82,7 +88,7 @@ std::string ForBash() {
     absl::StrAppend(&cases, "    ", Absl(command.name),
                     command.alias.empty() ? "" : absl::StrCat("|", Absl(command.alias)), ")\n      words=(",
                     Names(FlagsOf(command)), " ", ChoicesFor(command), ")\n");
-    if (Takes(command, Argument::Kind::kKey)) from_cluster(absl::StrCat(kListKeysCommand, "\"$word\" 2>/dev/null"));
+    if (Takes(command, Argument::Kind::kKey)) from_cluster("{ " + ListKeysIn("\"$word\"") + "; } | uniq");
     if (Takes(command, Argument::Kind::kNode)) from_cluster(kNodes);
     if (Takes(command, Argument::Kind::kActor)) from_cluster(kExposedActors);
     if (TakesVirtualActor(command)) {
@@ -130,7 +136,7 @@ std::string ForZsh() {
     for (const Flag& flag : FlagsOf(command)) absl::StrAppend(&cases, " ", item(flag.name, flag.summary));
     absl::StrAppend(&cases, " )\n      _describe flag all\n");
     if (Takes(command, Argument::Kind::kKey)) {
-      absl::StrAppend(&cases, "      compadd -- ${(f)\"$(", kListKeysCommand, "\"$PREFIX\" 2>/dev/null)\"}\n");
+      absl::StrAppend(&cases, "      compadd -- ${(f)\"$(", ListKeysIn("\"$PREFIX\""), ")\"}\n");
     }
     if (Takes(command, Argument::Kind::kNode)) absl::StrAppend(&cases, "      compadd -- $(", kNodes, ")\n");
     if (Takes(command, Argument::Kind::kActor)) absl::StrAppend(&cases, "      compadd -- $(", kExposedActors, ")\n");
@@ -180,7 +186,7 @@ std::string ForFish() {
       absl::StrAppend(&script, "complete -c troupe", when, " -a ", InQuotes(from), "\n");
     };
     if (Takes(command, Argument::Kind::kKey)) {
-      add_words(absl::StrCat("(", kListKeysCommand, "(commandline -ct) 2>/dev/null)"));
+      add_words(absl::StrCat("(", ListKeysIn("(commandline -ct)"), ")"));
     }
     if (Takes(command, Argument::Kind::kNode)) add_words(absl::StrCat("(", kNodes, ")"));
     if (Takes(command, Argument::Kind::kActor)) add_words(absl::StrCat("(", kExposedActors, ")"));

@@ -151,13 +151,13 @@ class LibeditEditor final : public LineEditor {
     const bool only = completion.words.size() == 1;
     const std::string word = CommonBeginning(completion.words) + (only && !completion.open_ended ? " " : "");
     const std::string typed = before.substr(completion.begin);
-    if (word.size() > typed.size() || only) {
+    if (!completion.partial && (word.size() > typed.size() || only)) {
       Replace(typed, word);
       return result == CC_REDISPLAY ? CC_REDISPLAY : CC_REFRESH;
     }
     std::fputc('\n', screen_);
     for (const std::string& choice : completion.words) std::fprintf(screen_, "%s  ", choice.c_str());
-    std::fputc('\n', screen_);
+    std::fputs(completion.partial ? "...\n" : "\n", screen_);
     return CC_REDISPLAY;
   }
 

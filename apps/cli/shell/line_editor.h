@@ -20,6 +20,8 @@ struct Completion {
   std::string hint;
   // Whether the only word is just a beginning, so that no space follows it.
   bool open_ended = false;
+  // Whether other words may match that begin differently, so that these are only shown.
+  bool partial = false;
 };
 
 // Reads lines from a user at a terminal. An editor is for one thread.

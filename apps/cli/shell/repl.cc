@@ -45,23 +45,32 @@ std::vector<std::string> NodeNames(KvApi& api) {
   return names;
 }
 
-std::vector<std::string> Keys(const std::string& prefix, KvApi& api) {
+void CompleteKey(Completion& completion, const std::string& prefix, KvApi& api) {
   KvApi::ListQuery query;
   query.prefix = prefix;
   query.page_size = kMostKeys;
   query.keys_only = true;
-  std::vector<std::string> words;
-  if (const auto page = api.List(query, kWithin); page.ok()) {
-    for (const KvApi::KeyValue& entry : page->entries) words.push_back(AsWord(entry.key));
-  }
-  return words;
+  const auto page = api.List(query, kWithin);
+  if (!page.ok()) return;
+  for (const KvApi::KeyValue& entry : page->entries) completion.words.push_back(AsWord(entry.key));
+  if (page->next_page_token.empty()) return;
+  // What the first and the last key share, all do.
+  query.page_size = 1;
+  query.range.reverse = true;
+  const auto last = api.List(query, kWithin);
+  completion.partial = page->entries.empty() || !last.ok() || last->entries.empty();
+  if (completion.partial || last->entries[0].key == page->entries.back().key) return;
+  completion.words.push_back(AsWord(last->entries[0].key));
+  completion.hint = "more keys match than are shown";
 }
 
 // The messages of the exposed actors whose names start with `prefix`, by actor name.
-std::map<std::string, std::vector<std::string>> ExposedActors(const std::string& prefix, KvApi& api) {
+std::map<std::string, std::vector<std::string>> ExposedActors(const std::string& prefix, KvApi& api,
+                                                              bool* partial = nullptr) {
   std::map<std::string, std::vector<std::string>> exposed;
   const auto page = api.ListActors({.name_prefix = prefix}, kWithin);
   if (!page.ok()) return exposed;
+  if (partial != nullptr) *partial = !page->next_page_token.empty();
   for (const KvApi::ActorView& actor : page->actors) {
     if (actor.messages.empty()) continue;
     std::vector<std::string> words = MessageNames(actor);
@@ -88,8 +97,10 @@ void CompleteVirtualActor(Completion& completion, const std::string& word, Virtu
   const auto page = api.ListVirtualActors(request, kWithin);
   if (!page.ok()) return;
   for (const std::string& name : page->actors()) {
-    if (name.starts_with(word) && completion.words.size() < kMostKeys) completion.words.push_back(AsWord(name));
+    if (name.starts_with(word)) completion.words.push_back(AsWord(name));
   }
+  completion.partial |= completion.words.size() > kMostKeys || !page->next_page_token().empty();
+  if (completion.words.size() > kMostKeys) completion.words.resize(kMostKeys);
 }
 
 std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorApi& api) {
@@ -139,10 +150,12 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
   const auto index = static_cast<size_t>(std::count_if(first, typing.before.end(), is_argument));
   const Argument* const argument = ArgumentAt(*command, index);
   if (argument == nullptr) return completion;
-  if (argument->kind == Argument::Kind::kKey) completion.words = Keys(typing.word.text, api);
+  if (argument->kind == Argument::Kind::kKey) CompleteKey(completion, typing.word.text, api);
   if (argument->kind == Argument::Kind::kNode) completion.words = Beginning(typing.word.text, NodeNames(api));
   if (argument->kind == Argument::Kind::kActor) {
-    for (const auto& [name, messages] : ExposedActors(typing.word.text, api)) completion.words.push_back(AsWord(name));
+    for (const auto& [name, messages] : ExposedActors(typing.word.text, api, &completion.partial)) {
+      completion.words.push_back(AsWord(name));
+    }
   }
   const bool takes_virtual =
       argument->kind == Argument::Kind::kActor || argument->kind == Argument::Kind::kVirtualActor;

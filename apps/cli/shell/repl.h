@@ -16,7 +16,7 @@ namespace troupe {
 // back.
 void RunRepl(Session& session, LineEditor& editor);
 
-// Completes commands, flags, topics, and the cluster's nodes, keys, actors, types and messages: at most 20 keys or
+// Completes commands, flags, topics, and the cluster's nodes, keys, actors, types and messages: about 20 keys or
 // IDs, within 50 ms for each request, and none when the cluster does not answer.
 Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control,
                     VirtualActorApi* virtual_actors = nullptr);

@@ -169,6 +169,14 @@ TEST_F(ReplTest, KeysAreAskedForBrieflyAndFew) {
   EXPECT_TRUE(Complete("get x", api_, NodeControl::kNone).words.empty());
 }
 
+TEST_F(ReplTest, TheLastOfManyKeysIsAmongTheWords) {
+  for (int i = 100; i < 400; ++i) api_.Put("app/cache/" + std::to_string(i), "v");
+  api_.Put("app/db", "v");
+  const Completion completion = Complete("get app/", api_, NodeControl::kNone);
+  ASSERT_EQ(completion.words.size(), 21);
+  EXPECT_EQ(completion.words.back(), "app/db");
+}
+
 TEST_F(ReplTest, CompletesOnALineThatGoesOn) {
   api_.Put("user:1", "v");
   FakeEditor editor({{kLine, "set a \\"}, {kLine, "b; get us\t"}});

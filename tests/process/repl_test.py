@@ -30,8 +30,8 @@ class ReplTest(node.NodeTest):
         shown = repr(self.screen.before) if self.screen else "nothing"
         return "on the screen since what was seen last: %s\n%s" % (shown, super().circumstances())
 
-    def start_repl(self, *flags, endpoint=None):
-        environment = node.clean_environment(TERM="xterm", XDG_STATE_HOME=os.path.join(self.directory, "state"))
+    def start_repl(self, *flags, endpoint=None, term="xterm"):
+        environment = node.clean_environment(TERM=term, XDG_STATE_HOME=os.path.join(self.directory, "state"))
         # Debian's libedit leaves its last lines allocated at the end.
         environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
         self.screen = Terminal(
@@ -175,6 +175,59 @@ class LineTest(ReplTest):
         self.enter("get a", "error:.* no node answers at %s" % re.escape(address))
         self.n1.start(listen=address)
         self.enter("set a 1", "OK")
+
+
+class KeyboardTest(ReplTest):
+    def paste(self, text):
+        os.write(self.screen.child_fd, b"\x1b[200~" + text + b"\x1b[201~")
+
+    def test_a_tab_is_stored_where_the_terminal_does_not_mark_a_paste(self):
+        screen = self.start_repl(term="screen")
+        self.enter('set\tk\t"a\t\tb"', "OK")
+        self.assertEqual(self.value(b"k"), b"a\t\tb")
+        screen.send('set k "typed\t')
+        screen.expect("typed")
+        self.enter('"', "OK")
+        self.assertEqual(self.value(b"k"), b"typed\t")
+
+    def test_a_paste_is_stored_as_given(self):
+        screen = self.start_repl(term="screen")
+        self.assertIn("\x1b[?2004h", screen.before)
+        value = "a\tb\x01\x03\x04\x15\x16\x7f\x1b[31m\x85\xa0é😀".encode()
+        self.paste(b'set k "%s\r\n\r\nend"\rset long %s\r' % (value, b"v" * 5000))
+        screen.expect("OK")
+        screen.expect("OK")
+        self.assertIn("\x1b[?2004l", screen.before)
+        self.assertEqual((self.value(b"k"), self.value(b"long")), (value + b"\n\nend", b"v" * 5000))
+
+    def test_input_that_is_not_text_runs_nothing(self):
+        screen = self.start_repl()
+        for text in (b"caf\xe9", b"a\0b", b"\xffa"):
+            self.paste(b"set k %s\rset k next\r" % text)
+            screen.expect("not UTF-8")
+            screen.expect(PROMPT)
+        self.enter("get k", "not found")
+
+    def test_ctrl_c_drops_the_rest_of_a_paste(self):
+        screen = self.start_repl()
+        self.paste(b"watch\rset k 1\r")
+        screen.expect("established")
+        screen.sendintr()
+        screen.expect(PROMPT)
+        self.enter("get k", "not found")
+
+    def test_special_keys_edit_and_insert_nothing(self):
+        cases = {
+            "^[1;5D": "Xone", "^Od": "Xone", "^^[D": "Xone", "^b": "Xone", "^[1;3D^[1;5C": "oneX", "^[D^OD^[C": "onXe",
+            "^[D^[3~": "onX", "^[1~^[4~": "oneX", "^[H" + 7 * "^OC": "oXne", "^[5~^[15;2~^OP^[[A^[2$^[Z^[I": "oneX",
+        }
+        for term in ("screen", "xterm", "vt100"):
+            self.start_repl(term=term)
+            for keys, value in cases.items():
+                self.enter("set k one" + keys.replace("^", "\x1b") + "X", "OK")
+                self.assertEqual(self.value(b"k").decode(), value, (term, keys))
+            self.enter("\x12oXn\x1b[FY", "OK")  # End also ends a search
+            self.assertEqual(self.value(b"k"), b"oXneY")
 
 
 class NodeControlTest(ReplTest):

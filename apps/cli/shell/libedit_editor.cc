@@ -8,10 +8,13 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <cstdlib>
+#include <cwctype>
 #include <filesystem>
 #include <system_error>
 #include <utility>
 
+#include "apps/cli/shell/key_reader.h"
 #include "apps/cli/shell/line_editor.h"
 
 namespace troupe {
@@ -64,6 +67,17 @@ class LibeditEditor final : public LineEditor {
     el_set(editor_, EL_BIND, "^C", "troupe-clear", nullptr);
     el_set(editor_, EL_BIND, "^Z", "troupe-stop", nullptr);
     el_set(editor_, EL_BIND, "^R", "em-inc-search-prev", nullptr);
+    el_set(editor_, EL_BIND, "^V", "ed-quoted-insert", nullptr);
+    el_set(editor_, EL_BIND, "^Xb", "ed-prev-word", nullptr);
+    el_set(editor_, EL_BIND, "^Xf", "em-next-word", nullptr);
+    el_set(editor_, EL_BIND, "^Xd", "ed-delete-next-char", nullptr);
+    // Otherwise libedit takes lines as the terminal's driver gives them.
+    int edits = 0;
+    if (isatty(fileno(screen_)) && el_get(editor_, EL_EDITMODE, &edits) == 0 && edits != 0) {
+      el_set(editor_, EL_GETCFN, &LibeditEditor::OnRead);
+      const char* const terminal = std::getenv("TERM");
+      marks_pastes_ = terminal != nullptr && std::string_view(terminal) != "dumb";
+    }
     // libedit redraws when the window changes, and restores the terminal when the program is stopped.
     el_set(editor_, EL_SIGNAL, 1);
   }
@@ -77,19 +91,28 @@ class LibeditEditor final : public LineEditor {
 
   Outcome Read(const std::string& prompt, std::string& line) override {
     prompt_ = prompt;
-    cleared_ = false;
+    cleared_ = invalid_ = false;
     int size = 0;
+    MarkPastes(true);
     const char* const text = el_gets(editor_, &size);
+    MarkPastes(false);
     if (cleared_) return Outcome::kCleared;
     if (text == nullptr || size <= 0) {
       std::fputc('\n', screen_);
       std::fflush(screen_);
       return Outcome::kEnd;
     }
+    if (invalid_) {
+      DiscardPaste();
+      std::fputs("error: the input is not UTF-8 text, or is too long, so it was not run; use \\xHH or @FILE\n", stderr);
+      return Outcome::kCleared;
+    }
     line.assign(text, static_cast<size_t>(size));
     if (!line.empty() && line.back() == '\n') line.pop_back();
     return Outcome::kLine;
   }
+
+  void DiscardPaste() override { reader_.DiscardPaste(); }
 
   void Remember(const std::string& line) override {
     HistEvent event;
@@ -122,6 +145,30 @@ class LibeditEditor final : public LineEditor {
 
   static char* Prompt(EditLine* editor) { return Self(editor)->prompt_.data(); }
 
+  void MarkPastes(bool on) {
+    if (!marks_pastes_) return;
+    std::fputs(on ? KeyReader::kBracketedPasteOn : KeyReader::kBracketedPasteOff, screen_);
+    std::fflush(screen_);
+  }
+
+  static int OnRead(EditLine* editor, wchar_t* key) { return Self(editor)->ReadKey(*key) ? 1 : 0; }
+
+  bool ReadKey(wchar_t& key) {
+    using Kind = Keystroke::Kind;
+    while (keys_.empty()) {
+      Keystroke next = reader_.Next();
+      if (next.kind == Kind::kEnd) return false;
+      invalid_ |= next.kind == Kind::kInvalid;
+      keys_ = std::move(next.keys);
+      if (next.kind == Kind::kText && std::iswcntrl(static_cast<wint_t>(keys_[0]))) keys_.insert(0, L"\x16");  // ^V
+    }
+    // With another reader than its own, libedit notices only the first change of the window in each line.
+    el_resize(editor_);
+    key = keys_[0];
+    keys_.erase(0, 1);
+    return true;
+  }
+
   static unsigned char OnCtrlC(EditLine* editor, int) {
     LibeditEditor* const self = Self(editor);
     self->cleared_ = true;
@@ -131,8 +178,10 @@ class LibeditEditor final : public LineEditor {
     return CC_EOF;
   }
 
-  static unsigned char OnCtrlZ(EditLine*, int) {
+  static unsigned char OnCtrlZ(EditLine* editor, int) {
+    Self(editor)->MarkPastes(false);
     kill(getpid(), SIGTSTP);
+    Self(editor)->MarkPastes(true);
     return CC_REFRESH;
   }
 
@@ -143,6 +192,10 @@ class LibeditEditor final : public LineEditor {
     const LineInfo* const info = el_line(editor_);
     const std::string before(info->buffer, info->cursor);
     const Completion completion = completer_(before);
+    if (completion.in_quotes && completion.words.empty()) {
+      el_insertstr(editor_, "\t");
+      return CC_REFRESH;
+    }
     unsigned char result = CC_ERROR;
     if (!completion.hint.empty() || completion.words.size() > 1) result = CC_REDISPLAY;
     if (!completion.hint.empty()) std::fprintf(screen_, "\n%s\n", completion.hint.c_str());
@@ -179,6 +232,10 @@ class LibeditEditor final : public LineEditor {
   std::string prompt_;
   // Whether Ctrl-C ended the line being read.
   bool cleared_ = false;
+  bool invalid_ = false;  // the line being read has lost some of its input
+  bool marks_pastes_ = false;
+  KeyReader reader_{STDIN_FILENO};
+  std::wstring keys_;  // what libedit has yet to read of the last keystroke
 };
 
 }  // namespace

@@ -22,6 +22,8 @@ struct Completion {
   bool open_ended = false;
   // Whether other words may match that begin differently, so that these are only shown.
   bool partial = false;
+  // Whether the cursor is inside quotes, where a tab that completes nothing is text.
+  bool in_quotes = false;
 };
 
 // Reads lines from a user at a terminal. An editor is for one thread.
@@ -34,9 +36,11 @@ class LineEditor {
   virtual ~LineEditor() = default;
 
   virtual void set_completer(Completer completer) = 0;
-  // Waits for a line, and gives it without its end. Returns kCleared after Ctrl-C, and kEnd after Ctrl-D or when the
-  // terminal is gone.
+  // Waits for a line, and gives it without its end. Returns kCleared after Ctrl-C or input that is not text, and kEnd
+  // after Ctrl-D or when the terminal is gone.
   virtual Outcome Read(const std::string& prompt, std::string& line) = 0;
+  // Drops the lines of a paste that have not been read yet.
+  virtual void DiscardPaste() {}
   // Adds a line to the history that the user can go back through, and saves the history.
   virtual void Remember(const std::string& line) = 0;
 };

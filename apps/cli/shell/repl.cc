@@ -177,11 +177,12 @@ void RunRepl(Session& session, LineEditor& editor) {
               << "Type help for commands. Press Tab to complete, Ctrl-D to quit." << std::endl;
   std::string before_cursor_lines;
   editor.set_completer([&](std::string_view before_cursor) {
-    Completion completion = Complete(before_cursor_lines + std::string(before_cursor), session.api(),
-                                     session.settings().control(), session.virtual_actors());
+    const std::string text = before_cursor_lines + std::string(before_cursor);
+    Completion completion = Complete(text, session.api(), session.settings().control(), session.virtual_actors());
     // A word that began on an earlier line cannot be replaced.
-    if (completion.begin < before_cursor_lines.size()) return Completion{};
-    completion.begin -= before_cursor_lines.size();
+    if (completion.begin < before_cursor_lines.size()) completion = {};
+    completion.begin -= std::min(completion.begin, before_cursor_lines.size());
+    completion.in_quotes = absl::IsOutOfRange(Tokenize(text, Semicolon::kSeparates).status());
     return completion;
   });
   while (!session.quit()) {
@@ -195,7 +196,8 @@ void RunRepl(Session& session, LineEditor& editor) {
     std::string text = before_cursor_lines + line;
     if (Tokenize(text, Semicolon::kSeparates).status().code() == absl::StatusCode::kOutOfRange) {
       // A backslash at the end joins the lines; in an open quote the line's end belongs to the value.
-      const bool joined = absl::EndsWith(text, "\\");
+      const size_t backslashes = text.size() - (text.find_last_not_of('\\') + 1);
+      const bool joined = backslashes % 2 == 1;
       if (joined) text.pop_back();
       before_cursor_lines = text + (joined ? " " : "\n");
       continue;
@@ -204,7 +206,7 @@ void RunRepl(Session& session, LineEditor& editor) {
     const bool has_token = RedactTokens(text) != text;
     if (!has_token && text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
     console.interrupted = false;
-    session.ExecuteText(text);
+    if (session.ExecuteText(text) == ExitCode::kInterrupted || console.interrupted) editor.DiscardPaste();
   }
 }
 

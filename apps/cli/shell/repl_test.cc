@@ -99,6 +99,12 @@ TEST_F(ReplTest, ABackslashAtTheEndJoinsLines) {
   EXPECT_EQ(out_.str(), "OK  version 1   shard 11\n\"1\"\n");
 }
 
+TEST_F(ReplTest, AnEscapedBackslashAtTheEndBelongsToTheValue) {
+  FakeEditor editor({{kLine, R"(set a "one\\)"}, {kLine, "two\""}});
+  Type(editor);
+  EXPECT_EQ(api_.entries["a"].value, "one\\\ntwo");
+}
+
 TEST_F(ReplTest, CtrlCForgetsTheLinesBefore) {
   FakeEditor editor({{kLine, "set a \"one"}, {kCleared, ""}, {kLine, "set a two"}});
   Type(editor);

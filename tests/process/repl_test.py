@@ -193,7 +193,7 @@ class KeyboardTest(ReplTest):
     def test_a_paste_is_stored_as_given(self):
         screen = self.start_repl(term="screen")
         self.assertIn("\x1b[?2004h", screen.before)
-        value = "a\tb\x01\x03\x04\x15\x16\x7f\x1b[31m\x85\xa0é😀".encode()
+        value = "a\tb\x01\x03\x04\x13\x11\x15\x16\x7f\x1b[31m\x85\xa0é😀".encode()
         self.paste(b'set k "%s\r\n\r\nend"\rset long %s\r' % (value, b"v" * 5000))
         screen.expect("OK")
         screen.expect("OK")

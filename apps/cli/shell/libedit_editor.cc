@@ -58,8 +58,8 @@ class LibeditEditor final : public LineEditor {
     el_set(editor_, EL_HIST, history, history_);
     el_set(editor_, EL_PROMPT, &LibeditEditor::Prompt);
     // While a line is edited Ctrl-C is a key and not a signal. Ctrl-Z becomes a key with it, and has to be made a
-    // signal again.
-    el_set(editor_, EL_SETTY, "-d", "-isig", nullptr);
+    // signal again. Flow control would swallow a pasted Ctrl-S.
+    el_set(editor_, EL_SETTY, "-d", "-isig", "-ixon", nullptr);
     el_set(editor_, EL_ADDFN, "troupe-complete", "complete the word", &LibeditEditor::OnTab);
     el_set(editor_, EL_ADDFN, "troupe-clear", "give the line up", &LibeditEditor::OnCtrlC);
     el_set(editor_, EL_ADDFN, "troupe-stop", "stop the program", &LibeditEditor::OnCtrlZ);

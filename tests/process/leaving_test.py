@@ -1,6 +1,9 @@
 """A node that the cluster no longer needs leaves it, and the other nodes report no problem."""
 
 import json
+import os
+import pathlib
+import shutil
 import subprocess
 
 import claims
@@ -42,6 +45,27 @@ class LeavingTest(node.NodeTest):
             self.assert_left(n1, "gateway")
         self.assertIn("--shards=8 is ignored: the cluster was created with 4 shards", gateway.log())
         self.assertIn("run: troupe rebalance --replicas=3", gateway.log())
+
+    def test_after_a_rollback_of_the_cluster_it_is_the_application_node_that_exits(self):
+        n1, gateway = self.node("n1"), self.node("gateway")
+        os.makedirs(os.path.join(n1.data_dir, "log", "lost+found"))  # as on a volume of its own
+        n1.start("--replicas=1", "--shards=4", listen=node.lasting_address())
+        self.troupe(n1, "set", "a", "kept")
+        n1.stop()
+        shutil.copytree(n1.data_dir, n1.data_dir + ".copy")
+        n1.start(listen=n1.address)
+        gateway.start("--join=" + n1.address, "--storage=off", listen=node.lasting_address())
+        lineage = pathlib.Path(gateway.data_dir, "LINEAGE")
+        node.wait_until("the gateway remembers n1", lambda: lineage.exists() and b"\x02n1" in lineage.read_bytes())
+        gateway.stop()
+        n1.stop()
+        shutil.rmtree(n1.data_dir)
+        os.rename(n1.data_dir + ".copy", n1.data_dir)
+        n1.start("--join=" + gateway.address, listen=n1.address)
+        gateway.start("--storage=off", "--join=" + n1.address, listen=gateway.address, await_ready=False)
+        self.assertEqual(gateway.wait(), 1)
+        self.assertIn("the storage nodes were rolled back", gateway.log())
+        self.assertEqual(self.troupe(n1, "get", "a").strip(), "kept")
 
 
 if __name__ == "__main__":

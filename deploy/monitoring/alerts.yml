@@ -1,5 +1,5 @@
 # Alerts for a Troupe cluster. Each says what is wrong and what to do first. The nodes are expected as targets of a job
-# with "troupe" in its name, as in docs/operating/monitoring.md. Each job is one cluster, so every aggregation keeps `job`.
+# with "troupe" in its name, as in docs/operating/monitoring.md. Each job is one cluster.
 groups:
   - name: troupe
     rules:

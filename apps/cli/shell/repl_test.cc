@@ -99,6 +99,12 @@ TEST_F(ReplTest, ABackslashAtTheEndJoinsLines) {
   EXPECT_EQ(out_.str(), "OK  version 1   shard 11\n\"1\"\n");
 }
 
+TEST_F(ReplTest, AnEscapedBackslashAtTheEndBelongsToTheValue) {
+  FakeEditor editor({{kLine, R"(set a "one\\)"}, {kLine, "two\""}});
+  Type(editor);
+  EXPECT_EQ(api_.entries["a"].value, "one\\\ntwo");
+}
+
 TEST_F(ReplTest, CtrlCForgetsTheLinesBefore) {
   FakeEditor editor({{kLine, "set a \"one"}, {kCleared, ""}, {kLine, "set a two"}});
   Type(editor);
@@ -167,6 +173,14 @@ TEST_F(ReplTest, KeysAreAskedForBrieflyAndFew) {
   EXPECT_EQ(api_.last_query.prefix, "x");
   api_.failure = absl::UnavailableError("gone");
   EXPECT_TRUE(Complete("get x", api_, NodeControl::kNone).words.empty());
+}
+
+TEST_F(ReplTest, TheLastOfManyKeysIsAmongTheWords) {
+  for (int i = 100; i < 400; ++i) api_.Put("app/cache/" + std::to_string(i), "v");
+  api_.Put("app/db", "v");
+  const Completion completion = Complete("get app/", api_, NodeControl::kNone);
+  ASSERT_EQ(completion.words.size(), 21);
+  EXPECT_EQ(completion.words.back(), "app/db");
 }
 
 TEST_F(ReplTest, CompletesOnALineThatGoesOn) {

@@ -97,8 +97,12 @@ class BackupArchiveTest(node.NodeTest):
         self.assertIn(b"intact: 67 keys", self.troupe(self.source, "backup", "verify", directory)[0])
         self.troupe(self.source, "backup", directory)
         self.assertTrue(all(path.stat().st_mtime_ns == stat.st_mtime_ns for path, stat in files.items()))
-        packed = subprocess.check_output(["tar", "-c", "-C", directory, *os.listdir(directory)])
-        self.assertIn(b"intact: 67 keys", self.troupe(self.source, "backup", "verify", "-", archive=packed)[0])
+        names = os.listdir(directory)
+        (directory / "lost+found").mkdir()
+        for members in (names, ["."], [*names, "lost+found"], ["--format=posix", "-C", "..", "unpacked"]):
+            packed = subprocess.check_output(["tar", "-c", "-C", directory, *members])
+            self.assertIn(b"intact: 67 keys", self.troupe(self.source, "backup", "verify", "-", archive=packed)[0])
+        self.assert_is_refused(self.source, with_member(packed, "other/LOCK"), "unpack the archive")
 
     def test_a_truncated_or_altered_archive_is_refused_before_anything_is_written(self):
         self.troupe(self.source, "auth", "user", "add", "alice")

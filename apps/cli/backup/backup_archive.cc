@@ -32,6 +32,13 @@ absl::Status DamagedArchive(const std::string& cause) {
   return absl::DataLossError(absl::StrCat("the archive is truncated or damaged: ", cause));
 }
 
+// Another program has packed more than a backup, which may well be intact.
+absl::Status ForeignMember(const std::string& path) {
+  return absl::DataLossError(absl::StrCat(
+      "the archive's member ", path.substr(0, 4 * kMaxArchivedNameBytes),
+      " is not a plain file of a backup; unpack the archive with tar -x, and pass the backup's directory"));
+}
+
 // None if a backup has no file of that name.
 std::optional<uint64_t> MaxBytesOfFile(const std::string& name) {
   if (name == kBackupManifestName) return kMaxBackupManifestBytes;
@@ -80,13 +87,14 @@ class ArchiveUnpacker {
       if (received_ == 0) return absl::DataLossError("the archive is empty; check the command that should write it");
       return DamagedArchive("it is not in tar format; if it is compressed or encrypted, decode it first");
     }
-    while (true) {
+    for (size_t members = 0; members <= kMaxArchiveFiles; ++members) {
       archive_entry* entry = nullptr;
       const int result = archive_read_next_header(archive_.get(), &entry);
       if (result == ARCHIVE_EOF) return CheckEnd();
       if (result != ARCHIVE_OK) return Failure();
       if (absl::Status unpacked = Unpack(entry); !unpacked.ok()) return unpacked;
     }
+    return DamagedArchive("it has too many files");
   }
 
  private:
@@ -105,23 +113,27 @@ class ArchiveUnpacker {
 
   absl::Status Failure() const { return input_.ok() ? DamagedArchive(ErrorOf(archive_.get())) : input_; }
 
-  absl::Status CheckHeader(archive_entry* entry, const std::string& name) const {
+  absl::Status CheckHeader(archive_entry* entry, const std::string& directory, const std::string& name) const {
     const std::optional<uint64_t> max_bytes = MaxBytesOfFile(name);
-    if (!max_bytes.has_value() || archive_entry_filetype(entry) != AE_IFREG ||
-        archive_entry_hardlink(entry) != nullptr || archive_entry_sparse_count(entry) != 0) {
-      return DamagedArchive(absl::StrCat(name.substr(0, kMaxArchivedNameBytes), " is not a plain file of a backup"));
+    if (!max_bytes.has_value() || directory != directory_ || directory.starts_with("../") ||
+        archive_entry_filetype(entry) != AE_IFREG || archive_entry_hardlink(entry) != nullptr ||
+        archive_entry_sparse_count(entry) != 0) {
+      return ForeignMember(directory + name);
     }
     if (static_cast<uint64_t>(archive_entry_size(entry)) > *max_bytes) return DamagedArchive(name + " is too large");
-    if (to_.files.contains(name)) return DamagedArchive(name + " occurs twice");
-    return to_.files.size() < kMaxArchiveFiles ? absl::OkStatus() : DamagedArchive("it has too many files");
+    return to_.files.contains(name) ? DamagedArchive(name + " occurs twice") : absl::OkStatus();
   }
 
   absl::Status Unpack(archive_entry* entry) {
-    const char* const path = archive_entry_pathname(entry);
-    const std::string name = path == nullptr ? "" : path;
-    if (absl::Status valid = CheckHeader(entry, name); !valid.ok()) return valid;
     const FileExtent extent{to_.scratch.size(), static_cast<uint64_t>(archive_entry_size(entry))};
     data_end_ = static_cast<uint64_t>(archive_filter_bytes(archive_.get(), 0)) + extent.bytes;
+    if (archive_entry_filetype(entry) == AE_IFDIR && extent.bytes == 0) return absl::OkStatus();
+    const char* const stored_path = archive_entry_pathname(entry);
+    const std::string path = stored_path == nullptr ? "" : stored_path;
+    const std::string directory = path.substr(0, path.rfind('/') + 1);
+    const std::string name = path.substr(directory.size());
+    if (to_.files.empty()) directory_ = directory;
+    if (absl::Status valid = CheckHeader(entry, directory, name); !valid.ok()) return valid;
     RunningChecksum checksum;
     while (to_.scratch.size() < extent.offset + extent.bytes) {
       const void* bytes = nullptr;
@@ -133,7 +145,7 @@ class ArchiveUnpacker {
       if (absl::Status appended = to_.scratch.Append(piece); !appended.ok()) return appended;
     }
     if (const auto named = ChecksumInFileName(name); named.has_value() && *named != checksum.Text()) {
-      return DamagedArchive(name + " fails its checksum");
+      return DamagedArchive(name + " fails its checksum; if you packed a directory, unpack it and verify that");
     }
     if (!PaddingIsZero()) return DamagedArchive(absl::StrCat("the padding after ", name, " is not zero"));
     to_.files[name] = extent;
@@ -165,7 +177,8 @@ class ArchiveUnpacker {
   const ArchiveStream& in_;
   UnpackedArchive& to_;
   absl::Status input_;
-  std::string chunk_;  // the last that was read
+  std::string directory_;  // that of all files, such as "./"
+  std::string chunk_;      // the last that was read
   // These are positions in the stream.
   uint64_t received_ = 0;
   uint64_t zeros_from_ = 0;

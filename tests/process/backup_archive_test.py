@@ -131,7 +131,8 @@ class BackupArchiveTest(node.NodeTest):
             (with_member(archive, "LOCK", type=tarfile.SYMTYPE, linkname="MANIFEST"), "not a plain file of a backup"),
             (with_member(archive, "LOCK", type=tarfile.LNKTYPE, linkname="MANIFEST"), "not a plain file of a backup"),
             (with_member(archive, "MANIFEST", size=5 << 20), "too large"),
-            (with_member(archive, first.name, size=2 << 30), "too large"),
+            (with_member(archive, "system-0123456789abcdef.rows", size=2 << 30), "too large"),
+            (with_member(archive, first.name, size=2 << 30), "truncated"),
         ):
             with self.subTest(says):
                 self.assert_is_refused(target, damaged, says)

@@ -4,6 +4,7 @@
 #include <archive_entry.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <ctime>
 #include <map>
 #include <optional>
@@ -43,8 +44,8 @@ absl::Status ForeignMember(const std::string& path) {
 std::optional<uint64_t> MaxBytesOfFile(const std::string& name) {
   if (name == kBackupManifestName) return kMaxBackupManifestBytes;
   if (name == kBackupLockName) return 0;
-  if (name.size() <= kMaxArchivedNameBytes && ChecksumInFileName(name).has_value()) return kMaxBackupFileBytes;
-  return std::nullopt;
+  if (name.size() > kMaxArchivedNameBytes || !ChecksumInFileName(name).has_value()) return std::nullopt;
+  return IsBucketFile(name) ? uint64_t{INT64_MAX} : kMaxBackupFileBytes;
 }
 
 // The files of an archive, one after the other in a scratch file.
@@ -53,18 +54,11 @@ struct UnpackedArchive {
   std::map<std::string, FileExtent> files = {};
 
   // A BackupReader::Loader.
-  absl::StatusOr<std::string> Load(const std::string& name, uint64_t max_bytes) const {
+  absl::Status Load(const std::string& name, uint64_t max_bytes, const ByteSink& sink) const {
     const auto found = files.find(name);
     if (found == files.end()) return absl::NotFoundError(name);
     if (found->second.bytes > max_bytes) return absl::OutOfRangeError(name);
-    std::string bytes;
-    bytes.reserve(found->second.bytes);
-    absl::Status read = scratch.Read(found->second, [&](std::string_view piece) {
-      bytes.append(piece);
-      return absl::OkStatus();
-    });
-    if (!read.ok()) return read;
-    return bytes;
+    return scratch.Read(found->second, sink);
   }
 };
 
@@ -197,8 +191,9 @@ BackupArchiveWriter::BackupArchiveWriter(const ArchiveStream& out) : out_(out), 
     return static_cast<la_ssize_t>(count);
   };
   const MutexLock lock(mutex_);
+  // This format is ustar, with an extended header only for a file of 8 GiB or more.
   // Nothing follows the end marker, so that every truncation damages it.
-  Check(archive_write_set_format_ustar(archive_) == ARCHIVE_OK &&
+  Check(archive_write_set_format_pax_restricted(archive_) == ARCHIVE_OK &&
         archive_write_set_bytes_in_last_block(archive_, 1) == ARCHIVE_OK &&
         archive_write_open(archive_, this, nullptr, write, nullptr) == ARCHIVE_OK)
       .IgnoreError();
@@ -250,9 +245,10 @@ absl::StatusOr<BackupReader> ReadBackupArchive(const ArchiveStream& in) {
   if (!scratch.ok()) return scratch.status();
   const auto unpacked = std::make_shared<UnpackedArchive>(UnpackedArchive{*std::move(scratch)});
   if (absl::Status whole = ArchiveUnpacker(in, *unpacked).Run(); !whole.ok()) return whole;
-  return BackupReader::Open("the archive's file ", [unpacked](const std::string& name, uint64_t max_bytes) {
-    return unpacked->Load(name, max_bytes);
-  });
+  return BackupReader::Open("the archive's file ",
+                            [unpacked](const std::string& name, uint64_t max_bytes, const ByteSink& sink) {
+                              return unpacked->Load(name, max_bytes, sink);
+                            });
 }
 
 }  // namespace troupe

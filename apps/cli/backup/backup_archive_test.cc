@@ -56,9 +56,31 @@ TEST_F(BackupArchiveTest, FilesOfAnySizeComeBack) {
       const std::string value(size, size % 2 == 0 ? 'v' : '\0');
       const absl::StatusOr<BackupReader> backup = Unpack(ArchiveOf(value));
       ASSERT_TRUE(backup.ok()) << size << ": " << backup.status();
-      EXPECT_EQ(backup->Read(backup->manifest().buckets(0)).value().at(0).value, value);
+      std::string found;
+      const auto take = [&](const BackupReader::Keys& keys) {
+        found = keys.at(0).value;
+        return absl::OkStatus();
+      };
+      EXPECT_TRUE(backup->ReadKeys(backup->manifest().buckets(0), take).ok());
+      EXPECT_EQ(found, value);
     }
   }
+}
+
+TEST_F(BackupArchiveTest, AHeaderHoldsASizeBeyondThatOfUstar) {
+  const file::Descriptor file(memfd_create("archive", 0));
+  const ArchiveStream out = StreamOf(file.get());
+  BackupFile entry;
+  entry.set_file(BucketFileName(0, HashText(0)));
+  entry.set_bytes(uint64_t{8} << 30);
+  const auto beginning = [](const ByteSink& sink) {
+    EXPECT_TRUE(sink(std::string(50'000, 'v')).ok());
+    return absl::AbortedError("enough");
+  };
+  EXPECT_TRUE(absl::IsAborted(BackupArchiveWriter(out).Write(entry, beginning)));
+  const std::string archive = file::Read("/dev/fd/" + std::to_string(file.get()), SIZE_MAX).value();
+  EXPECT_THAT(archive, HasSubstr("size=8589934592"));
+  EXPECT_THAT(Unpack(archive).status().ToString(), HasSubstr("Truncated"));
 }
 
 TEST_F(BackupArchiveTest, EveryTruncationIsRefused) {

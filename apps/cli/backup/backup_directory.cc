@@ -23,12 +23,16 @@ absl::Status Failed(const char* doing, const std::string& path, const absl::Stat
 }
 
 // A BackupReader::Loader.
-absl::StatusOr<std::string> LoadFromDirectory(const std::string& path, uint64_t max_bytes) {
-  absl::StatusOr<std::string> bytes = file::Read(path, max_bytes);
-  const absl::Status& cause = bytes.status();
-  if (cause.ok() || absl::IsOutOfRange(cause)) return bytes;
-  if (cause == file::ErrnoStatus(ENOENT) || cause == file::ErrnoStatus(ENOTDIR)) return absl::NotFoundError(path);
-  return Failed("read", path, cause);
+absl::Status LoadFromDirectory(const std::string& path, uint64_t max_bytes, const ByteSink& sink) {
+  std::error_code error;
+  const std::filesystem::file_type type = std::filesystem::status(path, error).type();
+  if (type == std::filesystem::file_type::not_found) return absl::NotFoundError(path);
+  if (!error && type != std::filesystem::file_type::regular) {
+    return Failed("read", path, absl::InvalidArgumentError("not a regular file"));
+  }
+  const absl::StatusOr<LocalFile> stored = LocalFile::Open(path, O_RDONLY);
+  if (!stored.ok()) return stored.status();
+  return stored->size() > max_bytes ? absl::OutOfRangeError(path) : stored->Read({0, stored->size()}, sink);
 }
 
 }  // namespace
@@ -39,8 +43,8 @@ absl::StatusOr<BackupReader> BackupDirectory::OpenToRead(const std::string& path
         absl::StrCat(path, " is a file, not a backup directory; pass an archive on standard input: - <", path));
   }
   absl::StatusOr<BackupReader> reader =
-      BackupReader::Open(path + "/", [path](const std::string& name, uint64_t max_bytes) {
-        return LoadFromDirectory(absl::StrCat(path, "/", name), max_bytes);
+      BackupReader::Open(path + "/", [path](const std::string& name, uint64_t max_bytes, const ByteSink& sink) {
+        return LoadFromDirectory(absl::StrCat(path, "/", name), max_bytes, sink);
       });
   if (!absl::IsNotFound(reader.status())) return reader;
   return absl::NotFoundError(absl::StrCat(path, " holds no finished backup; if one was interrupted, run it again"));

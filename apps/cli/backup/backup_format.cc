@@ -26,6 +26,7 @@ constexpr uint32_t kFormatWithoutActors = 2;
 constexpr uint32_t kFormatWithActors = 3;
 constexpr uint32_t kFormatWithVersion11Rows = 4;
 constexpr uint32_t kFormatWithVersion12Rows = 5;
+constexpr uint32_t kFormatWithLargeBuckets = 5;
 constexpr uint32_t kNewestBackupFormat = kFormatWithVersion12Rows;
 constexpr size_t kChecksumDigits = 16;
 
@@ -48,12 +49,6 @@ absl::StatusOr<std::string> VerifiedJson(const std::string& manifest) {
 bool EndsWithChecksum(const std::string& name, size_t from, const char* suffix) {
   return name.find_first_not_of("0123456789abcdef", from) == from + kChecksumDigits &&
          name.compare(from + kChecksumDigits, std::string::npos, suffix) == 0;
-}
-
-bool IsBucketFile(const std::string& name) {
-  const size_t dash = name.find_first_not_of("0123456789");
-  return dash != std::string::npos && dash > 0 && name[dash] == '-' &&
-         EndsWithChecksum(name, dash + 1, kBucketFileSuffix);
 }
 
 bool IsSystemFile(const std::string& name) {
@@ -86,6 +81,12 @@ std::string SystemFileName(const std::string& checksum) {
   return absl::StrCat(kSystemFilePrefix, checksum, kSystemFileSuffix);
 }
 
+bool IsBucketFile(const std::string& name) {
+  const size_t dash = name.find_first_not_of("0123456789");
+  return dash != std::string::npos && dash > 0 && name[dash] == '-' &&
+         EndsWithChecksum(name, dash + 1, kBucketFileSuffix);
+}
+
 std::optional<std::string> ChecksumInFileName(const std::string& name) {
   if (!IsBucketFile(name) && !IsSystemFile(name)) return std::nullopt;
   return name.substr(name.find('-') + 1, kChecksumDigits);
@@ -107,6 +108,9 @@ absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
     manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
   } else if (manifest.format() < kFormatWithActors) {
     manifest.set_format(kFormatWithActors);
+  }
+  for (const BackupFile& bucket : manifest.buckets()) {
+    if (bucket.bytes() > kMaxBackupFileBytes) manifest.set_format(std::max(manifest.format(), kFormatWithLargeBuckets));
   }
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;

@@ -30,7 +30,7 @@ inline constexpr char kBackupManifestName[] = "MANIFEST";
 inline constexpr char kBackupLockName[] = "LOCK";
 // A manifest that lists all buckets has about 200 kB, and each file of actors adds about 110 bytes.
 inline constexpr size_t kMaxBackupManifestBytes = 4 << 20;
-// Protobuf parses no message of two gigabytes.
+// For files of system rows, which are parsed whole. Before format 5, it is also the limit for files of keys.
 inline constexpr size_t kMaxBackupFileBytes = size_t{1} << 30;
 
 // 16 hex digits.
@@ -51,6 +51,7 @@ class RunningChecksum {
 // 17-0123456789abcdef.keys and system-0123456789abcdef.rows.
 std::string BucketFileName(uint32_t bucket, const std::string& checksum);
 std::string SystemFileName(const std::string& checksum);
+bool IsBucketFile(const std::string& name);
 // None if the name is not of these two forms.
 std::optional<std::string> ChecksumInFileName(const std::string& name);
 std::set<std::string> ListedFileNames(const BackupManifest& manifest);

@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_format.h"
+#include "apps/cli/backup/backup_io.h"
 #include "clients/cpp/backup_api.h"
 
 namespace troupe {
@@ -19,9 +20,9 @@ class BackupReader {
  public:
   using Keys = std::vector<BackupApi::Key>;
   using SystemRows = std::vector<BackupApi::SystemRow>;
-  // Returns the contents of a file: kNotFound if there is none, and kOutOfRange if it is too large. The message of any
-  // other error is complete.
-  using Loader = std::function<absl::StatusOr<std::string>(const std::string& name, uint64_t max_bytes)>;
+  // Gives a file to the sink: kNotFound if there is none, and kOutOfRange if it is too large. The message of any other
+  // error is complete.
+  using Loader = std::function<absl::Status(const std::string& name, uint64_t max_bytes, const ByteSink& sink)>;
 
   // `place` precedes the name of a file in messages. Errors are those of DecodeManifest, and:
   //   kNotFound: there is no MANIFEST.
@@ -29,8 +30,12 @@ class BackupReader {
   static absl::StatusOr<BackupReader> Open(std::string place, Loader load);
 
   const BackupManifest& manifest() const { return manifest_; }
-  // kDataLoss: the file is gone, or not as it was written.
-  absl::StatusOr<Keys> Read(const BackupFile& bucket) const;
+
+  // The rest returns kDataLoss if the file is gone, or not as it was written.
+
+  // Gives the keys to `take` in small parts, and returns its first error. The file may have any size. No key comes from
+  // a damaged file, even if that changes meanwhile.
+  absl::Status ReadKeys(const BackupFile& bucket, const std::function<absl::Status(Keys)>& take) const;
   absl::StatusOr<SystemRows> ReadSystemRows(const BackupFile& entry) const;
   // None if the backup has no such file.
   absl::StatusOr<SystemRows> ReadUsers() const;
@@ -39,7 +44,10 @@ class BackupReader {
   BackupReader(std::string place, Loader load) : place_(std::move(place)), load_(std::move(load)) {}
 
   absl::StatusOr<std::string> Load(const std::string& name, uint64_t max_bytes) const;
-  absl::Status Parse(const BackupFile& entry, google::protobuf::Message& contents) const;
+  // Gives the file to `take` in parts that consist of whole keys. The same file is always cut at the same places.
+  absl::Status LoadParts(const BackupFile& bucket, const ByteSink& take) const;
+  absl::Status LoadError(const absl::Status& cause, const std::string& name, uint64_t max_bytes) const;
+  absl::Status ChecksumMismatch(const BackupFile& entry) const;
 
   std::string place_;
   Loader load_;

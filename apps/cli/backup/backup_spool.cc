@@ -3,7 +3,6 @@
 #include <string_view>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
 #include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
@@ -24,11 +23,6 @@ absl::Status BackupSpool::Add(const std::vector<BackupApi::Key>& keys) {
     bucket.hash.Add(key.key, key.value, key.version, key.ttl_ms != 0);
     bucket.has_ttls = bucket.has_ttls || key.ttl_ms != 0;
     bucket.bytes += added.size();
-    if (bucket.bytes > kMaxBackupFileBytes) {
-      return absl::OutOfRangeError(absl::StrCat("more than a gigabyte has slots ", number * kSlotsPerBucket, " to ",
-                                                (number + 1) * kSlotsPerBucket - 1,
-                                                ", maybe under one {tag}: take it out with troupe export"));
-    }
     buffered_bytes_ += added.size();
     if (buffered_bytes_ <= max_buffered_bytes_) continue;
     if (absl::Status spilled = Spill(); !spilled.ok()) return spilled;

@@ -26,7 +26,6 @@ class BackupSpool {
   BackupSpool(BackupWriter& writer, size_t max_buffered_bytes)
       : writer_(writer), max_buffered_bytes_(max_buffered_bytes) {}
 
-  // kOutOfRange: a bucket exceeds the size of a file.
   absl::Status Add(const std::vector<BackupApi::Key>& keys);
   bool empty() const { return buckets_.empty(); }
   // Writes the file of the lowest bucket, and removes that from the spool.

@@ -40,8 +40,11 @@ TEST(BackupSpoolTest, EachBucketKeepsItsOrderWhereverItsKeysAreHeld) {
     const BackupReader backup = BackupDirectory::OpenToRead(path).value();
     std::map<uint32_t, std::vector<std::string>> found;
     for (const BackupFile& bucket : backup.manifest().buckets()) {
-      const BackupReader::Keys keys = backup.Read(bucket).value();
-      for (const BackupApi::Key& key : keys) found[bucket.bucket()].push_back(Described(key));
+      const auto take = [&](const BackupReader::Keys& keys) {
+        for (const BackupApi::Key& key : keys) found[bucket.bucket()].push_back(Described(key));
+        return absl::OkStatus();
+      };
+      EXPECT_TRUE(backup.ReadKeys(bucket, take).ok());
     }
     EXPECT_EQ(found, expected) << "limit " << max_buffered_bytes;
   }

@@ -15,14 +15,13 @@
 #include "apps/cli/backup/backup_archive.h"
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/backup/backup_leased_keys.h"
-#include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/cluster_backup.h"
+#include "apps/cli/backup/key_restore.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
-#include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -111,6 +110,12 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
   return ExitCode::kDone;
 }
 
+absl::Status VerifyBucketFile(CommandCall call, const BackupReader& backup, const BackupFile& bucket) {
+  return backup.ReadKeys(bucket, [&](const BackupReader::Keys&) {
+    return call.print.interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus();
+  });
+}
+
 ExitCode VerifyBackup(CommandCall call, const std::string& source) {
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
   const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
@@ -118,13 +123,13 @@ ExitCode VerifyBackup(CommandCall call, const std::string& source) {
   ProgressLine progress(call.print.console(), "verified");
   uint64_t damaged = 0;
   for (const BackupFile& bucket : backup->manifest().buckets()) {
-    const auto keys = backup->Read(bucket);
-    if (!keys.ok()) {
-      FilesFailed(call, keys.status());
+    const absl::Status whole = VerifyBucketFile(call, *backup, bucket);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!whole.ok()) {
+      FilesFailed(call, whole);
       ++damaged;
     }
     progress.Add(bucket.keys());
-    if (call.print.interrupted()) return call.print.Interrupted();
   }
   progress.Count("row of actors", "rows of actors");
   for (const BackupFile& file : backup->manifest().actors().files()) {
@@ -168,7 +173,7 @@ ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupRea
   return restored.ok() ? ExitCode::kDone : call.print.Failed(restored, Printer::Effect::kWrites);
 }
 
-ExitCode ActorsNotRestored(CommandCall call, const absl::Status& status, Printer::Effect effect) {
+ExitCode RestoreFailed(CommandCall call, const absl::Status& status, Printer::Effect effect) {
   if (call.print.interrupted()) return call.print.Interrupted();
   if (absl::IsAlreadyExists(status)) return call.print.Error(std::string(status.message()), ExitCode::kRefused);
   return absl::IsDataLoss(status) ? FilesFailed(call, status) : call.print.Failed(status, effect);
@@ -255,40 +260,6 @@ ExitCode CheckClusterIsEmpty(CommandCall call) {
       ExitCode::kRefused);
 }
 
-// The batches that are in flight together have at most kMaxPageBytes.
-ExitCode RestoreAllKeys(CommandCall call, const BackupReader& backup, ProgressLine& progress) {
-  CallWindow window;
-  std::vector<BackupReader::Keys> batches;
-  size_t count = 0, bytes = 0;
-  const auto flush = [&] {
-    const absl::Status written = window.Run(batches.size(), [&](size_t i) {
-      Patience patience(call, progress);
-      return patience.Try([&] { return call.api.backup().RestoreKeys(batches[i], patience.left()); });
-    });
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!written.ok()) return call.print.Failed(written, Printer::Effect::kWrites);
-    progress.Add(count);
-    batches.clear();
-    count = bytes = 0;
-    return ExitCode::kDone;
-  };
-  for (const BackupFile& bucket : backup.manifest().buckets()) {
-    auto keys = backup.Read(bucket);
-    if (!keys.ok()) return FilesFailed(call, keys.status());
-    for (BackupApi::Key& key : *keys) {
-      const size_t more = key.key.size() + key.value.size();
-      if (count == window.size() * kMaxBatchKeys || bytes + more > kMaxPageBytes) {
-        if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
-      }
-      if (count++ % kMaxBatchKeys == 0) batches.emplace_back();
-      bytes += more;
-      batches.back().push_back(std::move(key));
-    }
-    if (call.print.interrupted()) return call.print.Interrupted();
-  }
-  return flush();
-}
-
 }  // namespace
 
 ExitCode RunBackup(CommandCall call) {
@@ -312,7 +283,7 @@ ExitCode RunRestore(CommandCall call) {
   if (!backup.ok()) return FilesFailed(call, backup.status());
   // Nothing is written before all of it is known to be whole.
   for (const BackupFile& bucket : backup->manifest().buckets()) {
-    if (const auto keys = backup->Read(bucket); !keys.ok()) return FilesFailed(call, keys.status());
+    if (absl::Status whole = VerifyBucketFile(call, *backup, bucket); !whole.ok()) return FilesFailed(call, whole);
   }
   auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
@@ -329,7 +300,7 @@ ExitCode RunRestore(CommandCall call) {
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   if (absl::Status fits = actors.CheckCluster(status->shards, status->cluster_version, call.invocation.Has("--again"));
       !fits.ok()) {
-    return ActorsNotRestored(call, fits, Printer::Effect::kReads);
+    return RestoreFailed(call, fits, Printer::Effect::kReads);
   }
   // These come first, so that a cluster that cannot take them is left unchanged.
   const ExitCode users = RunSystemRowsRestore(call, status->shards, *system_rows, patience);
@@ -341,11 +312,11 @@ ExitCode RunRestore(CommandCall call) {
   if (status->cluster_id == backup->manifest().cluster_id()) {
     call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
   }
-  if (const ExitCode keys = RestoreAllKeys(call, *backup, progress); keys != ExitCode::kDone) return keys;
+  KeyRestore keys(call, progress);
+  absl::Status written = keys.Write(*backup);
   // Last, because actors begin to run at once, and may read the keys.
-  if (absl::Status written = actors.Write(); !written.ok()) {
-    return ActorsNotRestored(call, written, Printer::Effect::kWrites);
-  }
+  if (written.ok()) written = actors.Write();
+  if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kWrites);
   return Summary(call.print, "restored", restored, {.raised_revision = *raised});
 }
 

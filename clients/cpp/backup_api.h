@@ -98,6 +98,16 @@ class BackupApi {
     uint64_t backup = 0;
     uint64_t steps = 0;
   };
+  struct RestoredKeys {
+    uint64_t written = 0;
+    uint64_t kept = 0;
+    uint64_t differing = 0;  // of those that were kept
+  };
+  struct RestoreRecord {
+    uint64_t id = 0;  // of the backup; 0 if there is no record
+    std::string description = {};
+    bool finished = false;
+  };
 
   virtual ~BackupApi() = default;
 
@@ -137,6 +147,18 @@ class BackupApi {
   // kUnimplemented or kFailedPrecondition below cluster version 11.
   virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration /*timeout*/) {
     return absl::UnimplementedError("snapshots of the cluster are not supported");
+  }
+
+  // Writes the keys that do not exist. A node before release 0.5 acts as for RestoreKeys, and all counts are 0.
+  virtual absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) {
+    if (absl::Status written = RestoreKeys(keys, timeout); !written.ok()) return written;
+    return RestoredKeys();
+  }
+  // Stores `record` if the cluster's has the same ID or the ID `replaces`, and returns the cluster's. An empty record
+  // only reads. It needs cluster version 12.
+  virtual absl::StatusOr<RestoreRecord> RecordRestore(const RestoreRecord& /*record*/, uint64_t /*replaces*/,
+                                                      absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("recording a restore is not supported");
   }
 
   // The rest needs cluster version 10. backup.proto describes these calls.

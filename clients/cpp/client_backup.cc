@@ -136,6 +136,31 @@ absl::StatusOr<uint64_t> ClientBackup::RaiseRevisions(uint64_t highest_old_revis
   return response->revision();
 }
 
+absl::StatusOr<BackupApi::RestoredKeys> ClientBackup::RestoreMissingKeys(const std::vector<Key>& keys,
+                                                                         absl::Duration timeout) {
+  kv::v1::RestoreKeysRequest request;
+  request.set_only_missing(true);
+  for (const Key& key : keys) AddBackupKey(key, request);
+  // Safe to retry: a second attempt keeps what the first has written.
+  const auto response = calls_.Call(&BackupStub::RestoreKeys, request, {timeout});
+  if (!response.ok()) return response.status();
+  return RestoredKeys{response->written(), response->kept(), response->differing()};
+}
+
+absl::StatusOr<BackupApi::RestoreRecord> ClientBackup::RecordRestore(const RestoreRecord& record, uint64_t replaces,
+                                                                     absl::Duration timeout) {
+  kv::v1::TrackActorRestoreRequest request;
+  if (record.id != 0) {
+    request.mutable_restore()->set_id(record.id);
+    request.mutable_restore()->set_description(record.description);
+    request.mutable_restore()->set_finished(record.finished);
+    request.set_replaces(replaces);
+  }
+  const auto response = calls_.Call(&BackupStub::TrackActorRestore, request, {timeout});
+  if (!response.ok()) return response.status();
+  return RestoreRecord{response->restore().id(), response->restore().description(), response->restore().finished()};
+}
+
 absl::Status ClientBackup::PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) {
   kv::v1::PauseDeliveryRequest request;
   request.set_token(token);

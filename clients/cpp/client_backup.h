@@ -28,6 +28,9 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<ShardPart> ReadShard(const ShardQuery& query, absl::Duration timeout) override;
   absl::StatusOr<ShardHashes> HashShard(uint32_t shard, uint64_t moment, const ShardHashes& previous,
                                         absl::Duration timeout) override;
+  absl::StatusOr<RestoredKeys> RestoreMissingKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
+  absl::StatusOr<RestoreRecord> RecordRestore(const RestoreRecord& record, uint64_t replaces,
+                                              absl::Duration timeout) override;
   absl::Status PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) override;
   absl::Status ResumeDelivery(uint64_t token, absl::Duration timeout) override;
   absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) override;

@@ -8,8 +8,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/admin/restore_mark.h"
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/snapshot_keeper.h"
@@ -26,8 +28,6 @@ constexpr uint64_t kMaxVersion = uint64_t{1} << 62;
 constexpr uint64_t kMaxOldRevision = kMaxVersion / 2;
 // A cursor is a key and a few bytes before it.
 constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 16;
-// The row of SystemKind::kActor that holds a TrackActorRestoreResponse. Backups leave it out.
-constexpr char kActorRestoreKey[] = "restore";
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
@@ -65,27 +65,6 @@ absl::StatusOr<std::vector<KeyRecord>> RowsFromRequest(
   return rows;
 }
 
-void AdvanceActorRestore(Router& router, const kv::v1::TrackActorRestoreRequest& request,
-                         const std::optional<Record>& row, Duration timeout,
-                         Done<kv::v1::TrackActorRestoreResponse> done) {
-  kv::v1::TrackActorRestoreResponse record;
-  if (row.has_value() && !record.ParseFromString(row->value)) {
-    return done(absl::DataLossError("the record of an earlier restore is damaged; restore into a new cluster"));
-  }
-  const bool advances = request.backup() == record.backup() ? request.steps() > record.steps() : request.steps() == 0;
-  if (request.backup() == 0 || !advances) return done(std::move(record));
-  record.set_backup(request.backup());
-  record.set_steps(request.steps());
-  const Condition unchanged = row.has_value() ? Condition::IfVersion(row->version) : Condition::IfAbsent();
-  SystemRows(router)
-      .Write(SystemKind::kActor, {{kActorRestoreKey, record.SerializeAsString(), unchanged}}, timeout)
-      .Then([record, done = std::move(done)](const absl::StatusOr<bool>& written) mutable {
-        if (!written.ok()) return done(written.status());
-        if (!*written) return done(absl::AbortedError("another restore is running; try again when it has ended"));
-        done(std::move(record));
-      });
-}
-
 absl::Status StatusOfRaise(const absl::StatusOr<std::vector<WriteOutcome>>& outcomes, const std::string& key) {
   if (!outcomes.ok() || outcomes->front().condition_held) return outcomes.status();
   return absl::FailedPreconditionError(
@@ -104,12 +83,44 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::RestoreKeysRequest& request) {
     bytes += key.key().size() + key.value().size();
     writes.writes.push_back(
         {.key = key.key(), .value = key.value(), .ttl_ms = key.ttl_ms(), .restored_version = key.version()});
+    if (request.only_missing()) writes.writes.back().condition = Condition::IfAbsent();
   }
   if (writes.writes.empty() || writes.writes.size() > kMaxBatchKeys || bytes > kMaxPageBytes) {
     return absl::InvalidArgumentError(
         absl::StrCat("1 to ", kMaxBatchKeys, " keys are restored at once, with ", kMaxPageBytes, " bytes at most"));
   }
   return writes;
+}
+
+// Enough of a backup's key to compare it with one that the cluster has kept.
+struct KeyFingerprint {
+  uint64_t version = 0;
+  size_t value_bytes = 0;
+  uint64_t checksum = 0;
+
+  // An outcome leaves a large value out.
+  bool Matches(const WriteOutcome& kept) const {
+    return kept.before.has_value() && kept.before->version == version && kept.before_bytes == value_bytes &&
+           (kept.before->value.empty() || ChecksumOf(kept.before->value) == checksum);
+  }
+};
+
+// `counted` has one element for each outcome, or none.
+absl::StatusOr<kv::v1::RestoreKeysResponse> CountRestoredKeys(const std::vector<KeyFingerprint>& counted,
+                                                              const Router::Ends& ends) {
+  for (const absl::StatusOr<WriteOutcome>& end : ends) {
+    if (!end.ok()) return end.status();
+  }
+  kv::v1::RestoreKeysResponse counts;
+  for (size_t i = 0; i < counted.size(); ++i) {
+    if (ends[i]->condition_held) {
+      counts.set_written(counts.written() + 1);
+      continue;
+    }
+    counts.set_kept(counts.kept() + 1);
+    if (!counted[i].Matches(*ends[i])) counts.set_differing(counts.differing() + 1);
+  }
+  return counts;
 }
 
 struct HeldBuckets {
@@ -299,13 +310,14 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
                                 Done<kv::v1::RestoreKeysResponse> done) {
   absl::StatusOr<WriteKeys> writes = WritesOf(request);
   if (!writes.ok()) return done(writes.status());
+  std::vector<KeyFingerprint> counted;
+  for (const kv::v1::BackupKey& key : request.keys()) {
+    if (request.only_missing()) counted.push_back({key.version(), key.value().size(), ChecksumOf(key.value())});
+  }
   router_.WriteEach(*std::move(writes), timeout)
-      .Then([done = std::move(done)](const absl::StatusOr<Router::Ends>& ends) mutable {
+      .Then([counted = std::move(counted), done = std::move(done)](const absl::StatusOr<Router::Ends>& ends) mutable {
         if (!ends.ok()) return done(ends.status());
-        for (const absl::StatusOr<WriteOutcome>& end : *ends) {
-          if (!end.ok()) return done(end.status());
-        }
-        done(kv::v1::RestoreKeysResponse());
+        done(CountRestoredKeys(counted, *ends));
       });
 }
 
@@ -327,7 +339,7 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
     for (KeyRecord& each : part->records) {
       // A leader of an earlier release has no system rows, and replies with keys.
       if (each.kind == SystemKind::kNone) return done(kv::v1::ReadSystemRowsResponse());
-      if (each.kind == SystemKind::kActor && each.key == kActorRestoreKey) continue;
+      if (each.kind == SystemKind::kActor && each.key == kRestoreMarkKey) continue;
       kv::v1::SystemRow& row = *response.add_rows();
       row.set_kind(static_cast<uint32_t>(each.kind));
       row.set_key(std::move(each.key));
@@ -402,16 +414,7 @@ void BackupService::RestoreActorRows(const kv::v1::RestoreActorRowsRequest& requ
 
 void BackupService::TrackActorRestore(const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
                                       Done<kv::v1::TrackActorRestoreResponse> done) {
-  absl::Status supported = router_.CheckClusterVersion(kActorsVersion, "restoring durable actors");
-  if (!supported.ok()) return done(std::move(supported));
-  const Instant deadline = router_.executor().Now() + LeaveWayBack(timeout);
-  SystemRows(router_)
-      .Read(SystemKind::kActor, kActorRestoreKey, LeaveWayBack(timeout))
-      .Then([&router = router_, request, deadline,
-             done = std::move(done)](const absl::StatusOr<std::optional<Record>>& row) mutable {
-        if (!row.ok()) return done(row.status());
-        AdvanceActorRestore(router, request, *row, deadline - router.executor().Now(), std::move(done));
-      });
+  UpdateRestoreMark(router_, request, LeaveWayBack(timeout), std::move(done));
 }
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/admin/placement_report.h"
+#include "kvstore/admin/restore_mark.h"
 #include "kvstore/store/store.h"
 
 namespace troupe {
@@ -173,6 +174,8 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
     AskForProblems(gathering, patience);
     AskForWarnings(gathering, patience);
     AskForStats(gathering, snapshot.shards, patience);
+    FindUnfinishedRestore(router_, snapshot.shards, patience,
+                          [gathering](const Problem& warning) { gathering->AddWarning(warning); });
   });
 }
 

@@ -294,8 +294,9 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
 
     def test_a_killed_restore_is_repeated_also_after_its_actors_have_run(self):
         target = self.back_up_a_transfer_in_flight()
-        self.kill_after("TrackActorRestore", 2, target, "restore", self.backup)
+        self.kill_after("TrackActorRestore", 4, target, "restore", self.backup)
         self.assertIn("--again", self.troupe(target, "restore", self.backup, code=5))
+        self.assertIn("is unfinished", self.troupe(target, "status"))
         # Each attempt repeats the file that the one before has written, but not recorded.
         for files in (1, 2, 2, 2):
             self.kill_after("RestoreActorRows", files, target, "restore", "--again", self.backup)

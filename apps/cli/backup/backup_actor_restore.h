@@ -27,6 +27,8 @@ class ActorRestore {
   // Finds out what is left to write, and changes nothing. Two sets of actors are never merged, since the messages
   // between them would not fit.
   absl::Status CheckCluster(uint32_t shards, uint32_t cluster_version, bool again);
+  // Whether the backup has actors, and none is left to write.
+  bool complete() const { return files_ != 0 && complete_files_ >= files_; }
   absl::Status Write();
 
  private:

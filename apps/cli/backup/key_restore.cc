@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/status/statusor.h"
 #include "apps/cli/commands/patience.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -29,16 +30,31 @@ absl::Status KeyRestore::Add(BackupReader::Keys keys) {
 }
 
 absl::Status KeyRestore::Flush() {
+  std::vector<absl::StatusOr<BackupApi::RestoredKeys>> results(batches_.size());
   absl::Status written = window_.Run(batches_.size(), [&](size_t i) {
     Patience patience(call_, progress_);
-    return patience.Try([&] { return call_.api.backup().RestoreKeys(batches_[i], patience.left()); });
+    return patience.Try([&] {
+      results[i] = call_.api.backup().RestoreMissingKeys(batches_[i], patience.left());
+      return results[i].status();
+    });
   });
   if (call_.print.interrupted()) return absl::CancelledError("interrupted");
   if (!written.ok()) return written;
+  for (size_t i = 0; i < results.size(); ++i) Count(batches_[i].size(), *results[i]);
   progress_.Add(batched_keys_);
   batches_.clear();
   batched_keys_ = batched_bytes_ = 0;
   return absl::OkStatus();
+}
+
+void KeyRestore::Count(size_t sent, BackupApi::RestoredKeys result) {
+  // In a cluster that was empty, an equal key comes from an earlier attempt of the same call.
+  if (!cluster_had_keys_) result = {sent - result.differing, result.differing, result.differing};
+  if (result.written + result.kept != sent) counts_.reset();
+  if (!counts_.has_value()) return;
+  counts_->written += result.written;
+  counts_->kept += result.kept;
+  counts_->differing += result.differing;
 }
 
 }  // namespace troupe

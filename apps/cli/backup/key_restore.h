@@ -1,8 +1,9 @@
-// Writes a backup's keys to the cluster, in parallel batches that together have at most kMaxPageBytes.
+// Writes those of a backup's keys that the cluster lacks, in parallel batches that together have at most kMaxPageBytes.
 #ifndef TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 #define TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 
 #include <cstddef>
+#include <optional>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -10,22 +11,29 @@
 #include "apps/cli/backup/backup_reader.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
+#include "clients/cpp/backup_api.h"
 
 namespace troupe {
 
 class KeyRestore {
  public:
-  KeyRestore(CommandCall call, ProgressLine& progress) : call_(call), progress_(progress) {}
+  KeyRestore(CommandCall call, ProgressLine& progress, bool cluster_had_keys)
+      : call_(call), progress_(progress), cluster_had_keys_(cluster_had_keys) {}
 
   // Retries transient errors. kDataLoss: a file is damaged.
   absl::Status Write(const BackupReader& backup);
+  // None if they are unknown, because a node runs an earlier release. That also replaces keys with lower versions.
+  const std::optional<BackupApi::RestoredKeys>& counts() const { return counts_; }
 
  private:
   absl::Status Add(BackupReader::Keys keys);
   absl::Status Flush();
+  void Count(size_t sent, BackupApi::RestoredKeys result);
 
   const CommandCall call_;
   ProgressLine& progress_;
+  const bool cluster_had_keys_;
+  std::optional<BackupApi::RestoredKeys> counts_ = BackupApi::RestoredKeys();
   CallWindow window_;
   std::vector<BackupReader::Keys> batches_;
   size_t batched_keys_ = 0;

@@ -18,6 +18,7 @@
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/cluster_backup.h"
 #include "apps/cli/backup/key_restore.h"
+#include "apps/cli/backup/restore_recorder.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
@@ -78,7 +79,19 @@ std::string ActorsText(const BackupManifest& manifest) {
 struct BackupOutcome {
   std::optional<bool> point_in_time = std::nullopt;
   uint64_t raised_revision = 0;
+  std::optional<BackupApi::RestoredKeys> restored_keys = std::nullopt;
+  bool kept_actors = false;
 };
+
+// What a restore has found in the cluster, and left as it is.
+std::string KeptText(const BackupManifest& manifest, const BackupOutcome& outcome) {
+  const BackupApi::RestoredKeys keys = outcome.restored_keys.value_or(BackupApi::RestoredKeys());
+  std::string text;
+  if (keys.kept != 0) text += "; kept " + Counted(keys.kept, "existing key", "existing keys");
+  if (keys.differing != 0) text += ", of which " + Counted(keys.differing, "differs", "differ") + " from the backup";
+  if (outcome.kept_actors) text += "; kept " + Counted(manifest.actors().count(), "actor", "actors");
+  return text;
+}
 
 ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& manifest, BackupOutcome outcome = {}) {
   uint64_t keys = 0, bytes = 0;
@@ -86,6 +99,11 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
   if (print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
+    if (const auto& counts = outcome.restored_keys; counts.has_value()) {
+      json.Number("written_keys", counts->written).Number("kept_keys", counts->kept);
+      json.Number("differing_keys", counts->differing);
+    }
+    if (outcome.kept_actors) json.Number("kept_actors", manifest.actors().count());
     if (manifest.has_system_rows()) json.Number("system_rows", manifest.system_rows().keys());
     if (manifest.has_actors()) {
       uint64_t actor_bytes = 0;
@@ -99,9 +117,11 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     print.Line(json.ToString());
     return ExitCode::kDone;
   }
-  std::string text = absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes),
-                                  ActorsText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
-                                  SkippedLeasedKeys(manifest.leased_keys()));
+  const uint64_t written = outcome.restored_keys.has_value() ? outcome.restored_keys->written : keys;
+  std::string text = absl::StrCat(
+      Absl(done), " ", Counted(written, "key", "keys"), written == keys ? ", " + SizeText(bytes) : "",
+      outcome.kept_actors ? "" : ActorsText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
+      KeptText(manifest, outcome), SkippedLeasedKeys(manifest.leased_keys()));
   if (outcome.point_in_time.has_value()) {
     text += *outcome.point_in_time ? "; one point in time"
                                    : "; shards were read at different times, since the cluster version is below 11";
@@ -248,16 +268,59 @@ ExitCode BackUpToStandardOutput(CommandCall call) {
   return WriteBackup(call, *cluster, writer, {}, summary);
 }
 
-ExitCode CheckClusterIsEmpty(CommandCall call) {
-  if (call.invocation.Has("--again")) return ExitCode::kDone;
+bool AddsToCluster(CommandCall call) { return call.invocation.Has("--again") || call.invocation.Has("--mix"); }
+
+// Returns whether the cluster has keys, or kAlreadyExists if it must not.
+absl::StatusOr<bool> CheckForKeys(CommandCall call) {
   const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
-  if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
-  if (page->entries.empty()) return ExitCode::kDone;
-  return call.print.Error(
-      "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore of "
-      "this "
-      "same backup, add --again; it deletes nothing, so with another backup it would mix the two",
-      ExitCode::kRefused);
+  if (!page.ok()) return page.status();
+  if (page->entries.empty() || AddsToCluster(call)) return !page->entries.empty();
+  return absl::AlreadyExistsError(
+      "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore, or "
+      "to write only the keys that are missing, add --again");
+}
+
+ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const BackupReader::SystemRows& system_rows) {
+  ProgressLine progress(call.print.console(), "restored");
+  Patience patience(call, progress);
+  BackupManifest restored = backup.manifest();
+  if (system_rows.empty()) restored.clear_system_rows();
+  if (call.invocation.Has("--skip-actors")) restored.clear_actors();
+  ActorRestore actors(call, backup, restored.actors(), patience, progress);
+  if (absl::Status whole = actors.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
+  const absl::StatusOr<bool> has_keys = CheckForKeys(call);
+  if (!has_keys.ok()) return RestoreFailed(call, has_keys.status(), Printer::Effect::kReads);
+  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  RestoreRecorder recorder(call, backup.manifest(), patience);
+  absl::Status fits = recorder.CheckCluster(*status, *has_keys);
+  if (fits.ok()) fits = actors.CheckCluster(status->shards, status->cluster_version, AddsToCluster(call));
+  if (!fits.ok()) return RestoreFailed(call, fits, Printer::Effect::kReads);
+  const bool kept_actors = actors.complete();
+  // These come first, so that a cluster that cannot take them is left unchanged.
+  const ExitCode users = RunSystemRowsRestore(call, status->shards, system_rows, patience);
+  if (users != ExitCode::kDone) return users;
+  // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
+  const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, backup.manifest(), patience);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (!raised.ok()) return call.print.Failed(raised.status(), Printer::Effect::kWrites);
+  if (status->cluster_id == backup.manifest().cluster_id()) {
+    call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
+  }
+  KeyRestore keys(call, progress, *has_keys);
+  absl::Status written = recorder.Begin();
+  if (written.ok()) written = keys.Write(backup);
+  if (!keys.counts().has_value()) {
+    call.print.Note(
+        "warning: a node runs an earlier release, so existing keys were overwritten if their versions were below the "
+        "backup's, and kept otherwise; the count includes both");
+  }
+  // Last, because actors begin to run at once, and may read the keys.
+  if (written.ok()) written = actors.Write();
+  if (written.ok()) written = recorder.Finish();
+  if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kWrites);
+  return Summary(call.print, "restored", restored,
+                 {.raised_revision = *raised, .restored_keys = keys.counts(), .kept_actors = kept_actors});
 }
 
 }  // namespace
@@ -277,7 +340,8 @@ ExitCode RunRestore(CommandCall call) {
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
   // An archive may take hours to arrive, so this is also checked first.
   if (source == "-") {
-    if (const ExitCode empty = CheckClusterIsEmpty(call); empty != ExitCode::kDone) return empty;
+    if (const auto keys = CheckForKeys(call); !keys.ok())
+      return RestoreFailed(call, keys.status(), Printer::Effect::kReads);
   }
   const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
   if (!backup.ok()) return FilesFailed(call, backup.status());
@@ -288,36 +352,7 @@ ExitCode RunRestore(CommandCall call) {
   auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
   if (call.invocation.Has("--skip-users")) system_rows->clear();
-  ProgressLine progress(call.print.console(), "restored");
-  Patience patience(call, progress);
-  BackupManifest restored = backup->manifest();
-  if (system_rows->empty()) restored.clear_system_rows();
-  if (call.invocation.Has("--skip-actors")) restored.clear_actors();
-  ActorRestore actors(call, *backup, restored.actors(), patience, progress);
-  if (absl::Status whole = actors.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
-  if (const ExitCode empty = CheckClusterIsEmpty(call); empty != ExitCode::kDone) return empty;
-  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
-  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
-  if (absl::Status fits = actors.CheckCluster(status->shards, status->cluster_version, call.invocation.Has("--again"));
-      !fits.ok()) {
-    return RestoreFailed(call, fits, Printer::Effect::kReads);
-  }
-  // These come first, so that a cluster that cannot take them is left unchanged.
-  const ExitCode users = RunSystemRowsRestore(call, status->shards, *system_rows, patience);
-  if (users != ExitCode::kDone) return users;
-  // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
-  const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, backup->manifest(), patience);
-  if (call.print.interrupted()) return call.print.Interrupted();
-  if (!raised.ok()) return call.print.Failed(raised.status(), Printer::Effect::kWrites);
-  if (status->cluster_id == backup->manifest().cluster_id()) {
-    call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
-  }
-  KeyRestore keys(call, progress);
-  absl::Status written = keys.Write(*backup);
-  // Last, because actors begin to run at once, and may read the keys.
-  if (written.ok()) written = actors.Write();
-  if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kWrites);
-  return Summary(call.print, "restored", restored, {.raised_revision = *raised});
+  return RestoreBackup(call, *backup, *system_rows);
 }
 
 }  // namespace troupe

@@ -150,7 +150,8 @@ std::vector<Command> ClusterCommands() {
        .alias = "",
        .group = "Cluster",
        .arguments = {{.name = "DIR"}},
-       .flags = {{"--again", "", "resume an interrupted restore; keys deleted in the meantime are restored too"},
+       .flags = {{"--again", "", "resume a restore: write the missing keys, also deleted ones, and keep all others"},
+                 {"--mix", "", "like --again, even if another backup was restored into the cluster"},
                  {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                  {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                  {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
@@ -161,7 +162,9 @@ std::vector<Command> ClusterCommands() {
                   "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
                   "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
                   "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
-                  "With -o json, the result includes revisions_above, actors, actor_bytes and queued_messages.",
+                  "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
+                  "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
+                  "actors, actor_bytes and queued_messages.",
        .examples = "restore /srv/backup"},
   };
 }

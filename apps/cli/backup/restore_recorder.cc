@@ -1,0 +1,70 @@
+#include "apps/cli/backup/restore_recorder.h"
+
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/content_hash.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// Clusters store it, so it must be the same in every release. The names of the files have their checksums.
+uint64_t IdOfBackup(const BackupManifest& manifest) {
+  return ChecksumOf(manifest.cluster_id() + absl::StrJoin(ListedFileNames(manifest), "")) | 1;
+}
+
+std::string DescribeBackup(const BackupManifest& manifest) {
+  return Escaped(absl::StrCat("the backup of cluster ", manifest.cluster_id().substr(0, 8), " from ",
+                              manifest.made().substr(0, 20)));
+}
+
+}  // namespace
+
+absl::Status RestoreRecorder::CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys) {
+  BackupApi::RestoreRecord last;
+  if (cluster.cluster_version >= kProgressVersion) {
+    const absl::StatusOr<BackupApi::RestoreRecord> read = Exchange({});
+    if (!read.ok() && !absl::IsUnimplemented(read.status())) return read.status();
+    last = read.value_or(last);
+  }
+  if (last.id == IdOfBackup(manifest_) || call_.invocation.Has("--mix")) return absl::OkStatus();
+  may_mix_ = has_keys && cluster.cluster_id != manifest_.cluster_id();
+  if (last.id == 0 || (last.finished && !may_mix_)) return absl::OkStatus();
+  return absl::AlreadyExistsError(absl::StrCat(
+      last.finished ? "the cluster was restored from " : "the cluster has an unfinished restore of ",
+      Escaped(last.description), ", and this is another one: ", DescribeBackup(manifest_), "; nothing was restored; ",
+      last.finished ? "" : "resume with the first, ", "restore into a new cluster, or combine the two with --mix"));
+}
+
+absl::Status RestoreRecorder::Begin() {
+  if (may_mix_) {
+    call_.print.Note(
+        "warning: the cluster has keys, and no record that they came from this backup; the result may be a mix of "
+        "both");
+  }
+  return Store(/*finished=*/false);
+}
+
+absl::Status RestoreRecorder::Store(bool finished) {
+  if (!recorded_id_.has_value()) return absl::OkStatus();
+  const uint64_t id = IdOfBackup(manifest_);
+  const absl::StatusOr<BackupApi::RestoreRecord> stored = Exchange({id, DescribeBackup(manifest_), finished});
+  if (!stored.ok() || stored->id == id) return stored.status();
+  return absl::AlreadyExistsError(absl::StrCat("another restore has begun meanwhile, of ", Escaped(stored->description),
+                                               "; run only one, into a new cluster"));
+}
+
+absl::StatusOr<BackupApi::RestoreRecord> RestoreRecorder::Exchange(const BackupApi::RestoreRecord& record) {
+  absl::StatusOr<BackupApi::RestoreRecord> stored;
+  const absl::Status status = patience_.Try([&] {
+    stored = call_.api.backup().RecordRestore(record, recorded_id_.value_or(0), patience_.left());
+    return stored.status();
+  });
+  if (status.ok()) recorded_id_ = stored->id;
+  return stored;
+}
+
+}  // namespace troupe

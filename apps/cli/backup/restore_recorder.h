@@ -1,0 +1,44 @@
+// Records in the cluster which backup is being restored. `status` then names an unfinished restore, and --again cannot
+// resume it with another backup. A cluster below version 12 has no such record.
+#ifndef TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_
+#define TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_
+
+#include <cstdint>
+#include <optional>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "apps/cli/backup/backup_format.h"
+#include "apps/cli/commands/patience.h"
+#include "apps/cli/commands/run.h"
+#include "clients/cpp/backup_api.h"
+#include "clients/cpp/kv_api.h"
+
+namespace troupe {
+
+// Call the methods in this order. They retry transient errors. kAlreadyExists is a refusal whose message has the
+// remedy.
+class RestoreRecorder {
+ public:
+  RestoreRecorder(CommandCall call, const BackupManifest& manifest, Patience& patience)
+      : call_(call), manifest_(manifest), patience_(patience) {}
+
+  // Changes nothing.
+  absl::Status CheckCluster(const KvApi::ClusterStatus& cluster, bool has_keys);
+  absl::Status Begin();
+  absl::Status Finish() { return Store(/*finished=*/true); }
+
+ private:
+  absl::Status Store(bool finished);
+  absl::StatusOr<BackupApi::RestoreRecord> Exchange(const BackupApi::RestoreRecord& record);
+
+  const CommandCall call_;
+  const BackupManifest& manifest_;
+  Patience& patience_;
+  std::optional<uint64_t> recorded_id_;  // as last seen; none if the cluster cannot have a record
+  bool may_mix_ = false;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_BACKUP_RESTORE_RECORDER_H_

@@ -1,0 +1,149 @@
+"""A restore keeps existing keys, reports what it did, and is recorded in the cluster."""
+
+import json
+import re
+import subprocess
+import types
+
+import actor_backups
+import claims
+import grpc
+import node
+from fencing_test import Relay, restore_keys
+
+from troupe.kv.v1 import backup_pb2, kv_pb2
+
+
+class RestoreTest(actor_backups.ActorBackupCase):
+    def setUp(self):
+        super().setUp()
+        self.source = self.start_node("--shards=1")
+        self.target = self.start_node("--shards=1", name="target")
+        self.later = self.backup.with_name("later")
+
+    def counts(self, at, *flags):
+        summary = self.summary(at, "restore", self.backup, *flags)
+        return summary["written_keys"], summary["kept_keys"], summary["differing_keys"]
+
+    def warnings(self):
+        return self.summary(self.target, "status")["warnings"]
+
+    def back_up_twice(self):
+        for batch in range(3):
+            restore_keys(self.source, [b"key/%d/%d" % (batch, i) for i in range(500)], 10)
+        self.troupe(self.source, "backup", self.backup)
+        self.troupe(self.source, "set", "later", "1")
+        self.troupe(self.source, "backup", self.later)
+
+    def target_with(self, restore_keys_call):
+        """A relay that handles RestoreKeys with `restore_keys_call(forward, request)`."""
+
+        def unary_unary(method):
+            if not method.endswith("/RestoreKeys"):
+                return self.target.channel.unary_unary(method)
+            forward = actor_backups.backup_service(self.target).RestoreKeys
+            parse = backup_pb2.RestoreKeysRequest.FromString
+            return lambda request, **_: restore_keys_call(forward, parse(request)).SerializeToString()
+
+        return Relay(self, types.SimpleNamespace(channel=types.SimpleNamespace(unary_unary=unary_unary)))
+
+    def test_the_result_counts_written_and_kept_keys(self):
+        self.troupe(self.source, "mset", "cfg", "good", "empty", "", "large", "v" * 5000)
+        self.troupe(self.source, "backup", self.backup)
+        self.troupe(self.source, "set", "cfg", "BAD")
+        said = self.troupe(self.source, "restore", self.backup, "--again")
+        self.assertIn("restored 0 keys; kept 3 existing keys, of which 1 differs from the backup", said)
+        self.assertEqual(self.troupe(self.source, "get", "cfg"), "BAD\n")
+        self.troupe(self.source, "del", "cfg")
+        self.assertEqual(self.counts(self.source, "--again"), (1, 2, 0))
+        self.assertEqual(self.troupe(self.source, "get", "cfg"), "good\n")
+
+    def test_live_keys_are_kept_whether_their_versions_are_lower_equal_or_higher(self):
+        self.troupe(self.source, "-c", "set c hers; set b hers; set a hers; set d hers")
+        self.troupe(self.source, "backup", self.backup)
+        self.troupe(self.target, "-c", "set a mine; set b mine; set c mine")
+        said = self.troupe(self.target, "restore", self.backup, "--again")
+        self.assertEqual([self.troupe(self.target, "get", key) for key in "abcd"], ["mine\n"] * 3 + ["hers\n"])
+        self.assertIn("restored 1 key; kept 3 existing keys, of which 3 differ", said)
+        self.assertIn("may be a mix", said)
+
+    def test_status_names_an_unfinished_restore_until_its_remedy_has_run(self):
+        self.back_up_twice()
+        self.kill_after("RestoreKeys", 1, self.target, "restore", self.backup)
+        self.target.kill()
+        self.troupe(self.target.start(), "status", "--wait=healthy")
+        [warning] = self.warnings()
+        made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
+        self.assertIn(f"from {made} is unfinished", warning["summary"])
+        remedy = warning["remedy"].partition(": troupe ")[2].split()
+        said = self.troupe(self.target, *(self.backup if word == "DIR" else word for word in remedy))
+        self.assertEqual(said, "OK  restored 500 keys; kept 1,000 existing keys\n")
+        self.assertEqual(self.warnings(), [])
+
+    def test_two_backups_are_mixed_only_on_request(self):
+        self.back_up_twice()
+        self.kill_after("RestoreKeys", 1, self.target, "restore", self.backup)
+        self.assertIn("unfinished restore", self.troupe(self.target, "restore", self.later, "--again", code=5))
+        self.assertEqual(self.counts(self.target, "--again"), (500, 1000, 0))
+        self.assertIn("was restored from", self.troupe(self.target, "restore", self.later, "--again", code=5))
+        self.assertIn("restored 1 key;", self.troupe(self.target, "restore", self.later, "--mix"))
+        own = self.backup.with_name("own")
+        self.assertNotIn("actors", self.summary(self.target, "backup", own), "the record is not backed up")
+        self.assertNotIn("warning", self.troupe(self.target, "restore", own, "--again"))
+
+    def test_a_restore_writes_no_key_if_another_one_has_overtaken_it(self):
+        self.back_up_twice()
+
+        def after(method):
+            if method == "RaiseRevisions":
+                self.troupe(self.target, "restore", self.backup)
+
+        self.assertIn("another restore", self.troupe(Relay(self, self.target, after), "restore", self.later, code=5))
+        self.troupe(self.target, "get", "later", code=1)
+
+    def test_retried_batches_count_as_written(self):
+        def twice(forward, request):
+            forward(request)
+            return forward(request)
+
+        self.back_up_twice()
+        self.assertEqual(self.counts(self.target_with(twice)), (1500, 0, 0))
+
+    def test_a_node_that_cannot_keep_keys_gets_a_warning(self):
+        self.back_up_twice()
+        older = self.target_with(lambda forward, request: forward(backup_pb2.RestoreKeysRequest(keys=request.keys)))
+        self.assertNotIn("warning", self.troupe(older, "restore", self.backup))
+        self.assertIn("were overwritten if", self.troupe(older, "restore", self.backup, "--again"))
+
+    def test_an_invalid_record_is_refused(self):
+        track = actor_backups.backup_service(self.target).TrackActorRestore
+        for record in ({"description": "no ID"}, {"id": 1, "description": "x" * 257}):
+            request = backup_pb2.TrackActorRestoreRequest(restore=record)
+            self.assert_refused(grpc.StatusCode.INVALID_ARGUMENT, track, request)
+
+    def peak_memory(self, at, *arguments):
+        """In MiB, at the CLI's last call."""
+        peaks = []
+
+        def after(_):
+            peaks.append(int(re.search(r"VmHWM:\s+(\d+)", node.read_text(f"/proc/{cli.pid}/status"))[1]) >> 10)
+
+        command = [node.CLI, "--endpoint=" + Relay(self, at, after).address, *arguments]
+        cli = subprocess.Popen(command, env=node.clean_environment())
+        self.addCleanup(cli.kill)
+        self.assertEqual(cli.wait(3 * node.DEADLINE), 0)
+        return max(peaks)
+
+    def test_a_large_tag_passes_through_the_cli_within_128_mib(self):
+        for i in range(80):
+            request = kv_pb2.SetRequest(key=b"{tenant}%d" % i, value=bytes([i]) * (1 << 20))
+            self.source.kv.Set(request, timeout=node.DEADLINE)
+        self.assertLess(self.peak_memory(self.source, "backup", self.backup), 128)
+        self.assertLess(self.peak_memory(self.target, "restore", self.backup), 128)
+        self.troupe(self.target, "backup", self.later)
+        (file,) = self.backup.glob("*.keys")
+        self.assertTrue((self.later / file.name).exists(), "its name has the checksum")
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/admin/backup_limit.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/store/store.h"
@@ -129,6 +130,7 @@ class ClusterService::Gathering {
   Gathering(cluster::v1::GetStatusResponse status, Done<cluster::v1::GetStatusResponse> done)
       : status_(std::move(status)), done_(std::move(done)) {}
   ~Gathering() {
+    if (const std::optional<Problem> warning = BackupLimitWarning(actor_bytes_)) AddWarning(*warning);
     for (const auto& [warning, nodes] : warned_nodes_) {
       cluster::v1::Problem& out = *status_.add_warnings();
       out.set_summary(absl::StrCat(NodesText(nodes), ": ", warning.first));
@@ -155,11 +157,13 @@ class ClusterService::Gathering {
     MutexLock lock(mutex_);
     status_.set_approximate_keys(status_.approximate_keys() + stats.approximate_keys);
     status_.set_approximate_bytes(status_.approximate_bytes() + stats.approximate_bytes);
+    actor_bytes_ += stats.actor_bytes;
   }
 
  private:
   Mutex mutex_;
   cluster::v1::GetStatusResponse status_ TROUPE_GUARDED_BY(mutex_);
+  uint64_t actor_bytes_ TROUPE_GUARDED_BY(mutex_) = 0;
   // By summary and remedy.
   std::map<std::pair<std::string, std::string>, std::set<std::string>> warned_nodes_ TROUPE_GUARDED_BY(mutex_);
   Done<cluster::v1::GetStatusResponse> done_;

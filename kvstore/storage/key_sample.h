@@ -22,6 +22,7 @@ class KeySample {
   void Erase(uint64_t hash);
 
   uint64_t keys() const { return bytes_by_hash_.size() * one_in_; }
+  uint64_t bytes() const { return sampled_bytes_ * one_in_; }
   // The size of the sampled keys and their values, not scaled.
   uint64_t sampled_bytes() const { return sampled_bytes_; }
   // Whether every key is in the sample.

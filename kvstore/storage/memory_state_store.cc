@@ -214,8 +214,9 @@ absl::StatusOr<StateStats> MemoryStateStore::Stats(const std::vector<StateId>& s
     stats.approximate_keys += content.records.size();
     for (const auto& [key, record] : content.records) stats.approximate_bytes += key.size() + record.value.size();
     for (const auto& [key, row] : RecordsOf(content, SystemKind::kActor))
-      stats.approximate_bytes += key.size() + row.value.size();
+      stats.actor_bytes += key.size() + row.value.size();
   }
+  stats.approximate_bytes += stats.actor_bytes;
   return stats;
 }
 

@@ -140,7 +140,7 @@ absl::StatusOr<bool> KeyCounter::ScanStep(StateId state) {
 
 StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
   StateStats total;
-  uint64_t known_keys = 0, known_bytes = 0, unread_keys = 0, unread_bytes = 0;
+  uint64_t known_keys = 0, known_bytes = 0, unread_keys = 0, unread_bytes = 0, uncompressed_bytes = 0;
   for (const StateId state : states) {
     const std::string begin = RangesOf(state).front().first, end = RangesOf(state).back().second;
     ReleasableMutexLock lock(mutex_);
@@ -148,23 +148,28 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
     const bool complete = samples.complete.has_value();
     const KeySample& sample = complete ? *samples.complete : samples.rebuild->sample;
     const bool exact = complete && sample.exact();
-    const uint64_t keys = sample.keys(), bytes = sample.sampled_bytes();
+    const uint64_t keys = sample.keys(), bytes = sample.sampled_bytes(), scaled_bytes = sample.bytes();
     const uint64_t rows_read = complete ? keys : samples.rebuild->rows;
     const std::string read_until = complete ? end : samples.rebuild->next;
     lock.Unlock();
 
     // A sample would miss the few large values that may hold most of the bytes.
-    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(state, end, /*with_memtables=*/true));
+    const uint64_t stored = exact ? bytes : std::max(bytes, StoredBytes(state, end, /*with_memtables=*/true));
+    total.approximate_bytes += stored;
     const uint64_t in_files = StoredBytes(state, end, /*with_memtables=*/false);
     if (read_until == begin) {
       unread_keys += keys;
       unread_bytes += in_files;
+      uncompressed_bytes += stored;
       continue;
     }
     known_bytes += in_files;
     const uint64_t bytes_read = complete ? in_files : StoredBytes(state, read_until, /*with_memtables=*/false);
-    known_keys += std::max(keys, Scale(rows_read, in_files, bytes_read));
+    const uint64_t all_keys = std::max(keys, Scale(rows_read, in_files, bytes_read));
+    known_keys += all_keys;
+    uncompressed_bytes += std::max(stored, Scale(scaled_bytes, all_keys, keys));
   }
+  if (kind_ == SystemKind::kActor) total.actor_bytes = uncompressed_bytes;
   // States that the scan has not reached are assumed to have as many keys per byte as the others.
   total.approximate_keys = known_keys + std::max(unread_keys, Scale(known_keys, unread_bytes, known_bytes));
   return total;

@@ -462,6 +462,7 @@ absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& 
   const absl::StatusOr<StateStats> actor_rows = actor_row_counter_.Count(states, kStatsScanTime / 3);
   if (!actor_rows.ok()) return actor_rows.status();
   stats->approximate_bytes += actor_rows->approximate_bytes;
+  stats->actor_bytes = actor_rows->actor_bytes;
   return stats;
 }
 

@@ -134,6 +134,15 @@ TEST_F(KeyCountTest, ExtrapolatesFromOneStepAndStopsReadingWhenTheScanIsDone) {
   EXPECT_EQ(bytes_read_by_count(absl::Hours(1)), 0u);
 }
 
+TEST_F(KeyCountTest, ActorBytesAreThoseBeforeCompressionAndLeaveKeysOut) {
+  StateChange rows = Writes(0, 10'000, std::string(988, 'v'));
+  Apply(rows);
+  for (KeyWrite& write : rows.writes) write.kind = SystemKind::kActor;
+  Apply(rows);
+  ASSERT_TRUE(stores_.states->Flush().ok());
+  EXPECT_NEAR(static_cast<double>(stores_.states->Stats({kState})->actor_bytes), 10e6, 1.5e6);
+}
+
 TEST_F(KeyCountTest, ActorsRowsCountAsBytesButNotAsKeys) {
   StateChange rows = Writes(0, 10, std::string(988, 'v'));
   for (KeyWrite& write : rows.writes) write.kind = SystemKind::kActor;

@@ -13,7 +13,7 @@ namespace {
 
 // A restore sends a whole file at once, and a shard queues 8 MiB.
 constexpr size_t kActorFileBytes = 4 << 20;
-// Keeps the manifest within its size limit.
+// Keeps the manifest within its size limit. kvstore/admin/backup_limit.h has the resulting total.
 constexpr size_t kMaxActorFiles = 35'000;
 
 // durable/actors/actor_rows.h has the keys.

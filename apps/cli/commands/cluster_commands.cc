@@ -150,7 +150,7 @@ std::vector<Command> ClusterCommands() {
        .alias = "",
        .group = "Cluster",
        .arguments = {{.name = "DIR"}},
-       .flags = {{"--again", "", "resume a restore: write the missing keys, also deleted ones, and keep all others"},
+       .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},
                  {"--mix", "", "like --again, even if another backup was restored into the cluster"},
                  {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                  {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},

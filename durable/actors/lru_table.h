@@ -34,11 +34,14 @@ class LruTable {
     Instant used;
   };
 
-  explicit LruTable(ActorMemory& memory) : memory_(memory) { ++memory_.tables; }
+  // The gauge, if any, includes this table's bytes.
+  explicit LruTable(ActorMemory& memory, std::atomic<int64_t>* gauge = nullptr) : memory_(memory), gauge_(gauge) {
+    ++memory_.tables;
+  }
   LruTable(const LruTable&) = delete;
   LruTable& operator=(const LruTable&) = delete;
   ~LruTable() {
-    memory_.used -= bytes_;
+    Count(-bytes_);
     --memory_.tables;
   }
 
@@ -93,9 +96,11 @@ class LruTable {
     if (bytes == 0) return;
     bytes_ += bytes;
     memory_.used += bytes;
+    if (gauge_ != nullptr) *gauge_ += bytes;
   }
 
   ActorMemory& memory_;
+  std::atomic<int64_t>* const gauge_;
   std::list<Item> items_;
   std::unordered_map<std::string_view, typename std::list<Item>::iterator> index_;
   int64_t bytes_ = 0;

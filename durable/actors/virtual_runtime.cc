@@ -178,8 +178,8 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
     : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
   namespace pb = internal::v1;
   cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
-                 pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, pb::PlaceRequest, pb::Places,
-                 pb::WithdrawBatch, pb::HandlerAsk, durable::ConfirmHost>();
+                 pb::ReleaseOwner, pb::DropInstance, pb::CatalogChanged, pb::CountActors, pb::Places, pb::WithdrawBatch,
+                 pb::HandlerAsk, durable::ConfirmHost>();
   std::set<std::string> dispatchers;
   for (const App::VirtualSpec& spec : app.virtual_types()) {
     const Dispatch& dispatch = spec.options.dispatch;

@@ -15,7 +15,6 @@
 
 TROUPE_REPLY(troupe::internal::v1::OwnerCall, troupe::actor::v1::Reply);
 TROUPE_REPLY(troupe::internal::v1::TurnBatch, troupe::internal::v1::TurnResults);
-TROUPE_REPLY(troupe::internal::v1::PlaceRequest, troupe::internal::v1::Places);
 TROUPE_REPLY(troupe::internal::v1::HostQuery, troupe::internal::v1::HostReport);
 TROUPE_REPLY(troupe::internal::v1::CatalogChanged, troupe::internal::v1::CatalogChanged);
 TROUPE_REPLY(troupe::internal::v1::CountActors, troupe::internal::v1::NodeCounts);

@@ -188,7 +188,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   const auto listener = std::make_shared<ShardListeners>(
       std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener()});
-  const auto cut_off = [this](std::set<std::string> nodes) { virtual_actors_->hosts().SetCutOff(std::move(nodes)); };
+  const auto cut_off = [this](const std::set<std::string>& nodes) { virtual_actors_->hosts().SetCutOff(nodes); };
   const auto terms = std::make_shared<TermExchange>(cluster_, env.transport, env.random.Split("terms"));
   store_ = system_->Spawn<Store>(
       SpawnOptions{}, StoreSurroundings{.cluster = cluster_,

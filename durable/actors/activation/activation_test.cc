@@ -60,7 +60,7 @@ TEST(DueWindowTest, NoRowIsMissed) {
         window.Insert({*index.insert(new_row()).first, /*is_row=*/true});
       }
       if (scan.has_value() && random.PerMille(600)) {
-        random.PerMille(200) ? window.OnScanFailed() : window.OnScanned(scan->first, scan->second);
+        random.PerMille(200) ? window.OnScanned({}, /*more=*/true) : window.OnScanned(scan->first, scan->second);
         scan.reset();
       }
       while (const std::optional<DueWindow::Due> due = window.Pop(now)) {

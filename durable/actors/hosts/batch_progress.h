@@ -11,7 +11,8 @@
 #include <memory>
 #include <optional>
 #include <stop_token>
-#include <string>
+#include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
@@ -31,90 +32,80 @@ struct TurnRules {
 // Thread-safe.
 class BatchProgress {
  public:
-  BatchProgress(const pb::TurnBatch& batch, pb::BatchHandle handle, Reply<pb::TurnResults> reply, Instant now);
+  BatchProgress(pb::TurnBatch batch, pb::BatchHandle handle, Reply<pb::TurnResults> reply, Instant now)
+      : batch_(std::move(batch)), handle_(std::move(handle)), created_(now), reply_(std::move(reply)) {}
 
   // `worker` is 0 for a host in this process.
   void OnPlaced(uint64_t worker) { worker_ = worker; }
   // Has the owner form the batch again, for `place` if that is given. Returns false if it has begun or ended.
   bool Withdraw(std::optional<pb::BatchHandle> place = std::nullopt);
 
+  // Whether the host's instance, which has this owner and state, has run the actor's last turn.
+  bool Follows(uint64_t owner, uint64_t state) const;
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
   bool Add(pb::TurnResult result, Instant now);
   // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
-  void SetTurnKnown(bool known);
+  void SetTurnKnown(bool known) { turn_known_ = known; }
   // Another host may be able to run the batch. This rules out its worker, or without one the whole node.
   void Refuse(const absl::Status& error, bool undecodable = false);
-  void Finish(pb::TurnResults last = {});
+  void Finish(const pb::TurnResults& last = {});
   // Also requests a stop of the handler.
   void Fail(const absl::Status& error);
   // Fails with an error that does not count as a crash.
-  void Abandon(const std::string& cause);
+  void Abandon(std::string_view cause);
 
   // For the owner's further requests.
   void Resume(Reply<pb::TurnResults> reply, Instant now);
   // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
   void Tick(Instant now, Duration heartbeat);
 
-  bool ended() const;
+  // Its host may change the time, turns, state and rows. Others may read the remaining scalars.
+  pb::TurnBatch& batch() { return batch_; }
+  bool ended() const { return ended_; }
   // Whether the owner will not ask again.
-  bool closed() const;
+  bool closed() const { return closed_; }
+  // Whether its place is kept for the actor's next batch. This is final once it has ended.
+  bool reserves() const { return reserves_; }
   bool placed() const { return worker_ != kUnplaced; }
   uint64_t worker() const { return placed() ? worker_.load() : 0; }
-  bool suspect() const { return suspect_; }
   const std::stop_source& stop() const { return stop_; }
-  const std::string& actor() const { return actor_; }
-  const pb::BatchHandle& handle() const { return handle_; }
-  uint64_t owner() const { return owner_; }
-  uint32_t shard() const { return shard_; }
-  uint64_t term() const { return term_; }
-  Instant created() const { return created_; }
+  uint64_t id() const { return handle_.id(); }
 
  private:
   static constexpr uint64_t kUnplaced = UINT64_MAX;
-  // What is left to do once the mutex is released.
-  struct Notice {
-    Reply<pb::TurnResults> reply;
-    absl::StatusOr<pb::TurnResults> results = absl::CancelledError();
-    bool stop = false;
-  };
 
-  // Runs `change` under the mutex, and then replies if the batch has ended or `change` returns true.
-  template <typename Change>
-  void Update(Change change);
-  Notice TakeNotice(bool reply_now) TROUPE_REQUIRES(mutex_);
   void Append(pb::TurnResult result) TROUPE_REQUIRES(mutex_);
+  // These release the mutex for a while.
+  void Report() TROUPE_REQUIRES(mutex_);
   void Stop(absl::Status error) TROUPE_REQUIRES(mutex_);
-  absl::Status AbandonedError(const std::string& cause) const TROUPE_REQUIRES(mutex_);
-  void TimeOut() TROUPE_REQUIRES(mutex_);
 
-  const std::string actor_;
-  const uint64_t owner_;
-  const uint32_t shard_;
-  const uint64_t term_;
-  const bool durable_;
-  const bool resumable_;
-  const bool movable_;
-  const bool suspect_;
-  const bool names_host_;
-  const Duration max_wait_;
+  pb::TurnBatch batch_;
+  const bool names_host_ = batch_.has_last_host();
   const pb::BatchHandle handle_;
   const Instant created_;
   std::stop_source stop_;
   std::atomic<uint64_t> worker_ = kUnplaced;
+  std::atomic<bool> turn_known_ = true;
+  std::atomic<bool> reserves_ = batch_.turns().empty() && batch_.crashes() != 0 && batch_.movable();
+  std::atomic<bool> ended_ = false;
+  std::atomic<bool> closed_ = false;
 
-  mutable Mutex mutex_;
+  Mutex mutex_;
   std::shared_ptr<const TurnRules> rules_ TROUPE_GUARDED_BY(mutex_);  // null until it has begun
   Instant turn_began_ TROUPE_GUARDED_BY(mutex_);
   Reply<pb::TurnResults> reply_ TROUPE_GUARDED_BY(mutex_);
-  Instant asked_ TROUPE_GUARDED_BY(mutex_);
+  Instant asked_ TROUPE_GUARDED_BY(mutex_) = created_;
   pb::TurnResults results_ TROUPE_GUARDED_BY(mutex_);
-  std::optional<absl::Status> end_ TROUPE_GUARDED_BY(mutex_);
-  // Once it has begun, its owner may send the next of a backlog.
-  bool reports_begin_ TROUPE_GUARDED_BY(mutex_);
-  bool turn_known_ TROUPE_GUARDED_BY(mutex_) = true;
-  bool stopped_ TROUPE_GUARDED_BY(mutex_) = false;
-  bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
+  absl::Status error_ TROUPE_GUARDED_BY(mutex_);
+  // Its owner then sends the next of a backlog, or knows that a nested ask is not delayed.
+  bool reports_begin_ TROUPE_GUARDED_BY(mutex_) = PriorityOf(batch_) != kAskPriority;
+};
+
+// The message to a host.
+struct HostedBatch {
+  std::shared_ptr<BatchProgress> progress;
+  std::shared_ptr<void> place;  // releasing it abandons the batch, unless that has ended
 };
 
 }  // namespace troupe::durable

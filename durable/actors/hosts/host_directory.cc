@@ -26,7 +26,7 @@ namespace {
 constexpr char kDurableType[] = "troupe.durable";
 constexpr char kVolatileType[] = "troupe.virtual";
 
-constexpr size_t kManyTypes = 1024;
+constexpr size_t kManyTypes = 4096;
 constexpr Duration kHostListLifetime = absl::Milliseconds(250);
 constexpr Duration kAvoidFailedHost = absl::Seconds(5);
 
@@ -43,12 +43,12 @@ uint64_t HostRank(const std::string& actor, const std::string& node) {
 }
 
 absl::Status HostRouteError(const absl::Status& error, const std::string& node) {
-  return ClassifyRouteError(error, node.empty() ? "the actor's host" : "the actor's host on node " + node);
+  return ClassifyRouteError(error, "the actor's host on node " + node);
 }
 
 // The report of the worker that has the instance, or else that of the first.
-void QueryWorkers(std::vector<Address<WorkerHost>> workers, pb::HostQuery query, Reply<pb::HostReport> reply) {
-  const Address<WorkerHost> worker = workers.back();
+void QueryWorkers(WorkerTable::Connections workers, pb::HostQuery query, Reply<pb::HostReport> reply) {
+  const Address<WorkerHost> worker = workers.back()->worker;
   workers.pop_back();
   if (workers.empty()) return (void)worker.Forward(std::move(query), std::move(reply));
   worker.Ask(query).Then([workers = std::move(workers), query, reply = std::move(reply)](auto report) mutable {
@@ -67,17 +67,17 @@ void HostDirectory::AddLocal(const std::string& name, std::shared_ptr<const Virt
 void HostDirectory::Advertise(const Address<VirtualEndpoint>& endpoint) {
   for (const auto& [name, local] : local_) {
     const std::string kind = local.type->durable ? kDurableType : kVolatileType;
-    const absl::Status claimed = cluster_.RegisterAs(kind, NameOfType(name, cluster_.self().name), endpoint);
+    const absl::Status claimed = cluster_.RegisterAs(kind, NameOfType(name, node_), endpoint);
     LOG_IF(ERROR, !claimed.ok()) << "other nodes cannot use the actor type " << name << ": " << claimed.message();
   }
 }
 
 absl::Status HostDirectory::ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder) {
-  return cluster_.RegisterAs(durable ? kDurableType : kVolatileType, NameOfType(type, cluster_.self().name), holder);
+  return cluster_.RegisterAs(durable ? kDurableType : kVolatileType, NameOfType(type, node_), holder);
 }
 
 absl::Status HostDirectory::DeclareDurable(const std::string& type, const Address<TypeClaim>& holder) {
-  return cluster_.RegisterAs(kDurableType, NameOfDeclaration(type, cluster_.self().name), holder);
+  return cluster_.RegisterAs(kDurableType, NameOfDeclaration(type, node_), holder);
 }
 
 void HostDirectory::NoteStored(std::string_view type) {
@@ -96,75 +96,61 @@ std::vector<std::string> HostDirectory::LocalTypes() const {
   return names;
 }
 
+HostDirectory::TypeHosts HostDirectory::Resolve(std::string_view type) const {
+  TypeHosts hosts{.expires = executor_.Now() + kHostListLifetime};
+  std::optional<bool> live_durable;
+  bool declared = false;
+  bool built_in = false;
+  for (const swim::Member& member : cluster_.Members()) {
+    const std::string& node = member.node.name;
+    declared |= cluster_.Find(NameOfDeclaration(type, node)).has_value();
+    const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, node));
+    if (host.has_value()) hosts.durable = hosts.durable.value_or(host->type == kDurableType);
+    if (!host.has_value() || !host->reachable) continue;
+    live_durable = live_durable.value_or(host->type == kDurableType);
+    if (const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node)); endpoint.ok())
+      hosts.nodes[node] = *endpoint;
+    // A node's endpoint holds the names of the types that are built in, and other actors hold those of its workers.
+    if (const auto endpoint = cluster_.Find(EndpointName(node))) built_in |= endpoint->actor == host->actor;
+  }
+  if (live_durable.has_value() || declared || catalog_.Contains(type)) hosts.durable = live_durable.value_or(true);
+  hosts.in_workers = !built_in && (declared || !hosts.nodes.empty() || catalog_.RunsInWorkers(type));
+  return hosts;
+}
+
+const HostDirectory::TypeHosts& HostDirectory::Find(std::string_view type) const {
+  // Clients can ask about any name.
+  if (types_.size() >= kManyTypes) std::erase_if(types_, [](const auto& each) { return !each.second.durable; });
+  TypeHosts& known = types_[std::string(type)];
+  if (known.durable.has_value() && executor_.Now() < known.expires) return known;
+  TypeHosts hosts = Resolve(type);
+  hosts.version = hosts.nodes == known.nodes && known.version != kNoHosts ? known.version : ++last_version_;
+  return known = std::move(hosts);
+}
+
 absl::StatusOr<bool> HostDirectory::IsDurable(std::string_view type) const {
   if (const VirtualType* local = FindLocal(type)) return local->durable;
-  const Instant now = cluster_.system().executor().Now();
   MutexLock lock(mutex_);
-  if (const auto known = known_.find(type); known != known_.end()) {
-    if (now - known->second.refreshed < kHostListLifetime) return known->second.durable;
-    known_.erase(known);
-  }
-  if (const std::optional<bool> durable = FindDurability(type)) {
-    known_[std::string(type)] = {now, *durable, RunsInWorkers(type)};
-    return *durable;
-  }
+  if (const std::optional<bool> durable = Find(type).durable) return *durable;
   return Undelivered(CallError::UNKNOWN_ACTOR,
                      absl::StrCat("no node hosts the actor type ", QuotedExcerpt(std::string(type)),
                                   ": start one whose App declares it, or a worker"));
 }
 
-std::optional<bool> HostDirectory::FindDurability(std::string_view type) const {
-  std::optional<bool> durable;
-  for (const swim::Member& member : cluster_.Members()) {
-    const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, member.node.name));
-    if (host.has_value() && host->reachable) return host->type == kDurableType;
-    if (host.has_value() && !durable.has_value()) durable = host->type == kDurableType;
-    if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) durable = true;
-  }
-  return catalog_.Contains(type) ? true : durable;
-}
-
-// A node's endpoint holds the names of the types that are built in, and other actors hold those of its workers.
-bool HostDirectory::RunsInWorkers(std::string_view type) const {
-  bool in_workers = false;
-  for (const swim::Member& member : cluster_.Members()) {
-    const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, member.node.name));
-    const std::optional<Directory::Holder> endpoint = cluster_.Find(EndpointName(member.node.name));
-    if (host.has_value() && host->reachable && endpoint.has_value()) {
-      if (host->actor == endpoint->actor) return false;
-      in_workers = true;
-    }
-    if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) in_workers = true;
-  }
-  return in_workers || catalog_.RunsInWorkers(type);
-}
-
 absl::Status HostDirectory::CheckEncoding(const actor::v1::Call& call) const {
   const std::string_view type = TypeOfActor(call.actor());
-  if (!call.has_protobuf() || FindLocal(type) != nullptr || !IsDurable(type).ok()) return absl::OkStatus();
+  if (!call.has_protobuf() || FindLocal(type) != nullptr) return absl::OkStatus();
   MutexLock lock(mutex_);
-  const auto known = known_.find(type);
-  if (known == known_.end() || !known->second.in_workers) return absl::OkStatus();
+  if (!Find(type).in_workers) return absl::OkStatus();
   return Undelivered(CallError::MALFORMED,
                      absl::StrCat(call.actor(), " runs in a worker, so it accepts JSON and not protobuf: in place of ",
                                   QuotedExcerpt(call.message()),
                                   ", give a method's name and JSON (in a C++ handler, a troupe::JsonMessage)"));
 }
 
-std::map<std::string, Address<VirtualEndpoint>> HostDirectory::FindEndpoints(std::string_view type) const {
-  std::map<std::string, Address<VirtualEndpoint>> endpoints;
-  for (const swim::Member& member : cluster_.Members()) {
-    const std::optional<Directory::Holder> holder = cluster_.Find(NameOfType(type, member.node.name));
-    if (!holder.has_value() || !holder->reachable) continue;
-    const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
-    if (endpoint.ok()) endpoints[member.node.name] = *endpoint;
-  }
-  return endpoints;
-}
-
 std::vector<std::string> HostDirectory::NodesOf(std::string_view type) const {
   std::vector<std::string> nodes;
-  for (const auto& [node, endpoint] : FindEndpoints(type)) nodes.push_back(node);
+  for (const auto& [node, endpoint] : Resolve(type).nodes) nodes.push_back(node);
   return nodes;
 }
 
@@ -181,49 +167,29 @@ Address<TypeHost> HostDirectory::LocalHostOf(const std::string& actor) const {
   return found->second.hosts[XXH3_64bits(actor.data(), actor.size()) % found->second.hosts.size()];
 }
 
-HostDirectory::RemoteType& HostDirectory::Refresh(std::string_view type) {
-  const Instant now = cluster_.system().executor().Now();
-  auto found = remote_.find(type);
-  if (found == remote_.end()) {
-    // Clients can ask about any name.
-    if (remote_.size() >= kManyTypes)
-      std::erase_if(remote_, [](const auto& each) { return each.second.nodes.empty(); });
-    found = remote_.emplace(type, RemoteType()).first;
-  }
-  RemoteType& remote = found->second;
-  if (remote.refreshed.has_value() && now - *remote.refreshed < kHostListLifetime) return remote;
-  std::map<std::string, Address<VirtualEndpoint>> nodes = FindEndpoints(type);
-  const auto same = [](const auto& a, const auto& b) { return a.first == b.first && a.second == b.second; };
-  if (!std::ranges::equal(nodes, remote.nodes, same)) ++remote.version;
-  remote.nodes = std::move(nodes);
-  remote.refreshed = now;
-  return remote;
-}
-
 HostsVersion HostDirectory::VersionOf(std::string_view type) {
   MutexLock lock(mutex_);
-  const RemoteType& remote = Refresh(type);
-  return remote.nodes.empty() && FindLocal(type) == nullptr ? kNoHosts : remote.version;
+  const TypeHosts& hosts = Find(type);
+  return hosts.nodes.empty() && FindLocal(type) == nullptr ? kNoHosts : hosts.version;
 }
 
 void HostDirectory::OnWorkerAttached(const std::string& type) {
   MutexLock lock(mutex_);
-  RemoteType& remote = remote_[type];
-  ++remote.version;
-  remote.refreshed.reset();
+  types_.erase(type);
 }
 
 bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= kProgressVersion; }
 
-bool HostDirectory::HasLaterLeader(uint32_t shard, uint64_t term) const {
-  return term != 0 && routes_.LeaderWithTerm(static_cast<ShardId>(shard)).term.value() > term;
+bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
+  if (!batch.durable() || batch.term() == 0) return false;
+  return routes_.LeaderWithTerm(static_cast<ShardId>(batch.shard())).term.value() > batch.term();
 }
 
 std::vector<HostDirectory::Target> HostDirectory::PeersOf(std::string_view type) {
   if (!upgraded()) return {};
   std::vector<Target> peers;
   MutexLock lock(mutex_);
-  for (const auto& [node, endpoint] : Refresh(type).nodes) {
+  for (const auto& [node, endpoint] : Find(type).nodes) {
     if (node != node_ && !cut_off_.contains(node)) peers.push_back({node, endpoint});
   }
   return peers;
@@ -233,13 +199,14 @@ std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& ac
                                                            const std::string& preferred) {
   const std::string_view type = TypeOfActor(actor);
   std::optional<Target> best;
-  if (!HasRefused(excluded, node_, 0) && (FindLocal(type) != nullptr || workers_.Has(type))) best = {.node = node_};
+  if (!HasRefused(excluded, node_, 0) && (FindLocal(type) != nullptr || !workers_.ConnectionsOf(type).empty()))
+    best = {.node = node_};
   if (best.has_value() && (preferred.empty() || preferred == node_)) return best;
   std::tuple<bool, bool, bool, uint64_t> best_rank(true, true, false, UINT64_MAX);
-  const Instant now = cluster_.system().executor().Now();
+  const Instant now = executor_.Now();
   MutexLock lock(mutex_);
   std::erase_if(avoided_, [now](const auto& node) { return node.second <= now; });
-  for (const auto& [node, endpoint] : Refresh(type).nodes) {
+  for (const auto& [node, endpoint] : Find(type).nodes) {
     if (node == node_ || HasRefused(excluded, node, 0)) continue;
     const std::tuple rank(!cut_off_.contains(node), !avoided_.contains(node), node == preferred, HostRank(actor, node));
     if (best.has_value() && rank <= best_rank) continue;
@@ -249,50 +216,38 @@ std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& ac
   return best;
 }
 
-void HostDirectory::SetCutOff(std::set<std::string> nodes) {
-  std::vector<RemoteCall> abandoned;
-  {
-    MutexLock lock(mutex_);
-    cut_off_ = nodes;
-    std::map<std::string, bool> has_other_host;  // by type
-    for (auto each = remote_calls_.begin(); each != remote_calls_.end();) {
-      RemoteCall& call = each->second;
-      if (nodes.contains(call.node) && !has_other_host.contains(call.type)) {
-        has_other_host[call.type] =
-            std::ranges::any_of(NodesOf(call.type), [&](const std::string& node) { return !nodes.contains(node); });
-      }
-      if (nodes.contains(call.node) && has_other_host[call.type]) {
-        abandoned.push_back(std::move(call));
-        each = remote_calls_.erase(each);
-      } else {
-        ++each;
-      }
-    }
+void HostDirectory::SetCutOff(const std::set<std::string>& nodes) {
+  const auto reachable = [&](const auto& host) { return !nodes.contains(host.first); };
+  std::vector<std::function<void()>> failures;
+  ReleasableMutexLock lock(mutex_);
+  cut_off_ = nodes;
+  for (const auto& [id, call] : remote_calls_) {
+    if (nodes.contains(call.node) && std::ranges::any_of(Find(call.type).nodes, reachable))
+      failures.push_back(call.fail);
   }
-  for (const RemoteCall& call : abandoned) call.fail(absl::UnknownError("the link to its node is broken"));
+  lock.Unlock();
+  for (const auto& fail : failures) fail();
 }
 
 template <typename M, typename Explain>
 Future<ResultOf<M>> HostDirectory::AskRemote(const Target& target, M message, Duration timeout, Explain explain) {
   auto [future, promise] = MakeFuture<ResultOf<M>>();
   const auto reply = std::make_shared<Reply<ResultOf<M>>>(std::move(promise));
-  const auto fail = [reply, explain, node = target.node](const absl::Status& error) { (*reply)(explain(error, node)); };
   ReleasableMutexLock lock(mutex_);
-  const uint64_t id = ++last_call_;
-  remote_calls_[id] = {target.node, std::string(TypeOfActor(message.actor())), fail};
-  lock.Unlock();
-  target.endpoint.Ask(std::move(message), timeout).Then([this, id, reply](absl::StatusOr<ResultOf<M>> result) {
+  const auto answer = [this, reply, explain, id = ++last_call_, node = target.node](Outcome<ResultOf<M>> result) {
     const bool from_host = result.ok() || CallErrorOf(result.status()).has_value();
     ReleasableMutexLock answer_lock(mutex_);
-    const auto call = remote_calls_.extract(id);
-    if (call.empty()) return;
-    if (!from_host && (absl::IsUnavailable(result.status()) || absl::IsUnknown(result.status()))) {
-      avoided_[call.mapped().node] = cluster_.system().executor().Now() + kAvoidFailedHost;
-    }
-    if (from_host) avoided_.erase(call.mapped().node);
+    if (remote_calls_.erase(id) == 0) return;
+    if (absl::IsUnavailable(result.status()) || absl::IsUnknown(result.status()))
+      avoided_[node] = executor_.Now() + kAvoidFailedHost;
+    if (from_host) avoided_.erase(node);
     answer_lock.Unlock();
-    from_host ? (*reply)(std::move(result)) : call.mapped().fail(result.status());
-  });
+    from_host ? (*reply)(std::move(result)) : (*reply)(explain(result.status(), node));
+  };
+  remote_calls_[last_call_] = {target.node, std::string(TypeOfActor(message.actor())),
+                               [answer] { answer(absl::UnknownError("the link to its node is broken")); }};
+  lock.Unlock();
+  target.endpoint.Ask(std::move(message), timeout).Then(answer);
   return std::move(future);
 }
 
@@ -317,7 +272,7 @@ Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch, Target& target) 
   }
   if (!target.endpoint) {
     auto [future, reply] = MakeFuture<pb::TurnResults>();
-    RunHere(std::move(batch), std::move(reply));
+    batches_.Run(std::move(batch), std::move(reply));
     return std::move(future);
   }
   // A worker's handler cannot crash its node. Only the host can tell that a resumed batch has not begun.
@@ -327,12 +282,6 @@ Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch, Target& target) 
     return harmless ? InterruptedError(/*repeatable=*/true, CauseOf(lost)) : lost;
   };
   return AskRemote(target, std::move(batch), kTurnTimeout, explain);
-}
-
-void HostDirectory::RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
-  if (batch.has_resume()) return batches_.Resume(batch, std::move(reply));
-  Address<TypeHost> built_in = LocalHostOf(batch.actor());
-  batches_.Start(std::move(built_in), std::move(batch), std::move(reply));
 }
 
 void HostDirectory::Withdraw(const Target& target, const std::string& actor, uint64_t owner) {
@@ -357,7 +306,7 @@ void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended)
 Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeout) {
   auto [future, reply] = MakeFuture<pb::HostReport>();
   const absl::Status no_host = NoLiveHostError(query.actor());
-  QueryAny(std::move(query), cluster_.system().executor().Now() + timeout, {}, no_host, std::move(reply));
+  QueryAny(std::move(query), executor_.Now() + timeout, {}, no_host, std::move(reply));
   return std::move(future);
 }
 
@@ -366,17 +315,9 @@ void HostDirectory::QueryAny(pb::HostQuery query, Instant deadline, HostIds trie
   const std::optional<Target> target = Select(query.actor(), tried);
   if (!target.has_value()) return reply(error);
   tried.Add()->set_node(target->node);
-  Executor& executor = cluster_.system().executor();
-  const auto ask = [&] {
-    if (target->endpoint) return AskRemote(*target, query, deadline - executor.Now(), &HostRouteError);
-    auto [future, here] = MakeFuture<pb::HostReport>(executor, deadline);
-    QueryHere(query, std::move(here));
-    return std::move(future);
-  };
-  Future<pb::HostReport> future = ask();
+  Future<pb::HostReport> future = QueryNode(target->node, query, deadline - executor_.Now());
   std::move(future).Then([this, deadline, query = std::move(query), tried = std::move(tried),
                           reply = std::move(reply)](absl::StatusOr<pb::HostReport> report) mutable {
-    if (!report.ok() && !CallErrorOf(report.status()).has_value()) return reply(HostRouteError(report.status(), ""));
     if (ErrorOfCall(report.status()).reason() != CallError::UNKNOWN_MESSAGE) return reply(std::move(report));
     QueryAny(std::move(query), deadline, std::move(tried), report.status(), std::move(reply));
   });
@@ -387,11 +328,9 @@ void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) 
     return (void)host.Forward(std::move(query), std::move(reply));
   pb::BatchNeeds needs;
   needs.add_messages(query.check().message());
-  std::vector workers = {workers_.Select(query.actor(), needs)};
-  if (!workers.front()) return reply(NoLiveHostError(query.actor()));
-  if (!query.has_check()) {
-    for (const auto& each : workers_.ConnectionsOf(TypeOfActor(query.actor()))) workers.push_back(each.worker);
-  }
+  auto workers = query.has_check() ? WorkerTable::Connections() : workers_.ConnectionsOf(TypeOfActor(query.actor()));
+  workers.insert(workers.begin(), workers_.Closest(query.actor(), needs));
+  if (workers.front() == nullptr) return reply(NoLiveHostError(query.actor()));
   QueryWorkers(std::move(workers), std::move(query), std::move(reply));
 }
 
@@ -404,26 +343,18 @@ Future<pb::HostReport> HostDirectory::QueryNode(const std::string& node, pb::Hos
 void HostDirectory::DropInstance(const std::string& actor, const pb::HostId* host) {
   pb::DropInstance drop;
   drop.set_actor(actor);
-  drop.set_worker(host == nullptr ? 0 : host->worker());
-  if (host == nullptr || host->node() == node_) return DropInstanceHere(drop);
-  for (const Target& peer : PeersOf(TypeOfActor(actor))) {
-    if (peer.node == host->node()) peer.endpoint.Tell(drop);
-  }
-}
-
-void HostDirectory::DropInstance(const std::string& actor) {
-  pb::DropInstance drop;
-  drop.set_actor(actor);
-  DropInstanceHere(drop);
-  for (const auto& [node, endpoint] : FindEndpoints(TypeOfActor(actor))) {
-    if (node != node_) endpoint.Tell(drop);
+  if (host != nullptr) drop.set_worker(host->worker());
+  if (host == nullptr || host->node().empty() || host->node() == node_) DropInstanceHere(drop);
+  if (host != nullptr && (host->node().empty() || host->node() == node_ || !upgraded())) return;
+  for (const auto& [node, endpoint] : Resolve(TypeOfActor(actor)).nodes) {
+    if (host == nullptr ? node != node_ : node == host->node()) endpoint.Tell(drop);
   }
 }
 
 void HostDirectory::DropInstanceHere(const pb::DropInstance& drop) {
   if (const Address<TypeHost> host = LocalHostOf(drop.actor())) host.Tell(drop);
-  for (const WorkerTable::Connection& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) {
-    if (!drop.has_worker() || drop.worker() == each.worker.id().value) each.worker.Tell(drop);
+  for (const auto& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) {
+    if (!drop.has_worker() || drop.worker() == each->worker.id().value) each->worker.Tell(drop);
   }
 }
 
@@ -439,10 +370,9 @@ void HostDirectory::Release(uint64_t owner) {
   release.set_owner(owner);
   ReleaseLocally(release);
   std::map<std::string, Address<VirtualEndpoint>> endpoints;
-  {
-    MutexLock lock(mutex_);
-    for (const auto& [type, remote] : remote_) endpoints.insert(remote.nodes.begin(), remote.nodes.end());
-  }
+  ReleasableMutexLock lock(mutex_);
+  for (const auto& [type, hosts] : types_) endpoints.insert(hosts.nodes.begin(), hosts.nodes.end());
+  lock.Unlock();
   endpoints.erase(node_);
   // If this is lost, the instances are passivated once they are idle.
   for (const auto& [node, endpoint] : endpoints) endpoint.Tell(release);

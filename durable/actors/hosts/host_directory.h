@@ -63,6 +63,7 @@ class HostDirectory {
 
   // Null unless this process hosts the type.
   const VirtualType* FindLocal(std::string_view type) const;
+  Address<TypeHost> LocalHostOf(const std::string& actor) const;
   std::vector<std::string> LocalTypes() const;
   // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
   absl::StatusOr<bool> IsDurable(std::string_view type) const;
@@ -76,7 +77,7 @@ class HostDirectory {
 
   // Whether all nodes know the messages of cluster version 12.
   bool upgraded() const;
-  bool HasLaterLeader(uint32_t shard, uint64_t term) const;
+  bool HasLaterOwner(const pb::TurnBatch& batch) const;
   // The other live nodes that host the type, if they do.
   std::vector<Target> PeersOf(std::string_view type);
 
@@ -89,7 +90,6 @@ class HostDirectory {
   // A check fails with UNKNOWN_MESSAGE only if it does on all nodes.
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
   // For other nodes' requests, too.
-  void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
   void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
   Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);
@@ -98,15 +98,13 @@ class HostDirectory {
 
   // The live nodes that this one cannot reach. They are selected last, and calls that wait for one of them fail if
   // another node hosts the type.
-  void SetCutOff(std::set<std::string> nodes);
+  void SetCutOff(const std::set<std::string>& nodes);
 
   void ReleaseLocally(const pb::ReleaseOwner& release);
   // Also on the other nodes that this one has used.
   void Release(uint64_t owner);
-  // Passivates the actor on all hosts of its type, unless a message is lost.
-  void DropInstance(const std::string& actor);
-  // The same on the host that it has left; null for this process.
-  void DropInstance(const std::string& actor, const pb::HostId* host);
+  // Passivates the actor on the host that it has left, or with null on all hosts, unless a message is lost.
+  void DropInstance(const std::string& actor, const pb::HostId* host = nullptr);
   void DropInstanceHere(const pb::DropInstance& drop);
 
  private:
@@ -114,29 +112,22 @@ class HostDirectory {
     std::shared_ptr<const VirtualType> type;
     std::vector<Address<TypeHost>> hosts;
   };
-  struct RemoteType {
-    std::optional<Instant> refreshed;
-    std::map<std::string, Address<VirtualEndpoint>> nodes;
-    HostsVersion version = kSomeHosts + 1;
-  };
-  struct KnownType {
-    Instant refreshed;
-    bool durable = false;
+  struct TypeHosts {
+    Instant expires;
+    std::optional<bool> durable = std::nullopt;  // none for an unknown type
     bool in_workers = false;
+    std::map<std::string, Address<VirtualEndpoint>> nodes = {};  // the live ones
+    HostsVersion version = kNoHosts;
   };
-
   struct RemoteCall {
     std::string node;
     std::string type;
-    std::function<void(const absl::Status&)> fail;
+    std::function<void()> fail;
   };
 
-  std::optional<bool> FindDurability(std::string_view type) const;
-  bool RunsInWorkers(std::string_view type) const;
-  std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
-  // Empty unless this process hosts the actor's type.
-  Address<TypeHost> LocalHostOf(const std::string& actor) const;
-  RemoteType& Refresh(std::string_view type) TROUPE_REQUIRES(mutex_);
+  TypeHosts Resolve(std::string_view type) const;
+  // The same from a cache, and with a version.
+  const TypeHosts& Find(std::string_view type) const TROUPE_REQUIRES(mutex_);
   // None if no other live node hosts the type.
   std::optional<Target> Select(const std::string& actor, const HostIds& excluded, const std::string& preferred = "");
   // `explain` makes the error of a call from one that does not come from the host. SetCutOff may end the wait.
@@ -148,16 +139,17 @@ class HostDirectory {
 
   Cluster& cluster_;
   Routes& routes_;
+  Executor& executor_ = cluster_.system().executor();
   const std::string node_;
   std::map<std::string, LocalType, std::less<>> local_;
 
   WorkerTable workers_{node_};
   TypeCatalog catalog_;
-  BatchScheduler batches_{cluster_.system().executor(), node_, *this};
+  BatchScheduler batches_{executor_, node_, *this};
 
   mutable Mutex mutex_;
-  mutable std::map<std::string, KnownType, std::less<>> known_ TROUPE_GUARDED_BY(mutex_);
-  std::map<std::string, RemoteType, std::less<>> remote_ TROUPE_GUARDED_BY(mutex_);
+  mutable std::map<std::string, TypeHosts, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
+  mutable HostsVersion last_version_ TROUPE_GUARDED_BY(mutex_) = kSomeHosts;
   // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
   std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);
   std::set<std::string> cut_off_ TROUPE_GUARDED_BY(mutex_);

@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -49,15 +50,9 @@ class RunQueue {
  public:
   struct Job {
     Work work;
-    HostProcess preferred = 0;  // the one that has the instance
+    HostProcess preferred = 0;  // the one that has the instance; kAnotherNode for a request for places
+    size_t bytes = 0;
     HostPlace place = {};
-  };
-  struct Lane {
-    pb::BatchNeeds needs;
-    HostProcesses hosts;
-    uint64_t last_turn = 0;
-    Instant used = {};
-    std::multimap<Instant, Job> jobs = {};
   };
 
   explicit RunQueue(std::function<HostProcesses(const pb::BatchNeeds&)> capable) : capable_(std::move(capable)) {
@@ -99,11 +94,42 @@ class RunQueue {
     return std::get<3>(best) == 0 ? HostPlace() : Occupy(std::get<3>(best), needs);
   }
 
-  void Push(const pb::BatchNeeds& needs, const HostProcesses& hosts, Job job, Instant since, Instant now) {
+  bool full(const pb::BatchNeeds& needs) const {
+    return bytes_[needs.priority() != 0] >= kMaxQueuedBytes * (needs.priority() > kAskPriority ? 2 : 1);
+  }
+
+  void Push(const pb::BatchNeeds& needs, const HostProcesses& hosts, Job job, Duration waited, Instant now) {
     const auto [lane, is_new] = lanes_.try_emplace(needs.SerializeAsString());
     if (is_new) lane->second = Lane{needs, hosts, ++turns_, now};
-    lane->second.jobs.emplace(since, std::move(job));
+    bytes_[needs.priority() != 0] += job.bytes;
+    lane->second.jobs.emplace(Instant::FromNanos(now.nanos() - absl::ToInt64Nanoseconds(waited)), std::move(job));
     for (const HostProcess id : hosts) Fill(id, now);
+  }
+
+  // What to request from another node, if anything. OnPlaces takes its answer.
+  std::optional<pb::PlaceRequest> RequestFrom(const std::string& node, const pb::BatchNeeds& needs, Instant now) {
+    const auto lane = lanes_.find(needs.SerializeAsString());
+    if (lane == lanes_.end() || needs.bound_to() != 0 || needs.crashes() >= kCrashesToRunAlone) return std::nullopt;
+    const auto oldest = std::ranges::find_if(lane->second.jobs, kIsOwn);
+    if (oldest == lane->second.jobs.end() || HasRefused(needs.refused_by(), node, 0)) return std::nullopt;
+    if (!requests_.emplace(lane->first, node).second) return std::nullopt;
+    pb::PlaceRequest request;
+    *request.mutable_needs() = needs;
+    request.set_batches(static_cast<uint32_t>(lane->second.jobs.size()));
+    request.set_waited_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(now - oldest->first)));
+    return request;
+  }
+
+  // Removes the work that moves to that node.
+  std::vector<Work> OnPlaces(const std::string& node, const pb::BatchNeeds& needs, int places) {
+    const std::string key = needs.SerializeAsString();
+    requests_.erase({key, node});
+    std::vector<Work> moved;
+    for (const auto lane = lanes_.find(key); lane != lanes_.end() && places > 0; --places) {
+      const auto oldest = std::ranges::find_if(lane->second.jobs, kIsOwn);
+      if (oldest != lane->second.jobs.end()) moved.push_back(Remove(lane->second, oldest).work);
+    }
+    return moved;
   }
 
   void Release(HostPlace place, const std::string& actor, Instant now) {
@@ -129,20 +155,28 @@ class RunQueue {
     Fill(id, now);
   }
 
-  void Tick(Instant now) {
+  // Gives the needs of all lanes.
+  std::vector<pb::BatchNeeds> Tick(Instant now, bool (*has_ended)(const Work&)) {
+    std::vector<pb::BatchNeeds> waiting;
     for (auto& [key, lane] : lanes_) {
+      for (auto next = lane.jobs.begin(); next != lane.jobs.end();) {
+        const auto job = next++;
+        if (has_ended(job->second.work) || (lane.hosts.empty() && kIsOwn(*job))) placed_.push_back(Remove(lane, job));
+      }
       if (!lane.jobs.empty()) lane.used = now;
+      waiting.push_back(lane.needs);
     }
     std::erase_if(lanes_, [now](const auto& lane) { return now - lane.second.used >= kEmptyLaneLifetime; });
     for (const auto& [id, host] : hosts_) Fill(id, now);
+    return waiting;
   }
 
-  // By their serialized needs. The caller may remove jobs.
-  std::map<std::string, Lane>& lanes() { return lanes_; }
-  // The jobs that have got a place. The caller removes them.
+  // The jobs that have got a place, or never will. The caller removes them.
   std::deque<Job>& placed() { return placed_; }
 
  private:
+  // For asks, and for stored messages. Nested asks have as much again.
+  static constexpr size_t kMaxQueuedBytes = 32 << 20;
   // A job that should run alone waits this long for others to end, and keeps new ones out for as long.
   static constexpr Duration kLongestExclusion = absl::Seconds(30);
   // A handler lends its place to asks that are less deeply nested than its own only after this wait.
@@ -155,6 +189,15 @@ class RunQueue {
   // One in so many places ignores the priorities.
   static constexpr uint64_t kFairPlaceInterval = 4;
 
+  static constexpr auto kIsOwn = [](const auto& entry) { return entry.second.preferred != kAnotherNode; };
+
+  struct Lane {
+    pb::BatchNeeds needs;
+    HostProcesses hosts;
+    uint64_t last_turn = 0;
+    Instant used = {};
+    std::multimap<Instant, Job> jobs = {};
+  };
   struct Lender {
     uint32_t priority = 0;
     Instant since;
@@ -183,6 +226,11 @@ class RunQueue {
     std::map<std::string, Lender> lenders;
   };
 
+  Job Remove(Lane& lane, typename std::multimap<Instant, Job>::iterator job) {
+    bytes_[lane.needs.priority() != 0] -= job->second.bytes;
+    return std::move(lane.jobs.extract(job).mapped());
+  }
+
   HostPlace Occupy(HostProcess id, const pb::BatchNeeds& needs) {
     Host& host = hosts_.at(id);
     ++host.occupied;
@@ -209,7 +257,7 @@ class RunQueue {
     };
     while (Lane* const lane = NextLane(id, host, now)) {
       const auto end = std::ranges::next(lane->jobs.begin(), kJobsCompared, lane->jobs.end());
-      Job job = std::move(lane->jobs.extract(std::ranges::min_element(lane->jobs.begin(), end, {}, due)).mapped());
+      Job job = Remove(*lane, std::ranges::min_element(lane->jobs.begin(), end, {}, due));
       job.place = Occupy(id, lane->needs);
       lane->last_turn = ++turns_;
       if (host.occupied <= host.capacity) ++host.jobs_taken;
@@ -228,7 +276,9 @@ class RunQueue {
 
   const std::function<HostProcesses(const pb::BatchNeeds&)> capable_;
   std::map<HostProcess, Host> hosts_;
-  std::map<std::string, Lane> lanes_;
+  std::map<std::string, Lane> lanes_;                       // by their serialized needs
+  std::set<std::pair<std::string, std::string>> requests_;  // in flight: lane and node
+  std::array<size_t, 2> bytes_ = {};
   std::deque<Job> placed_;
   uint64_t turns_ = 0;
 };

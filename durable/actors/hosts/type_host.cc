@@ -39,12 +39,12 @@ std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload&
 }  // namespace
 
 Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
-  pb::TurnBatch& batch = hosted.batch();
+  BatchProgress& progress = *hosted.progress;
+  pb::TurnBatch& batch = progress.batch();
   absl::StatusOr<DecodedCall> call = batch.turns().empty() ? DecodedCall() : Decode(batch, 0);
-  const std::shared_ptr<ActorInstance> instance = Admit(hosted, call.status(), context);
+  const std::shared_ptr<ActorInstance> instance = Admit(progress, call.status(), context);
   if (instance == nullptr) co_return;
-  BatchProgress& progress = *hosted.progress();
-  instance->running = hosted.progress();
+  instance->running = hosted.progress;
   pb::TurnResults last;
   RowRequests rows;
   size_t bytes = 0;
@@ -100,30 +100,30 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   }
   instance->running = nullptr;
   rows.AddTo(last);
-  hosted.Finish(std::move(last));
+  progress.Finish(last);
   // The state of an abandoned batch is not the actor's.
   if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);
   if (!instance->passivated()) Touch(batch.actor(), instance, context);
   Evict(context);
 }
 
-std::shared_ptr<ActorInstance> TypeHost::Admit(HostedBatch& hosted, const absl::Status& decoded, Context& context) {
-  if (!hosted.Begin(hosted_.rules, context.Now())) return nullptr;
-  if (!decoded.ok() && ErrorOfCall(decoded).reason() == CallError::MALFORMED && hosted.batch().movable()) {
-    hosted.progress()->Refuse(decoded, /*undecodable=*/true);
+std::shared_ptr<ActorInstance> TypeHost::Admit(BatchProgress& progress, const absl::Status& decoded, Context& context) {
+  if (!progress.Begin(hosted_.rules, context.Now())) return nullptr;
+  if (!decoded.ok() && ErrorOfCall(decoded).reason() == CallError::MALFORMED && progress.batch().movable()) {
+    progress.Refuse(decoded, /*undecodable=*/true);
     return nullptr;
   }
-  const absl::Status has_handlers = CheckHandlers(hosted.batch());
+  const absl::Status has_handlers = CheckHandlers(progress.batch());
   absl::StatusOr<std::shared_ptr<ActorInstance>> activated =
-      has_handlers.ok() ? Activate(hosted, context) : has_handlers;
+      has_handlers.ok() ? Activate(progress, context) : has_handlers;
   if (ErrorOfCall(activated.status()).reason() == CallError::APPLICATION) {
-    hosted.progress()->Fail(activated.status());
+    progress.Fail(activated.status());
   } else if (!activated.ok()) {
-    hosted.progress()->Refuse(activated.status());
+    progress.Refuse(activated.status());
   } else if (*activated == nullptr) {
     pb::TurnResults results;
     results.set_needs_load(true);
-    hosted.progress()->Finish(std::move(results));
+    progress.Finish(results);
   }
   return std::move(activated).value_or(nullptr);
 }
@@ -140,8 +140,8 @@ absl::Status TypeHost::CheckHandlers(const pb::TurnBatch& batch) const {
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(HostedBatch& hosted, Context& context) {
-  const pb::TurnBatch& batch = hosted.batch();
+absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(BatchProgress& progress, Context& context) {
+  const pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
   if (batch.durable() != hosted_.type->durable) {
     return Undelivered(CallError::SUSPENDED, absl::StrCat("the nodes disagree on whether ", actor,
@@ -150,7 +150,8 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(HostedBatch& h
   const std::shared_ptr<ActorInstance>* const found = instances_.Find(actor);
   std::shared_ptr<ActorInstance> instance = found == nullptr ? nullptr : *found;
   // An owner sends a busy instance another batch only after giving up on the first.
-  if (instance != nullptr && (!hosted.Follows(instance->owner(), instance->state()) || instance->running != nullptr)) {
+  if (instance != nullptr &&
+      (!progress.Follows(instance->owner(), instance->state()) || instance->running != nullptr)) {
     Passivate(actor, instance->owner() != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
     instance = nullptr;
   }
@@ -221,7 +222,6 @@ void TypeHost::Touch(const std::string& actor, const std::shared_ptr<ActorInstan
   constexpr size_t kAllocationOverhead = 48;
   instances_.Put(actor, instance, kAllocationOverhead + hosted_.type->instance_bytes + instance->MemoryUsage(),
                  context.Now());
-  ReportBytes();
 }
 
 void TypeHost::Evict(Context& context) {
@@ -247,12 +247,6 @@ void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {
 void TypeHost::Drop(const std::string& actor, PassivationReason reason) {
   CountPassivation(*hosted_.stats, reason);
   (*instances_.Take(actor))->Passivate(reason);
-  ReportBytes();
-}
-
-void TypeHost::ReportBytes() {
-  if (instances_.bytes() == reported_bytes_) return;
-  hosted_.stats->active_bytes += instances_.bytes() - std::exchange(reported_bytes_, instances_.bytes());
 }
 
 }  // namespace troupe::durable

@@ -10,7 +10,7 @@
 #include "actor/actor.h"
 #include "cluster/tracing/tracer.h"
 #include "durable/actors/hosts/actor_instance.h"
-#include "durable/actors/hosts/batch_scheduler.h"
+#include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/type_stats.h"
@@ -36,7 +36,8 @@ class TypeHost : public Actor<TypeHost> {
   static constexpr bool kReentrant = true;
   using Control = ControlMessages<pb::ReleaseOwner>;
 
-  explicit TypeHost(HostedType hosted) : hosted_(std::move(hosted)), instances_(*hosted_.memory) {}
+  explicit TypeHost(HostedType hosted)
+      : hosted_(std::move(hosted)), instances_(*hosted_.memory, &hosted_.stats->active_bytes) {}
 
   Task<> Handle(HostedBatch hosted, Context& context);
   absl::StatusOr<pb::HostReport> Handle(pb::HostQuery query, Context& context);
@@ -47,21 +48,19 @@ class TypeHost : public Actor<TypeHost> {
 
  private:
   // `decoded` is about the first turn. Null if that has ended the batch.
-  std::shared_ptr<ActorInstance> Admit(HostedBatch& hosted, const absl::Status& decoded, Context& context);
+  std::shared_ptr<ActorInstance> Admit(BatchProgress& progress, const absl::Status& decoded, Context& context);
   absl::Status CheckHandlers(const pb::TurnBatch& batch) const;
   // Null if the batch must come again with the state.
-  absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(HostedBatch& hosted, Context& context);
+  absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(BatchProgress& progress, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
   void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context);
   void Passivate(const std::string& actor, PassivationReason reason);
   // The same, but its batch goes on to the end of the turn.
   void Drop(const std::string& actor, PassivationReason reason);
   void Evict(Context& context);
-  void ReportBytes();
 
   const HostedType hosted_;
   LruTable<std::shared_ptr<ActorInstance>> instances_;
-  int64_t reported_bytes_ = 0;
   bool ticking_ = false;
 };
 

@@ -14,10 +14,6 @@ void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, 
 
 void VirtualEndpoint::Handle(pb::CycleProbe probe, Context&) { owners_.Forward(std::move(probe)); }
 
-void VirtualEndpoint::Handle(pb::PlaceRequest request, Reply<pb::Places> reply, Context&) {
-  hosts_.batches().Reserve(std::move(request), std::move(reply));
-}
-
 void VirtualEndpoint::Handle(const pb::Places& unused, Context&) { hosts_.batches().Release(unused); }
 
 void VirtualEndpoint::Handle(const pb::WithdrawBatch& request, Context&) { hosts_.batches().Withdraw(request); }
@@ -25,7 +21,7 @@ void VirtualEndpoint::Handle(const pb::WithdrawBatch& request, Context&) { hosts
 void VirtualEndpoint::Handle(const pb::HandlerAsk& ask, Context&) { hosts_.batches().OnHandlerAsk(ask); }
 
 void VirtualEndpoint::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context&) {
-  hosts_.RunHere(std::move(batch), std::move(reply));
+  hosts_.batches().Run(std::move(batch), std::move(reply));
 }
 
 void VirtualEndpoint::Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context&) {

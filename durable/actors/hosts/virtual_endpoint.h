@@ -40,7 +40,6 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(pb::CycleProbe probe, Context& context);
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
-  void Handle(pb::PlaceRequest request, Reply<pb::Places> reply, Context& context);
   void Handle(const pb::Places& unused, Context& context);
   void Handle(const pb::WithdrawBatch& request, Context& context);
   void Handle(const pb::HandlerAsk& ask, Context& context);

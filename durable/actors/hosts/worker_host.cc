@@ -40,7 +40,7 @@ WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
       idle_timeout(OptionsOf(declared).idle_timeout),
       rules(std::make_shared<TurnRules>(TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), idle_timeout})),
       stats(env.stats->Of(declared.name())),
-      instances(*env.memory) {}
+      instances(*env.memory, &stats.active_bytes) {}
 
 void WorkerHost::Handle(WorkerRequest message, Context& context) {
   actor::v1::HostRequest& request = message.request;
@@ -92,8 +92,8 @@ absl::Status WorkerHost::LostError(const std::string& actor, const char* what, b
 }
 
 void WorkerHost::Handle(HostedBatch hosted, Context& context) {
-  pb::TurnBatch& batch = hosted.batch();
-  BatchProgress& progress = *hosted.progress();
+  BatchProgress& progress = *hosted.progress;
+  pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
   const auto found = types_.find(TypeOfActor(actor));
   if (found == types_.end()) return progress.Refuse(NotHostedError(actor));
@@ -106,16 +106,16 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
         Undelivered(CallError::OVERLOADED, "the worker that hosts " + actor + " is behind: retry later"));
   }
   Type& type = found->second;
-  if (!hosted.Begin(type.rules, context.Now())) return;
+  if (!progress.Begin(type.rules, context.Now())) return;
   if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return progress.Refuse(capable);
   // Only a turn shows whether the worker can decode the state, so a new worker is assumed to.
   if (batch.suspended_ms() >= connected_ms_ && batch.suspended_ms() != 0) {
     return progress.Refuse(SuspendedError(actor, "the worker could not decode its state"));
   }
-  Instance* const instance = Activate(type, hosted, context.Now());
+  Instance* const instance = Activate(type, progress, context.Now());
   pb::TurnResults last;
   last.set_needs_load(instance == nullptr);
-  if (instance == nullptr || batch.turns().empty()) return hosted.Finish(std::move(last));
+  if (instance == nullptr || batch.turns().empty()) return progress.Finish(last);
   if (const auto method = SelectMethod(type.declared, actor, batch.turns(0)); !method.ok()) {
     StartTurnSpan(*env_.tracer, actor, *batch.mutable_turns(0)).End(method.status());
     progress.Add(FailedTurn(method.status()), context.Now());
@@ -124,12 +124,12 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   Invoke(type, *instance, std::move(hosted), context);
 }
 
-WorkerHost::Instance* WorkerHost::Activate(Type& type, HostedBatch& hosted, Instant now) {
-  pb::TurnBatch& batch = hosted.batch();
+WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, Instant now) {
+  pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
   Instance* found = type.instances.Find(actor);
   // An owner sends a busy instance another batch only after giving up on the first.
-  if (found != nullptr && (!hosted.Follows(found->owner, found->state_number) || found->invocation != 0)) {
+  if (found != nullptr && (!progress.Follows(found->owner, found->state_number) || found->invocation != 0)) {
     Passivate(type, actor,
               found->owner != batch.owner() || found->invocation == 0 ? PassivationReason::kMoved
                                                                       : PassivationReason::kFailed);
@@ -148,7 +148,8 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, HostedBatch& hosted, Inst
 }
 
 void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context) {
-  pb::TurnBatch& batch = hosted.batch();
+  BatchProgress& progress = *hosted.progress;
+  pb::TurnBatch& batch = progress.batch();
   actor::v1::Invocation& invocation = *outgoing_.add_invocations();
   invocation.set_id(instance.invocation = ++last_id_);
   invocation.set_actor(batch.actor());
@@ -170,7 +171,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   // An SDK starts an invocation on a lent place only if that has callers.
   if (auto& first = *invocation.mutable_turns(0); first.callers().empty()) *first.mutable_callers() = batch.callers();
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
-  hosted.progress()->SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
+  progress.SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
   running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();
   FlushSoon(context);
@@ -184,15 +185,15 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   }
   Running& running = entry->second;
   Type& type = *running.type;
-  const std::string actor = running.hosted.batch().actor();
+  const std::string actor = running.hosted.progress->batch().actor();
   // An invocation ends with its instance, so that is there.
   Instance& instance = *type.instances.Find(actor);
   const Instant now = context.Now();
   const int reported = running.collected + result.turns_size();
   const bool wants_more = Collect(running, result, instance, now);
-  if (result.more() && wants_more) return running.hosted.progress()->SetTurnKnown(true);
-  running.hosted.progress()->Finish();
-  const bool abandoned = running.hosted.progress()->stop().stop_requested() || running.collected < reported;
+  if (result.more() && wants_more) return running.hosted.progress->SetTurnKnown(true);
+  running.hosted.progress->Finish();
+  const bool abandoned = running.hosted.progress->stop().stop_requested() || running.collected < reported;
   const bool requested = running.passivates;
   if (!result.more()) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
@@ -210,8 +211,8 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
 
 bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const {
   Type& type = *running.type;
-  const pb::TurnBatch& batch = running.hosted.batch();
-  BatchProgress& progress = *running.hosted.progress();
+  const pb::TurnBatch& batch = running.hosted.progress->batch();
+  BatchProgress& progress = *running.hosted.progress;
   if (running.collected == 0 && !result.state_error().empty()) {
     progress.Refuse(SuspendedError(batch.actor(), QuotedExcerpt(result.state_error())));
     return false;
@@ -283,9 +284,9 @@ void WorkerHost::Handle(const pb::DropInstance& drop, Context& context) {
 void WorkerHost::Handle(WorkerTick, Context& context) {
   for (auto next = running_.begin(); next != running_.end();) {
     Running& running = (next++)->second;
-    if (!running.hosted.progress()->stop().stop_requested()) continue;
+    if (!running.hosted.progress->stop().stop_requested()) continue;
     ++running.type->stats.failed_turns;
-    Passivate(*running.type, std::string(running.hosted.batch().actor()), PassivationReason::kFailed);
+    Passivate(*running.type, std::string(running.hosted.progress->batch().actor()), PassivationReason::kFailed);
   }
   if (sink_->unread_bytes() <= kMaxUnreadByWorker && std::exchange(behind_, false)) UpdateCapacity();
   for (auto& [name, type] : types_) Evict(type, context);
@@ -294,10 +295,8 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
 }
 
 void WorkerHost::Store(Type& type, const std::string& actor, Instance instance, Instant now) {
-  const int64_t before = type.instances.bytes();
   const size_t bytes = instance.state.protobuf().size();
   type.instances.Put(actor, std::move(instance), bytes, now);
-  type.stats.active_bytes += type.instances.bytes() - before;
 }
 
 void WorkerHost::Evict(Type& type, Context& context) {
@@ -312,11 +311,10 @@ void WorkerHost::Evict(Type& type, Context& context) {
 }
 
 void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReason reason) {
-  const int64_t before = type.instances.bytes();
   const std::optional<Instance> instance = type.instances.Take(actor);
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
-    running.mapped().hosted.progress()->Abandon("has replaced its instance");
+    running.mapped().hosted.progress->Abandon("has replaced its instance");
     if (concurrency_ != 0) abandoned_.insert(running.key());
     UpdateCapacity();
     // A worker looks at `passivated` first, so it must have had the instance's last invocation.
@@ -324,7 +322,6 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   }
   outgoing_.add_passivated(instance->id);
   outgoing_bytes_ += sizeof(uint64_t);
-  type.stats.active_bytes += type.instances.bytes() - before;
   CountPassivation(type.stats, reason);
 }
 
@@ -361,8 +358,8 @@ void WorkerHost::Stopping(Context& context) {
   if (self_) env_.batches->SetWorker(std::exchange(self_, {}), std::nullopt, /*draining=*/true);
   const bool planned = draining_ || env_.batches->stopping();
   for (auto& [id, running] : running_) {
-    const pb::TurnBatch& batch = running.hosted.batch();
-    running.hosted.progress()->Fail(LostError(batch.actor(), "has disconnected", planned && batch.durable()));
+    const pb::TurnBatch& batch = running.hosted.progress->batch();
+    running.hosted.progress->Fail(LostError(batch.actor(), "has disconnected", planned && batch.durable()));
   }
   opened_ = false;
   for (auto& [name, type] : types_) {

@@ -91,7 +91,7 @@ class WorkerHost : public Actor<WorkerHost> {
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Null if the batch must come again with the state.
-  Instance* Activate(Type& type, HostedBatch& hosted, Instant now);
+  Instance* Activate(Type& type, BatchProgress& progress, Instant now);
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   void Complete(actor::v1::InvocationResult result, Context& context);
   // Passes the turns on to the owner. Returns false if that wants no more of them.

@@ -34,7 +34,7 @@ Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context
   for (const WorkerType& type : attach.open.types()) {
     confirm.types.push_back(type.name());
     known_types_.insert(type.name());
-    hosts_.workers().Add(type, {attach.worker, attach.open.client(), attach.connected_ms});
+    hosts_.workers().Add({type, attach.worker, attach.open.client(), attach.connected_ms});
     if (type.durable()) catalog.Declare(type.name(), DeclarationOf(type));
   }
   UpdateClaims(context);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,40 +29,35 @@ uint32_t SchemaVersionOf(const WorkerType& type);
 class WorkerTable {
  public:
   struct Connection {
+    WorkerType type;
     Address<WorkerHost> worker;
     std::string client;
     int64_t connected_ms = 0;
-    uint32_t schema_version = 0;  // Add takes it from the type
   };
+  using Connections = std::vector<std::shared_ptr<const Connection>>;
 
   explicit WorkerTable(std::string node) : node_(std::move(node)) {}
 
-  void Add(const WorkerType& type, Connection connection);
+  void Add(const Connection& connection);
   void Remove(ActorId worker);
-
-  HostProcesses Capable(const pb::BatchNeeds& needs) const;
-  // The same worker for as long as the same workers meet the needs. If none does, the closest, if any.
-  Address<WorkerHost> Select(const std::string& actor, const pb::BatchNeeds& needs) const;
-  // Why no worker here takes the batch; OK if those that could have refused it themselves.
-  absl::Status RefusalOf(const pb::TurnBatch& batch, const pb::BatchNeeds& needs) const;
-  bool Has(std::string_view type) const;
   // In the order in which they have connected.
-  std::vector<Connection> ConnectionsOf(std::string_view type) const;
+  Connections ConnectionsOf(std::string_view type) const;
   // Each type that has a worker, as the latest of them declared it.
   std::map<std::string, WorkerType> Types() const;
 
- private:
-  struct Entry : Connection {
-    WorkerType type;
-  };
+  HostProcesses Capable(const pb::BatchNeeds& needs) const;
+  // The same worker for as long as the same workers meet the needs. If none does, the closest, or null.
+  std::shared_ptr<const Connection> Closest(const std::string& actor, const pb::BatchNeeds& needs) const;
+  // Why no worker here takes the batch; OK if those that could have refused it themselves.
+  absl::Status RefusalOf(const pb::TurnBatch& batch, const pb::BatchNeeds& needs) const;
 
+ private:
   // Whether the worker reads the state, has the methods, and has not refused.
-  std::array<bool, 3> FitOf(const Entry& entry, const pb::BatchNeeds& needs) const;
-  const Entry* Closest(const std::string& actor, const pb::BatchNeeds& needs) const TROUPE_REQUIRES(mutex_);
+  std::array<bool, 3> FitOf(const Connection& entry, const pb::BatchNeeds& needs) const;
 
   const std::string node_;
   mutable Mutex mutex_;
-  std::map<std::string, std::vector<Entry>, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, Connections, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe::durable

@@ -137,12 +137,12 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
   }
   for (const auto& [name, type] : runtime_.hosts().workers().Types()) {
     add(name, type.durable(), DescribePublicMethods(type));
-    for (const WorkerTable::Connection& connection : runtime_.hosts().workers().ConnectionsOf(name)) {
+    for (const auto& connection : runtime_.hosts().workers().ConnectionsOf(name)) {
       VirtualTypeInfo::Worker& worker = *response.mutable_types()->rbegin()->add_workers();
       worker.set_node(node_);
-      worker.set_client(connection.client);
-      worker.set_schema_version(connection.schema_version);
-      worker.set_connected_ms(connection.connected_ms);
+      worker.set_client(connection->client);
+      worker.set_schema_version(SchemaVersionOf(connection->type));
+      worker.set_connected_ms(connection->connected_ms);
     }
   }
   for (const auto& [name, declaration] : runtime_.hosts().catalog().Unsaved()) {

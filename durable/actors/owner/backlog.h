@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "durable/actors/activation/activation.h"
 
@@ -37,18 +38,18 @@ class Backlog {
     return actor;
   }
 
-  // The key after which to scan now, if any. OnFound and OnScanned take the result.
+  // The key after which to scan now, if any. OnScanned takes the result.
   std::optional<std::string> BeginScan() {
     if (scanning_ || !names_.empty()) return std::nullopt;
     if (!cursor_.has_value() && std::exchange(needs_round_, false)) cursor_ = "";
     scanning_ = cursor_.has_value();
     return cursor_;
   }
-  void OnFound(const std::string& key) {
-    cursor_ = key;
-    if (std::optional<std::string> actor = ActorOfKey(key)) names_.push_back(*std::move(actor));
-  }
-  void OnScanned(bool more) {
+  void OnScanned(const std::vector<std::string>& keys, bool more) {
+    for (const std::string& key : keys) {
+      cursor_ = key;
+      if (std::optional<std::string> actor = ActorOfKey(key)) names_.push_back(*std::move(actor));
+    }
     scanning_ = false;
     if (!more) cursor_.reset();
   }

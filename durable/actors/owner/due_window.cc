@@ -36,8 +36,6 @@ void DueWindow::OnScanned(const std::vector<std::string>& keys, bool more) {
   scanning_after_.reset();
 }
 
-void DueWindow::OnScanFailed() { OnScanned({}, /*more=*/true); }
-
 void DueWindow::MarkMissingAfter(const std::string& key) {
   if (!missing_after_.has_value() || key < *missing_after_) missing_after_ = key;
 }

@@ -32,7 +32,6 @@ class DueWindow {
   std::optional<std::string> BeginScan();
   // `more`: the index has keys after these.
   void OnScanned(const std::vector<std::string>& keys, bool more);
-  void OnScanFailed();
   // The rows that were popped and are still in the index come again.
   void Rescan() { MarkMissingAfter(""); }
 

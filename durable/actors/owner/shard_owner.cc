@@ -26,6 +26,12 @@ namespace {
 // Beyond these numbers of busy actors, the owner takes no further wakes, and no further calls.
 constexpr size_t kMaxBusyForWakes = 8192;
 constexpr size_t kMaxBusyActors = 16384;
+// Limits the rate at which actors are loaded from the due index.
+constexpr size_t kMaxConcurrentWakes = 8;
+constexpr Duration kWakeRetryPause = absl::Milliseconds(200);
+constexpr Duration kVersionPollInterval = absl::Seconds(5);
+// A wall clock that jumps ahead is noticed within this time.
+constexpr Duration kLongestWakeTimer = absl::Seconds(10);
 // The actors of a type that may wait at hosts with stored messages: from all shards, and at least from each.
 constexpr size_t kBacklogWindow = 1024;
 constexpr size_t kMinBacklogWindowOfShard = 8;
@@ -47,6 +53,12 @@ absl::Status StorageFailure(const std::string& actor, const absl::Status& cause)
   return Undelivered(reason, absl::StrCat("the shard of ", actor, " cannot serve it (", cause.message(), ")"));
 }
 
+std::vector<std::string> KeysOfPage(const ScanResult& page) {
+  std::vector<std::string> keys(page.entries.size());
+  std::ranges::transform(page.entries, keys.begin(), &KeyRecord::key);
+  return keys;
+}
+
 }  // namespace
 
 ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shard,
@@ -57,11 +69,15 @@ ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shar
       census_(std::move(census)),
       table_(env->new_token(), settings, env->stats, env->memory) {}
 
-void ShardOwner::Started(Context& context) {
-  const WakeScheduler::Wake wake = [self = context.self()](std::string actor, int64_t row_ms) {
-    return self.Ask(WakeActor{std::move(actor), row_ms}, 2 * kDefaultTimeout);
-  };
-  scheduler_ = context.Spawn<WakeScheduler>(SpawnOptions{}, &env_.router, shard_, wake);
+template <typename Action>
+void ShardOwner::Later(const std::string& name, Duration delay, Action action, Context& context) {
+  const auto [timer, is_new] = timers_.try_emplace(name);
+  if (!is_new && timer->second.first <= context.Now() + delay) return;
+  if (!is_new) context.Cancel(timer->second.second);
+  OwnerTimer message{[this, name, action = std::move(action), context]() mutable {
+    if (timers_.erase(name) > 0) std::invoke(action, *this, context);
+  }};
+  timer->second = {context.Now() + delay, context.After(delay, std::move(message))};
 }
 
 ActorTime ShardOwner::TimeOf(Context& context) const {
@@ -91,14 +107,14 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   const TraceSpan load =
       found.needs_load ? env_.router.tracer().Start(TraceContextOf(call.call()), "actor.load") : TraceSpan();
   if (!call.callers().empty()) {
-    if (newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+    Later("cycles", kCycleTickInterval, &ShardOwner::SearchCycles, context);
     newly_asked_.insert(found.actor->name());
   }
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
 
-void ShardOwner::Handle(CycleTick, Context& context) {
+void ShardOwner::SearchCycles(Context& context) {
   std::erase_if(newly_asked_, [this](const std::string& name) {
     const auto found = table_.busy().find(name);
     if (found == table_.busy().end()) return true;
@@ -106,7 +122,7 @@ void ShardOwner::Handle(CycleTick, Context& context) {
     for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
     return !started.needs_tick;
   });
-  if (!newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+  if (!newly_asked_.empty()) Later("cycles", kCycleTickInterval, &ShardOwner::SearchCycles, context);
 }
 
 void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
@@ -117,28 +133,67 @@ void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
   }
 }
 
+void ShardOwner::Handle(DueChanged changed, Context& context) {
+  changed.present ? due_.Insert(std::move(changed.due)) : due_.Erase(changed.due.key);
+  WakeDue(context);
+}
+
+void ShardOwner::WakeDue(Context& context) {
+  if (!*leads_) return;
+  if (table_.busy().size() >= kMaxBusyForWakes) return Later("due", kWakeRetryPause, &ShardOwner::WakeDue, context);
+  const int64_t now_ms = TimeOf(context).wall_ms;
+  while (const std::optional<DueWindow::Due> due = waking_ < kMaxConcurrentWakes ? due_.Pop(now_ms) : std::nullopt) {
+    WakeActor wake{ActorOfKey(due->key).value_or(""), due->is_row ? TimeOfDueKey(due->key) : 0};
+    if (wake.name.empty()) continue;
+    ++waking_;
+    context.Then(context.self().Ask(wake, 2 * kDefaultTimeout),
+                 [this, context, wake](const absl::Status& woken) mutable {
+                   --waking_;
+                   if (!woken.ok()) WakeLater(wake.name, absl::Seconds(1), context);
+                   WakeDue(context);
+                 });
+  }
+  if (const std::optional<std::string> after = due_.BeginScan()) ScanDue("", *after, context);
+  const Duration delay = std::min(absl::Milliseconds(due_.NextTime() - now_ms), kLongestWakeTimer);
+  if (delay > absl::ZeroDuration()) Later("due", delay, &ShardOwner::WakeDue, context);
+}
+
+void ShardOwner::WakeLater(const std::string& actor, Duration delay, Context& context) {
+  // No row of this actor sorts before this key. If the window drops it, a scan will find the row.
+  const DueChanged hint{{ActorKeys(actor).Due(kDueNow)}};
+  Later(
+      actor, delay, [hint](ShardOwner& self, Context& later) { self.Handle(hint, later); }, context);
+}
+
+void ShardOwner::ScanDue(const std::string& type, const std::string& after, Context& context) {
+  const auto retry = [type, after](ShardOwner& self, Context& later) { self.ScanDue(type, after, later); };
+  // The map may be behind, so an older version does not prove that the index is empty.
+  if (const auto map = env_.router.routes().shared_map(); map->version < kActorsVersion) {
+    return Later("scan " + type, map->epoch == 0 ? kWakeRetryPause : kVersionPollInterval, retry, context);
+  }
+  const std::string prefix = type.empty() ? "" : BacklogPrefix(type);
+  ScanShard scan =
+      ScanOfActorRows(prefix, std::max(after, prefix), type.empty() ? DueWindow::kKeysPerScan : Backlog::kMaxNames);
+  scan.request.kind = SystemKind::kActorDue;
+  context.Then(env_.router.Scan(shard_, scan, kDefaultTimeout), [=, this](Outcome<ScanResult> page) mutable {
+    if (!page.ok()) return Later("scan " + type, kWakeRetryPause, retry, context);
+    const std::vector<std::string> keys = KeysOfPage(*page);
+    type.empty() ? due_.OnScanned(keys, page->more) : BacklogOf(type).OnScanned(keys, page->more);
+    type.empty() ? WakeDue(context) : DrainBacklog(type, context);
+  });
+}
+
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
   if (!*leads_) return loaded(NotOwnerError());
-  const bool is_busy = table_.busy().contains(wake.name);
-  if (Backlog& backlog = BacklogOf(TypeOfActor(wake.name));
-      !is_busy && wake.row_ms == kDueForPlace && !backlog.open()) {
+  const bool needs_place = wake.row_ms == kDueForPlace && !table_.busy().contains(wake.name);
+  if (Backlog& backlog = BacklogOf(TypeOfActor(wake.name)); needs_place && !wake.has_turn && !backlog.open()) {
     backlog.Push(wake.name);
     return loaded(absl::OkStatus());
   }
-  if (!is_busy && table_.busy().size() >= kMaxBusyForWakes) {
-    // Holding the reply keeps the scheduler from sending more.
-    std::erase_if(held_wakes_, [](const auto& held) { return !held.second.awaited(); });
-    held_wakes_.emplace_back(wake, std::move(loaded));
-    return;
-  }
-  Wake(wake, /*has_turn=*/!is_busy && wake.row_ms == kDueForPlace, std::move(loaded), context);
-}
-
-void ShardOwner::Wake(const WakeActor& wake, bool has_turn, Reply<void> loaded, Context& context) {
   const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
   if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
   found.actor->woken = true;
-  if (has_turn) SetStage(*found.actor, InboxStage::kAwaitsPlace);
+  if (needs_place || wake.has_turn) SetStage(*found.actor, InboxStage::kAwaitsPlace);
   found.actor->activation.Wake(wake.row_ms);
   if (found.needs_load) return Load(found.actor, std::move(loaded), TraceSpan(), context);
   loaded(absl::OkStatus());
@@ -217,13 +272,13 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   for (actor::v1::Call& tell : output.tells) {
     env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(type));
   }
-  if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
+  if (output.wake_ms != 0) Handle(DueChanged{{ActorKeys(actor->name()).Due(output.wake_ms)}}, context);
   if (actor->activation.idle(now)) {
     if (actor->activation.overdue(now) && actor->stage != InboxStage::kInBacklog)
       ArrangeWake(*actor, hosts, now, context);
     table_.Retire(actor, context.Now());
-    if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
-    OnActorLeft(context);
+    if (table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
+    if (!*leads_ && table_.busy().empty()) context.Stop();
   }
   DrainBacklog(type, context);
 }
@@ -243,7 +298,8 @@ void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& c
             results->mutable_host()->set_node(owned.target.node);  // for release 0.4
           const std::shared_ptr<const pb::HostId> before = activation.instance().host;
           activation.OnTurns(std::move(results), TimeOf(context));
-          if (activation.instance().host != before) env_.hosts.DropInstance(owned.name(), before.get());
+          if (activation.instance().host != before)
+            env_.hosts.DropInstance(owned.name(), before ? before.get() : &pb::HostId::default_instance());
           return absl::OkStatus();
         });
 }
@@ -272,42 +328,26 @@ void ShardOwner::SetStage(OwnedActor& actor, InboxStage stage) {
 void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
   if (!*leads_ || std::exchange(drains_backlog_, true)) return;
   Backlog& backlog = BacklogOf(type);
-  while (std::optional<std::string> name = backlog.Pop())
-    Wake({*std::move(name), kDueForPlace}, /*has_turn=*/true, {}, context);
+  while (const auto name = backlog.Pop()) Handle(WakeActor{*name, kDueForPlace, /*has_turn=*/true}, {}, context);
   drains_backlog_ = false;
-  const std::optional<std::string> after = backlog.BeginScan();
-  if (!after.has_value()) return;
-  const std::string prefix = BacklogPrefix(std::string(type));
-  ScanShard scan = ScanOfActorRows(prefix, std::max(*after, prefix), Backlog::kMaxNames);
-  scan.request.kind = SystemKind::kActorDue;
-  context.Then(env_.router.Scan(shard_, scan, kDefaultTimeout),
-               [this, context, &backlog, type = std::string(type)](const absl::StatusOr<ScanResult>& page) mutable {
-                 if (!page.ok()) return (void)context.After(kHostCheckInterval, BacklogScanFailed{type});
-                 for (const KeyRecord& row : page->entries) backlog.OnFound(row.key);
-                 backlog.OnScanned(page->more);
-                 DrainBacklog(type, context);
-               });
-}
-
-void ShardOwner::Handle(const BacklogScanFailed& failed, Context& context) {
-  BacklogOf(failed.type).OnScanned(/*more=*/true);
-  DrainBacklog(failed.type, context);
+  if (const std::optional<std::string> after = backlog.BeginScan()) ScanDue(std::string(type), *after, context);
 }
 
 void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context) {
-  if (!shortage_.refusal.ok()) scheduler_.Tell(WakeAgain{actor.name(), kSlowWakeDelay});
+  if (!shortage_.refusal.ok()) WakeLater(actor.name(), kSlowWakeDelay, context);
   if (const int64_t timer = actor.activation.NextTimer(now); timer != 0) {
-    scheduler_.Tell(WakeAgain{actor.name(), absl::Milliseconds(timer - now.wall_ms)});
+    WakeLater(actor.name(), absl::Milliseconds(timer - now.wall_ms), context);
   }
   if (!actor.activation.waits_for_host(now)) return;
-  if (awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
+  Later("hosts", kHostCheckInterval, &ShardOwner::CheckAwaitedHosts, context);
   awaited_hosts_.emplace(TypeOfActor(actor.name()), hosts);
 }
 
-void ShardOwner::Handle(CheckAwaitedHosts, Context& context) {
+void ShardOwner::CheckAwaitedHosts(Context& context) {
   const auto changed = [this](const auto& type) { return env_.hosts.VersionOf(type.first) != type.second; };
-  if (std::erase_if(awaited_hosts_, changed) > 0) scheduler_.Tell(WakeAllAgain{});
-  if (!awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
+  if (std::erase_if(awaited_hosts_, changed) > 0) due_.Rescan();
+  WakeDue(context);
+  if (!awaited_hosts_.empty()) Later("hosts", kHostCheckInterval, &ShardOwner::CheckAwaitedHosts, context);
 }
 
 SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActor& actor) const {
@@ -360,13 +400,9 @@ void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
   scan.request.keys_only = true;
   const Instant deadline = context.Now() + kDefaultTimeout;
   Await(actor, env_.runner.Start(ScanWithRetry(env_.router, shard_, std::move(scan), deadline), deadline), context,
-        [](Activation& activation, absl::StatusOr<ScanResult> page) {
-          if (!page.ok()) return page.status();
-          std::vector<std::string> keys;
-          keys.reserve(page->entries.size());
-          for (KeyRecord& row : page->entries) keys.push_back(std::move(row.key));
-          activation.OnDeadLetters(std::move(keys));
-          return absl::OkStatus();
+        [](Activation& activation, const absl::StatusOr<ScanResult>& page) {
+          if (page.ok()) activation.OnDeadLetters(KeysOfPage(*page));
+          return page.status();
         });
 }
 
@@ -390,12 +426,12 @@ void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context&
           activation.OnDelivered(target, result.status());
           if (!result.ok() || result->json().empty()) return absl::OkStatus();
           congestion_.OnDelivered(activation.record().name(), result->json(), load, context.Now());
-          if (!std::exchange(checks_congestion_, true)) context.After(kCongestionCheckInterval, CheckCongestion{});
+          Later("congestion", kCongestionCheckInterval, &ShardOwner::CheckCongestion, context);
           return absl::OkStatus();
         });
 }
 
-void ShardOwner::Handle(CheckCongestion, Context& context) {
+void ShardOwner::CheckCongestion(Context& context) {
   for (const std::string& name : congestion_.BeginChecks()) {
     pb::OwnerCall nothing;
     nothing.set_kind(pb::OwnerCall::DELIVER);
@@ -404,8 +440,7 @@ void ShardOwner::Handle(CheckCongestion, Context& context) {
       congestion_.OnChecked(name, /*drained=*/result.ok() && result->json() != name, context.Now());
     });
   }
-  checks_congestion_ = !congestion_.empty();
-  if (checks_congestion_) context.After(kCongestionCheckInterval, CheckCongestion{});
+  if (!congestion_.empty()) Later("congestion", kCongestionCheckInterval, &ShardOwner::CheckCongestion, context);
 }
 
 void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {
@@ -420,10 +455,10 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
   table_.Remove(actor->name());
   if (actor->woken && *leads_) {
     const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
-    scheduler_.Tell(WakeAgain{actor->name(), lasting ? kSlowWakeDelay : absl::Milliseconds(200)});
+    WakeLater(actor->name(), lasting ? kSlowWakeDelay : kWakeRetryPause, context);
   }
   DrainBacklog(TypeOfActor(actor->name()), context);
-  OnActorLeft(context);
+  if (!*leads_ && table_.busy().empty()) context.Stop();
 }
 
 Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context) {
@@ -449,12 +484,12 @@ WriteKeys ShardOwner::Barrier() const {
 }
 
 void ShardOwner::OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context) {
-  if (shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+  if (shortage_.refusal.ok()) Later("disks", kDiskProbeInterval, &ShardOwner::ProbeDisks, context);
   shortage_ = {refusal, shortage_.total || !adds_data};
 }
 
 // The shortage ends in two steps: first the reserve is back, and then there is space for data.
-void ShardOwner::Handle(ProbeDisks, Context& context) {
+void ShardOwner::ProbeDisks(Context& context) {
   const bool adds_data = !shortage_.total;
   WriteKeys probe = Barrier();
   probe.adds_data = adds_data;
@@ -462,7 +497,7 @@ void ShardOwner::Handle(ProbeDisks, Context& context) {
                [this, context, adds_data](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
                  if (IsDiskFull(written.status())) shortage_.refusal = written.status();
                  if (written.ok()) shortage_ = {adds_data ? absl::OkStatus() : shortage_.refusal};
-                 if (!shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+                 if (!shortage_.refusal.ok()) Later("disks", kDiskProbeInterval, &ShardOwner::ProbeDisks, context);
                  if (!written.ok()) return;
                  for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) {
                    if (table_.busy().contains(name)) Advance(ActorPtr(table_.busy().at(name)), context);
@@ -470,23 +505,14 @@ void ShardOwner::Handle(ProbeDisks, Context& context) {
                });
 }
 
-void ShardOwner::Handle(CacheTick, Context& context) {
+void ShardOwner::EvictCached(Context& context) {
   table_.Evict(context.Now());
-  ticking_ = table_.has_cached();
-  if (ticking_) context.After(kCacheTickInterval, CacheTick{});
+  if (table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
 }
 
 void ShardOwner::Handle(ResignShard, Context& context) {
-  scheduler_.Stop();
   for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
-  OnActorLeft(context);
-}
-
-void ShardOwner::OnActorLeft(Context& context) {
-  if (!*leads_ && table_.busy().empty()) return context.Stop();
-  if (table_.busy().size() >= kMaxBusyForWakes) return;
-  for (auto& [wake, loaded] : std::exchange(held_wakes_, {}))
-    context.self().Forward(std::move(wake), std::move(loaded));
+  if (!*leads_ && table_.busy().empty()) context.Stop();
 }
 
 void ShardOwner::Stopping(Context&) {

@@ -4,13 +4,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "actor/actor.h"
 #include "durable/actors/hosts/turn_spans.h"
@@ -18,16 +18,17 @@
 #include "durable/actors/owner/backlog.h"
 #include "durable/actors/owner/congestion.h"
 #include "durable/actors/owner/delivery_gate.h"
+#include "durable/actors/owner/due_window.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
-#include "durable/actors/owner/wake_scheduler.h"
 #include "durable/actors/wire_messages.h"
 
 namespace troupe::durable {
 
 struct WakeActor {
   std::string name;
-  int64_t row_ms = 0;  // see Activation::Wake
+  int64_t row_ms = 0;     // see Activation::Wake
+  bool has_turn = false;  // in its backlog
 };
 // The term has ended. The owner stops once its actors that are not durable have handled their accepted tells.
 struct ResignShard {
@@ -37,13 +38,15 @@ struct GateCall {
   using Result = actor::v1::Reply;
   pb::OwnerCall call;
 };
-struct CacheTick {};
-struct CycleTick {};
-struct ProbeDisks {};
-struct CheckAwaitedHosts {};
-struct CheckCongestion {};
-struct BacklogScanFailed {
-  std::string type;
+// Commits bound how many of these are under way.
+struct DueChanged {
+  static constexpr bool kControl = true;
+  DueWindow::Due due;
+  bool present = true;
+};
+struct OwnerTimer {
+  static constexpr bool kControl = true;
+  std::function<void()> action;
 };
 
 // An error without a CallError, which makes the router try another node.
@@ -57,30 +60,37 @@ class ShardOwner : public Actor<ShardOwner> {
   ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads,
              std::shared_ptr<ShardCensus> census);
 
-  void Started(Context& context);
+  void Started(Context& context) { WakeDue(context); }
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
-  void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
+  void Handle(DueChanged changed, Context& context);
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(const pb::CycleProbe& probe, Context& context);
-  void Handle(CycleTick, Context& context);
-  void Handle(CacheTick, Context& context);
-  void Handle(ProbeDisks, Context& context);
-  void Handle(CheckAwaitedHosts, Context& context);
-  void Handle(CheckCongestion, Context& context);
-  void Handle(const BacklogScanFailed& failed, Context& context);
+  void Handle(const OwnerTimer& timer, Context&) { timer.action(); }
   void Handle(ResignShard, Context& context);
   void Stopping(Context& context);
 
  private:
   using ActorPtr = std::shared_ptr<OwnedActor>;
 
+  // Calls a method, or a function with the same parameters, unless a timer of that name fires no later.
+  template <typename Action>
+  void Later(const std::string& name, Duration delay, Action action, Context& context);
+  void SearchCycles(Context& context);
+  void EvictCached(Context& context);
+  void ProbeDisks(Context& context);
+  void CheckAwaitedHosts(Context& context);
+  void CheckCongestion(Context& context);
+  // For reminders, for retries, and after a failover for the queues that the last owner left.
+  void WakeDue(Context& context);
+  void WakeLater(const std::string& actor, Duration delay, Context& context);
+  // For a type's backlog, or with no type for the due window. It retries until it succeeds.
+  void ScanDue(const std::string& type, const std::string& after, Context& context);
+
   ActorTime TimeOf(Context& context) const;
   void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
-  // `has_turn`: its backlog lets it go to a host.
-  void Wake(const WakeActor& wake, bool has_turn, Reply<void> loaded, Context& context);
   void RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context);
   Backlog& BacklogOf(std::string_view type);
   void SetStage(OwnedActor& actor, InboxStage stage);
@@ -97,7 +107,6 @@ class ShardOwner : public Actor<ShardOwner> {
   Future<actor::v1::Reply> Route(pb::OwnerCall delivery);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
-  void OnActorLeft(Context& context);
   // A write that changes nothing.
   WriteKeys Barrier() const;
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
@@ -109,8 +118,9 @@ class ShardOwner : public Actor<ShardOwner> {
   ActivationTable table_;
   DeliveryGate gate_;
   DiskShortage shortage_;
-  Address<WakeScheduler> scheduler_;
-  std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
+  std::map<std::string, std::pair<Instant, TimerId>> timers_;
+  DueWindow due_;
+  size_t waking_ = 0;
   std::map<std::string, Backlog, std::less<>> backlogs_;  // by type
   Congestion congestion_;
   // The types of which some actors wait for a change of these hosts.
@@ -120,8 +130,6 @@ class ShardOwner : public Actor<ShardOwner> {
   // The shard's clock at the latest load.
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;
-  bool ticking_ = false;
-  bool checks_congestion_ = false;
   bool drains_backlog_ = false;
   bool has_waiting_actors_ = false;
   bool has_run_turns_ = false;

@@ -85,7 +85,8 @@ class TurnContext {
   const std::string& sender() const;
   // The owner's wall clock when it dispatched the turn.
   absl::Time Now() const;
-  // Unique in the cluster, and the same each time that the message is handled, also after a replay.
+  // Unique in the cluster, and the same each time that the message is handled. From cluster version 12 on, a replay
+  // keeps it too.
   std::string message_id() const;
   // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
   const std::string& reminder() const;

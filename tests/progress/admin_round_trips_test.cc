@@ -9,6 +9,7 @@
 #include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/auth/auth_service.h"
+#include "server/access/access_control.h"
 #include "tests/progress/round_trip_fixture.h"
 
 namespace troupe::sim {
@@ -101,8 +102,16 @@ TEST_F(AdminRoundTripsTest, UsersAndRoles) {
   EXPECT_EQ(Trips(auth, &AuthService::UpdateRole, "name: 'staff' create: true"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::UpdateUser, "name: 'ada' create: true"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::ListRoles), 2);
-  const std::string id = Send(auth, &AuthService::CreateToken, "user: 'ada'").token().id();
+  const auto created = Send(auth, &AuthService::CreateToken, "user: 'ada'");
   EXPECT_EQ(trips_, 4);
+  cluster_.simulator().RunFor(absl::Seconds(5));
+  AccessControl access(TlsMode::kRequired);
+  access.SetPolicySource(entry().auth().policy());
+  const auto who_am_i = [&] {
+    return access.Admit("/troupe.auth.v1.AuthService/WhoAmI", {.tls = true}, created.secret()).ok();
+  };
+  EXPECT_EQ(RoundTripsUntil(who_am_i), 0);
+  const std::string& id = created.token().id();
   EXPECT_EQ(Trips(auth, &AuthService::RevokeToken, "id: '" + id + "'"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::DeleteUser, "name: 'ada'"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::DeleteRole, "name: 'staff'"), 4);

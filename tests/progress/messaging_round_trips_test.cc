@@ -1,13 +1,19 @@
-// The round trips of pub/sub and worker pools. Subscribers and workers are at another node than the caller.
+// The round trips of streams: pub/sub, worker pools, sessions and actors' workers. Subscribers and a pool's workers
+// are at another node than the caller.
 #include <cstddef>
 #include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
 
+#include "cluster/app/app_host.h"
+#include "cluster/app/call_stream.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/workers/worker_pools.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/service/kv_session.h"
 #include "tests/progress/round_trip_fixture.h"
+#include "troupe/actor/v1/host.pb.h"
 
 namespace troupe::sim {
 namespace {
@@ -93,6 +99,51 @@ TEST_F(MessagingRoundTripsTest, WorkerPools) {
   EXPECT_EQ(RoundTripsOf(submit_and_work), 2);
   PoolsOn("entry").List(kTimeout, ExpectSuccess());
   EXPECT_EQ(RoundTripsToAnswer(), 1);
+}
+
+TEST_F(MessagingRoundTripsTest, CallsOfASessionRunSideBySide) {
+  SessionBudget budget;
+  kv::v1::SessionResponse all;
+  const auto session =
+      std::make_shared<KvSession>(entry().kv(), budget,
+                                  SessionCaller{.send = [&](const auto& response) { all.MergeFrom(response); },
+                                                .untaken = [] { return size_t{0}; },
+                                                .when_taken = [](const std::function<void()>&) {},
+                                                .end = [](const absl::Status&) {}});
+  for (const char* kind : {"set", "get"}) {
+    std::string calls;
+    for (int i = 0; i < 50; ++i) absl::StrAppend(&calls, "calls { id: ", i + 1, " ", kind, " { key: 'k", i, "' } }");
+    all.Clear();
+    session->Take(Parsed<kv::v1::SessionRequest>(calls));
+    EXPECT_EQ(RoundTripsUntil([&] { return all.answers_size() == 50; }), 2) << kind;
+    for (const auto& answer : all.answers()) EXPECT_TRUE(answer.has_set() || answer.has_get());
+  }
+}
+
+TEST_F(MessagingRoundTripsTest, AskOnAStreamToAWorkersActor) {
+  const auto sink = std::make_shared<MergingSink<actor::v1::HostResponse>>();
+  const auto worker = entry().virtual_actors().OpenWorker(sink);
+  worker->Receive(Parsed<actor::v1::HostRequest>(
+      "open { concurrency: 1 types { name: 'job' durable: true methods { name: 'run' } } }"));
+  EXPECT_LE(RoundTripsUntil([&] { return sink->all.opened(); }), 6);
+
+  actor::v1::ServerFrames replies;
+  const auto stream = std::make_shared<CallStream>(
+      entry().app_host().router(), CallStream::Sink{.send = [&](const auto& frames) { replies = frames; },
+                                                    .finish = [](const absl::Status&) {},
+                                                    .timeout_of = [](uint32_t) { return kTimeout; }});
+  const auto ask = [&] {
+    replies.Clear();
+    sink->all.Clear();
+    stream->Receive(Parsed<actor::v1::ClientFrames>("frames { ask { actor: 'job:a' message: 'run' json: '0' } }"));
+    ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return !sink->all.invocations().empty(); }, kTimeout));
+    worker->Receive(
+        Parsed<actor::v1::HostRequest>(absl::StrCat("results { id: ", sink->all.invocations(0).id(), " turns {} }")));
+    ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return !replies.frames().empty(); }, kTimeout));
+    EXPECT_TRUE(replies.frames(0).has_reply()) << replies.DebugString();
+  };
+  EXPECT_EQ(RoundTripsOf(ask), 4);
+  EXPECT_EQ(RoundTripsOf(ask), 3);
 }
 
 }  // namespace

@@ -132,6 +132,23 @@ TEST_F(SchedulingTest, AWaitingHandlerLendsItsPlaceToTheTellsBeforeItsAskAlsoInA
   EXPECT_EQ(worker.most_at_once, 2U);
 }
 
+TEST_F(SchedulingTest, AnAskThatTimesOutBehindOtherWorkMakesNoDeadLetter) {
+  Connect("n2", Hosting(1, {"job", "long"}));
+  const auto relay = [&](const std::string& actor, int millis) {
+    test::probe::Relay message;
+    message.set_actor("job:a");
+    message.set_method("sleep");
+    message.set_json(StrCat(millis));
+    message.set_idempotency_key(actor);
+    ASSERT_EQ(Tell(CallTo(actor, message)), "accepted");
+  };
+  Queue(1, 100'000, "long");
+  for (int i = 0; i < 30; ++i) relay(StrCat("probe:", i), 1000);
+  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }, Minutes(15)));
+  for (int i = 0; i < 30; ++i) EXPECT_EQ(Head(StrCat("probe:", i)).dead_letters(), 0U);
+  EXPECT_EQ(Call("job:a", "get"), "30");
+}
+
 TEST_F(SchedulingTest, TwoFullWorkersAnswerEachOthersAsks) {
   Connect("n2", Hosting(1));
   Connect("n3", Hosting(1, {"model"}));

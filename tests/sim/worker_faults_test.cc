@@ -233,6 +233,31 @@ TEST_F(WorkerFaultsTest, AnAskThatIsAnsweredButNotYetReportedIsInNoCycle) {
   }
 }
 
+TEST_F(WorkerFaultsTest, ResultsThatAreLongOnTheirWayMakeNoCycle) {
+  const std::string b = "job:b", owner = cluster_.OwnerOf(b), host = OtherNodeThan(owner);
+  const std::string a = FindActor("job", [&](const auto& each) { return cluster_.OwnerOf(each) == owner; });
+  const auto nested = [&](const std::string& from, const std::string& to) {
+    actor::v1::Call call = MethodCall(to, "add", "100");
+    call.add_callers(from);
+    return Begin(call, owner);
+  };
+  Connect(host, Job());
+  Begin(MethodCall(b, "sleep", "300"), owner);
+  Begin(MethodCall(a, "sleep", "4000"), owner);
+  cluster_.RunFor(Milliseconds(100));
+  Begin(MethodCall(b, "sleep", "1000"), owner);
+  const auto answered = nested(a, b);
+  Begin(MethodCall(b, "sleep", "2000"), owner);
+  cluster_.RunFor(Milliseconds(1150));
+  cluster_.SetDistance(host, Milliseconds(1400));
+  cluster_.RunFor(Milliseconds(70));
+  const auto back = nested(b, a);
+  cluster_.RunFor(Milliseconds(300));
+  cluster_.SetDistance(host, absl::ZeroDuration());
+  EXPECT_EQ(Await(back), "101");
+  EXPECT_EQ(Await(answered), "102");
+}
+
 TEST_F(WorkerFaultsTest, EveryCycleThroughTurnsWithSeveralAsksIsBroken) {
   Connect("n2", Job());
   for (const char* actor : {"job:a", "job:b", "job:c"}) Begin(MethodCall(actor, "sleep", "20000"));

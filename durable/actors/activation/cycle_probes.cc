@@ -14,6 +14,8 @@ namespace troupe::durable {
 namespace {
 
 constexpr uint8_t kTicksUntilAskCounts = 2;
+// An ask is delayed if its turn has not begun after half of its timeout, or at this tick.
+constexpr uint8_t kLastAskTick = 20;
 constexpr uint32_t kProbesPerSearch = 16384;
 constexpr int kMaxProbePath = 64;
 
@@ -45,19 +47,32 @@ void FailAskInCycle(const pb::CycleProbe& probe, ProbePath::const_iterator waite
 
 }  // namespace
 
-StartedSearches StartCycleSearches(const std::string& actor, const std::vector<WaitingCall*>& asks) {
+StartedSearches StartCycleSearches(const std::string& actor, const std::vector<WaitingCall*>& asks,
+                                   const WaitingCall* running, Instant now) {
   pb::CycleProbe start;
   start.set_actor(actor);
   StartedSearches started;
   for (WaitingCall* ask : asks) {
-    if (ask->cycle_ticks == kTicksUntilAskCounts || !ask->reply.awaited()) continue;
-    if (++ask->cycle_ticks == kTicksUntilAskCounts) {
+    if (ask->cycle_ticks == kLastAskTick || !ask->reply.awaited()) continue;
+    started.needs_tick = true;
+    if (++ask->cycle_ticks == kTicksUntilAskCounts)
       started.probes.push_back(NextProbe(start, WaiterOf(*ask), kProbesPerSearch));
-    } else {
-      started.needs_tick = true;
+    const bool half_spent = now + ask->cycle_ticks * kCycleTickInterval >= ask->reply.deadline();
+    if (ask != running && (half_spent || ask->cycle_ticks == kLastAskTick)) {
+      std::ranges::move(ReportDelay(ask->call), std::back_inserter(started.probes));
     }
+    if (half_spent && ask->cycle_ticks >= kTicksUntilAskCounts) ask->cycle_ticks = kLastAskTick;
   }
   return started;
+}
+
+std::vector<pb::CycleProbe> ReportDelay(const pb::OwnerCall& ask) {
+  std::vector<pb::CycleProbe> probes;
+  for (const std::string& caller : ask.callers()) {
+    probes.emplace_back().set_actor(caller);
+    probes.back().set_delayed(true);
+  }
+  return probes;
 }
 
 std::vector<pb::CycleProbe> FollowCycleProbe(const pb::CycleProbe& probe, const std::vector<WaitingCall*>& asks) {

@@ -21,6 +21,8 @@ constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
 // A turn that sends to an unknown type is given up after ten minutes.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
+// The pause after a delayed ask grows to about a minute, which lets its target catch up.
+constexpr uint32_t kMaxLoadDoublings = 6;
 // Fewer are usual while an application starts, or in a burst of messages.
 constexpr uint32_t kStallsOfBlockedInbox = 3;
 
@@ -263,11 +265,15 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
   status.clear_blocked();
-  if (turn.retry_after_ms() != 0) {
+  const bool for_load =
+      std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) && turn.retry().max_attempts() != 1;
+  if (turn.retry_after_ms() != 0 || for_load) {
+    const Duration pause = turn.retry_after_ms() != 0
+                               ? absl::Milliseconds(turn.retry_after_ms())
+                               : kStallPause * (1 << std::min(status.deferrals(), kMaxLoadDoublings));
     status.set_deferrals(status.deferrals() + 1);
     status.clear_failing_since_ms();
-    return Pause(error, std::clamp(absl::Milliseconds(turn.retry_after_ms()), kMinReminderInterval, kMaxRetryPause),
-                 now);
+    return Pause(error, std::clamp(pause, kMinReminderInterval, kMaxRetryPause), now);
   }
   status.set_failures(status.failures() + 1);
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
@@ -356,6 +362,7 @@ void Inbox::Remove(uint64_t sequence) {
     fresh.set_last(queue_.status().last());
     fresh.set_size(queue_.status().size());
     queue_.mutable_status() = std::move(fresh);
+    ask_delayed_ = false;
     start_batch_ = 0;
     if (sequence >= record_.head().last_suspect()) record_.mutable_head().clear_last_suspect();
   }

@@ -70,6 +70,8 @@ class Inbox {
   void OnHandled(const CallResult& result, const ActorTime& now);
   // `turn` says when to try again.
   void OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
+  // Load has delayed an ask of the running turn. If that fails with a transient error, it does not count as an attempt.
+  void OnAskDelayed() { ask_delayed_ = !empty(); }
   void OnStalled(const absl::Status& error, const ActorTime& now);
   // Its turn was discarded for lack of disk space, which counts as no attempt.
   void OnPostponed();
@@ -111,6 +113,7 @@ class Inbox {
   Position committed_;
   uint64_t suspect_through_ = 0;
   uint64_t start_batch_ = 0;  // the batch that counts the first message's next attempt, if any
+  bool ask_delayed_ = false;
 };
 
 }  // namespace troupe::durable

@@ -62,6 +62,7 @@ class TurnRunner {
   bool idle() const { return std::holds_alternative<Idle>(phase_); }
   bool has_batch() const { return batch() != nullptr; }
   bool running() const { return has_batch() && batch()->begun; }
+  bool runs_ask() const { return running() && !batch()->inbox_is_first(); }
   bool loads_rows() const { return rows_.loading(); }
   const HostBackoff& backoff() const { return backoff_; }
   const InstanceRef& instance() const { return instance_; }

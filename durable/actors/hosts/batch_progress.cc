@@ -119,6 +119,11 @@ void BatchProgress::Resume(Reply<pb::TurnResults> reply, Instant now) {
   if (ended_ || !results_.results().empty()) Report();
 }
 
+bool BatchProgress::OwnerIsBehind() {
+  MutexLock lock(mutex_);
+  return !closed_ && (!reply_.asked() || !results_.results().empty());
+}
+
 void BatchProgress::Tick(Instant now, Duration heartbeat) {
   const Duration longest_wait = batch_.resumable() ? kMaxTurnTimeout : kLongestWaitOfRelease03;
   if (now - created_ >= (batch_.max_wait_ms() != 0 ? absl::Milliseconds(batch_.max_wait_ms()) : longest_wait))

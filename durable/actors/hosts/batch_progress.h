@@ -59,6 +59,7 @@ class BatchProgress {
   void Resume(Reply<pb::TurnResults> reply, Instant now);
   // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
   void Tick(Instant now, Duration heartbeat);
+  bool OwnerIsBehind();
 
   // Its host may change the time, turns, state and rows. Others may read the remaining scalars.
   pb::TurnBatch& batch() { return batch_; }

@@ -30,6 +30,8 @@ class WorkerHost;
 // Thread-safe. It must outlive the actor system.
 class BatchScheduler {
  public:
+  using Batch = std::shared_ptr<BatchProgress>;
+
   BatchScheduler(Executor& executor, std::string node, HostDirectory& directory);
 
   // Also for resumptions and requests for places.
@@ -38,6 +40,8 @@ class BatchScheduler {
   void AbandonAllOf(uint64_t owner);
   void OnHandlerAsk(const pb::HandlerAsk& ask);
   void Release(const pb::Places& places);
+  // With an empty name, those of all actors.
+  std::vector<Batch> BatchesOf(std::string_view actor) const TROUPE_EXCLUDES(mutex_);
 
   // A worker must end by setting no capacity.
   void SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining);
@@ -46,11 +50,7 @@ class BatchScheduler {
   bool stopping() const { return stopping_; }
 
  private:
-  using Batch = std::shared_ptr<BatchProgress>;
-
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
-  // With an empty name, those of all actors.
-  std::vector<Batch> BatchesOf(std::string_view actor) const TROUPE_EXCLUDES(mutex_);
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
   // Ends a reservation. Gives its place if that is at one of `hosts`.
   HostPlace Claim(uint64_t id, const HostProcesses& hosts) TROUPE_REQUIRES(mutex_);

@@ -324,6 +324,10 @@ void HostDirectory::QueryAny(pb::HostQuery query, Instant deadline, HostIds trie
 }
 
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
+  if (pb::HostReport report; query.progress()) {
+    report.set_owner_is_behind(std::ranges::any_of(batches_.BatchesOf(query.actor()), &BatchProgress::OwnerIsBehind));
+    return reply(std::move(report));
+  }
   if (const Address<TypeHost> host = LocalHostOf(query.actor()))
     return (void)host.Forward(std::move(query), std::move(reply));
   pb::BatchNeeds needs;

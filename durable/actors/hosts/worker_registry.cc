@@ -1,8 +1,8 @@
 #include "durable/actors/hosts/worker_registry.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
-#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/hosts/catalog_sync.h"
@@ -46,14 +46,17 @@ Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context
 
 Task<> WorkerRegistry::AwaitAnnounced(ConfirmHost confirm, Context& context) {
   const Instant deadline = context.Now() + kAnnouncementTimeout;
-  const std::vector<swim::Member> members = cluster_.Members();
-  for (const swim::Member& member : members) {
+  std::deque<std::pair<Address<VirtualEndpoint>, Future<void>>> pending;
+  for (const swim::Member& member : cluster_.Members()) {
     const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
-    while (endpoint.ok() && context.Now() < deadline) {
-      const absl::Status known = co_await endpoint->Ask(confirm, deadline - context.Now());
-      if (!absl::IsNotFound(known)) break;
-      co_await context.Sleep(kClaimRetryPause);
-    }
+    if (endpoint.ok()) pending.emplace_back(*endpoint, endpoint->Ask(confirm, kAnnouncementTimeout));
+  }
+  for (; !pending.empty(); pending.pop_front()) {
+    const Address<VirtualEndpoint> endpoint = pending.front().first;
+    const absl::Status known = co_await std::move(pending.front().second);
+    if (!absl::IsNotFound(known) || context.Now() + kClaimRetryPause >= deadline) continue;
+    co_await context.Sleep(kClaimRetryPause);
+    pending.emplace_back(endpoint, endpoint.Ask(confirm, deadline - context.Now()));
   }
 }
 

@@ -115,22 +115,37 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
 }
 
 void ShardOwner::SearchCycles(Context& context) {
-  std::erase_if(newly_asked_, [this](const std::string& name) {
+  std::erase_if(newly_asked_, [&](const std::string& name) {
     const auto found = table_.busy().find(name);
     if (found == table_.busy().end()) return true;
-    StartedSearches started = StartCycleSearches(name, found->second->activation.NestedAsks());
+    Activation& actor = found->second->activation;
+    StartedSearches started = StartCycleSearches(name, actor.NestedAsks(), actor.running_ask(), context.Now());
     for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
     return !started.needs_tick;
   });
   if (!newly_asked_.empty()) Later("cycles", kCycleTickInterval, &ShardOwner::SearchCycles, context);
 }
 
-void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
+void ShardOwner::Handle(pb::CycleProbe probe, Context& context) {
   const auto found = table_.busy().find(probe.actor());
   if (found == table_.busy().end() || !found->second->activation.has_turns_at_host()) return;
-  for (pb::CycleProbe& next : FollowCycleProbe(probe, found->second->activation.NestedAsks())) {
-    env_.calls.Probe(std::move(next));
-  }
+  const ActorPtr actor = found->second;
+  if (probe.delayed()) return actor->activation.OnAskDelayed();
+  pb::HostQuery query;
+  query.set_actor(probe.actor());
+  query.set_progress(true);
+  const bool in_doubt = std::ranges::any_of(actor->activation.NestedAsks(), &WaitingCall::at_host);
+  context.Then(in_doubt ? env_.hosts.QueryNode(actor->target.node, query, kDefaultTimeout)
+                        : ResolvedFuture<pb::HostReport>(pb::HostReport()),
+               [=, this, probe = std::move(probe)](const Outcome<pb::HostReport>& report) mutable {
+                 if (report.ok() && !report->owner_is_behind()) {
+                   for (auto& next : FollowCycleProbe(probe, actor->activation.NestedAsks()))
+                     env_.calls.Probe(std::move(next));
+                 } else if (probe.budget() > 1) {
+                   probe.set_budget(probe.budget() / 2);
+                   context.After(kCycleTickInterval, std::move(probe));
+                 }
+               });
 }
 
 void ShardOwner::Handle(DueChanged changed, Context& context) {

@@ -65,7 +65,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
   void Handle(DueChanged changed, Context& context);
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
-  void Handle(const pb::CycleProbe& probe, Context& context);
+  void Handle(pb::CycleProbe probe, Context& context);
   void Handle(const OwnerTimer& timer, Context&) { timer.action(); }
   void Handle(ResignShard, Context& context);
   void Stopping(Context& context);

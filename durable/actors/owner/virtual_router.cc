@@ -10,6 +10,7 @@
 #include "cluster/app/call_router.h"
 #include "cluster/app/call_span.h"
 #include "cluster/remote/wire_format.h"
+#include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/actor_instance.h"
 #include "durable/actors/hosts/host_directory.h"
@@ -207,6 +208,9 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     --unanswered_;
     const bool transient = details.reason() == CallError::HOST_UNAVAILABLE ||
                            details.reason() == CallError::CONNECTION_LOST || details.delivery() == CallError::DELIVERED;
+    if (details.reason() == CallError::OVERLOADED || details.reason() == CallError::MAILBOX_FULL) {
+      for (pb::CycleProbe& probe : ReportDelay(call_)) router_.Probe(std::move(probe));
+    }
     if (!transient || (!undelivered && !call_.durable())) return Fail(attempt, error);
     if (from_owner) return RetryLater(attempt, error);
     tried.nodes.push_back(NodeOf(replica));

@@ -678,8 +678,8 @@ type Invocation_Turn struct {
 	Json string `protobuf:"bytes,2,opt,name=json,proto3" json:"json,omitempty"`
 	// The actor that sent the message; empty for a client and a reminder.
 	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
-	// Unique in the cluster, and the same each time that the message is handled, also after a replay. From cluster
-	// version 12 on, a new one has at most 100 visible ASCII characters. Release 0.3 sets none for an ask.
+	// Unique in the cluster, and the same each time that the message is handled. From cluster version 12 on, a replay
+	// keeps it, and a new one has at most 100 visible ASCII characters. Release 0.3 sets none for an ask.
 	MessageId string `protobuf:"bytes,4,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The reminder that sent the message, and how many of its ticks were skipped.
 	Reminder    string `protobuf:"bytes,5,opt,name=reminder,proto3" json:"reminder,omitempty"`

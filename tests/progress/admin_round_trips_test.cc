@@ -97,7 +97,12 @@ TEST_F(AdminRoundTripsTest, Placement) {
   EXPECT_EQ(Trips(entry().cluster_service(), &ClusterService::ForgetMember, "name: 'n5'"), 0);
 }
 
-TEST_F(AdminRoundTripsTest, UsersAndRoles) {
+class AuthRoundTripsTest : public RoundTripFixture {
+ protected:
+  AuthRoundTripsTest() { cluster_.tls = true; }
+};
+
+TEST_F(AuthRoundTripsTest, UsersAndRoles) {
   AuthService& auth = entry().auth().service();
   EXPECT_EQ(Trips(auth, &AuthService::UpdateRole, "name: 'staff' create: true"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::UpdateUser, "name: 'ada' create: true"), 4);

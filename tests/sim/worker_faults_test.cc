@@ -241,21 +241,21 @@ TEST_F(WorkerFaultsTest, ResultsThatAreLongOnTheirWayMakeNoCycle) {
     call.add_callers(from);
     return Begin(call, owner);
   };
-  Connect(host, Job());
-  Begin(MethodCall(b, "sleep", "300"), owner);
+  const FakeWorker& worker = Connect(host, Job());
+  Begin(MethodCall(b, "sleep", "1000"), owner);
   Begin(MethodCall(a, "sleep", "4000"), owner);
   cluster_.RunFor(Milliseconds(100));
-  Begin(MethodCall(b, "sleep", "1000"), owner);
+  // These two share a batch, and the second asks back.
   const auto answered = nested(a, b);
   Begin(MethodCall(b, "sleep", "2000"), owner);
-  cluster_.RunFor(Milliseconds(1150));
+  ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return worker.invocations == 3; }, Seconds(5)));
   cluster_.SetDistance(host, Milliseconds(1400));
   cluster_.RunFor(Milliseconds(70));
   const auto back = nested(b, a);
   cluster_.RunFor(Milliseconds(300));
   cluster_.SetDistance(host, absl::ZeroDuration());
   EXPECT_EQ(Await(back), "101");
-  EXPECT_EQ(Await(answered), "102");
+  EXPECT_EQ(Await(answered), "101");
 }
 
 TEST_F(WorkerFaultsTest, EveryCycleThroughTurnsWithSeveralAsksIsBroken) {

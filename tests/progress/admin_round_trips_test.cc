@@ -97,18 +97,26 @@ TEST_F(AdminRoundTripsTest, Placement) {
   EXPECT_EQ(Trips(entry().cluster_service(), &ClusterService::ForgetMember, "name: 'n5'"), 0);
 }
 
-class AuthRoundTripsTest : public RoundTripFixture {
- protected:
-  AuthRoundTripsTest() { cluster_.tls = true; }
-};
-
-TEST_F(AuthRoundTripsTest, UsersAndRoles) {
+TEST_F(AdminRoundTripsTest, UsersAndRoles) {
   AuthService& auth = entry().auth().service();
   EXPECT_EQ(Trips(auth, &AuthService::UpdateRole, "name: 'staff' create: true"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::UpdateUser, "name: 'ada' create: true"), 4);
   EXPECT_EQ(Trips(auth, &AuthService::ListRoles), 2);
-  const auto created = Send(auth, &AuthService::CreateToken, "user: 'ada'");
+  const std::string id = Send(auth, &AuthService::CreateToken, "user: 'ada'").token().id();
   EXPECT_EQ(trips_, 4);
+  EXPECT_EQ(Trips(auth, &AuthService::RevokeToken, "id: '" + id + "'"), 4);
+  EXPECT_EQ(Trips(auth, &AuthService::DeleteUser, "name: 'ada'"), 4);
+  EXPECT_EQ(Trips(auth, &AuthService::DeleteRole, "name: 'staff'"), 4);
+}
+
+class TlsRoundTripsTest : public RoundTripFixture {
+ protected:
+  TlsRoundTripsTest() { cluster_.tls = true; }
+};
+
+TEST_F(TlsRoundTripsTest, Authentication) {
+  Send(entry().auth().service(), &AuthService::UpdateUser, "name: 'ada' create: true");
+  const auto created = Send(entry().auth().service(), &AuthService::CreateToken, "user: 'ada'");
   cluster_.simulator().RunFor(absl::Seconds(5));
   AccessControl access(TlsMode::kRequired);
   access.SetPolicySource(entry().auth().policy());
@@ -116,10 +124,6 @@ TEST_F(AuthRoundTripsTest, UsersAndRoles) {
     return access.Admit("/troupe.auth.v1.AuthService/WhoAmI", {.tls = true}, created.secret()).ok();
   };
   EXPECT_EQ(RoundTripsUntil(who_am_i), 0);
-  const std::string& id = created.token().id();
-  EXPECT_EQ(Trips(auth, &AuthService::RevokeToken, "id: '" + id + "'"), 4);
-  EXPECT_EQ(Trips(auth, &AuthService::DeleteUser, "name: 'ada'"), 4);
-  EXPECT_EQ(Trips(auth, &AuthService::DeleteRole, "name: 'staff'"), 4);
 }
 
 }  // namespace

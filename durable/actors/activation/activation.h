@@ -83,7 +83,9 @@ class Activation {
   void CheckInvariants(const ActorTime& now) const;
   std::vector<WaitingCall*> NestedAsks() { return calls_.NestedAsks(); }
   const WaitingCall* running_ask() const { return turns_.runs_ask() ? &calls_.asks().front() : nullptr; }
-  void OnAskDelayed() { inbox_.OnAskDelayed(); }
+  void OnAskDelayed() {
+    if (!turns_.runs_ask()) inbox_.OnAskDelayed();
+  }
   bool has_background_work() const { return !inbox_.empty() || !record_.head().reminders().empty(); }
 
   // After Advance: whether nothing is in progress. All future work is then in the due index, unless that is overdue.

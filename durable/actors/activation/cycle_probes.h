@@ -22,6 +22,7 @@
 namespace troupe::durable {
 
 inline constexpr Duration kCycleTickInterval = absl::Milliseconds(250);
+inline constexpr uint32_t kMaxProbeRetries = 20;
 
 struct StartedSearches {
   std::vector<pb::CycleProbe> probes;

@@ -265,8 +265,8 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
   status.clear_blocked();
-  const bool for_load =
-      std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) && turn.retry().max_attempts() != 1;
+  const bool for_load = std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) &&
+                        turn.retry().max_attempts() != 1 && status.deferrals() < kMaxStalls;
   if (turn.retry_after_ms() != 0 || for_load) {
     const Duration pause = turn.retry_after_ms() != 0
                                ? absl::Milliseconds(turn.retry_after_ms())

@@ -40,7 +40,7 @@ void BatchProgress::Stop(absl::Status error) {
   if (ended_) return;
   error_ = std::move(error);
   reserves_ = false;
-  ended_ = true;
+  ended_ = stopped_ = true;
   {
     const MutexUnlock unlock(mutex_);
     stop_.request_stop();

@@ -64,6 +64,8 @@ class BatchProgress {
   // Its host may change the time, turns, state and rows. Others may read the remaining scalars.
   pb::TurnBatch& batch() { return batch_; }
   bool ended() const { return ended_; }
+  // Whether its host must drop the instance. This is set before the handler is asked to stop.
+  bool stopped() const { return stopped_; }
   // Whether the owner will not ask again.
   bool closed() const { return closed_; }
   // Whether its place is kept for the actor's next batch. This is final once it has ended.
@@ -89,6 +91,7 @@ class BatchProgress {
   std::atomic<uint64_t> worker_ = kUnplaced;
   std::atomic<bool> turn_known_ = true;
   std::atomic<bool> reserves_ = batch_.turns().empty() && batch_.crashes() != 0 && batch_.movable();
+  std::atomic<bool> stopped_ = false;
   std::atomic<bool> ended_ = false;
   std::atomic<bool> closed_ = false;
 

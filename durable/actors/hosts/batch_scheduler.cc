@@ -168,6 +168,7 @@ void BatchScheduler::Release(const pb::Places& places) {
 }
 
 void BatchScheduler::RequestPlaces(const pb::BatchNeeds& needs) {
+  if (needs.bound_to() != 0) return;
   for (const HostDirectory::Target& peer : directory_.PeersOf(needs.type())) {
     ReleasableMutexLock lock(mutex_);
     std::optional<pb::PlaceRequest> request = queue_.RequestFrom(peer.node, needs, executor_.Now());
@@ -209,8 +210,7 @@ void BatchScheduler::Deliver(const Batch& progress, HostPlace place) {
   const bool built_in = place.host == kThisProcess || place.host == kReservedTypes;
   const Address<WorkerHost> worker = workers_.contains(place.host) ? workers_.at(place.host) : Address<WorkerHost>();
   progress->OnPlaced(built_in ? 0 : place.host);
-  if (progress->reserves())
-    reserved_[progress->id()] = {std::exchange(place, {}), executor_.Now() + kLongestReservation};
+  if (progress->reserves()) reserved_[progress->id()] = {std::exchange(place, {}), Instant::Never()};
   const MutexUnlock unlock(mutex_);
   // It ends before the mutex is taken again, also if the host has stopped.
   HostedBatch hosted{progress, {nullptr, [this, progress, place](void*) { OnEnded(progress, place); }}};
@@ -234,6 +234,7 @@ void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
   const auto [first, end] = batches_.equal_range(progress->batch().actor());
   const auto entry = std::find_if(first, end, [&](const auto& each) { return each.second == progress; });
   if (progress->closed() && entry != end) batches_.erase(entry);
+  if (reserved_.contains(progress->id())) reserved_[progress->id()].second = executor_.Now() + kLongestReservation;
   if (place.host == 0 && !progress->reserves()) Claim(progress->id(), {});
   queue_.Release(place, progress->batch().actor(), executor_.Now());
   Dispatch();

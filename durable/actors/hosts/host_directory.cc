@@ -325,7 +325,8 @@ void HostDirectory::QueryAny(pb::HostQuery query, Instant deadline, HostIds trie
 
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
   if (pb::HostReport report; query.progress()) {
-    report.set_owner_is_behind(std::ranges::any_of(batches_.BatchesOf(query.actor()), &BatchProgress::OwnerIsBehind));
+    const auto batches = batches_.BatchesOf(query.actor());
+    report.set_owner_is_behind(!batches.empty() && std::ranges::max(batches, {}, &BatchProgress::id)->OwnerIsBehind());
     return reply(std::move(report));
   }
   if (const Address<TypeHost> host = LocalHostOf(query.actor()))
@@ -347,11 +348,19 @@ Future<pb::HostReport> HostDirectory::QueryNode(const std::string& node, pb::Hos
 void HostDirectory::DropInstance(const std::string& actor, const pb::HostId* host) {
   pb::DropInstance drop;
   drop.set_actor(actor);
-  if (host != nullptr) drop.set_worker(host->worker());
-  if (host == nullptr || host->node().empty() || host->node() == node_) DropInstanceHere(drop);
-  if (host != nullptr && (host->node().empty() || host->node() == node_ || !upgraded())) return;
+  drop.set_worker(host == nullptr ? 0 : host->worker());
+  if (host == nullptr || host->node() == node_) return DropInstanceHere(drop);
+  for (const Target& peer : PeersOf(TypeOfActor(actor))) {
+    if (peer.node == host->node()) peer.endpoint.Tell(drop);
+  }
+}
+
+void HostDirectory::DropInstance(const std::string& actor) {
+  pb::DropInstance drop;
+  drop.set_actor(actor);
+  DropInstanceHere(drop);
   for (const auto& [node, endpoint] : Resolve(TypeOfActor(actor)).nodes) {
-    if (host == nullptr ? node != node_ : node == host->node()) endpoint.Tell(drop);
+    if (node != node_) endpoint.Tell(drop);
   }
 }
 

@@ -103,8 +103,10 @@ class HostDirectory {
   void ReleaseLocally(const pb::ReleaseOwner& release);
   // Also on the other nodes that this one has used.
   void Release(uint64_t owner);
-  // Passivates the actor on the host that it has left, or with null on all hosts, unless a message is lost.
-  void DropInstance(const std::string& actor, const pb::HostId* host = nullptr);
+  // Passivates the actor on all hosts of its type, unless a message is lost.
+  void DropInstance(const std::string& actor);
+  // The same on the host that it has left; null for this process.
+  void DropInstance(const std::string& actor, const pb::HostId* host);
   void DropInstanceHere(const pb::DropInstance& drop);
 
  private:

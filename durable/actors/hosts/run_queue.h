@@ -109,7 +109,7 @@ class RunQueue {
   // What to request from another node, if anything. OnPlaces takes its answer.
   std::optional<pb::PlaceRequest> RequestFrom(const std::string& node, const pb::BatchNeeds& needs, Instant now) {
     const auto lane = lanes_.find(needs.SerializeAsString());
-    if (lane == lanes_.end() || needs.bound_to() != 0 || needs.crashes() >= kCrashesToRunAlone) return std::nullopt;
+    if (lane == lanes_.end() || needs.crashes() >= kCrashesToRunAlone) return std::nullopt;
     const auto oldest = std::ranges::find_if(lane->second.jobs, kIsOwn);
     if (oldest == lane->second.jobs.end() || HasRefused(needs.refused_by(), node, 0)) return std::nullopt;
     if (!requests_.emplace(lane->first, node).second) return std::nullopt;

@@ -102,7 +102,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   rows.AddTo(last);
   progress.Finish(last);
   // The state of an abandoned batch is not the actor's.
-  if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);
+  if (!instance->passivated() && progress.stopped()) Drop(batch.actor(), PassivationReason::kFailed);
   if (!instance->passivated()) Touch(batch.actor(), instance, context);
   Evict(context);
 }

@@ -37,8 +37,8 @@ int NextInvocationSize(int turns, Duration took) {
 
 WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
     : declared(std::move(declaration)),
-      idle_timeout(OptionsOf(declared).idle_timeout),
-      rules(std::make_shared<TurnRules>(TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), idle_timeout})),
+      rules(std::make_shared<TurnRules>(
+          TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), OptionsOf(declared).idle_timeout})),
       stats(env.stats->Of(declared.name())),
       instances(*env.memory, &stats.active_bytes) {}
 
@@ -193,7 +193,7 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   const bool wants_more = Collect(running, result, instance, now);
   if (result.more() && wants_more) return running.hosted.progress->SetTurnKnown(true);
   running.hosted.progress->Finish();
-  const bool abandoned = running.hosted.progress->stop().stop_requested() || running.collected < reported;
+  const bool abandoned = running.hosted.progress->stopped() || running.collected < reported;
   const bool requested = running.passivates;
   if (!result.more()) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
@@ -284,7 +284,7 @@ void WorkerHost::Handle(const pb::DropInstance& drop, Context& context) {
 void WorkerHost::Handle(WorkerTick, Context& context) {
   for (auto next = running_.begin(); next != running_.end();) {
     Running& running = (next++)->second;
-    if (!running.hosted.progress->stop().stop_requested()) continue;
+    if (!running.hosted.progress->stopped()) continue;
     ++running.type->stats.failed_turns;
     Passivate(*running.type, std::string(running.hosted.progress->batch().actor()), PassivationReason::kFailed);
   }
@@ -302,7 +302,7 @@ void WorkerHost::Store(Type& type, const std::string& actor, Instance instance, 
 void WorkerHost::Evict(Type& type, Context& context) {
   for (auto next = type.instances.items().begin(); next != type.instances.items().end();) {
     const auto& item = *next++;
-    const bool idle = context.Now() - item.used >= type.idle_timeout;
+    const bool idle = context.Now() - item.used >= type.rules->idle_timeout;
     if (!idle && !type.instances.over_budget()) break;
     if (item.value.invocation != 0) continue;
     Passivate(type, item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);

@@ -74,7 +74,6 @@ class WorkerHost : public Actor<WorkerHost> {
     Type(WorkerType declaration, const WorkerEnv& env);
 
     const WorkerType declared;
-    const Duration idle_timeout;
     const std::shared_ptr<const TurnRules> rules;
     TypeStats& stats;
     LruTable<Instance> instances;

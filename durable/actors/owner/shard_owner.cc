@@ -141,8 +141,8 @@ void ShardOwner::Handle(pb::CycleProbe probe, Context& context) {
                  if (report.ok() && !report->owner_is_behind()) {
                    for (auto& next : FollowCycleProbe(probe, actor->activation.NestedAsks()))
                      env_.calls.Probe(std::move(next));
-                 } else if (probe.budget() > 1) {
-                   probe.set_budget(probe.budget() / 2);
+                 } else if (probe.retries() < kMaxProbeRetries) {
+                   probe.set_retries(probe.retries() + 1);
                    context.After(kCycleTickInterval, std::move(probe));
                  }
                });
@@ -313,8 +313,7 @@ void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& c
             results->mutable_host()->set_node(owned.target.node);  // for release 0.4
           const std::shared_ptr<const pb::HostId> before = activation.instance().host;
           activation.OnTurns(std::move(results), TimeOf(context));
-          if (activation.instance().host != before)
-            env_.hosts.DropInstance(owned.name(), before ? before.get() : &pb::HostId::default_instance());
+          if (activation.instance().host != before) env_.hosts.DropInstance(owned.name(), before.get());
           return absl::OkStatus();
         });
 }

@@ -113,7 +113,8 @@ absl::StatusOr<kv::v1::RestoreKeysResponse> CountRestoredKeys(const std::vector<
   }
   kv::v1::RestoreKeysResponse counts;
   for (size_t i = 0; i < counted.size(); ++i) {
-    if (ends[i]->condition_held) {
+    // A leader of release 0.2 reports success for a newer key too, with that key's version.
+    if (ends[i]->condition_held && ends[i]->version == counted[i].version) {
       counts.set_written(counts.written() + 1);
       continue;
     }

@@ -26,6 +26,7 @@ namespace {
 constexpr size_t kMaxFileBytes = 4096;
 constexpr size_t kMaxLineageBytes = 128 << 10;
 constexpr size_t kMaxPeers = 64;
+constexpr char kReplacedPrefix[] = "replaced-";
 // Release 0.1 wrote this text into STORE.
 constexpr char kLegacyStoreText[] = "A store was made in state/. Without it, it has been lost.\n";
 
@@ -151,6 +152,40 @@ std::string MakeId(const DataDirOptions& options) {
   return id;
 }
 
+std::string UnusedAsideName(const std::filesystem::path& directory) {
+  for (int i = 1;; ++i) {
+    std::string name = absl::StrCat(kReplacedPrefix, i);
+    if (!Exists(directory / name) && !Exists(directory / "log" / name) && !Exists(directory / "state" / name)) {
+      return name;
+    }
+  }
+}
+
+// Moves `path` into the directory `aside`, which is beside it.
+absl::Status MoveAside(const std::filesystem::path& path, const std::string& aside) {
+  if (rename(path.c_str(), (path.parent_path() / aside / path.filename()).c_str()) == 0) return absl::OkStatus();
+  return ErrnoError(errno, "move " + path.string());
+}
+
+// For a store on its own volume, which must hold the next store too.
+absl::Status MoveContentsAside(const std::filesystem::path& volume, const std::string& aside) {
+  std::vector<std::string> names;
+  std::error_code error;
+  auto entry = std::filesystem::directory_iterator(volume, error);
+  for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
+    std::string name = entry->path().filename();
+    if (!IsVolumeMetadata(name) && !name.starts_with(kReplacedPrefix)) names.push_back(std::move(name));
+  }
+  if (error) return ErrnoError(error.value(), "read " + volume.string());
+  // While CURRENT is there, what an interruption leaves is not taken for a new store.
+  std::partition(names.begin(), names.end(), [](const std::string& name) { return name != "CURRENT"; });
+  absl::Status moved = MakeDirectories(volume / aside);
+  for (const std::string& name : names) {
+    if (moved.ok()) moved = MoveAside(volume / name, aside);
+  }
+  return moved.ok() ? SyncDirectory(volume) : moved;
+}
+
 }  // namespace
 
 bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join) {
@@ -173,8 +208,8 @@ absl::Status DataDir::MarkStoreMade() const {
 }
 
 absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()>& make_id) {
-  std::string aside;
-  for (int i = 1; aside.empty() || Exists(aside); ++i) aside = absl::StrCat(path_, "/replaced-", i);
+  const std::string aside_name = UnusedAsideName(path_);
+  std::string aside = absl::StrCat(path_, "/", aside_name);
   if (absl::Status made = MakeDirectories(aside); !made.ok()) return made;
   std::error_code error;
   std::filesystem::copy_file(node_path(), aside + "/NODE", error);  // there may be none
@@ -188,9 +223,10 @@ absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()
            .started = node_.started};
   absl::Status moved = WriteFileAtomically(node_path(), FormatNodeFile(node_));
   for (const char* name : {"STORE", "log", "log.mark", "state", "state.damaged"}) {
-    const std::string from = absl::StrCat(path_, "/", name), to = absl::StrCat(aside, "/", name);
-    if (!moved.ok()) return moved;
-    if (Exists(from) && rename(from.c_str(), to.c_str()) != 0) moved = ErrnoError(errno, absl::StrCat("move ", from));
+    const std::string from = absl::StrCat(path_, "/", name);
+    if (!moved.ok() || !Exists(from)) continue;
+    const bool is_volume = IsLinkOrMountPoint(from) && std::filesystem::is_directory(from, error);
+    moved = is_volume ? MoveContentsAside(from, aside_name) : MoveAside(from, aside_name);
   }
   if (moved.ok()) moved = SyncDirectory(path_);
   if (!moved.ok()) return moved;

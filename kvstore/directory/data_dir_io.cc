@@ -1,5 +1,6 @@
 #include "kvstore/directory/data_dir_io.h"
 
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
 
@@ -42,6 +43,12 @@ absl::Status MakeDirectories(const std::filesystem::path& path) {
 bool Exists(const std::string& path) {
   struct stat found;
   return stat(path.c_str(), &found) == 0;
+}
+
+bool IsLinkOrMountPoint(const std::string& path) {
+  struct statx found;
+  if (statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) != 0) return false;
+  return S_ISLNK(found.stx_mode) || (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
 }
 
 bool IsVolumeMetadata(const std::string& name) {

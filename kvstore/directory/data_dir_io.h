@@ -25,6 +25,9 @@ absl::Status MakeDirectories(const std::filesystem::path& path);
 
 bool Exists(const std::string& path);
 
+// Such a directory may be on another volume, so its files cannot be renamed out of it.
+bool IsLinkOrMountPoint(const std::string& path);
+
 // Whether a file system, a storage server or a tool puts an entry of this name into a directory that is otherwise
 // empty. Other hidden files do count as content: a home directory may have nothing else.
 bool IsVolumeMetadata(const std::string& name);

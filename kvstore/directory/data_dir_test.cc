@@ -379,6 +379,21 @@ TEST_F(DataDirTest, AJoiningNodeKeepsFormatFiveUntilItIsRaised) {
   EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
 }
 
+TEST_F(DataDirTest, AStoreOnItsOwnVolumeIsSetAsideThere) {
+  const std::unique_ptr<DataDir> dir = Open().value();
+  const std::string volume = root_ + "/volume";
+  fs::create_directories(volume + "/lost+found");
+  fs::create_directory_symlink(volume, path_ + "/log");
+  for (int i = 0; i < 2; ++i) {
+    Write(volume + "/CURRENT", "");
+    fs::remove_all(dir->BeginAnew([] { return std::string(32, 'b'); }).value());
+    EXPECT_FALSE(fs::exists(volume + "/CURRENT"));
+  }
+  for (const char* kept : {"lost+found", "replaced-1/CURRENT", "replaced-2/CURRENT"}) {
+    EXPECT_TRUE(fs::exists(path_ + "/log/" + kept)) << kept;
+  }
+}
+
 TEST_F(DataDirTest, ANewNodeTakesOverTheDirectoryAndSetsTheOldStoresAside) {
   std::unique_ptr<DataDir> dir = Open().value();
   ASSERT_TRUE(dir->MarkStoreMade().ok());

@@ -1,8 +1,5 @@
 #include "kvstore/migration/staging_directory.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
 #include <cerrno>
 #include <cstdio>
 #include <filesystem>
@@ -16,14 +13,9 @@ namespace {
 
 using data_dir_io::ErrnoError;
 using data_dir_io::Exists;
+using data_dir_io::IsLinkOrMountPoint;
 using data_dir_io::MakeDirectories;
 using data_dir_io::SyncDirectory;
-
-bool IsLinkOrMountPoint(const std::string& path) {
-  struct statx found;
-  if (statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, STATX_TYPE, &found) != 0) return false;
-  return S_ISLNK(found.stx_mode) || (found.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
-}
 
 absl::Status CheckAbsent(const std::string& path) {
   if (!Exists(path)) return absl::OkStatus();

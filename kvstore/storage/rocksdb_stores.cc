@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "kvstore/directory/data_dir_io.h"
 #include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/storage/rocksdb_log_store.h"
@@ -40,8 +41,10 @@ absl::Status SetAside(rocksdb::Env& env, const std::string& directory, const std
   if (moved.ok()) moved = ToStatus(env.GetChildren(directory, &files), "read", directory);
   for (const std::string& file : files) {
     if (!moved.ok()) return moved;
-    if (file == "." || file == "..") continue;
     const std::string from = absl::StrCat(directory, "/", file);
+    if (file == "." || file == ".." || data_dir_io::IsVolumeMetadata(file)) continue;
+    // On a volume, these hold what was set aside.
+    if (bool is_directory = false; env.IsDirectory(from, &is_directory).ok() && is_directory) continue;
     moved = ToStatus(env.RenameFile(from, absl::StrCat(aside, "/", file)), "move", from);
   }
   return moved;
@@ -67,7 +70,9 @@ absl::Status ProtectSoleReplicas(LogStore& logs, rocksdb::Env& env, const std::s
 
 absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   rocksdb::Env& env = options.env == nullptr ? *rocksdb::Env::Default() : *options.env;
-  const std::string state = options.directory + "/state", aside = state + ".damaged";
+  const std::string state = options.directory + "/state";
+  const bool on_volume = options.env == nullptr && data_dir_io::IsLinkOrMountPoint(state);
+  const std::string aside = state + (on_volume ? "/state.damaged" : ".damaged");
   const std::string log = options.directory + "/log";
   if (absl::Status intact = RocksDbLogStore::CheckManifest(log, &env); !intact.ok()) return LogDamaged(intact);
   const OpenMode mode = options.pause_compaction ? OpenMode::kCompactionPaused : OpenMode::kNormal;

@@ -3,6 +3,7 @@ any more is refused with the way out."""
 
 import os
 import shutil
+import tempfile
 
 import claims
 import node
@@ -72,6 +73,20 @@ class ReplacedTest(node.NodeTest):
         # With the new copy any other node may go.
         self.n2.kill()
         self.assert_all_there(self.n3, b"meanwhile")
+
+    def test_stores_on_their_own_volumes_are_repaired_there(self):
+        volumes = self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm"))
+        self.stop(self.n3)
+        for store in ("state", "log"):
+            path = os.path.join(self.n3.data_dir, store)
+            os.symlink(shutil.move(path, volumes), path)
+            os.mkdir(os.path.join(path, "lost+found"))
+        for store, aside in (("state", "state.damaged"), ("log", "replaced-1")):
+            self.spoil(self.n3, store)
+            self.n3.start("--join=" + self.n1.address, "--reinitialize", listen=self.n3.last_address)
+            self.await_copies(self.n1)
+            self.stop(self.n3)
+            self.assertLess({"CURRENT", "lost+found", aside}, set(os.listdir(os.path.join(volumes, store))))
 
     def test_an_empty_directory_under_the_same_name_gets_its_data_from_the_others(self):
         self.stop(self.n2)

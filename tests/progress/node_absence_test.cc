@@ -134,6 +134,19 @@ TEST_F(RollbackTest, ARunningApplicationNodeExitsOnceAllStorageNodesAreRolledBac
   ExpectOnlyTheApplicationNodeToExit();
 }
 
+TEST_F(RollbackTest, AnApplicationNodeThatIsRestartedAfterEachExitDoesNotHoldUpTheCluster) {
+  RollBack(storage_);
+  for (const std::string& node : storage_) cluster_.Start(node);
+  for (int second = 0; second < 20; ++second) {
+    if (!cluster_.up("app")) cluster_.Start("app");
+    Pass(1);
+  }
+  const Instant asked = cluster_.simulator().Now();
+  EXPECT_EQ(cluster_.Get("n1", "key"), "first");
+  EXPECT_LT(cluster_.simulator().Now() - asked, absl::Seconds(1));
+  ExpectOnlyTheApplicationNodeToExit();
+}
+
 TEST_F(RollbackTest, AnApplicationNodeKeepsARolledBackNodeFromElectingOneThatIsBehind) {
   cluster_.Kill("n2");
   RollBack({"n3"});

@@ -14,6 +14,7 @@ SHOP, LEDGER, PAYER = "shop:main", "ledger:main", "payer:東京"
 
 class FixtureTest(scale_cluster.ScaleTest):
     FORMAT: str
+    BACKUP_FORMAT: int
     FROM_BACKUP = False
 
     def setUp(self):
@@ -23,6 +24,7 @@ class FixtureTest(scale_cluster.ScaleTest):
             files.extractall(fixture)
         self.ids = {file.name: file.read_bytes().decode() for file in (fixture / "declined").iterdir()}
         if self.FROM_BACKUP:
+            self.assertIn(f'"format":{self.BACKUP_FORMAT},', (fixture / "backup/MANIFEST").read_text())
             self.start_node("--shards=4")
             self.troupe("restore", str(fixture / "backup"))
         else:
@@ -44,6 +46,7 @@ class FixtureTest(scale_cluster.ScaleTest):
 
 class BacklogOfRelease04Test(FixtureTest):
     FORMAT = "release-0.4"
+    BACKUP_FORMAT = 4
 
     def test_deadlocked_actors_recover_and_each_outcome_arrives_once(self):
         for actor in (SHOP, LEDGER):
@@ -66,6 +69,7 @@ class BacklogOfRelease04Test(FixtureTest):
 
 class BacklogOfFormat12Test(FixtureTest):
     FORMAT = "12"
+    BACKUP_FORMAT = 5
 
     def test_an_overflowing_inbox_drains_in_order_without_its_cancelled_tick(self):
         self.assertEqual(self.backlog.describe(LEDGER).inbox.size, 1603)

@@ -102,7 +102,8 @@ class BackupArchiveTest(node.NodeTest):
         for members in (names, ["."], [*names, "lost+found"], ["--format=posix", "-C", "..", "unpacked"]):
             packed = subprocess.check_output(["tar", "-c", "-C", directory, *members])
             self.assertIn(b"intact: 67 keys", self.troupe(self.source, "backup", "verify", "-", archive=packed)[0])
-        self.assert_is_refused(self.source, with_member(packed, "other/LOCK"), "unpack the archive")
+        target = self.start_node("--shards=1", name="target")
+        self.assert_is_refused(target, with_member(packed, "other/LOCK"), "unpack the archive")
 
     def test_a_truncated_or_altered_archive_is_refused_before_anything_is_written(self):
         self.troupe(self.source, "auth", "user", "add", "alice")

@@ -173,7 +173,9 @@ void Lineage::Report(Instant now, Session& session, Effects& effects) {
   if (accused) event.reason = swim::Event::Reason::kOutdated;
   if (ahead) event.reason = swim::Event::Reason::kAhead;
   if (accused && session.no_replicas && !met_storage_node_) {
-    objectors_[session.node.address] = now;
+    // A witness that ends at each start makes no progress, so restarting it does not prolong the wait.
+    if (objectors_.empty() || session.process.progress() > 0) objection_ends_ = now + kObjectionPeriods * period_;
+    objectors_.insert(session.node.address);
     settled_ = false;
   }
   if (ahead || (accused && !session.no_replicas)) {
@@ -221,8 +223,8 @@ Lineage::Effects Lineage::Tick(Instant now) {
     // Older releases answer a ping too.
     Send(member.node.address, swim::Ping{.target = member.node.name}, /*reply=*/false, effects);
   });
-  std::erase_if(objectors_, [&](const auto& objector) { return now - objector.second > kObjectionPeriods * period_; });
-  for (const auto& [address, heard] : objectors_) Send(address, swim::Gossip{}, /*reply=*/false, effects);
+  if (now > objection_ends_) objectors_.clear();
+  for (const std::string& address : objectors_) Send(address, swim::Gossip{}, /*reply=*/false, effects);
   Refresh(now, effects);
   return effects;
 }

@@ -125,8 +125,8 @@ class Lineage {
   Instant next_save_ = Instant::FromNanos(INT64_MIN);
   std::map<std::string, Session> sessions_;  // by address
   std::set<std::string> raft_peers_;
-  // The application nodes that keep this node out of Raft, by address, and when each was last heard.
-  std::map<std::string, Instant> objectors_;
+  std::set<std::string> objectors_;  // the addresses of the application nodes that keep this node out of Raft
+  Instant objection_ends_ = Instant::FromNanos(INT64_MIN);
 };
 
 }  // namespace troupe

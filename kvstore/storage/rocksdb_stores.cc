@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "kvstore/directory/data_dir_io.h"
 #include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/storage/rocksdb_log_store.h"
@@ -41,9 +40,9 @@ absl::Status SetAside(rocksdb::Env& env, const std::string& directory, const std
   if (moved.ok()) moved = ToStatus(env.GetChildren(directory, &files), "read", directory);
   for (const std::string& file : files) {
     if (!moved.ok()) return moved;
+    if (file == "." || file == "..") continue;
     const std::string from = absl::StrCat(directory, "/", file);
-    if (file == "." || file == ".." || data_dir_io::IsVolumeMetadata(file)) continue;
-    // On a volume, these hold what was set aside.
+    // A store has no directories, but its volume may have lost+found, and what was set aside.
     if (bool is_directory = false; env.IsDirectory(from, &is_directory).ok() && is_directory) continue;
     moved = ToStatus(env.RenameFile(from, absl::StrCat(aside, "/", file)), "move", from);
   }
@@ -70,9 +69,9 @@ absl::Status ProtectSoleReplicas(LogStore& logs, rocksdb::Env& env, const std::s
 
 absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   rocksdb::Env& env = options.env == nullptr ? *rocksdb::Env::Default() : *options.env;
-  const std::string state = options.directory + "/state";
-  const bool on_volume = options.env == nullptr && data_dir_io::IsLinkOrMountPoint(state);
-  const std::string aside = state + (on_volume ? "/state.damaged" : ".damaged");
+  const std::string state = options.directory + "/state", aside = state + ".damaged";
+  // Files cannot be renamed out of a state/ that is on its own volume.
+  const std::string aside_on_volume = state + "/state.damaged";
   const std::string log = options.directory + "/log";
   if (absl::Status intact = RocksDbLogStore::CheckManifest(log, &env); !intact.ok()) return LogDamaged(intact);
   const OpenMode mode = options.pause_compaction ? OpenMode::kCompactionPaused : OpenMode::kNormal;
@@ -93,6 +92,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   if (sound.ok()) sound = CheckStates(**logs, **states);
   if (sound.ok()) {
     sound = Remove(env, aside);
+    sound.Update(Remove(env, aside_on_volume));
   } else if (absl::IsDataLoss(sound)) {
     const absl::StatusOr<bool> others = CanFetchStates(**logs);
     if (!others.ok()) return LogDamaged(others.status());
@@ -102,6 +102,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
     if (files_damaged) {
       states = absl::UnavailableError("closed");
       sound = SetAside(env, state, aside);
+      if (!sound.ok()) sound = SetAside(env, state, aside_on_volume);
       if (sound.ok()) sound = (states = open_states()).status();
     }
   }

@@ -54,7 +54,8 @@ class PrometheusTest(tls_cluster.TlsTest):
     def test_one_cluster_hides_no_alert_of_another(self):
         values = {"raft_leaders": (0, 64), "shards": (64, 64), "virtual_backlog": (5, 0), "virtual_hosts": (0, 1)}
         series = [{"series": f'troupe_{name}{{job="{job}"}}', "values": f"{value}+0x30"}
-                  for name, pair in values.items() for job, value in zip(("troupe", "troupe-staging"), pair)]
+                  for name, pair in values.items()
+                  for job, value in zip(("troupe", "troupe-staging"), pair, strict=True)]
         firing = [{"labels": f'{{alertname="{alert}",job="troupe"}}', "value": 1}
                   for alert in ("TroupeShardsWithoutLeader", "TroupeBacklogWithoutWorker")]
         self.assert_firing(series, "job", firing)

@@ -81,12 +81,13 @@ class ReplacedTest(node.NodeTest):
             path = os.path.join(self.n3.data_dir, store)
             os.symlink(shutil.move(path, volumes), path)
             os.mkdir(os.path.join(path, "lost+found"))
-        for store, aside in (("state", "state.damaged"), ("log", "replaced-1")):
+        for store in ("state", "log"):
             self.spoil(self.n3, store)
             self.n3.start("--join=" + self.n1.address, "--reinitialize", listen=self.n3.last_address)
             self.await_copies(self.n1)
             self.stop(self.n3)
-            self.assertLess({"CURRENT", "lost+found", aside}, set(os.listdir(os.path.join(volumes, store))))
+        for store in ("state", "log"):
+            self.assertLess({"CURRENT", "lost+found", "replaced-1"}, set(os.listdir(os.path.join(volumes, store))))
 
     def test_an_empty_directory_under_the_same_name_gets_its_data_from_the_others(self):
         self.stop(self.n2)

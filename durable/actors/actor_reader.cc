@@ -9,10 +9,12 @@
 #include "absl/strings/str_cat.h"
 #include "actor/message/await.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/journal_rows.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/tombstones.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -95,6 +97,19 @@ Task<absl::Status> LoadRows(Router& router, std::string prefix, uint64_t from, u
   co_return absl::OkStatus();
 }
 
+// For a topic or pool that had no head at `revision`. Its owner reads this from its own replica, without a round trip.
+Task<absl::Status> RecallTombstone(Router& router, const std::string& actor, uint64_t revision, Instant deadline,
+                                   pb::ActorHead& head) {
+  const ReadKey read{
+      .key = TombstoneTable::KeyFor(actor), .freshness = {.min_revision = revision}, .kind = SystemKind::kActor};
+  const absl::StatusOr<KeyReading> reading = co_await router.Read(read, deadline - router.executor().Now());
+  if (!reading.ok() || !reading->record.has_value()) co_return reading.status();
+  const std::optional<TombstoneTable> table = TombstoneTable::Decode(reading->record->value);
+  if (!table.has_value()) co_return UnparsableRow(read.key);
+  if (const uint64_t number = table->NumberOf(actor); number != 0) RebuildTombstone(actor, number, head);
+  co_return absl::OkStatus();
+}
+
 }  // namespace
 
 Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline) {
@@ -109,6 +124,10 @@ Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline) {
     // Other actors may have marks from an earlier life of this one. Each of its messages took a revision.
     stored.head.mutable_outbox()->set_last(reading->revision);
     stored.head.mutable_inbox()->set_last(reading->revision);
+    if (reading->revision != 0 && IsReservedActorType(TypeOfActor(actor))) {
+      const absl::Status recalled = co_await RecallTombstone(router, actor, reading->revision, deadline, stored.head);
+      if (!recalled.ok()) co_return recalled;
+    }
   }
   co_return stored;
 }

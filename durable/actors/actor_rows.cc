@@ -38,7 +38,7 @@ std::string ActorKeys::Inbox(uint64_t sequence) const { return NumberedKey(Inbox
 std::string ActorKeys::Outbox(uint64_t sequence) const { return NumberedKey(OutboxPrefix(), sequence); }
 std::string ActorKeys::DeadLetter(uint64_t sequence) const { return NumberedKey(DeadLetterPrefix(), sequence); }
 std::string ActorKeys::Event(uint64_t sequence) const { return NumberedKey(EventPrefix(), sequence); }
-std::string ActorKeys::Data(uint64_t row) const { return NumberedKey("d" + tag_, row); }
+std::string ActorKeys::Data(uint64_t row) const { return NumberedKey(DataPrefix(), row); }
 
 std::string ActorKeys::Receipt(const actor::v1::CallId& id) const {
   return absl::StrCat("t", tag_, "r", id.client(), FixedHex(id.sequence()));

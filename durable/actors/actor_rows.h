@@ -8,6 +8,7 @@
 //                          s{NAME}               empty: the head has a suspension
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
 //                          d{NAME}NUMBER         a data row: see turn_rows.h
+//                          g{TAG}                the deleted topics and pools of TAG's bucket: see tombstones.h
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
@@ -47,6 +48,7 @@ class ActorKeys {
   std::string Suspension() const { return "s" + tag_; }
   std::string DeadLetterPrefix() const { return "x" + tag_; }
   std::string EventPrefix() const { return "e" + tag_; }
+  std::string DataPrefix() const { return "d" + tag_; }
   std::string Inbox(uint64_t sequence) const;
   std::string Outbox(uint64_t sequence) const;
   std::string DeadLetter(uint64_t sequence) const;

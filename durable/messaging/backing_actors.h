@@ -79,7 +79,7 @@ class BackingActors {
   Future<RecallProbe::Result> Recall(const std::string& name) const { return notifier_.Ask(RecallProbe{name}); }
   // These two activate no actor.
   Task<EventPage> ReadJournal(const std::string& name, uint64_t from, size_t limit, Instant deadline) const;
-  // A deleted topic or pool keeps a small state, which `is_deleted` recognizes. It takes no room in a page.
+  // A deleted topic or pool has a tombstone for some minutes, which `is_deleted` recognizes. It is in no page.
   // The shards skip it, because it lacks the field with the number `live_field`.
   using StatePredicate = bool (*)(const std::string& state);
   Task<BackingPage> List(std::string token, StatePredicate is_deleted, uint32_t live_field, Instant deadline) const;

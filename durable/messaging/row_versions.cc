@@ -49,6 +49,8 @@ uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::stri
       return kDataRowsVersion;
     case 'e':  // durable/actors/journal_rows.h has the value
       return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
+    case 'g':
+      return kProgressVersion;
     case 'h':
       return VersionNeededByHead(value);
     case 'q':

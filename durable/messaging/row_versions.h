@@ -10,7 +10,7 @@
 namespace troupe {
 
 // The lowest cluster version that reads the row correctly. `kind` is the SystemKind of an actor's row.
-//   12  an inbox that has overflowed, or a message with its own ID
+//   12  an inbox that has overflowed, a message with its own ID, or a table of tombstones
 //   11  it is or may lead to a data row, or holds several messages of a topic, a request in JSON, a new form of
 //       schedule or an unfinished deletion
 //   10  any other

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/tombstone_sweep.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
@@ -17,6 +18,7 @@ Task<> ExpirySweeper::Handle(SweepShards, Context& context) {
   if (router_.routes().shared_map()->version >= kActorsVersion) {
     // The next pass makes up for one that fails.
     for (const ShardId shard : owners_.Shards()) (co_await Sweep(shard, context)).IgnoreError();
+    for (const ShardId shard : owners_.Shards()) (co_await SweepTombstones(router_, shard)).IgnoreError();
   }
   context.After(kInterval, SweepShards{});
 }

@@ -64,6 +64,28 @@ bool Directory::IsMember(const NodeRun& run) const {
   return member != members_.end() && member->second.node.run() == run;
 }
 
+std::vector<registry::OwnerDigest> Directory::DigestFor(const std::vector<registry::OwnerDigest>& theirs) const {
+  std::set<std::string_view> named;
+  for (const registry::OwnerDigest& known : theirs) named.insert(known.owner.name);
+  MutexLock lock(mutex_);
+  std::vector<registry::OwnerDigest> digest;
+  for (registry::OwnerDigest& known : registry_.Digest()) {
+    const auto member = members_.find(known.owner.name);
+    const bool gone = member == members_.end() || member->second.state == swim::State::kLeft;
+    if (!gone || Active(known.owner) || named.contains(known.owner.name)) digest.push_back(std::move(known));
+  }
+  return digest;
+}
+
+std::vector<registry::Delta> Directory::DeltasFor(std::vector<registry::OwnerDigest> theirs, size_t max_bytes) const {
+  MutexLock lock(mutex_);
+  // The first entry for a node counts.
+  for (registry::OwnerDigest& known : registry_.Digest()) {
+    if (!Active(known.owner)) theirs.push_back(std::move(known));
+  }
+  return registry_.DeltasFor(theirs, max_bytes);
+}
+
 void Directory::SetRaftPeers(std::set<std::string> addresses) {
   MutexLock lock(mutex_);
   raft_peers_ = std::move(addresses);
@@ -107,6 +129,7 @@ std::optional<Directory::Holder> Directory::Find(std::string_view name) const {
                 .reachable = result.found.has_value()};
   if (auto member = members_.find(found->owner.name); member != members_.end()) {
     holder.node.address = member->second.node.address;
+    holder.left = member->second.state == swim::State::kLeft;
     holder.restarted = member->second.node.generation > found->owner.generation && swim::IsActive(member->second.state);
   }
   return holder;

@@ -45,6 +45,12 @@ class Directory {
   // Whether this very run of a node is a known member, alive or not.
   bool IsMember(const NodeRun& run) const;
 
+  // As in Registry, but nodes that are gone cost no traffic. The digest omits those that have left or are forgotten,
+  // unless `theirs` has them: releases before 0.5 send all that a digest omits.
+  std::vector<registry::OwnerDigest> DigestFor(const std::vector<registry::OwnerDigest>& theirs) const;
+  // Inactive nodes that the peer does not name are omitted, since it would drop their names each time.
+  std::vector<registry::Delta> DeltasFor(std::vector<registry::OwnerDigest> theirs, size_t max_bytes) const;
+
   // The addresses whose Raft messages count (lineage.h). Until they are set, all do.
   void SetRaftPeers(std::set<std::string> addresses);
   bool IsRaftPeer(const std::string& address) const;
@@ -57,6 +63,7 @@ class Directory {
     bool here = false;
     bool reachable = false;
     bool restarted = false;  // whether a later run of that node is alive, which has not claimed the name (yet)
+    bool left = false;
   };
   std::optional<Holder> Find(std::string_view name) const;
 

@@ -211,6 +211,10 @@ void Lineage::Forget(const std::string& name) {
   for (auto peer = peers.begin(); peer != peers.end();) peer = peer->second.name() == name ? peers.erase(peer) : ++peer;
 }
 
+void Lineage::EndSessions(const std::string& name) {
+  std::erase_if(sessions_, [&](const auto& entry) { return entry.second.node.name == name; });
+}
+
 Lineage::Effects Lineage::Tick(Instant now) {
   Effects effects;
   if (swim_.cluster_id().empty()) return effects;

@@ -68,6 +68,8 @@ class Lineage {
   void OnSaved(bool ok);
   // For a node that has left the cluster.
   void Forget(const std::string& name);
+  // For a node that SWIM has forgotten.
+  void EndSessions(const std::string& name);
 
  private:
   using Mark = internal::v1::LineageMark;

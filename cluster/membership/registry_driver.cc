@@ -91,10 +91,10 @@ void RegistryDriver::Push(const std::vector<swim::Node>& live) {
   for (size_t place : DrawPlaces(kPushTo, live.size(), random_)) SendDeltas(live[place].address, {*delta});
 }
 
-void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest) {
+void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest, const std::vector<registry::OwnerDigest>& theirs) {
   internal::v1::ActorFrame frame = actors_.NewFrame();
   internal::v1::RegistryDigest& digest = *frame.mutable_registry_digest();
-  ToProto(directory_.WithRegistry([](registry::Registry& registry) { return registry.Digest(); }), digest);
+  ToProto(directory_.DigestFor(theirs), digest);
   digest.set_answer_with_digest(answer_with_digest);
   Send(peer, frame);
 }
@@ -123,9 +123,8 @@ void RegistryDriver::Receive(const std::string& peer, const internal::v1::ActorF
       if (is_ours) known_of_ours_[frame.from_id()] = known.max_version;
     }
     // The deltas are sent even when they are empty, since a node that joins waits for them.
-    SendDeltas(peer, directory_.WithRegistry(
-                         [&](registry::Registry& registry) { return registry.DeltasFor(digest, kMaxDeltaBytes); }));
-    if (frame.registry_digest().answer_with_digest()) SendDigest(peer, /*answer_with_digest=*/false);
+    SendDeltas(peer, directory_.DeltasFor(digest, kMaxDeltaBytes));
+    if (frame.registry_digest().answer_with_digest()) SendDigest(peer, /*answer_with_digest=*/false, digest);
     return;
   }
   for (const registry::Delta& delta : FromProto(frame.registry_deltas())) {

@@ -177,7 +177,9 @@ void SwimDriver::SendAndTell(swim::Effects effects, Context& context) {
   for (swim::Event& event : effects.events) AddReasons(event);
   for (const swim::Event& event : effects.events) {
     live_.Apply(event);
-    if (lineage_ != nullptr && event.kind == swim::Event::Kind::kLeft) lineage_->Forget(event.member.node.name);
+    if (lineage_ == nullptr) continue;
+    if (event.kind == swim::Event::Kind::kLeft) lineage_->Forget(event.member.node.name);
+    if (event.kind == swim::Event::Kind::kForgotten) lineage_->EndSessions(event.member.node.name);
   }
   ShowMembers();
   peers_changed_ = true;

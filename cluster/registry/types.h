@@ -24,7 +24,7 @@ inline constexpr uint64_t kMaxLamport = uint64_t{1} << 62;
 // anew.
 inline constexpr Duration kTombstoneAge = absl::Hours(1);
 // For this long a forgotten owner is not taken back from peers that have yet to forget it.
-inline constexpr Duration kForgottenAge = absl::Hours(24);
+inline constexpr Duration kForgottenAge = absl::Hours(1);
 
 // One run of one node. Another run is another owner, with entries of its own.
 using Owner = NodeRun;

@@ -157,6 +157,40 @@ TEST(Cluster, HalvesMergeThroughASeedAfterEachHasForgottenTheOther) {
   EXPECT_TRUE(net.RunUntil([&] { return net.Agree(); }, absl::Seconds(30)));
 }
 
+TEST(Cluster, ANodeThatHasMissedADepartureLearnsOfItMuchLater) {
+  TestNetwork net;
+  net.StartMesh(4);
+  net.Isolate("n3");
+  net.Leave("n4");
+  net.Run(absl::Seconds(1));
+  net.Kill("n4");
+  net.Run(absl::Minutes(5));
+  ASSERT_EQ(net.StateAt("n3", "n4"), State::kDead);
+
+  net.Heal();
+
+  EXPECT_TRUE(net.RunUntil([&] { return net.HeldBy(State::kLeft, "n4", {"n1", "n2", "n3"}); }, absl::Seconds(30)));
+}
+
+TEST(Cluster, OnlyTheLatestLeaversAreRememberedAndTheOthersMayReturn) {
+  TestNetwork net(1, {.max_left = 1});
+  net.StartMesh(5);
+  net.Kill("n2");
+  for (const char* name : {"n5", "n3", "n4"}) {
+    net.Run(absl::Seconds(20));
+    net.Leave(name);
+    net.Run(absl::Seconds(1));
+    net.Kill(name);
+  }
+  net.Run(absl::Minutes(1));
+
+  EXPECT_EQ(net.node("n1").Members().size(), 3U);
+  EXPECT_EQ(net.StateAt("n1", "n2"), State::kDead);
+  EXPECT_EQ(net.StateAt("n1", "n4"), State::kLeft);
+  net.Start("n5", {"n1"});
+  EXPECT_TRUE(net.RunUntil([&] { return net.Agree(); }, absl::Seconds(1)));
+}
+
 TEST(Cluster, ALeaverIsLeftAtAllWithoutDelayAndAliveAgainOnReturn) {
   TestNetwork net;
   net.StartMesh(3);

@@ -35,6 +35,8 @@ struct Config {
   // Members that are dead or have left are remembered for this long. A forgotten member is not contacted any more, and
   // its generation may be given again.
   Duration remember_gone = absl::Hours(24);
+  // Among those that left more than gossip_to_the_dead ago, only the latest are remembered.
+  size_t max_left = 128;
   // Seeds are asked again after this time, which doubles each time up to the limit.
   Duration join_retry = absl::Milliseconds(500);
   Duration join_retry_limit = absl::Seconds(2);

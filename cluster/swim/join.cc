@@ -369,7 +369,7 @@ void Swim::Admit(Step step, const Node& joiner, uint64_t incarnation, uint64_t g
     ++counters_.dropped;
     return;
   }
-  std::vector<Update> table = Table();
+  std::vector<Update> table = TableFor(step, joiner.address, {Update{.node = joiner, .from = ""}});
   // A granted generation is not entered yet, since the joiner may take that of another seed. It will be heard from.
   if (generation == joiner.generation) {
     Learn(step, Update{.node = joiner, .incarnation = incarnation, .state = State::kAlive, .from = ""});

@@ -1,6 +1,8 @@
 #include "cluster/swim/swim.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -138,7 +140,7 @@ void Swim::OnMember(Step step, const Message& message) {
 void Swim::OnSync(Step step, const Message& message, const Sync& sync) {
   // The answer holds what this node believed before, not what the sender has just told it.
   std::vector<Update> before;
-  if (!sync.answer) before = Table();
+  if (!sync.answer) before = TableFor(step, message.from.address, sync.table);
   LearnTable(step, sync.table);
   if (refused_ || sync.answer) return;
   Send(step, message.from.address, Sync{.table = std::move(before), .answer = true});
@@ -189,7 +191,7 @@ void Swim::GossipTick(Step step) {
 void Swim::SyncTick(Step step) {
   next_sync_ = step.now + SyncPeriod(config_.sync_period, ActiveWithSelf());
   for (const Member* member : PickMembers(1, [](const Member& m) { return m.state == State::kAlive; })) {
-    Send(step, member->node.address, Sync{.table = Table()});
+    Send(step, member->node.address, Sync{.table = TableFor(step, member->node.address)});
   }
 }
 
@@ -207,16 +209,21 @@ void Swim::ContactDead(Step step) {
   for (std::string& seed : PickRandom(std::move(lonely), 1, random_)) {
     if (addresses.empty() || addresses.front() != seed) addresses.push_back(std::move(seed));
   }
-  for (const std::string& address : addresses) Send(step, address, Sync{.table = Table()});
+  for (const std::string& address : addresses) Send(step, address, Sync{.table = TableFor(step, address)});
 }
 
 void Swim::ForgetGone(Step step) {
   std::vector<std::string> forgotten;
+  std::vector<std::pair<Instant, std::string>> left;
   for (const auto& [name, record] : table_.records()) {
     if (!IsActive(record.member.state) && step.now - record.member.since >= config_.remember_gone) {
       forgotten.push_back(name);
+    } else if (LeftLongAgo(step, record.member)) {
+      left.emplace_back(record.member.since, name);
     }
   }
+  std::ranges::sort(left);
+  for (size_t i = 0; i + config_.max_left < left.size(); ++i) forgotten.push_back(left[i].second);
   for (const std::string& name : forgotten) Forget(step, name);
 }
 
@@ -284,9 +291,20 @@ void Swim::AddGossip(Message& message) {
   }
 }
 
-std::vector<Update> Swim::Table() const {
+bool Swim::LeftLongAgo(Step step, const Member& member) const {
+  return member.state == State::kLeft && step.now - member.since >= config_.gossip_to_the_dead;
+}
+
+std::vector<Update> Swim::TableFor(Step step, const std::string& address, const std::vector<Update>& theirs) const {
+  std::set<std::string_view> expected;
+  for (const Update& row : theirs) {
+    if (row.state != State::kLeft) expected.insert(row.node.name);
+  }
   std::vector<Update> table{SelfFact()};
-  for (const auto& [name, record] : table_.records()) table.push_back(FactOf(record.member, self_.name));
+  for (const auto& [name, record] : table_.records()) {
+    if (LeftLongAgo(step, record.member) && record.member.node.address != address && !expected.contains(name)) continue;
+    table.push_back(FactOf(record.member, self_.name));
+  }
   return table;
 }
 

@@ -92,7 +92,10 @@ class Swim {
   // `first` goes before all other gossip of the message.
   void Send(Step step, const std::string& address, decltype(Message::body) body, std::vector<Update> first = {});
   void AddGossip(Message& message);
-  std::vector<Update> Table() const;
+  // For the node at `address`, which has said `theirs`. A member that left some time ago is included only if it is
+  // that node, or if that node has missed its departure. So departures add nothing to an idle cluster's traffic.
+  std::vector<Update> TableFor(Step step, const std::string& address, const std::vector<Update>& theirs = {}) const;
+  bool LeftLongAgo(Step step, const Member& member) const;
   std::vector<const Member*> PickMembers(size_t count, absl::FunctionRef<bool(const Member&)> wanted);
   void Tell(Step step, Event::Kind kind, const Member& member, std::string accuser = "");
   // Ends this node's part in the cluster, for good.

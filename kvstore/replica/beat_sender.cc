@@ -17,8 +17,8 @@ void BeatSender::Handle(SendBeat, Context& context) {
   const std::string beat = beats_->Encode(cluster_.self().cluster_id, to_.self, context.Now());
   for (uint32_t node : to_.others) {
     const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));
-    // Beats may be lost.
-    if (holder.has_value()) (void)transport_.Send(holder->node.address, Lane::kBeats, beat);
+    // Beats may be lost. An application node that has left stays in the map for a while.
+    if (holder.has_value() && !holder->left) (void)transport_.Send(holder->node.address, Lane::kBeats, beat);
   }
 }
 

@@ -38,6 +38,18 @@ SpawnOptions ShardOptions() {
           .restart_backoff = {.initial = absl::Milliseconds(100), .max = absl::Seconds(10)}};
 }
 
+// Drops the addresses of nodes without replicas, such as those that were replaced.
+void KeepReplicaHolders(std::set<std::string>& addresses, const ClusterMap& map, const Cluster& cluster) {
+  std::set<std::string> kept;
+  for (const ClusterMap::Node& node : map.nodes) {
+    const std::optional<Directory::Holder> holder = cluster.Find(NodeName(node.number));
+    if (holder.has_value() && addresses.contains(holder->node.address) && map.HasReplicas(node)) {
+      kept.insert(holder->node.address);
+    }
+  }
+  addresses = std::move(kept);
+}
+
 }  // namespace
 
 std::string StoreName(std::string_view node) { return std::string("store@").append(node); }
@@ -181,6 +193,7 @@ void Store::TellOfHandOver() {
   const auto peers = std::count_if(wanted_.nodes.begin(), wanted_.nodes.end(), [this](const ClusterMap::Node& node) {
     return node.number != number_ && wanted_.HasReplicas(node);
   });
+  KeepReplicaHolders(lost_peers_, wanted_, around_.cluster);
   const bool nobody_there = lost_peers_.size() >= static_cast<size_t>(peers);
   if (ticks_since_hand_over_ < kTicksToHear && !nobody_there) return;
   for (Reply<void>& reply : std::exchange(waiting_for_hand_over_, {})) reply(absl::OkStatus());
@@ -281,6 +294,7 @@ void Store::Handle(RaftFrameIn in, Context& context) {
 
 void Store::Handle(PeerLost lost, Context&) {
   lost_peers_.insert(lost.peer);
+  KeepReplicaHolders(lost_peers_, wanted_, around_.cluster);
   for (const ClusterMap::Node& node : wanted_.nodes) {
     const std::optional<Directory::Holder> holder = around_.cluster.Find(NodeName(node.number));
     if (!holder.has_value() || holder->node.address != lost.peer) continue;

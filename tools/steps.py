@@ -144,6 +144,7 @@ LONG = [
     Step("catchup", actions.catch_up, "", flags="--minutes=10",
          about="one of three nodes is down under full load, then comes back"),
     tagged("soak", "--minutes=60", SECONDS, "good clients beside bad ones of every kind"),
+    tagged("churn", "--minutes=60", SECONDS, "nodes and names come and go; memory and idle traffic level off"),
     Step("fuzz", lambda job: actions.fuzz(job, int(job.flags["minutes"])), "fuzz", flags="--minutes=60",
          about="libFuzzer on the gRPC server and the peer protocols, one target after the other"),
     Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release or --fresh",

@@ -90,11 +90,13 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                      .remedy = "if it hangs, kill it; start it again on its data directory",
                      .details = how};
     case Kind::kDied:
-      return Problem{.summary = absl::StrCat(place, " is dead"),
-                     .remedy = absl::StrCat("if it hangs, kill it; start it again on its data directory; if it never "
-                                            "comes back: troupe decommission ",
-                                            node.name),
-                     .details = how};
+      return Problem{
+          .summary = absl::StrCat(place, " is dead"),
+          .remedy = absl::StrCat(
+              "if it hangs, kill it; start it again on its data directory; if it never "
+              "comes back, add a node unless the others can take its replicas, and run: troupe decommission ",
+              node.name),
+          .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
                      .remedy =
@@ -113,7 +115,7 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
           .summary = "another cluster takes this node for a member of its own",
           .remedy = absl::StrCat("if this node was bootstrapped again by mistake, stop it and start it with: ",
                                  HowToJoin(node, event.other->address), "; if not, run in that cluster: troupe forget ",
-                                 node.name),
+                                 event.words),
           .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
     case Kind::kReplaced:
       return Problem{

@@ -62,6 +62,7 @@ void MemberNews::Tell(Instant now, const swim::Event& event, const std::string& 
   const std::string text = TextOf(event, cluster_id), subject = SubjectOf(event);
   const bool is_back = event.kind == Kind::kJoined || event.kind == Kind::kRefuted;
   if (is_back) health_.End(absl::StrCat("process at ", event.member.node.address), text);
+  if (is_back || event.kind == Kind::kLeft) health_.End(absl::StrCat("place of ", event.member.node.name), text);
   if (health_.End(subject, text)) {
     if (is_back) CountReturn(now, event.member.node);
   } else {

@@ -91,7 +91,8 @@ void RegistryDriver::Push(const std::vector<swim::Node>& live) {
   for (size_t place : DrawPlaces(kPushTo, live.size(), random_)) SendDeltas(live[place].address, {*delta});
 }
 
-void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest, const std::vector<registry::OwnerDigest>& theirs) {
+void RegistryDriver::SendDigest(const std::string& peer, bool answer_with_digest,
+                                const std::vector<registry::OwnerDigest>& theirs) {
   internal::v1::ActorFrame frame = actors_.NewFrame();
   internal::v1::RegistryDigest& digest = *frame.mutable_registry_digest();
   ToProto(directory_.DigestFor(theirs), digest);

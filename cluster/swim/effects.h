@@ -28,7 +28,7 @@ struct Event {
     kRefused,    // this node may not join, or must not go on; `reason` says why. This is final
     kNoAnswer,   // none of `seeds` has let this node in so far; it goes on trying
     kForeign,    // `other`, which is of another cluster, answers in the place of `member`, which is gone
-    kTaken,      // `other`, which is of another cluster, takes this node for a member of its own
+    kTaken,      // `other`, which is of another cluster, takes this node for its member with the name `words`
     kReplaced,   // `other` still runs in the cluster from which this one was recovered
     kDiverged,   // `other` and this node have seen different histories of one of their data directories; with
                  // kOutdated it is this node's, and `other` has no replicas

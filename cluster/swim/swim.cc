@@ -103,11 +103,11 @@ void Swim::OnForeignSync(Step step, const Message& message, const Sync& sync) {
     }
     return;
   }
-  const bool means_this = std::any_of(sync.table.begin(), sync.table.end(), [&](const Update& row) {
-    return row.state != State::kLeft && is_here(row.node, self_);
-  });
-  if (!means_this) return;
-  step.effects.events.push_back(Event{.kind = Event::Kind::kTaken, .member = *Find(self_.name), .other = message.from});
+  const auto meant = std::ranges::find_if(
+      sync.table, [&](const Update& row) { return row.state != State::kLeft && is_here(row.node, self_); });
+  if (meant == sync.table.end()) return;
+  step.effects.events.push_back(Event{
+      .kind = Event::Kind::kTaken, .member = *Find(self_.name), .other = message.from, .words = meant->node.name});
   Send(step, message.from.address, Sync{.table = {SelfFact()}, .answer = true});
 }
 

@@ -120,13 +120,15 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
 std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
   std::vector<Problem> problems;
   if (snapshot.conditions.mass_failure && snapshot.map.version >= kScaleOutVersion) {
-    problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
-                        .remedy = "start the missing nodes; remove those that are lost with `troupe decommission`"});
+    problems.push_back(
+        {.summary = "so many nodes are down that their replicas are not replaced automatically",
+         .remedy =
+             "start the missing nodes; if all shards serve, remove each lost one with `troupe decommission NODE`"});
   }
   if (snapshot.map.epoch > 0 && !snapshot.map_group.has_value()) {
     problems.push_back({.summary = "the map group has no leader, so replicas cannot move and nodes cannot be added",
                         .remedy = "start the missing nodes of the map group, which `troupe rebalance` names; if a "
-                                  "majority of them is lost, use `troupe-node recover`"});
+                                  "majority of them is lost, stop the survivors and run `troupe-node recover DIR...`"});
   }
   return problems;
 }

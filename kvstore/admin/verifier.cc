@@ -52,13 +52,13 @@ void Verifier::Judge(ShardId shard, const VerifiedShard& verified, Instant now) 
   for (const VerifiedCopy& copy : verified.copies) {
     if (!differs(copy)) continue;
     const std::string name = ReplicaName(shard, copy.node);
-    cluster_.health().Report(
-        now, absl::StrCat("copy ", name),
-        {.summary = absl::StrCat("the replica ", name, " differs from the others"),
-         .remedy = can_heal ? "it is being replaced; look at the disk of that node"
-                            : "no majority of the replicas agrees: compare them (troupe verify), and restore a backup",
-         .own = true},
-        kLasts);
+    cluster_.health().Report(now, absl::StrCat("copy ", name),
+                             {.summary = absl::StrCat("the replica ", name, " differs from the others"),
+                              .remedy = can_heal ? "it is being replaced; look at the disk of that node"
+                                                 : "no majority of the replicas agrees: compare them with `troupe "
+                                                   "verify`, and restore a backup into a new cluster",
+                              .own = true},
+                             kLasts);
     const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(name);
     if (can_heal && replica.ok()) replica->Tell(Distrust{});
   }

@@ -22,13 +22,24 @@ constexpr Duration kReportStaleAfter = absl::Seconds(10);
 constexpr char kStaleSubject[] = "access policy";
 constexpr char kUnreadableSubject[] = "access policy rows";
 
+std::string RemedyForUnreadable(const std::string& key) {
+  const std::string name = key.substr(key.find('/') + 1);
+  if (IsAuthName(name)) {
+    if (key.starts_with(kUserKeyPrefix)) return "add the user again, or run: troupe auth user remove " + name;
+    if (key.starts_with(kRoleKeyPrefix))
+      return "add the role again, or revoke it from its users and run: troupe auth role remove " + name;
+    if (key.starts_with(kTokenKeyPrefix)) return "revoke the token: troupe auth token revoke " + name;
+  }
+  return "this release does not know the row; check that all nodes run the same one";
+}
+
 void ReportUnreadable(const AuthRows& rows, Health& health) {
   if (rows.unreadable.empty()) {
     health.EndWarning(kUnreadableSubject, "all stored users, roles and tokens are readable again");
     return;
   }
   health.Warn(kUnreadableSubject, {.summary = "some stored users, roles or tokens are unreadable, and grant nothing",
-                                   .remedy = "remove them with `troupe auth`, or add them again",
+                                   .remedy = RemedyForUnreadable(rows.unreadable.begin()->first),
                                    .details = absl::StrCat(rows.unreadable.size(), " in all, such as ",
                                                            KeyForPeople(rows.unreadable.begin()->first))});
 }

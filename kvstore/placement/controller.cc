@@ -47,7 +47,10 @@ void PlacementController::Handle(ControllerTick, Context& context) {
 }
 
 void PlacementController::Step(Context& context) {
-  if (!*host_.leads_map) return leading_since_.reset();
+  if (!*host_.leads_map) {
+    leading_since_.reset();
+    return ForgetAsFollower(context);
+  }
   if (!leading_since_.has_value()) {
     leading_since_ = context.Now();
     next_read_ = Instant();
@@ -75,7 +78,7 @@ void PlacementController::ReadMap(Context& context) {
     absl::StatusOr<ClusterMap> map = DecodeClusterMap(read->record->value, read->record->version);
     if (!map.ok()) return context.Fail(map.status());
     Adopt(*std::move(map), context);
-    ForgetRemovedNodes(context);
+    ForgetRemovedNodes(map_, context);
   });
 }
 
@@ -93,7 +96,7 @@ void PlacementController::WriteMap(ClusterMap next, Context& context) {
     next.epoch = outcomes->front().version;
     for (NodeEvent& event : DescribeMapChange(map_, next)) host_.cluster.health().events().Add(std::move(event));
     Adopt(std::move(next), context);
-    ForgetRemovedNodes(context);
+    ForgetRemovedNodes(map_, context);
   });
 }
 
@@ -205,15 +208,27 @@ void PlacementController::PlanLegacyMap(Context& context) {
 
 // A dead node cannot leave gossip by itself, whether it was decommissioned, or the map has dropped it as an application
 // node or never admitted it.
-void PlacementController::ForgetRemovedNodes(Context& context) {
+void PlacementController::ForgetAsFollower(Context& context) {
+  const Instant now = context.Now();
+  if (now < next_read_) return;
+  next_read_ = now + kRereadInterval;
+  if (std::ranges::count(host_.cluster.Members(), swim::State::kDead, &swim::Member::state) == 0) return;
+  // An outdated map may lack a node that holds replicas.
+  if (!host_.beats->Leaderships(now).contains(kMapShard) || host_.beats->NodeWithNewerMap(now).has_value()) return;
+  context.Then(host_.placement.Ask(GetMap{}, kAskTimeout), [this, context](const absl::StatusOr<TakeMap>& own) mutable {
+    if (own.ok()) ForgetRemovedNodes(own->map, context);
+  });
+}
+
+void PlacementController::ForgetRemovedNodes(const ClusterMap& map, Context& context) {
   const auto is_removed = [](const ClusterMap::Node& node) { return node.state == ClusterMap::NodeState::kRemoved; };
   for (const swim::Member& member : host_.cluster.Members()) {
     if (member.state != swim::State::kDead) continue;
     // Gossip has one entry for each name, which may stand for another directory that is expected back.
     const auto expected = [&](const auto& node) { return node.name == member.node.name && !is_removed(node); };
-    const bool dropped = map_.version >= kScaleOutVersion && context.Now() - member.since >= host_.replace_after &&
-                         std::ranges::none_of(map_.nodes, expected);
-    const ClusterMap::Node* node = map_.Find(member.node.id);
+    const bool dropped = map.version >= kScaleOutVersion && context.Now() - member.since >= host_.replace_after &&
+                         std::ranges::none_of(map.nodes, expected);
+    const ClusterMap::Node* node = map.Find(member.node.id);
     if (!dropped && (node == nullptr || !is_removed(*node))) continue;
     context.Then(host_.cluster.Forget(member.node.name, kAskTimeout), [](const absl::Status&) {});
   }

@@ -82,7 +82,9 @@ class PlacementController : public Actor<PlacementController> {
   void AskMovingShards(Context& context);
   void PlanNextMap(Context& context);
   void PlanLegacyMap(Context& context);
-  void ForgetRemovedNodes(Context& context);
+  void ForgetRemovedNodes(const ClusterMap& map, Context& context);
+  // Gossip tells no newcomer of the dead, so the leader may not know all that this node does.
+  void ForgetAsFollower(Context& context);
   absl::StatusOr<Address<Replica>> MapReplica(Context& context) const;
 
   const ControllerHost host_;

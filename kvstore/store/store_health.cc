@@ -62,8 +62,8 @@ std::optional<Problem> StalledShardsProblem(const StalledShards& stalled, const 
 Problem MissingNodeProblem(const std::string& node) {
   return {.summary = absl::StrCat("node ", node, " is missing: it holds replicas, but has not been heard from"),
           .remedy = absl::StrCat("start ", node,
-                                 " again, or check the network; if it is lost for good, run `troupe "
-                                 "decommission ",
+                                 " again, or check the network; if it is lost for good, add a node unless the others "
+                                 "can take its replicas, and run `troupe decommission ",
                                  node, "`")};
 }
 

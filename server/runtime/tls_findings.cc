@@ -59,7 +59,7 @@ std::optional<Problem> TlsModeWarning(const NodeConfig& config) {
   }
   if (mode == TlsMode::kRequired || ListensOnLoopback(config)) return std::nullopt;
   return Problem{.summary = "TLS is off, so anyone who reaches the gRPC port can read and change all data",
-                 .remedy = "turn on TLS (troupe-node --help=security), or listen on loopback only"};
+                 .remedy = "turn on TLS (`troupe-node --help=security`), or listen on loopback only"};
 }
 
 std::vector<TlsFinding> AssessTls(const TlsState& state, const std::string& node, absl::Time now) {

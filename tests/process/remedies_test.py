@@ -1,0 +1,311 @@
+"""Each case provokes a problem, runs the commands of its remedy as `troupe status` prints them, and sees it end.
+
+tests/remedy_coverage_test.py checks that no remedy with a command lacks a case.
+"""
+
+import ctypes
+import ctypes.util
+import os
+import tarfile
+
+import claims
+import node
+import python_worker
+import remedies
+import tls_cluster
+from troupe.internal.v1.actor_rows_pb2 import ActorHead
+from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
+
+AUTH_ROW, ACTOR_ROW, DUE_ROW = 1, 2, 3
+
+BOOK = """
+@worker.actor("{name}", state=[], schema_version={version})
+class Book:
+    def add(self, ctx):
+        ctx.state.append({entry})
+
+    def misspell(self, ctx):
+        ctx.send("bok:a", "add")
+"""
+
+
+def rows(kind, values):
+    return [{"kind": kind, "key": key.encode(), "value": value, "version": 1} for key, value in values.items()]
+
+
+def alter_value(stopped, old, new):
+    """Changes a value in a node's state store behind the back of its log."""
+    library, error, size = ctypes.CDLL(ctypes.util.find_library("rocksdb")), ctypes.c_char_p(), ctypes.c_size_t()
+
+    def call(name, *arguments):
+        function = library["rocksdb_" + name]
+        function.restype = ctypes.c_void_p
+        result = function(*arguments)
+        assert not error.value, error.value
+        return ctypes.c_void_p(result)
+
+    db = call("open", call("options_create"), f"{stopped.data_dir}/state".encode(), ctypes.byref(error))
+    row = call("create_iterator", db, call("readoptions_create"))
+    call("iter_seek", row, b"c", ctypes.c_size_t(1))
+    key, value = (
+        ctypes.string_at(call("iter_" + part, row, ctypes.byref(size)), size.value) for part in ("key", "value")
+    )
+    assert old in value and len(old) == len(new), "it must be the first key"
+    sized = (key, ctypes.c_size_t(len(key)), value.replace(old, new), size)
+    call("put", db, call("writeoptions_create"), *sized, ctypes.byref(error))
+    call("iter_destroy", row)
+    call("close", db)
+
+
+class LostNodeTest(remedies.RemedyTest):
+    def test_a_dead_storage_node(self):
+        self.create_cluster(3, shards=2)[2].kill()
+        with self.remedy("add a node unless the others can take its replicas, and run: troupe decommission"):
+            self.add_node()
+            self.follow()
+        self.await_health()
+        self.assert_serves()
+
+    def test_a_dead_application_node(self):
+        self.create_cluster(1, shards=1)
+        self.add_node("--storage=off").kill()
+        with self.remedy("and run: troupe decommission"):
+            self.follow()
+        self.await_health()
+
+    def test_a_dead_application_node_that_the_storage_nodes_no_longer_know(self):
+        [n1] = self.create_cluster(1, shards=1)
+        witness = self.add_node("--storage=off")
+        self.add_node("--storage=off").kill()
+        with self.remedy("and run: troupe decommission", via=witness):
+            n1.stop()
+            self.restart(n1)
+            self.follow(via=witness)
+        self.await_health()
+
+    def test_a_node_that_is_missing_since_a_restart(self):
+        n1, n2, n3 = self.create_cluster(3, shards=2)
+        for each in (n3, n2, n1):
+            each.kill()
+        self.restart(n1)
+        self.restart(n2)
+        with self.remedy("add a node unless the others can take its replicas, and run `troupe decommission"):
+            self.add_node()
+            self.follow()
+        self.await_health()
+
+    def test_under_replicated_shards(self):
+        self.create_cluster(4, shards=4)[3].kill()
+        with self.remedy("or at once with"):
+            self.follow(NODE="n4")
+        self.await_health()
+
+    def test_replicas_that_catch_up(self):
+        self.create_cluster(2, shards=1)
+        self.write({b"%d" % i: os.urandom(1 << 19) for i in range(8)})
+        self.add_node("--snapshot-rate=1MiB")
+        with self.remedy("wait for the replicas to catch up"):
+            self.assertIn("n3", self.follow())
+        self.await_health()
+
+    def test_too_many_dead_nodes_for_automatic_replacement(self):
+        lost = self.create_cluster(6, shards=3, zones="abaccc")[3:]
+        for each in lost:
+            each.kill()
+        node.wait_until("all are dead", lambda: list(self.nodes[0].members().values()).count("DEAD") == 3)
+        with self.remedy("remove each lost one"):
+            command = self.take_command(NODE="{}")
+            for each in lost:
+                self.execute([word.format(each.name) for word in command])
+        self.await_health()
+        self.assert_serves()
+
+    def test_a_lost_quorum(self):
+        n1, n2, n3 = self.create_cluster(3, shards=2)
+        n2.kill()
+        n3.kill()
+        with self.remedy("start the missing nodes of the map group"):
+            self.assertRegex(self.follow(), r"(?i)map group.*n2")
+            n1.stop()
+            command = self.take_command(DIR=n1.data_dir)
+            self.assertIn("--yes", self.execute(command))
+            self.execute([*command, "--yes"])
+            self.restart(n1)
+        self.await_health()
+
+
+class OtherClusterTest(remedies.RemedyTest):
+    def bootstrap_in_place_of_a_member(self, name):
+        member, lost = self.add_node("--shards=1"), self.add_node()
+        lost.kill()
+        return member, self.node(name, "other").start("--shards=1", listen=lost.address)
+
+    def test_the_old_cluster_forgets_the_node(self):
+        member, _ = self.bootstrap_in_place_of_a_member("n2")
+        with self.remedy("if not: troupe forget"):
+            self.follow()
+        self.troupe("status", via=member)
+
+    def test_a_node_with_another_name_says_which_to_forget(self):
+        member, stranger = self.bootstrap_in_place_of_a_member("n7")
+        with self.remedy("run in that cluster", via=stranger, alternatives=1):
+            self.follow(1, via=member)
+        self.await_health()
+
+    def test_the_node_joins_its_old_cluster(self):
+        member, stranger = self.bootstrap_in_place_of_a_member("n2")
+        with self.remedy("troupe-node --name=", via=stranger, alternatives=1):
+            stranger.stop()
+            command = self.take_command(EMPTY_DIRECTORY=os.path.join(self.directory, "empty"))
+            flags = dict(word.split("=") for word in command[1:])
+            stranger.name, stranger.data_dir = flags.pop("--name"), flags.pop("--data-dir")
+            listen = flags.pop("--listen")
+            stranger.start(*map("=".join, flags.items()), listen=listen)
+        self.await_health()
+        self.assertEqual(member.members(), {"n1": "ALIVE", "n2": "ALIVE"})
+
+
+class StoreTest(remedies.RemedyTest):
+    def test_a_stalled_shard(self):
+        n1 = self.start_node("--shards=1", slow_disk=True)
+        n1.hold_syncs()
+        write = n1.kv.Set.future(kv_pb2.SetRequest(key=b"a"), timeout=node.DEADLINE)
+        with self.remedy("check the disks and logs of the leaders"):
+            self.assertIn("n1", self.follow())
+            n1.release_syncs()
+        write.result()
+
+    def test_replicas_that_all_differ(self):
+        old = self.create_cluster(3, shards=1)
+        self.write({b"a": b"original"})
+        backup = os.path.join(self.directory, "backup")
+        self.troupe("backup", backup)
+        self.troupe("verify")
+        for each in old[1:]:
+            each.stop()
+            alter_value(each, b"original", b"wrong " + each.name.encode())
+            self.restart(each)
+        with self.remedy("no majority of the replicas agrees"):
+            self.assertIn("differ", self.follow(codes=(6,)))
+            for each in old:
+                each.kill()
+            self.start_node("--shards=1", name="new")
+            self.troupe("restore", backup)
+        self.assert_serves()
+
+    def test_an_unfinished_upgrade(self):
+        with tarfile.open("tests/process/formats/messaging-11.tgz") as files:
+            files.extractall(self.directory)
+        self.add_node()
+        self.add_node()
+        n3 = self.add_node()
+        self.await_balance()
+        n3.kill()
+        with self.remedy("in progress; see"):
+            self.assertIn("n3", self.follow())
+            self.restart(n3)
+        with self.remedy("ready to finalize"):
+            self.follow()
+        self.assertEqual(self.status().cluster_version, node.NEWEST_VERSION)
+
+
+class SecurityTest(remedies.RemedyTest, tls_cluster.TlsTest):
+    def test_plaintext_beyond_loopback(self):
+        n1 = self.start_node("--shards=1", "--advertise=127.0.0.1:0", listen="0.0.0.0:0")
+        n1.address = n1.address.replace("0.0.0.0", "127.0.0.1")
+        with self.remedy("turn on TLS"):
+            self.assertIn("--tls-cert", self.follow())
+            n1.stop()
+            n1.start(*self.tls_flags("n1"), "--advertise=127.0.0.1:0", listen="0.0.0.0:0")
+            n1.address = n1.address.replace("0.0.0.0", "127.0.0.1")
+            self.cli_flags = self.tls_flags("admin")
+
+    def test_unreadable_roles_tokens_and_users(self):
+        n1 = self.start_tls_node("--shards=1")
+        self.cli_flags = self.tls_flags("admin")
+        damaged = {"{auth}" + key: b"\xff" for key in ("revision", "role/r", "token/0123456789abcdef", "user/u")}
+        request = backup_pb2.RestoreSystemRowsRequest(rows=rows(AUTH_ROW, damaged))
+        backup_pb2_grpc.BackupServiceStub(n1.channel).RestoreSystemRows(request, timeout=node.DEADLINE)
+        with self.remedy("add the role again"):
+            self.follow()
+        with self.remedy("revoke the token"):
+            self.follow()
+        with self.remedy("add the user again"):
+            self.follow()
+        self.assertEqual(list(self.status().warnings), [])
+
+
+class ActorTest(remedies.RemedyTest):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.add_node("--shards=1")
+
+    def host(self, names=("book",), version=1, entry="1"):
+        program = "".join(BOOK.format(name=name, version=version, entry=entry) for name in names)
+        return python_worker.start(self, self.n1, program)
+
+    def end(self, worker):
+        worker.kill()
+        worker.wait()
+
+    def await_state(self, state):
+        node.wait_until(state, lambda: f"State\t{state}\n" in self.troupe("actor", "describe", "book:a"))
+
+    def test_backlogs_without_a_worker(self):
+        names = ["book", *(f"book{i}" for i in range(5))]
+        self.end(self.host(names))
+        for name in names:
+            self.troupe("tell", name + ":a", "add")
+        with self.remedy("` shows them"):
+            self.assertIn("book4", self.follow())
+            self.host(names[1:])
+        with self.remedy("shows the backlog"):
+            self.assertIn("book\t", self.follow())
+            self.host()
+        self.await_state("[1]")
+
+    def test_a_suspended_actor(self):
+        newer = self.host(version=2)
+        self.troupe("ask", "book:a", "add")
+        self.end(newer)
+        older = self.host()
+        self.troupe("tell", "book:a", "add")
+        with self.remedy("deploy a program that can"):
+            self.assertRegex(self.follow(), "book:a.*version")
+            self.end(older)
+            self.host(version=2)
+        self.await_state("[1,1]")
+
+    def test_a_blocked_inbox(self):
+        self.host()
+        self.troupe("-c", "tell book:a misspell; tell book:a add")
+        with self.remedy("fix the errors that `troupe actor list", "troupe actor skip"):
+            self.assertRegex(self.follow(), "book:a.*bok")
+            self.follow(ID="a")
+        self.await_state("[1]")
+
+    def test_a_dead_letter(self):
+        faulty = self.host(entry="1 / 0")
+        self.troupe("tell", "book:a", "add")
+        with self.remedy("troupe actor dead-letters", "troupe actor replay"):
+            self.assertIn("division by zero", self.follow())
+            self.end(faulty)
+            self.host()
+            self.follow()
+        self.await_state("[1]")
+
+    def test_a_reminder_in_an_unknown_time_zone(self):
+        call = {"message": "add", "json": "null"}
+        reminder = {"name": "r", "call": call, "cron": "0 0 * * *", "zone": "US/Nowhere", "due_ms": 1000}
+        head = ActorHead(due_ms=1000, reminders=[reminder]).SerializeToString()
+        stored = rows(ACTOR_ROW, {"h{book:a}": head}) + rows(DUE_ROW, {f"{1000:016x}{{book:a}}": b""})
+        self.host(entry='ctx.remind("r", "add", after=3600)')
+        request = backup_pb2.RestoreActorRowsRequest(rows=stored)
+        backup_pb2_grpc.BackupServiceStub(self.n1.channel).RestoreActorRows(request, timeout=node.DEADLINE)
+        with self.remedy("or set the reminders again"):
+            self.assertIn("book:a", self.follow())
+            self.troupe("ask", "book:a", "add")
+
+
+if __name__ == "__main__":
+    claims.main()

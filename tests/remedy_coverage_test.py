@@ -1,0 +1,53 @@
+"""Fails when a remedy names a command that no case of tests/process/remedies_test.py runs.
+
+It looks at each string that has a command, in each source file that sets or prints a remedy. A case claims one such
+string by passing a part of it to `self.remedy`.
+"""
+
+import ast
+import pathlib
+import re
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[1]
+CASES = "tests/process/remedies_test.py"
+EXEMPT = [
+    "see troupe-node recover --help",  # an error at a node's start, which status never prints
+    "troupe restore DIR --again",  # tests/process/restore_test.py runs it
+]
+
+
+def strings_with_commands(source):
+    for run in re.findall(r"""//.*|'\\?.'|((?:"(?:[^"\\\n]|\\.)*"\s*)+)""", source):
+        text = re.sub(r'"\s+"', "", run.strip())
+        if re.search(r"\btroupe(-node)? ", text):
+            yield text
+
+
+def printed_strings():
+    paths = [path for layer in ("cluster", "kvstore", "durable", "server") for path in (ROOT / layer).rglob("*.[ch]*")]
+    for path in [*paths, ROOT / "apps/cli/commands/run_cluster.cc"]:
+        source = path.read_text()
+        if not re.search("test|banner", path.name) and re.search(r"\.remedy\b|set_remedy|\bProblem\b", source):
+            yield from ((path.relative_to(ROOT), text) for text in strings_with_commands(source))
+
+
+def claimed_parts():
+    for call in ast.walk(ast.parse((ROOT / CASES).read_text())):
+        if isinstance(call, ast.Call) and getattr(call.func, "attr", "") == "remedy":
+            yield from (part.value for part in call.args)
+
+
+def objections(strings, parts):
+    for path, text in strings:
+        if not any(part in text for part in parts):
+            yield f"{path}: no case of {CASES} follows {text}"
+    for part in parts:
+        if (count := sum(part in text for _, text in strings)) != 1:
+            yield f"{part!r} must be part of exactly one remedy, not of {count}"
+
+
+if __name__ == "__main__":
+    planted = [("new.cc", text) for text in strings_with_commands('.remedy = "run `troupe "\n  "fix`"')]
+    assert list(objections(planted, [])), "an untested remedy was not detected"
+    sys.exit("\n".join(objections(list(printed_strings()), {*claimed_parts(), *EXEMPT})) or None)

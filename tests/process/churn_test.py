@@ -23,15 +23,15 @@ MAX_TRAFFIC_GROWTH = 1.25
 MAX_MEMORY_GROWTH_MIB = 12
 # Gossip repeats a departure for 30 s, and exchanges whole tables every 10 s.
 GOSSIP_SECONDS, SYNC_SECONDS = 30, 10
-ROUNDS = 25
+ROUNDS = 50
 
 # Each round has a client and names of its own. The SDK's package has the same name as the tests' stubs.
 CLIENTS = """
-import sys, troupe
-for name in sys.argv[1:]:
+import concurrent.futures, sys, troupe
+def use(name):
     with troupe.Client(timeout=30) as client:
         with client.watch(name), client.subscribe(name, print), client.lock("lock" + name):
-            client.set(name, "v", lease=client.lease(5))
+            client.set(name, "v", lease=client.lease(5).id)
             client.set("ttl" + name, "v", ttl=1)
         client.actor("counter", name).ask("Add", {"n": 1}, idempotency_key=name)
         topic, pool = client.topic(name), client.state_pool(name)
@@ -43,6 +43,7 @@ for name in sys.argv[1:]:
         with pool.watch() as watch:
             watch.receive()
         pool.delete()
+list(concurrent.futures.ThreadPoolExecutor(10).map(use, sys.argv[1:]))
 """
 
 

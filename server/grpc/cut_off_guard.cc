@@ -9,13 +9,15 @@
 #include "absl/status/status.h"
 #include "cluster/tls/remote_peer.h"
 #include "proto/rpc_status.h"
+#include "server/grpc/session_stream.h"
 #include "troupe/actor/v1/host.pb.h"
+#include "troupe/kv/v1/kv.pb.h"
 #include "troupe/messaging/v1/worker_pools.pb.h"
 
 namespace troupe {
 namespace {
 
-constexpr int64_t kIntervalsUntilCutOff = 10;
+constexpr int64_t kIntervalsUntilCutOff = ReconnectRounds::kLastingIntervals;
 // A client's streams may share their choice of an endpoint, so a worker can return before it has tried all others.
 constexpr int kRefusalsOfWorker = 2;
 constexpr int64_t kIntervalsOfRefusal = 4;
@@ -31,10 +33,39 @@ std::string DrainRequest() {
   return request.SerializeAsString();
 }
 
-absl::Status CutOffError() {
-  return absl::UnavailableError(
-      "this node is cut off: it has reached no quorum for 5 s; connect to another node, or check `troupe status`");
-}
+// A stream that carries many calls. It ends when its client sends more after a round.
+class StreamOfCalls final : public RpcStream {
+ public:
+  StreamOfCalls(const ReconnectRounds& rounds, bool is_session, std::shared_ptr<RpcCall> call,
+                std::unique_ptr<RpcStream> service)
+      : rounds_(rounds), is_session_(is_session), call_(std::move(call)), service_(std::move(service)) {}
+
+  void Take(const std::string& message) override {
+    if (ended_) return;
+    if (!rounds_.DueSince(opened_in_)) return service_->Take(message);
+    if (is_session_) return EndSession(message);
+    service_->Take(message);
+    if (rounds_.lasting()) service_->Drain();
+  }
+  void CallerEnded() override { service_->CallerEnded(); }
+  void Drain() override { service_->Drain(); }
+
+ private:
+  // Draining would reject even stale reads for as long as an earlier call waits for a leader.
+  void EndSession(const std::string& message) {
+    ended_ = true;
+    kv::v1::SessionRequest request;
+    if (request.ParseFromString(message)) RejectSessionCalls(*call_, request, CutOffError());
+    call_->Finish(absl::UnavailableError("this node is cut off; writes without an answer have an unknown outcome"));
+  }
+
+  const ReconnectRounds& rounds_;
+  const uint64_t opened_in_ = rounds_.current();
+  const bool is_session_;
+  const std::shared_ptr<RpcCall> call_;
+  const std::unique_ptr<RpcStream> service_;
+  bool ended_ = false;
+};
 
 }  // namespace
 
@@ -78,6 +109,22 @@ class CutOffGuard::Applicant final : public RpcStream {
 };
 
 void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
+  for (auto& [path, method] : methods) {
+    const bool renews = path == "/troupe.kv.v1.LeaseService/KeepAlive";
+    const bool is_session = path == "/troupe.kv.v1.KvService/Session";
+    if (renews || method.kind == RpcMethod::Kind::kSubscription) {
+      method.handle = [this, renews, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
+                                                                        const std::string& request) {
+        handle(call, request);
+        const MutexLock lock(mutex_);
+        (renews ? renewals_ : watches_).Add(call);
+      };
+    } else if (is_session || path == "/troupe.actor.v1.ActorService/Connect") {
+      method.open = [this, is_session, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
+        return std::make_unique<StreamOfCalls>(rounds_, is_session, call, open(call));
+      };
+    }
+  }
   for (const auto& [path, service] : {std::pair{"/troupe.actor.v1.HostService/Host", Service::kHost},
                                       {"/troupe.messaging.v1.WorkerPoolService/Work", Service::kWork},
                                       {"/troupe.messaging.v1.PubSubService/Subscribe", Service::kSubscribe}}) {
@@ -93,6 +140,7 @@ void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
 
 void CutOffGuard::Update(QuorumContact contact) {
   std::vector<std::weak_ptr<RpcCall>> streams;
+  bool new_round = false;
   {
     const MutexLock lock(mutex_);
     contact_ = contact;
@@ -100,27 +148,31 @@ void CutOffGuard::Update(QuorumContact contact) {
     std::erase_if(refused_, [now = intervals_](const auto& each) {
       return now == 0 || now - each.second.last > kIntervalsRemembered;
     });
-    if (intervals_ == kIntervalsUntilCutOff) streams.swap(streams_);
+    new_round = rounds_.Update(intervals_);
+    if (new_round) renewals_.MoveTo(streams);
+    if (new_round && rounds_.lasting()) watches_.MoveTo(streams);
+    if (intervals_ == kIntervalsUntilCutOff) {
+      streams_.MoveTo(streams);
+      LOG(INFO) << "this node reaches no quorum, so it sends its clients to other nodes";
+    }
     if (intervals_ == 0) leaving_.clear();
     while (!leaving_.empty() && leaving_.begin()->first <= intervals_) {
       streams.push_back(std::move(leaving_.extract(leaving_.begin()).mapped()));
     }
   }
-  size_t ended = 0;
+  // First, so that no client retries on its old connection.
+  if (new_round) send_goaways_();
   for (const std::weak_ptr<RpcCall>& stream : streams) {
-    const std::shared_ptr<RpcCall> call = stream.lock();
-    if (call == nullptr || call->gone()) continue;
-    call->Finish(CutOffError());
-    ++ended;
+    if (const std::shared_ptr<RpcCall> call = stream.lock(); call != nullptr && !call->gone()) {
+      call->Finish(CutOffError());
+    }
   }
-  LOG_IF(WARNING, ended > 0) << "this node reaches no quorum, so it sends its workers and subscribers (" << ended
-                             << ") to other nodes";
 }
 
 bool CutOffGuard::AdmitAtOnce(const std::shared_ptr<RpcCall>& call) {
   const MutexLock lock(mutex_);
   if (intervals_ >= kIntervalsUntilCutOff) return false;
-  Track(call);
+  streams_.Add(call);
   return true;
 }
 
@@ -134,7 +186,7 @@ bool CutOffGuard::Admit(Service service, const std::shared_ptr<RpcCall>& call, c
       leaving_.emplace(intervals_ + kIntervalsOfRefusal, call);
     }
   }
-  Track(call);
+  streams_.Add(call);
   return true;
 }
 
@@ -153,12 +205,17 @@ bool CutOffGuard::KeepsComingBack(size_t worker) {
   return false;
 }
 
-void CutOffGuard::Track(const std::shared_ptr<RpcCall>& call) {
-  if (streams_.size() >= prune_at_) {
-    std::erase_if(streams_, [](const std::weak_ptr<RpcCall>& each) { return each.expired(); });
-    prune_at_ = 2 * streams_.size() + 1;
+void CutOffGuard::TrackedCalls::Add(const std::shared_ptr<RpcCall>& call) {
+  if (calls_.size() >= prune_at_) {
+    std::erase_if(calls_, [](const std::weak_ptr<RpcCall>& each) { return each.expired(); });
+    prune_at_ = 2 * calls_.size() + 1;
   }
-  streams_.push_back(call);
+  calls_.push_back(call);
+}
+
+void CutOffGuard::TrackedCalls::MoveTo(std::vector<std::weak_ptr<RpcCall>>& others) {
+  others.insert(others.end(), calls_.begin(), calls_.end());
+  calls_.clear();
 }
 
 }  // namespace troupe

@@ -1,8 +1,15 @@
-// Sends workers and subscribers to other nodes while this one is cut off from its cluster.
+// Sends clients to other nodes while this one is cut off from its cluster.
 //
-// Their streams have heartbeats, so they would otherwise stay on a node that no work reaches. When the node has been
-// out of contact for 5 s, it ends these streams once, with UNAVAILABLE. It cannot know whether the other nodes are
-// better off or down, so what it does with a new stream depends on what it could still offer:
+// In each round (server/rpc/reconnect_rounds.h), gRPC connections get a GOAWAY, so new calls use a new connection. Calls
+// in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
+//
+//   KeepAlive: at once, so that the client can renew its lease elsewhere in time.
+//   Session:   at its next request. A WebSocket does the same (server/websocket/call_multiplexer.h).
+//   Connect:   likewise, but only from 5 s on, and after its calls in flight.
+//   Watches:   from 5 s on.
+//
+// The streams of workers and subscribers end once, after 5 s. The node cannot know whether the other nodes are better
+// off or down, so what it does with a new stream depends on what it could still offer:
 //
 //   Host:      refused while no shard is in contact, because then no actor can run here. Otherwise as Work.
 //   Work:      refused, but a worker that keeps coming back has found no better node, and may stay.
@@ -16,14 +23,17 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "server/node/quorum_contact.h"
+#include "server/rpc/reconnect_rounds.h"
 #include "server/rpc/rpc_call.h"
 
 namespace troupe {
@@ -34,6 +44,9 @@ class CutOffGuard {
   // Time is counted in calls of Update, so that a pause of this process ends no stream.
   static constexpr Duration kInterval = absl::Milliseconds(500);
 
+  CutOffGuard(ReconnectRounds& rounds, std::function<void()> send_goaways)
+      : rounds_(rounds), send_goaways_(std::move(send_goaways)) {}
+
   void Wrap(std::map<std::string, RpcMethod>& methods);
   // Call it once every kInterval.
   void Update(QuorumContact contact);
@@ -41,6 +54,15 @@ class CutOffGuard {
  private:
   class Applicant;
   enum class Service : uint8_t { kHost, kWork, kSubscribe };
+  class TrackedCalls {
+   public:
+    void Add(const std::shared_ptr<RpcCall>& call);
+    void MoveTo(std::vector<std::weak_ptr<RpcCall>>& others);
+
+   private:
+    std::vector<std::weak_ptr<RpcCall>> calls_;
+    size_t prune_at_ = 0;
+  };
   struct Refusals {
     int64_t first = 0;  // as values of intervals_
     int64_t last = 0;
@@ -52,14 +74,16 @@ class CutOffGuard {
   bool Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
   int64_t IntervalsOutOfContact();
   bool KeepsComingBack(size_t worker) TROUPE_REQUIRES(mutex_);
-  void Track(const std::shared_ptr<RpcCall>& call) TROUPE_REQUIRES(mutex_);
 
+  ReconnectRounds& rounds_;
+  const std::function<void()> send_goaways_;
   Mutex mutex_;
   QuorumContact contact_ TROUPE_GUARDED_BY(mutex_) = QuorumContact::kAtLeastHalf;
   int64_t intervals_ TROUPE_GUARDED_BY(mutex_) = 0;  // for how many in a row the node has been out of contact
-  std::vector<std::weak_ptr<RpcCall>> streams_ TROUPE_GUARDED_BY(mutex_);
+  TrackedCalls renewals_ TROUPE_GUARDED_BY(mutex_);
+  TrackedCalls watches_ TROUPE_GUARDED_BY(mutex_);
+  TrackedCalls streams_ TROUPE_GUARDED_BY(mutex_);
   std::multimap<int64_t, std::weak_ptr<RpcCall>> leaving_ TROUPE_GUARDED_BY(mutex_);  // by when they are ended
-  size_t prune_at_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::map<size_t, Refusals> refused_ TROUPE_GUARDED_BY(mutex_);  // by a hash of the address and the first message
 };
 

@@ -212,7 +212,7 @@ class GrpcServer::Impl {
   std::map<std::string, RpcMethod> added_methods_;
   ClientMethods client_methods_;
   bool started_ = false;
-  CutOffGuard cut_off_guard_;
+  CutOffGuard cut_off_guard_{*client_methods_.reconnect_rounds, [this] { server_->AskToReconnect(); }};
   JoinGuard join_guard_;
   std::optional<JoinGuard> start_guard_;  // never lets a call through
   std::unique_ptr<RpcServer> server_;
@@ -339,7 +339,7 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
 
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
-  cut_off_guard_.Update(node_->quorum_contact());
+  cut_off_guard_.Update(node_->health().workers().hung() ? QuorumContact::kNone : node_->quorum_contact());
   options_.access.audit().Flush();
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;

@@ -22,6 +22,7 @@
 #include "server/http/start_page.h"
 #include "server/http/virtual_api.h"
 #include "server/http/websocket_handshake.h"
+#include "server/rpc/reconnect_rounds.h"
 
 namespace troupe {
 namespace {
@@ -180,10 +181,13 @@ std::optional<HttpAnswer> Door::ScreenBody(const HttpRequest& request) {
 }
 
 void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond) {
-  const HttpServer::Respond hardened = [respond](std::function<HttpAnswer()> make) {
-    respond([make = std::move(make)] {
+  const HttpServer::Respond hardened = [this, respond](std::function<HttpAnswer()> make) {
+    respond([this, make = std::move(make)] {
       HttpAnswer answer = make();
       AddSecurityHeaders(answer);
+      // A load balancer can send only a new connection to a better node.
+      const bool cut_off = parts_.has_value() && parts_->reconnect_rounds.current() != 0;
+      if (answer.stream != nullptr || (cut_off && answer.code >= 500)) answer.headers["Connection"] = "close";
       return answer;
     });
   };
@@ -253,7 +257,9 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
     case HttpRoute::Handler::kActorCall:
       return actor_calls_.Answer(parts_->node, admitted.principal, request, respond);
     case HttpRoute::Handler::kWatch: {
-      const auto check_access = [this, &route, request] {
+      const ReconnectRounds& rounds = parts_->reconnect_rounds;
+      const auto check_access = [this, &route, request, &rounds, opened_in = rounds.current()] {
+        if (rounds.lasting() && rounds.DueSince(opened_in)) return CutOffError();
         const absl::StatusOr<Principal> principal = access_.Admit(route.operation, request.peer, TokenOf(request));
         return principal.ok() ? CheckRouteAccess(access_, route, *principal, request) : principal.status();
       };

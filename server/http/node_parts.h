@@ -12,6 +12,7 @@
 namespace troupe {
 
 class AuditLog;
+class ReconnectRounds;
 class TlsContext;
 class TraceService;
 class WebSocketServer;
@@ -28,6 +29,7 @@ struct NodeParts {
   WebSocketServer& websocket;
   const OtlpStats& otlp;
   const TraceService& traces;
+  const ReconnectRounds& reconnect_rounds;
 };
 
 }  // namespace troupe

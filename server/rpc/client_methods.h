@@ -3,8 +3,10 @@
 #define TROUPE_SERVER_RPC_CLIENT_METHODS_H_
 
 #include <map>
+#include <memory>
 #include <string>
 
+#include "server/rpc/reconnect_rounds.h"
 #include "server/rpc/rpc_call.h"
 #include "server/rpc/rpc_server.h"
 
@@ -14,6 +16,7 @@ struct ClientMethods {
   std::map<std::string, RpcMethod> by_path;  // with their access checks
   RpcServer::Admission admit;
   RpcServer::RefusalObserver report_refusal;
+  std::shared_ptr<ReconnectRounds> reconnect_rounds = std::make_shared<ReconnectRounds>();
 };
 
 }  // namespace troupe

@@ -24,6 +24,7 @@ class GoawaySequence {
   // Queues the final GOAWAY. Returns false if that was done before.
   bool Finish(nghttp2_session* session);
 
+  bool begun() const { return state_ != State::kServing; }
   bool finished() const { return state_ == State::kFinished; }
 
  private:

@@ -28,6 +28,8 @@ class HeaderFields {
     Add("grpc-status", code_, NGHTTP2_NV_FLAG_NONE);
     if (!message_.empty()) Add("grpc-message", message_, NGHTTP2_NV_FLAG_NONE);
     if (!details_.empty()) Add("grpc-status-details-bin", details_, NGHTTP2_NV_FLAG_NONE);
+    // A client's library reports a broken connection with the same code.
+    if (absl::IsUnavailable(status)) Add("troupe-origin", "node", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
   }
 
   const nghttp2_nv* data() const { return fields_.data(); }
@@ -41,7 +43,7 @@ class HeaderFields {
                            static_cast<uint8_t>(flags | NGHTTP2_NV_FLAG_NO_COPY_NAME)};
   }
 
-  std::array<nghttp2_nv, 7> fields_{};
+  std::array<nghttp2_nv, 8> fields_{};
   size_t size_ = 0;
   std::string http_status_;
   std::string code_;

@@ -86,6 +86,8 @@ int RpcConnection::Callbacks::OnData(nghttp2_session* session, uint8_t, int32_t 
                                      size_t size, void*) {
   if (Call* call = CallOf(session, stream)) {
     TakeMessages(*call, std::string_view(reinterpret_cast<const char*>(data), size));
+    call->connection->mutex_.AssertHeld();
+    if (!call->from_node && call->reader.partial()) call->connection->AcknowledgeProgress();
   }
   return 0;
 }

@@ -28,6 +28,7 @@ constexpr size_t kInflatedAtOnce = 1 << 20;
 constexpr Duration kLookAgain = absl::Milliseconds(200);
 // For a connection with many waiting calls, since each look visits them all.
 constexpr Duration kLookAgainAtManyWaits = absl::Seconds(1);
+constexpr Duration kProgressInterval = absl::Milliseconds(100);
 constexpr size_t kExtraStreamsStep = 64;
 // A graceful stop does not wait for a subscriber whose socket has taken nothing for this long.
 constexpr Duration kSubscriberStall = absl::Milliseconds(500);
@@ -323,9 +324,28 @@ void RpcConnection::StartParkedCalls() {
   RunOnLoop(&RpcConnection::CallHandlersOrEnd);
 }
 
+void RpcConnection::AcknowledgeProgress() {
+  const int32_t received = nghttp2_session_get_effective_recv_data_length(session_);
+  if (received <= 0 || blocked_ || EventLoop::Now() - progress_ < kProgressInterval) return;
+  progress_ = EventLoop::Now();
+  nghttp2_submit_window_update(session_, NGHTTP2_FLAG_NONE, 0, received);
+}
+
+void RpcConnection::AskToReconnect(Duration timeout) {
+  MutexLock lock(mutex_);
+  if (session_ == nullptr || peer_stream_ != nullptr || goaway_.begun()) return;
+  // A connection without any call so far may be a peer's, or that of an idle client that has just reconnected.
+  if (nghttp2_session_get_last_proc_stream_id(session_) > 0) BeginGoaway(timeout);
+}
+
 void RpcConnection::Drain(Duration timeout) {
   MutexLock lock(mutex_);
   if (session_ == nullptr) return;
+  streams_must_drain_ = true;
+  BeginGoaway(goaway_.finished() ? absl::ZeroDuration() : timeout);
+}
+
+void RpcConnection::BeginGoaway(Duration timeout) {
   if (peer_stream_ == nullptr) goaway_.Begin(session_);
   RunOnLoop(&RpcConnection::OnGoawayTimeout, timeout);
   FlushAnswer();
@@ -341,8 +361,9 @@ void RpcConnection::OnGoawayTimeout() {
 }
 
 void RpcConnection::FinishGoaway() {
+  (void)goaway_.Finish(session_);
   // Streams end only now, so that a client that opens a new one already knows to go elsewhere.
-  if (!goaway_.Finish(session_)) return;
+  if (!std::exchange(streams_must_drain_, false)) return;
   for (const auto& [id, call] : calls_) {
     if (call->method == nullptr || call->from_node) continue;
     const RpcMethod::Kind kind = call->method->kind;

@@ -48,6 +48,8 @@ class RpcConnection final : public EventLoop::Watcher,
   // May be called on any thread.
   void StartParkedCalls();
   // Sends the first GOAWAY, and the final one when the client has seen that, or after `timeout`.
+  void AskToReconnect(Duration timeout);
+  // The same, and then drains the streams.
   void Drain(Duration timeout);
   // Whether no client call is left and none can come.
   bool Drained();
@@ -90,9 +92,12 @@ class RpcConnection final : public EventLoop::Watcher,
   size_t OrdinaryStreams() const;
   // Allows the client more streams as its waiting calls grow, or it would queue its other calls behind them.
   void RaiseStreamLimit() TROUPE_REQUIRES(mutex_);
-  // Queues the final GOAWAY, and tells the streams to drain.
+  void BeginGoaway(Duration timeout) TROUPE_REQUIRES(mutex_);
+  // Queues the final GOAWAY. After Drain, it also tells the streams to drain.
   void FinishGoaway() TROUPE_REQUIRES(mutex_);
   void OnGoawayTimeout();
+  // Shows the client that its large request is arriving. On a slow link, its pings wait behind that request.
+  void AcknowledgeProgress() TROUPE_REQUIRES(mutex_);
   // Writes what is ready, as far as the socket takes it. Returns false if the connection is at its end.
   bool Flush() TROUPE_REQUIRES(mutex_);
   bool SendOut() TROUPE_REQUIRES(mutex_);
@@ -139,6 +144,7 @@ class RpcConnection final : public EventLoop::Watcher,
   Instant progress_ TROUPE_GUARDED_BY(mutex_);  // the last time that the socket took something, or had to take nothing
   bool taking_in_ TROUPE_GUARDED_BY(mutex_) = false;  // the loop's thread is about to look at messages_ and to write
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool streams_must_drain_ TROUPE_GUARDED_BY(mutex_) = false;
   GoawaySequence goaway_ TROUPE_GUARDED_BY(mutex_);
   int32_t free_call_ TROUPE_GUARDED_BY(mutex_) = 0;        // see RpcMethod::one_free_per_connection
   Call* peer_stream_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // the stream between nodes, if calls_ has one

@@ -50,6 +50,10 @@ void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
+void RpcServer::AskToReconnect() {
+  for (const auto& connection : Connections()) connection->AskToReconnect(kGoawayAckTimeout);
+}
+
 void RpcServer::Drain(absl::Duration timeout) {
   const Instant deadline = EventLoop::Now() + timeout;
   {

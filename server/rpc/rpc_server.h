@@ -89,6 +89,9 @@ class RpcServer {
   // The calls that were refused since their callers held too much.
   uint64_t refused_as_too_much() const { return refused_as_too_much_; }
 
+  // Tells clients to make their next calls on new connections. Their calls and streams in flight go on.
+  void AskToReconnect();
+
   // Stops gracefully: takes no new connections, and tells clients to go elsewhere (goaway_sequence.h). The calls that
   // they have already sent are served, and streams are drained (RpcStream::Drain). Returns when no client call is left,
   // or after `timeout`. Streams between nodes go on until Close.

@@ -51,7 +51,12 @@ absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
   const absl::StatusOr<const WebSocketMethods::Method*> method =
       methods_.Admit(frame.method.value_or(""), caller_->peer(), caller_->authorization());
   if (!method.ok()) return method.status();
-  if (draining_) return NodeIsStopping();
+  const bool about_this_node = (*method)->rpc.for_operators || (*method)->path.starts_with("/grpc.health.");
+  if (!draining_ && !about_this_node && methods_.reconnect_rounds().DueSince(opened_in_round_)) {
+    must_reconnect_ = true;
+    CutOff();
+  }
+  if (draining_) return must_reconnect_ ? CutOffError() : NodeIsStopping();
   if (calls_.size() >= kMaxCalls) return TooManyCalls();
   const RpcMethod& rpc = (*method)->rpc;
   absl::StatusOr<std::string> request = std::string();
@@ -246,14 +251,15 @@ void CallMultiplexer::Drain() {
 }
 
 void CallMultiplexer::CutOff() {
+  const absl::Status unknown = absl::CancelledError(must_reconnect_ ? "this node is cut off; the outcome is not known"
+                                                                    : "this node stops; the outcome is not known");
+  const absl::Status unavailable = must_reconnect_ ? CutOffError() : absl::UnavailableError("this node is stopping");
   draining_ = true;
   while (!calls_.empty()) {
     const auto entry = calls_.begin();
     const RpcMethod::Kind kind = entry->second.method->rpc.kind;
     const bool may_write = kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kUnary;
-    Abort(entry, may_write && !waiting_reads_.contains(entry->first)
-                     ? absl::CancelledError("this node stops; the outcome is not known")
-                     : absl::UnavailableError("this node is stopping"));
+    Abort(entry, may_write && !waiting_reads_.contains(entry->first) ? unknown : unavailable);
   }
 }
 

@@ -46,6 +46,8 @@ class CallMultiplexer {
   void Drain();
   // Gives every call a status now.
   void CutOff();
+  // Whether the connection should close, because the client has started a call after a round of reconnect_rounds.h.
+  bool must_reconnect() const { return must_reconnect_; }
   bool idle() const { return calls_.empty() && refusals_.empty(); }
 
   const WebSocketCaller& caller() const { return *caller_; }
@@ -99,6 +101,8 @@ class CallMultiplexer {
   std::map<uint64_t, std::string> waiting_reads_;
   size_t reads_ = 0;
   bool draining_ = false;
+  const uint64_t opened_in_round_ = methods_.reconnect_rounds().current();
+  bool must_reconnect_ = false;
 };
 
 }  // namespace troupe

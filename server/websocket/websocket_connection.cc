@@ -192,6 +192,9 @@ void WebSocketConnection::Flush() {
   if (fd_ < 0) return;
   if (draining_ && (!calls_.has_value() || calls_->idle()))
     framer_.Close(CloseCode::kGoingAway, "this node is stopping");
+  if (calls_.has_value() && calls_->must_reconnect() && calls_->idle()) {
+    framer_.Close(CloseCode::kGoingAway, "this node is cut off");
+  }
   if (!framer_.closed()) return;
   calls_.reset();
   ReleaseInput();

@@ -34,6 +34,7 @@ class WebSocketMethods {
   void ReportRefusal(const std::string& path, const absl::Status& status) const {
     methods_.report_refusal(path, status.code());
   }
+  const ReconnectRounds& reconnect_rounds() const { return *methods_.reconnect_rounds; }
 
  private:
   const ClientMethods& methods_;

@@ -77,6 +77,7 @@ class ScriptedNode final : public kv::v1::KvService::Service {
     tls.pem_root_certs = TextOf(certs + "/ca.crt");
     tls.pem_key_cert_pairs = {{TextOf(certs + "/n1.key"), TextOf(certs + "/n1.crt")}};
     grpc::ServerBuilder builder;
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort(script_.host + ":0", grpc::SslServerCredentials(tls), &port_);
     server_ = builder.RegisterService(this).RegisterService(&actors).BuildAndStart();
   }

@@ -1,6 +1,7 @@
 #include "clients/cpp/actor_client.h"
 
 #include <glog/logging.h>
+#include <google/protobuf/wrappers.pb.h>
 #include <grpcpp/alarm.h>
 
 #include <algorithm>
@@ -30,13 +31,26 @@ using actor::v1::CallError;
 
 constexpr size_t kMaxActorPayloadBytes = 1 << 20;
 constexpr size_t kMaxActorCallsInFlight = 4096;
+constexpr absl::Duration kHealthCheckTimeout = absl::Milliseconds(500);
 
 struct ActorAttempt {
   ActorFailover::Attempt plan;
   std::shared_ptr<grpc::Channel> channel;
   RpcAttempt::Rpc rpc;
   std::optional<RpcAttempt> attempt;
+  bool is_health_check = false;  // it asks about the node of the attempt before it
 };
+
+// The wrappers have the encoding of grpc.health.v1's messages, whose generated code could clash with a program's own.
+RpcAttempt::Rpc MajorityCheck(absl::Time deadline) {
+  auto service = std::make_unique<google::protobuf::StringValue>();
+  service->set_value("troupe.majority");
+  return {"/grpc.health.v1.Health/Check", std::move(service), std::make_unique<google::protobuf::Int32Value>(), deadline};
+}
+
+bool SaysServing(const RpcAttempt::Rpc& check) {
+  return static_cast<const google::protobuf::Int32Value&>(*check.response).value() == 1;
+}
 
 struct PendingActorCall {
   // Makes the request of one attempt, and the place for its response.
@@ -45,6 +59,7 @@ struct PendingActorCall {
   RequestId id;
   std::optional<ActorFailover> failover;
   std::list<ActorAttempt> attempts;
+  bool may_hedge = false;  // a health check has failed
   std::unique_ptr<RpcAttempt::Proto> response;
 
   // Set until the queue has returned its tag, also if it was cancelled.
@@ -146,11 +161,18 @@ class ActorClient::Dispatcher {
   // Starts or cancels attempts and the timer, as the call's failover wants.
   void Drive(PendingActorCall& call) TROUPE_REQUIRES(mutex_) {
     const absl::Time now = absl::Now();
-    if (call.failover->NextAttemptTime() <= now) StartAttempt(call, call.failover->Begin(now));
+    const auto due = [&] {
+      const bool checking = std::ranges::any_of(call.attempts, &ActorAttempt::is_health_check);
+      return checking ? absl::InfiniteFuture() : call.failover->NextAttemptTime();
+    };
+    if (due() <= now) {
+      // A node reports any failure of a hedge as "may have been delivered", so none is sent without need.
+      call.attempts.empty() || call.may_hedge ? StartAttempt(call, call.failover->Begin(now)) : CheckHealth(call, now);
+    }
     if (call.failover->abandoned()) {
       for (ActorAttempt& running : call.attempts) running.attempt->Cancel();
     }
-    const absl::Time next = call.failover->NextAttemptTime();
+    const absl::Time next = due();
     if (call.timer.has_value()) {
       if (next != call.timer_time) call.timer->Cancel();
     } else if (next != absl::InfiniteFuture()) {
@@ -171,6 +193,15 @@ class ActorClient::Dispatcher {
     running.rpc = call.make_rpc(call.id, plan.retry);
     running.rpc.deadline = call.failover->deadline();
     owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, queue_), &call);
+  }
+
+  void CheckHealth(PendingActorCall& call, absl::Time now) TROUPE_REQUIRES(mutex_) {
+    const std::shared_ptr<grpc::Channel> channel = call.attempts.back().channel;
+    ActorAttempt& check = call.attempts.emplace_back();
+    check.is_health_check = true;
+    check.channel = channel;
+    check.rpc = MajorityCheck(now + std::min(kHealthCheckTimeout, (call.failover->deadline() - now) / 8));
+    owners_.emplace(&check.attempt.emplace(check.rpc, channel, check.rpc.deadline, queue_), &call);
   }
 
   void Run() {
@@ -212,11 +243,17 @@ class ActorClient::Dispatcher {
     RpcAttempt& attempt = *tag.attempt;
     const bool was_sent = attempt.sent();
     const bool ended = attempt.Advance(tag, ok);
-    if (attempt.sent() && !was_sent) call.failover->OnSent(absl::Now());
-    if (!ended) return false;
     const auto running =
         std::ranges::find_if(call.attempts, [&](const auto& each) { return &*each.attempt == &attempt; });
+    if (attempt.sent() && !was_sent && !running->is_health_check) call.failover->OnSent(absl::Now());
+    if (!ended) return false;
     const absl::Status status = attempt.status();
+    if (running->is_health_check) {
+      call.may_hedge = !status.ok() || !SaysServing(running->rpc);
+      call.attempts.erase(running);
+      if (!call.may_hedge && !call.attempts.empty()) call.failover->PostponeHedge(absl::Now());
+      return true;
+    }
     if (status.ok()) call.response = std::move(running->rpc.response);
     if (!call.failover->abandoned() && channel_factory_.HasNewCredentials(status, running->channel)) {
       StartAttempt(call, running->plan);

@@ -38,6 +38,7 @@ class FakeNode final : public actor::v1::ActorService::Service {
  public:
   explicit FakeNode(std::function<absl::Status()> script = absl::OkStatus) : script_(std::move(script)) {
     grpc::ServerBuilder builder;
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(this);
     server_ = builder.BuildAndStart();

@@ -52,7 +52,7 @@ ActorFailover::Attempt ActorFailover::Begin(absl::Time now) {
   const size_t count = endpoints_.size();
   while (busy_.contains(next_endpoint_)) next_endpoint_ = (next_endpoint_ + 1) % count;
   // The endpoints that may still be tried share the remaining time to connect.
-  const size_t shares = kind_ == Kind::kVirtual ? count : count - policy_.attempts();
+  const size_t shares = kind_ == Kind::kVirtual ? count : count - policy_.attempts() % count;
   const Attempt attempt{policy_.attempts(), next_endpoint_, now + (deadline() - now) / shares,
                         !unknown_.ok() || !busy_.empty()};
   policy_.Begin(count, now);
@@ -80,6 +80,7 @@ void ActorFailover::OnEnd(const Attempt& attempt, const absl::Status& status, bo
     const std::string cause = absl::IsDeadlineExceeded(status) ? "no answer in time" : GrpcCause(status.message());
     unreachable_.push_back({endpoints_[attempt.endpoint], cause});
   }
+  reconnect_ = !sent && WasClosedEarly(GrpcCause(status.message())) && reconnects_.Next().has_value();
   policy_.OnFailure(status, now);
 }
 
@@ -108,7 +109,7 @@ void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status
 
 Recovery ActorFailover::NextStep() const {
   if (stopped_) return {};
-  return {.retry = transient_ || !busy_.empty() ? Recovery::kUntilDeadline : Recovery::kOncePerNode, .next_node = true};
+  return {.retry = transient_ || reconnect_ || !busy_.empty() ? Recovery::kUntilDeadline : Recovery::kOncePerNode, .next_node = true};
 }
 
 absl::Status ActorFailover::Result() const {

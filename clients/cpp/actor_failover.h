@@ -18,8 +18,8 @@
 namespace troupe {
 
 // A lookup, or a message to a named actor, tries each endpoint once, and only while nothing was delivered. A message to
-// a virtual actor is retried until its deadline. The client cannot tell a frozen node from a slow handler, and only a
-// durable actor accepts a retry, so an unanswered attempt is hedged: it goes on while the next one starts.
+// a virtual actor is retried until its deadline. Only a durable actor accepts a retry, so an unanswered attempt
+// is hedged: it goes on while the next one starts. ActorClient postpones that while the node passes its health check.
 class ActorFailover {
  public:
   enum class Kind { kLookup, kNamed, kVirtual };
@@ -36,10 +36,11 @@ class ActorFailover {
                 absl::Time now);
   ActorFailover(const ActorFailover&) = delete;
 
-  // These three are as in FailoverPolicy.
+  // These four are as in FailoverPolicy.
   absl::Time NextAttemptTime() const { return abandoned() ? absl::InfiniteFuture() : policy_.NextAttemptTime(); }
   Attempt Begin(absl::Time now);
   void OnSent(absl::Time now) { policy_.OnSent(now); }
+  void PostponeHedge(absl::Time now) { policy_.PostponeHedge(now); }
 
   void OnEnd(const Attempt& attempt, const absl::Status& status, bool sent, absl::Time now);
   void Cancel() { cancelled_ = true; }
@@ -68,6 +69,8 @@ class ActorFailover {
   size_t next_endpoint_;
   std::set<size_t> busy_;   // the endpoints with a running attempt
   bool transient_ = false;  // a node was reached, and another round may succeed
+  ReconnectPauses reconnects_;
+  bool reconnect_ = false;  // the last attempt's connection was closed early, and another should follow
   bool stopped_ = false;
   bool cancelled_ = false;
   std::optional<size_t> preferred_;

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -11,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/hosts_file.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/traceparent_interceptor.h"
 #include "proto/call_status.h"
@@ -35,12 +37,17 @@ bool MayBeHandshakeFailure(const std::string& cause) {
 
 std::shared_ptr<grpc::Channel> NewClientChannel(const std::string& address,
                                                 const std::shared_ptr<grpc::ChannelCredentials>& credentials,
-                                                const grpc::ChannelArguments& arguments,
-                                                const std::string& traceparent) {
-  if (traceparent.empty()) return grpc::CreateCustomChannel(address, credentials, arguments);
+                                                                                                const std::string& traceparent, grpc::ChannelArguments arguments) {
+  arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
+  // Channels share connections by default, and with them the backoff of an earlier failure.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  // A proxy meant for the web does not lead to the cluster.
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  const std::string target = TargetInHostsFile(address, arguments).value_or(address);
+  if (traceparent.empty()) return grpc::CreateCustomChannel(target, credentials, arguments);
   std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> interceptors;
   interceptors.push_back(std::make_unique<TraceparentInterceptorFactory>(traceparent));
-  return grpc::experimental::CreateCustomChannelWithInterceptors(address, credentials, arguments,
+  return grpc::experimental::CreateCustomChannelWithInterceptors(target, credentials, arguments,
                                                                  std::move(interceptors));
 }
 
@@ -77,13 +84,10 @@ absl::StatusOr<std::shared_ptr<const TlsFiles>> ChannelFactory::Reload() {
 }
 
 std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& address) {
-  grpc::ChannelArguments arguments;
-  arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
-  // Channels share connections by default, and with them the backoff of an earlier failure.
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // A proxy meant for the web does not lead to the cluster.
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  if (!uses_tls_) return NewClientChannel(address, grpc::InsecureChannelCredentials(), arguments, options_.traceparent);
+  const auto connect = [&](const std::shared_ptr<grpc::ChannelCredentials>& credentials) {
+    return watchdog_.Connect(std::bind_front(NewClientChannel, address, credentials, options_.traceparent));
+  };
+  if (!uses_tls_) return connect(grpc::InsecureChannelCredentials());
 
   const absl::StatusOr<std::shared_ptr<const TlsFiles>> files = Reload();
   CHECK(files.ok()) << "Check() must succeed before Connect()";
@@ -92,7 +96,7 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   if (!(*files)->token.empty()) {
     credentials = grpc::CompositeChannelCredentials(credentials, grpc::AccessTokenCredentials((*files)->token));
   }
-  std::shared_ptr<grpc::Channel> channel = NewClientChannel(address, credentials, arguments, options_.traceparent);
+  std::shared_ptr<grpc::Channel> channel = connect(credentials);
   channel->GetState(/*try_to_connect=*/true);
   const MutexLock lock(mutex_);
   std::erase_if(current_, [](const auto& each) { return each.expired(); });

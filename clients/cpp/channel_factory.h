@@ -16,6 +16,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/connection_watchdog.h"
 #include "clients/cpp/tls_diagnosis.h"
 #include "clients/cpp/tls_files.h"
 
@@ -35,6 +36,7 @@ class ChannelFactory {
   explicit ChannelFactory(ClientOptions options);
 
   bool uses_tls() const { return uses_tls_; }
+  ConnectionWatchdog& watchdog() { return watchdog_; }
 
   // Fails like CheckClientOptions until the options have been valid once. Every call must pass this first.
   absl::Status Check();
@@ -73,6 +75,7 @@ class ChannelFactory {
   // The channels that were made with files_.
   std::set<std::weak_ptr<grpc::Channel>, std::owner_less<>> current_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Diagnosis> diagnoses_ TROUPE_GUARDED_BY(mutex_);
+  ConnectionWatchdog watchdog_;
 };
 
 }  // namespace troupe

@@ -38,6 +38,7 @@ class FakeNode final : public kv::v1::KvService::Service {
 
   explicit FakeNode(OnCall on_call) : on_call_(std::move(on_call)) {
     grpc::ServerBuilder builder;
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(this);
     server_ = builder.BuildAndStart();
@@ -347,11 +348,18 @@ TEST(ClientTest, AWriteThatWaitedAndWasRefusedEverywhereHasAKnownOutcome) {
   EXPECT_EQ(status.code(), absl::StatusCode::kResourceExhausted) << status;
 }
 
+// A discovered node gets calls only once its connection is ready.
+void AwaitServedBy(Client& client, const std::string& key, const std::string& value) {
+  const absl::Time deadline = absl::Now() + kTimeout;
+  while (client.Get(key).Wait()->value != value) ASSERT_LT(absl::Now(), deadline);
+}
+
 TEST(ClientTest, CallsGoToTheNodeThatLeads) {
   FakeNode leader(Serves("of the leader")), other(Serves("of another"));
   other.TellLeader(leader.endpoint());
   Client client({other.endpoint()});
   EXPECT_EQ(client.Get("k").Wait()->value, "of another");
+  AwaitServedBy(client, "k", "of the leader");
   EXPECT_EQ(client.Get("k").Wait()->value, "of the leader");
   leader.Die();
   EXPECT_EQ(client.Get("k").Wait()->value, "of another");
@@ -369,6 +377,7 @@ TEST(ClientTest, TheRoutesOfSeveralNodesAreMergedByTerm) {
   first.TellRoutes(nodes, {1, 5}, {2, 5});
   Client client({first.endpoint()});
   EXPECT_EQ(client.Get(KeyOfShard(0)).Wait()->value, "first");
+  AwaitServedBy(client, KeyOfShard(1), "second");
   const auto leader_after = [&](std::pair<int, int> word_of_second) {
     second.TellRoutes(nodes, word_of_second, {2, 5});
     EXPECT_EQ(client.Get(KeyOfShard(1)).Wait()->value, "second");

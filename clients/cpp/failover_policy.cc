@@ -1,9 +1,11 @@
 #include "clients/cpp/failover_policy.h"
 
 #include <algorithm>
+#include <array>
 #include <random>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/keyspace/limits.h"
@@ -18,6 +20,7 @@ constexpr absl::Duration kMaxBackoff = absl::Seconds(1);
 constexpr absl::Duration kTimeAfterLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kMaxHedgeDelay = absl::Seconds(2);
 constexpr size_t kMaxHedgedAttempts = 3;
+constexpr int kMaxReconnects = 5;
 
 }  // namespace
 
@@ -47,6 +50,17 @@ absl::Duration RetryBackoff::PauseAfter(const absl::Status& error) {
   static thread_local std::minstd_rand random{std::random_device{}()};
   pause_ = std::min(std::max(2 * pause_, RetryHintOf(error).value_or(kMinBackoff)), kMaxBackoff);
   return pause_ * std::uniform_real_distribution(0.5, 1.5)(random);
+}
+
+bool WasClosedEarly(const std::string& cause) {
+  // gRPC 1.51 may overwrite errno after connect(), and then closes a good socket for an invalid argument (grpc#35064).
+  constexpr std::array kCauses = {"closed", "reset", "broken pipe", "handshake read", "handshake write", "invalid argument"};
+  return std::ranges::any_of(kCauses, [&](const char* words) { return absl::StrContains(cause, words); });
+}
+
+std::optional<absl::Duration> ReconnectPauses::Next() {
+  if (count_ == kMaxReconnects) return std::nullopt;
+  return kMinBackoff * (1 << count_++);
 }
 
 Recovery RetryIfUnavailable(const absl::Status& error) {
@@ -89,7 +103,7 @@ absl::Time FailoverPolicy::Begin(size_t nodes, absl::Time now) {
   ++attempts_;
   ++running_;
   next_time_ = absl::InfiniteFuture();
-  const bool shares = nodes_ > 1 && options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
+  const bool shares = (nodes_ > 1 || options_.always_share) && options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
   attempt_begin_ = now;
   attempt_end_ = shares ? std::min(deadline_, std::max(now, held_until_) + share_) : deadline_;
   return attempt_end_;
@@ -98,6 +112,11 @@ absl::Time FailoverPolicy::Begin(size_t nodes, absl::Time now) {
 void FailoverPolicy::OnSent(absl::Time now) {
   const absl::Time hedge = now + std::min(options_.timeout / 3, kMaxHedgeDelay);
   if (options_.hedge && hedge <= LastStart()) next_time_ = std::min(next_time_, hedge);
+}
+
+void FailoverPolicy::PostponeHedge(absl::Time now) {
+  next_time_ = absl::InfiniteFuture();
+  OnSent(now);
 }
 
 Recovery FailoverPolicy::OnFailure(const absl::Status& error, absl::Time now) {

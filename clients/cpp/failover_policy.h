@@ -11,6 +11,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -42,6 +44,21 @@ class RetryBackoff {
 
  private:
   absl::Duration pause_;
+};
+
+// Whether a connection that failed with this cause (see GrpcCause) was accepted and then closed. A load balancer does
+// that until it notices that a node has stopped, so the next connection may succeed.
+bool WasClosedEarly(const std::string& cause);
+
+// The pauses of one call after such connections. They add up to less than a second, because a port that speaks another
+// protocol closes every connection.
+class ReconnectPauses {
+ public:
+  // None when the call should give up.
+  std::optional<absl::Duration> Next();
+
+ private:
+  int count_ = 0;
 };
 
 // What to do about a failed attempt.
@@ -83,6 +100,8 @@ struct FailoverOptions {
   bool hedge = false;
   // No retry starts with less time left.
   absl::Duration min_time_left = kLastTry;
+  // Shares the timeout even if there is one address, which may be a load balancer's. For small, urgent calls.
+  bool always_share = false;
 };
 
 // Not thread-safe.
@@ -96,6 +115,8 @@ class FailoverPolicy {
   absl::Time Begin(size_t nodes, absl::Time now);
   // An attempt has a connection, and is writing its request. Only hedging needs this event.
   void OnSent(absl::Time now);
+  // The node that has the attempt is healthy, so the hedge that was due can wait.
+  void PostponeHedge(absl::Time now);
   Recovery OnFailure(const absl::Status& error, absl::Time now);
 
   absl::Time deadline() const { return deadline_; }

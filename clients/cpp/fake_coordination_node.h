@@ -70,6 +70,7 @@ class FakeCoordinationNode {
                                 const std::string& listen = "127.0.0.1:0")
       : peer_(std::move(peer)), version_(version) {
     grpc::ServerBuilder builder;
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort(listen, grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&kv_).RegisterService(&watches_).RegisterService(&leases_).RegisterService(&locks_);
     server_ = builder.BuildAndStart();

@@ -2,12 +2,15 @@
 
 #include <algorithm>
 #include <atomic>
+#include <deque>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/grpc_status.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/node_check.h"
+#include "clients/cpp/retrying_calls.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 
@@ -18,6 +21,9 @@ namespace {
 constexpr absl::Duration kCancelCheck = absl::Milliseconds(50);
 // The time in which a broken connection shows after an UNAVAILABLE.
 constexpr absl::Duration kBreakShows = absl::Milliseconds(20);
+constexpr absl::Duration kHeadStartOfEndpoint = absl::Seconds(1);
+// For all discovered nodes together.
+constexpr absl::Duration kHeadStartOfDiscovered = absl::Milliseconds(150);
 
 std::string NoAnswerIn(absl::Duration time) {
   return absl::StrCat("no answer in ", absl::FormatDuration(absl::Trunc(time, absl::Milliseconds(1))));
@@ -34,16 +40,15 @@ std::string ReasonOfFailure(const Connection& connection) {
   return cause;
 }
 
-// Returns why the connection is not up by `deadline`, or none once it is.
+// Returns why the connection is not up by `deadline`, or none once it is. The text is empty if it is still connecting.
 std::optional<std::string> AwaitReady(const Connection& connection, absl::Time deadline,
                                       const std::stop_token& cancel) {
-  const absl::Time begin = absl::Now();
   while (true) {
     const grpc_connectivity_state state = connection.channel->GetState(/*try_to_connect=*/true);
     if (state == GRPC_CHANNEL_READY) return std::nullopt;
     if (state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_SHUTDOWN) return ReasonOfFailure(connection);
     const absl::Time now = absl::Now();
-    if (now >= deadline || cancel.stop_requested()) return NoAnswerIn(now - begin);
+    if (now >= deadline || cancel.stop_requested()) return "";
     connection.channel->WaitForStateChange(state, absl::ToChronoTime(std::min(deadline, now + kCancelCheck)));
   }
 }
@@ -64,9 +69,9 @@ absl::Status SendOn(const Connection& connection, const Connection::Rpc& rpc, ab
     return ConnectionLostError(absl::StrCat(connection.address, " ended the call, as a node does that stops"));
   }
   absl::Status error = ToAbsl(status);
-  // A node that says UNAVAILABLE itself stays connected, so a connection that breaks now was the cause. But a node that
-  // stops closes the connection right after its refusal.
-  if (absl::IsUnavailable(error) && !IsNotApplied(error) &&
+  // A node marks its own UNAVAILABLE. One of release 0.4 does not, but it stays connected, so a connection that breaks now
+  // was the cause. If it stops, it closes the connection right after its refusal.
+  if (absl::IsUnavailable(error) && !IsNotApplied(error) && !context.GetServerTrailingMetadata().contains("troupe-origin") &&
       connection.channel->WaitForStateChange(GRPC_CHANNEL_READY, absl::ToChronoTime(absl::Now() + kBreakShows))) {
     return ConnectionLostError(
         absl::StrCat("the connection to ", connection.address, " broke before the answer (", error.message(), ")"));
@@ -78,39 +83,68 @@ absl::Status SendOn(const Connection& connection, const Connection::Rpc& rpc, ab
 
 absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration timeout, const std::stop_token& cancel) {
   if (absl::Status usable = channels_->Check(); !usable.ok()) return usable;
-  const absl::Time deadline = absl::Now() + timeout;
-  const std::vector<std::string> nodes = Nodes();
+  const Outgoing request{rpc, timeout, absl::Now() + timeout, cancel};
   std::vector<ConnectFailure> failures;
-  failures.reserve(nodes.size());
-  for (size_t i = 0; i < nodes.size(); ++i) {
+  std::deque<std::pair<size_t, Connection>> pending;  // with their places in `failures`
+  for (const std::string& node : Nodes()) {
+    pending.emplace_back(failures.size(), Connection());
+    failures.push_back({node, NoAnswerIn(timeout)});
+  }
+  for (ReconnectPauses pauses; !pending.empty();) {
+    auto [index, connection] = pending.front();
+    const std::string& node = failures[index].address;
     const absl::Time now = absl::Now();
-    const absl::Time connect_by = now + std::max(absl::ZeroDuration(), deadline - now) / (nodes.size() - i);
-    std::optional<std::string> failure;
-    // The second round is for a discovered node whose channel has reconnected since its check, and for new credentials.
-    for (int round = 0; round < 2; ++round) {
-      Connection connection = ConnectionTo(nodes[i]);
-      failure = AwaitReady(connection, connect_by, cancel);
-      if (!failure.has_value()) failure = Confirm(connection, connect_by, cancel);
-      if (cancel.stop_requested()) return absl::CancelledError("cancelled before it was sent");
-      if (failure.has_value()) break;
-      Prefer(nodes[i]);
-      std::shared_ptr<const std::atomic<bool>> reconnected;
-      const auto pinned = [&](const Connection& to, grpc::ClientContext* context) {
-        if (to.identity.has_value()) reconnected = PinToConnection(*context, to.transport);
-        return rpc(to, context);
-      };
-      absl::Status status = SendOn(connection, pinned, timeout, deadline, cancel);
-      if (channels_->HasNewCredentials(status, connection.channel)) {
-        if (round == 0 && absl::Now() < connect_by) continue;
-        // A stream outlasts the deadline, and its owner resumes it.
-        return absl::UnavailableError("the connection's credentials have been replaced by newer ones");
-      }
-      if (reconnected == nullptr || !*reconnected) return status;
-      Disconnect(connection);
-    }
-    failures.push_back({nodes[i], failure.value_or(kUnconfirmedNode)});
+    const absl::Time share_ends = now + std::max(absl::ZeroDuration(), request.deadline - now) / pending.size();
+    pending.pop_front();
+    if (connection.channel == nullptr) connection = ConnectionTo(node);
+    std::string failure;
+    const absl::Time ready_by = std::min(share_ends, now + HeadStart(node, failures.size()));
+    if (auto result = SendTo(connection, request, ready_by, share_ends, failure)) return *std::move(result);
+    if (!failure.empty()) failures[index].cause = failure;
+    if (absl::Now() >= request.deadline) break;
+    if (failure.empty()) pending.emplace_back(index, connection);
+    const std::optional<absl::Duration> pause = WasClosedEarly(failure) ? pauses.Next() : std::nullopt;
+    if (!pause.has_value() || absl::Now() + *pause + kLastTry > request.deadline) continue;
+    if (pending.empty()) PauseUnlessCancelled(*pause, cancel);
+    pending.emplace_back(index, Connection());
   }
   return channels_->Explain(std::move(failures));
+}
+
+std::optional<absl::Status> NodeConnections::SendTo(Connection& connection, const Outgoing& request,
+                                                    absl::Time ready_by, absl::Time confirm_by, std::string& failure) {
+  // The second round is for a discovered node whose channel has reconnected since its check, and for new credentials.
+  for (int round = 0; round < 2; ++round) {
+    if (round > 0) connection = ConnectionTo(connection.address);
+    std::optional<std::string> unusable = AwaitReady(connection, ready_by, request.cancel);
+    if (!unusable.has_value()) unusable = Confirm(connection, confirm_by, request.cancel);
+    if (request.cancel.stop_requested()) return absl::CancelledError("cancelled before it was sent");
+    if (unusable.has_value()) {
+      failure = *std::move(unusable);
+      return std::nullopt;
+    }
+    Prefer(connection.address);
+    std::shared_ptr<const std::atomic<bool>> reconnected;
+    const auto pinned = [&](const Connection& to, grpc::ClientContext* context) {
+      if (to.identity.has_value()) reconnected = PinToConnection(*context, to.transport);
+      return request.rpc(to, context);
+    };
+    absl::Status status = SendOn(connection, pinned, request.timeout, request.deadline, request.cancel);
+    if (channels_->HasNewCredentials(status, connection.channel)) {
+      if (round == 0 && absl::Now() < confirm_by) continue;
+      // A stream outlasts the deadline, and its owner resumes it.
+      return absl::UnavailableError("the connection's credentials have been replaced by newer ones");
+    }
+    if (reconnected == nullptr || !*reconnected) return status;
+    Disconnect(connection);
+  }
+  failure = kUnconfirmedNode;
+  return std::nullopt;
+}
+
+absl::Duration NodeConnections::HeadStart(const std::string& node, size_t nodes) const {
+  const bool discovered = known_.expected_at && known_.expected_at(node).has_value();
+  return discovered ? kHeadStartOfDiscovered / nodes : kHeadStartOfEndpoint;
 }
 
 void NodeConnections::PassOver(const std::string& node) {

@@ -1,8 +1,8 @@
 // A client's connections for all calls but those about keys and actors. Thread-safe.
 //
 // A request goes to the node that was reached last, at first to the first endpoint. When no connection can be made, and
-// only then, it goes to the next, because then nothing was sent. Each node may use an equal share of the time that is
-// left to connect.
+// only then, it goes to the next, because then nothing was sent. A node that is slow to connect goes on connecting while
+// the next ones are tried, so an advertised address that never answers does not use up the timeout.
 #ifndef TROUPE_CLIENTS_CPP_NODE_CONNECTIONS_H_
 #define TROUPE_CLIENTS_CPP_NODE_CONNECTIONS_H_
 
@@ -57,6 +57,18 @@ class NodeConnections {
   const KnownNodes& known() const { return known_; }
 
  private:
+  struct Outgoing {
+    const Connection::Rpc& rpc;
+    absl::Duration timeout;
+    absl::Time deadline;
+    const std::stop_token& cancel;
+  };
+
+  // Returns the result of the request. Otherwise nothing was sent, and `failure` is empty if it is still connecting.
+  std::optional<absl::Status> SendTo(Connection& connection, const Outgoing& request, absl::Time ready_by,
+                                     absl::Time confirm_by, std::string& failure);
+  // How long a request waits for a connection before it turns to the next of so many nodes.
+  absl::Duration HeadStart(const std::string& node, size_t nodes) const;
   // The nodes to try, the one that was reached last before all others.
   std::vector<std::string> Nodes();
   void Prefer(const std::string& node);

@@ -28,6 +28,7 @@ class ScriptedNode {
  public:
   explicit ScriptedNode(uint32_t initial_version) : version(initial_version) {
     grpc::ServerBuilder builder;
+    builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);  // as in a node
     builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&cluster_).RegisterService(&kv_);
     if (initial_version != 0) builder.RegisterService(&placement_);

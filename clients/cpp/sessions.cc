@@ -59,6 +59,7 @@ Sessions::~Sessions() {
     for (const std::unique_ptr<Node>& node : nodes_) {
       if (node->stream != nullptr) node->stream->Cancel();
     }
+    for (const std::unique_ptr<Node>& node : retired_) node->stream->Cancel();
     wake.Set(&queue_, std::chrono::system_clock::now(), nullptr);
   }
   Tell(ended);
@@ -151,13 +152,13 @@ void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
     added.call = std::move(call);
     added.bytes = bytes;
     added.slot = slot;
-    added.begun = now;
+    added.begun = added.round_began = now;
     added.deadline = now + (added.writes ? std::min(timeout, kWritesComeAgain) : timeout);
     added.done = std::move(done);
     last_begun_ = now;
     if (!Assign(id, added, now)) {
       End(calls_.find(id), WhyNoAnswer(added), ended);
-    } else if (std::this_thread::get_id() != thread_.get_id()) {
+    } else if (added.node != nullptr && std::this_thread::get_id() != thread_.get_id()) {
       // The own thread sends when it has heard all answers, so that the calls that follow on them leave together.
       Send(*added.node);
     }
@@ -200,7 +201,7 @@ void Sessions::Run() {
       MutexLock lock(mutex_);
       const bool streams =
           std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return n->stream != nullptr; });
-      if (stopping_ && !streams && ending_.empty() && !std::exchange(shut_down, true)) queue_.Shutdown();
+      if (stopping_ && !streams && ending_.empty() && retired_.empty() && !std::exchange(shut_down, true)) queue_.Shutdown();
       sleeps_ = calls_.empty() && Now() - last_begun_ > kAwake;
       if (!sleeps_) until = std::chrono::system_clock::now() + absl::ToChronoMilliseconds(kLook);
     }
@@ -224,11 +225,19 @@ void Sessions::Run() {
   }
 }
 
+Sessions::Node* Sessions::OwnerOf(const NodeStream* stream) {
+  for (const auto* nodes : {&nodes_, &retired_}) {
+    for (const std::unique_ptr<Node>& node : *nodes) {
+      if (node->stream.get() == stream) return node.get();
+    }
+  }
+  return nullptr;
+}
+
 void Sessions::Take(const NodeStream::Tag& tag, bool ok, Ended& ended) {
   const NodeStream::Event event = tag.stream->Take(tag, ok);
-  const auto its = [&](const auto& each) { return each->stream.get() == tag.stream; };
-  const auto found = std::find_if(nodes_.begin(), nodes_.end(), its);
-  if (found == nodes_.end()) {
+  Node* const owner = OwnerOf(tag.stream);
+  if (owner == nullptr) {
     // The node has another stream by now, or none.
     if (event == NodeStream::Event::kMessage) tag.stream->ReadNext();
     if (event == NodeStream::Event::kEnded) {
@@ -236,7 +245,7 @@ void Sessions::Take(const NodeStream::Tag& tag, bool ok, Ended& ended) {
     }
     return;
   }
-  Node& node = **found;
+  Node& node = *owner;
   switch (event) {
     case NodeStream::Event::kNone:
       break;
@@ -254,6 +263,7 @@ void Sessions::Take(const NodeStream::Tag& tag, bool ok, Ended& ended) {
       break;
     case NodeStream::Event::kEnded:
       Lost(node, ended);
+      std::erase_if(retired_, [&](const auto& each) { return each.get() == owner; });
       break;
   }
 }
@@ -273,12 +283,12 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
     node.check = IsExpectedNode(node.identity, message.routes().sender()) ? Check::kPassed : Check::kFailed;
   }
   if (node.check == Check::kFailed) return node.stream->Cancel();
-  if (node.reconnecting) message.clear_routes();
+  if (node.reconnecting || node.retired) message.clear_routes();
   const Instant now = Now();
   node.heard = now;
   node.avoid_until = Instant();
   node.avoid_for = absl::ZeroDuration();
-  answered_last_ = &node;
+  if (!node.retired && node.calls > 0) answered_last_ = &node;
   if (message.has_routes()) TakeRoutes(node, message.routes());
   for (Answer& answer : *message.mutable_answers()) {
     const auto sent = sent_.find(answer.id());
@@ -308,9 +318,10 @@ void Sessions::Lost(Node& node, Ended& ended) {
   if (node.check != Check::kPassed) {
     why = absl::UnavailableError(node.check == Check::kFailed ? kUnconfirmedNode : why.message());
   }
-  const bool was_open = node.open && node.check == Check::kPassed;
+  const bool was_open = node.ready();
   // A node sends at least one message before it ends a session that it has admitted.
   const bool turned_away = was_open && !reconnecting && !node.stream->has_received();
+  const bool has_served = was_open && node.stream->has_received();
   node.stream.reset();
   node.open = node.writing = false;
   const Instant now = Now();
@@ -325,6 +336,8 @@ void Sessions::Lost(Node& node, Ended& ended) {
   if (!was_open || !(absl::IsUnavailable(why) || IsAccessError(why))) {
     const std::string cause = GrpcCause(why.message());
     Failed(node, cause.empty() ? "no answer" : cause, now);
+    // A proxy may reset a stream that has carried too much.
+    node.closed_early = WasClosedEarly(cause) || (has_served && !absl::IsFailedPrecondition(why));
   }
   if (absl::IsFailedPrecondition(why)) node.avoid_until = now + kAvoidWhileJoining;
   const bool nothing_done = turned_away && (IsAccessError(why) || IsPolicyUnavailable(why));
@@ -357,7 +370,8 @@ void Sessions::SendAll() {
 }
 
 void Sessions::Send(Node& node) {
-  if (stopping_ || node.outbox.empty()) return;
+  const bool wanted = std::exchange(node.wanted, false);
+  if (stopping_ || (node.outbox.empty() && !wanted)) return;
   if (node.stream == nullptr) {
     node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
     node.check = node.endpoint ? Check::kPassed : Check::kPending;

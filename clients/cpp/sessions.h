@@ -6,7 +6,8 @@
 //            An unanswered attempt stays open, since it may be waiting for a locked key, and its node gets no second.
 //   Nodes:   the endpoints, and all that the nodes' answers name (see node_check.h). A call goes to the node that leads
 //            its shard if that is known and the node answers; otherwise to the one that answered last, or the next that
-//            can be reached. A node that is no longer named is the last resort.
+//            can be reached. A node that is no longer named is the last resort. A discovered node is connected in the
+//            background, and gets calls once it is ready.
 //   Threads: any. The sessions have one thread of their own, on which calls end.
 //
 // Read next: tries.cc (which node gets a call, and what follows then), node_stream.h.
@@ -97,6 +98,11 @@ class Sessions {
     Duration avoid_for;
     bool named = false;  // whether any routes have listed it
     bool left = false;   // whether the latest routes no longer do
+    bool wanted = false;        // it should connect, even without a call
+    bool closed_early = false;  // after its last failure, a new connection may succeed
+    bool retired = false;       // see retired_
+
+    bool ready() const { return open && check == Check::kPassed; }
   };
   struct Leader {
     Node* node = nullptr;
@@ -111,6 +117,9 @@ class Sessions {
     Done done;
     Node* node = nullptr;      // that has it, or will get it
     Instant assigned;          // when it was given to that node
+    Instant connect_by;        // when to give up that node's connection
+    Instant round_began;       // nodes that have failed since then count as tried
+    ReconnectPauses reconnects;
     Instant look_at;           // when to see whether the node still answers, or when to try again without a node
     Duration patience;         // with a node that is silent
     RetryBackoff backoff;      // after "too much to do"
@@ -144,6 +153,11 @@ class Sessions {
   void LookAtCalls(Instant now, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Returns whether the call goes on.
   bool LookAt(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
+  // The same for a call whose node is still connecting.
+  bool LookAtConnecting(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
+  // Gives an endpoint a new connection if its node has asked for that and leaves calls waiting.
+  void RetireIfSentAway(std::unique_ptr<Node>& node, Instant now) TROUPE_REQUIRES(mutex_);
+  Node* OwnerOf(const NodeStream* stream) TROUPE_REQUIRES(mutex_);
   Node* FindNode(const std::string& address) TROUPE_REQUIRES(mutex_);
   Node& NodeAt(const std::string& address) TROUPE_REQUIRES(mutex_);
   // The node that should get the call; null if none can be reached.
@@ -176,6 +190,8 @@ class Sessions {
   CondVar none_under_way_;
   RequestIds ids_ TROUPE_GUARDED_BY(mutex_);
   std::vector<std::unique_ptr<Node>> nodes_ TROUPE_GUARDED_BY(mutex_);  // the endpoints come first
+  // Former connections of endpoints. They stay until their calls are answered, so that the outcome of writes is known.
+  std::vector<std::unique_ptr<Node>> retired_ TROUPE_GUARDED_BY(mutex_);
   Node* answered_last_ TROUPE_GUARDED_BY(mutex_) = nullptr;
   std::map<uint16_t, Leader> leaders_ TROUPE_GUARDED_BY(mutex_);  // by a shard's last slot
   Calls calls_ TROUPE_GUARDED_BY(mutex_);

@@ -19,6 +19,8 @@ constexpr Duration kPatience = absl::Milliseconds(300);
 // A node that could not be reached is left alone for a time that doubles up to the second one.
 constexpr Duration kAvoid = absl::Milliseconds(100);
 constexpr Duration kAvoidAtMost = absl::Seconds(10);
+// During a large transfer in either direction, the node sends something more often than this.
+constexpr Duration kTransferGap = absl::Milliseconds(250);
 constexpr Duration kTryAgain = absl::Milliseconds(20);
 constexpr Duration kPauseAtMost = absl::Seconds(1);
 constexpr Duration kMaxTimeForRefusal = absl::Milliseconds(500);
@@ -87,6 +89,15 @@ Sessions::Node* Sessions::Choose(const UnderWay& call, Instant now) {
   for (const std::unique_ptr<Node>& node : nodes_) candidates.push_back(node.get());
   std::erase_if(candidates,
                 [&](const Node* node) { return node == nullptr || node == call.node || call.IsOpenAt(node); });
+  // An advertised address may never answer, so a call waits for one only if it has no alternative.
+  for (Node* node : candidates) {
+    if (node->left || now < node->avoid_until) continue;
+    if (node->ready() || node->endpoint) return node;
+    node->wanted = true;
+  }
+  for (Node* node : candidates) {
+    if (node->ready() && !node->left) return node;
+  }
   // A node that is cut off names too few others, so those that seem to have left are not forgotten.
   for (const bool left : {false, true}) {
     for (Node* node : candidates) {
@@ -95,7 +106,7 @@ Sessions::Node* Sessions::Choose(const UnderWay& call, Instant now) {
   }
   // All have failed of late, or are silent. Those that the call has not tried yet may still do.
   for (Node* node : candidates) {
-    if (node->failed < call.begun) return node;
+    if (node->failed < call.round_began) return node;
   }
   return nullptr;
 }
@@ -104,6 +115,11 @@ bool Sessions::Assign(uint64_t id, UnderWay& call, Instant now) {
   Node* const node = Choose(call, now);
   if (node == nullptr) {
     call.node = nullptr;
+    const bool closed_early = std::ranges::any_of(nodes_, [](const auto& each) { return each->closed_early; });
+    if (const auto pause = closed_early ? call.reconnects.Next() : std::nullopt; pause.has_value() && now + *pause < call.LastStart()) {
+      call.look_at = call.round_began = now + *pause;
+      return true;
+    }
     call.look_at = now + kAvoid;
     // What may have been done already is worth all of the time: it would be good to know.
     return call.may_have_written() || !call.open_at.empty();
@@ -111,15 +127,44 @@ bool Sessions::Assign(uint64_t id, UnderWay& call, Instant now) {
   call.node = node;
   node->outbox.push_back(id);
   call.assigned = now;
-  call.patience = std::max(kPatience, 2 * call.patience);
+  call.patience = std::max(kPatience, (node->open ? 2 : 1) * call.patience);
   // Nodes that say nothing share the time that is left to connect.
   const auto untried =
-      std::count_if(nodes_.begin(), nodes_.end(), [&](const auto& n) { return n->failed < call.begun; });
-  call.look_at = now + (node->open ? call.patience : (call.deadline - now) / std::max<int64_t>(1, untried));
+      std::count_if(nodes_.begin(), nodes_.end(), [&](const auto& n) { return n->failed < call.round_began; });
+  call.connect_by = now + (call.deadline - now) / std::max<int64_t>(1, untried);
+  call.look_at = node->open ? now + call.patience : std::min(call.connect_by, now + kPatience);
   return true;
 }
 
+void Sessions::RetireIfSentAway(std::unique_ptr<Node>& node, Instant now) {
+  if (!node->endpoint || !node->ready() || node->calls == 0 || now - node->heard < kPatience) return;
+  // A GOAWAY shows only in the channel's state.
+  if (node->stream->channel()->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_READY) return;
+  auto successor = std::make_unique<Node>();
+  successor->address = node->address;
+  successor->endpoint = true;
+  successor->identity = node->identity;
+  successor->named = node->named;
+  successor->left = node->left;
+  // An address that the cluster advertises is no balancer's, and leads to the same node again.
+  if (node->named) successor->avoid_until = now + kPauseAtMost;
+  if (answered_last_ == node.get()) answered_last_ = nullptr;
+  for (auto& [slot, leader] : leaders_) {
+    if (leader.node == node.get()) leader.node = successor.get();
+  }
+  for (auto& [id, call] : calls_) {
+    if (call.node == node.get()) call.look_at = now;
+  }
+  node->retired = true;
+  retired_.push_back(std::exchange(node, std::move(successor)));
+}
+
 void Sessions::LookAtCalls(Instant now, Ended& ended) {
+  for (std::unique_ptr<Node>& node : nodes_) RetireIfSentAway(node, now);
+  for (const std::unique_ptr<Node>& node : retired_) {
+    const auto waits = [&](const auto& call) { return call.second.IsOpenAt(node.get()); };
+    if (std::ranges::none_of(calls_, waits)) node->stream->Cancel();
+  }
   for (auto call = calls_.begin(); call != calls_.end();) {
     const auto next = std::next(call);
     if (!LookAt(call->first, call->second, now)) End(call, WhyNoAnswer(call->second), ended);
@@ -132,17 +177,14 @@ bool Sessions::LookAt(uint64_t id, UnderWay& call, Instant now) {
   if (now < call.look_at) return true;
   Node* const node = call.node;
   if (node == nullptr) return Assign(id, call, now);
-  if (!node->open) {
-    Failed(*node, absl::StrCat("no answer in ", Text(now - call.assigned)), now);
-    // The stream may still be connecting for a long time. Another one takes its place when the node is needed again.
-    if (node->stream != nullptr) {
-      node->stream->Cancel();
-      ending_.push_back(std::move(node->stream));
-    }
-    return Assign(id, call, now);
-  }
-  if (now - node->heard < call.patience) {
+  if (!node->open) return LookAtConnecting(id, call, now);
+  if (!node->retired && now - node->heard < call.patience) {
     call.look_at = now + call.patience;
+    return true;
+  }
+  // A second attempt would compete with a large message for the slow link.
+  if (!node->retired && channels_->watchdog().HasReceived(node->stream->channel(), kTransferGap)) {
+    call.look_at = now + kTransferGap;
     return true;
   }
   // The node has frozen or is cut off, or the call waits for a locked key.
@@ -154,7 +196,29 @@ bool Sessions::LookAt(uint64_t id, UnderWay& call, Instant now) {
   return Assign(id, call, now);
 }
 
+bool Sessions::LookAtConnecting(uint64_t id, UnderWay& call, Instant now) {
+  Node& node = *call.node;
+  if (now < call.connect_by) {
+    call.look_at = std::min(call.connect_by, now + kPatience);
+    const Node* const other = Choose(call, now);
+    const bool better =
+        other != nullptr && (other->ready() || (other->endpoint && !node.endpoint && now >= other->avoid_until));
+    if (!better) return true;
+    node.avoid_until = now + kPauseAtMost;
+    std::erase(node.outbox, id);
+    return Assign(id, call, now);
+  }
+  Failed(node, absl::StrCat("no answer in ", Text(now - call.assigned)), now);
+  // The stream may still be connecting for a long time. Another one takes its place when the node is needed again.
+  if (node.stream != nullptr) {
+    node.stream->Cancel();
+    ending_.push_back(std::move(node.stream));
+  }
+  return Assign(id, call, now);
+}
+
 void Sessions::Failed(Node& node, std::string why, Instant now) {
+  node.closed_early = false;
   node.failed = now;
   node.failure = std::move(why);
   node.avoid_for = std::clamp(2 * node.avoid_for, kAvoid, kAvoidAtMost);

@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
+#include "clients/cpp/hosts_file.h"
 #include "server/grpc/port_owner.h"
 #include "troupe/internal/v1/peer.grpc.pb.h"
 
@@ -19,7 +20,9 @@ namespace {
 
 // Names the process that listens there: "troupe-node n1 (pid 812)" when it says so itself, else what the system knows.
 std::string Owner(const std::string& host_port) {
-  auto channel = grpc::CreateChannel(host_port, grpc::InsecureChannelCredentials());
+  grpc::ChannelArguments arguments;
+  const std::string target = TargetInHostsFile(host_port, arguments).value_or(host_port);
+  auto channel = grpc::CreateCustomChannel(target, grpc::InsecureChannelCredentials(), arguments);
   grpc::ClientContext context;
   context.set_deadline(std::chrono::system_clock::now() + std::chrono::milliseconds(500));
   internal::v1::IdentifyResponse peer;

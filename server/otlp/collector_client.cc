@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "clients/cpp/hosts_file.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 #include "support/text.h"
@@ -49,7 +50,9 @@ std::shared_ptr<grpc::Channel> CollectorClient::Connect() const {
   arguments.SetMaxReceiveMessageSize(kMaxReceiptBytes);
   arguments.SetUserAgentPrefix(absl::StrCat("troupe/", kProductVersion));
   const std::string& url = settings_.endpoint;
-  return grpc::CreateCustomChannel("dns:///" + url.substr(url.rfind('/') + 1),
+  const std::string address = url.substr(url.rfind('/') + 1);
+  const std::string target = TargetInHostsFile(address, arguments).value_or("dns:///" + address);
+  return grpc::CreateCustomChannel(target,
                                    url.starts_with("https://") ? grpc::SslCredentials({.pem_root_certs = files_.ca})
                                                                : grpc::InsecureChannelCredentials(),
                                    arguments);

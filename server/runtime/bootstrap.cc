@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/time/clock.h"
+#include "clients/cpp/hosts_file.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"
@@ -70,7 +71,8 @@ absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapP
 std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, const TlsContext* tls) {
   grpc::ChannelArguments arguments;
   arguments.SetMaxReceiveMessageSize(kMaxAnswerBytes);
-  return PeerChannel("dns:///" + address, tls, arguments);
+  const std::string target = TargetInHostsFile(address, arguments).value_or("dns:///" + address);
+  return PeerChannel(target, tls, arguments);
 }
 
 // Adds the answers to `round`. Returns the addresses at which a TLS handshake may have failed.

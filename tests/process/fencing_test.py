@@ -96,7 +96,8 @@ class Relay(grpc.GenericRpcHandler):
 
     def __init__(self, test, to, after=lambda name: None, unknown=()):
         self._channel, self._after, self._unknown = to.channel, after, unknown
-        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), handlers=[self])
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), handlers=[self],
+                             options=[("grpc.http2.max_ping_strikes", 0)])
         self.address = "127.0.0.1:%d" % server.add_insecure_port("127.0.0.1:0")
         server.start()
         test.addCleanup(server.stop, None)

@@ -1,0 +1,260 @@
+"""Clients with one address, that of a load balancer: nodes that are cut off, hang or stop, and slow links."""
+
+import contextlib
+import functools
+import http.client
+import os
+import pathlib
+import subprocess
+import sys
+import time
+
+import claims
+import grpc
+import node
+from cli_jobs import Background
+from cut_off_test import UNAVAILABLE, host, in_majority
+from tcp_balancer import TcpBalancer
+from troupe.cluster.v1 import cluster_pb2, cluster_pb2_grpc
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2, kv_pb2_grpc
+from websocket_client import KV, WebSocket, b64
+
+DEFAULT_TTL = 10
+
+# Runs in a network and a mount namespace of its own. Its DNS server never answers, and must get no query.
+WITHOUT_DNS = """
+import select, socket, subprocess, sys
+cli, program = sys.argv[1:]
+subprocess.run("ip link set lo up && mount --bind hosts /etc/hosts && mount --bind resolv.conf /etc/resolv.conf",
+               shell=True, check=True)
+dns = socket.socket(type=socket.SOCK_DGRAM)
+dns.bind(("127.0.0.1", 53))
+addresses = [f"db.test:{port}" for port in (7101, 7102, 7103)]
+nodes = [subprocess.Popen([program, f"--name=n{i}", f"--data-dir=n{i}", "--listen=" + address, "--http=off",
+                           "--shards=1", "--bootstrap-expect=3", "--join=" + ",".join(addresses)],
+                          stdout=subprocess.PIPE) for i, address in enumerate(addresses)]
+assert all(b"ready\\n" in each.stdout for each in nodes)
+subprocess.run([cli, "--endpoint=" + addresses[0], "--timeout=20s", "set", "a", "1"], check=True)
+assert not select.select([dns], [], [], 0)[0], dns.recv(512)
+"""
+
+
+def owns_port(pid, port):
+    """Whether a socket of the process has this local port."""
+    tables = [path for path in ("/proc/net/tcp", "/proc/net/tcp6") if os.path.exists(path)]
+    rows = [line.split() for table in tables for line in node.read_text(table).splitlines()]
+    sockets = {f"socket:[{row[9]}]" for row in rows if row[1].endswith(f":{port:04X}")}
+    for descriptor in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(descriptor) in sockets:
+                return True
+    return False
+
+
+class BalancerCase(node.NodeTest):
+    def balance(self, choose):
+        self.balancer = TcpBalancer(self, choose)
+        self.environment = node.clean_environment(TROUPE_ENDPOINT=self.balancer.address, TROUPE_ENDPOINTS_ONLY="true")
+
+    def cli(self, *words, stdin=""):
+        return subprocess.run([node.CLI, *words], input=stdin, capture_output=True, text=True, env=self.environment,
+                              timeout=2 * node.DEADLINE)
+
+    def ok(self, *words, **options):
+        done = self.cli(*words, **options)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def background(self, *words):
+        running = Background([node.CLI, *words], pathlib.Path(self.directory, words[0]), env=self.environment)
+        self.addCleanup(running.process.wait)
+        self.addCleanup(running.process.kill)
+        return running
+
+    def script(self):
+        """Returns a function that runs a command in one lasting CLI, and gives its line of output."""
+        process = self.enterContext(subprocess.Popen(
+            [node.CLI, "--timeout=20s"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+            text=True, env=self.environment))
+
+        def run(command):
+            print(command, file=process.stdin, flush=True)
+            return process.stdout.readline().strip()
+
+        return run
+
+    def plain_channel(self):
+        return self.enterContext(grpc.insecure_channel(self.balancer.address, [("grpc.use_local_subchannel_pool", 1)]))
+
+
+class ConnectionTest(BalancerCase):
+    def start(self, *flags):
+        self.n1 = self.start_node("--shards=1", *flags)
+        self.balance(lambda: self.n1.address)
+        self.ok("set", "a", "1")
+
+    def test_a_session_leaves_a_hung_connection(self):
+        self.start()
+        run = self.script()
+        self.assertEqual(run("incr a"), "2")
+        self.balancer.hang_open_connections()
+        self.assertEqual(run("incr a"), "3")
+
+    def test_calls_are_retried_if_the_balancer_closes_their_connection(self):
+        self.start()
+        for command in ("get a", "set a 2", "members", "ask counter:a get"):
+            self.balancer.close_next = 2
+            self.ok(*command.split())
+        self.balancer.close_next = 100
+        self.assertEqual(self.cli("get", "a").returncode, 3)
+        self.assertEqual(self.balancer.close_next, 94)
+
+    def test_a_silent_advertised_address_delays_no_call(self):
+        silent = TcpBalancer(self, lambda: self.n1.address)
+        silent.drops = lambda port: True
+        self.start("--advertise=" + silent.address)
+        del self.environment["TROUPE_ENDPOINTS_ONLY"]
+        run = self.script()
+        node.wait_until("the client tries the advertised address", lambda: run("get a") == "1" and silent.ports)
+        # A call that waited for that address would take 20 s, which is gRPC's limit for connecting.
+        gets = self.background("--timeout=60s", "-c", "get a; get a; get a; list")
+        self.assertEqual(gets.process.wait(15), 0)
+
+    def test_a_name_in_the_hosts_file_needs_no_dns(self):
+        claims.require_tmpfs()
+        pathlib.Path(self.directory, "hosts").write_text("127.0.0.1 localhost db.test\n")
+        pathlib.Path(self.directory, "resolv.conf").write_text("nameserver 127.0.0.1\n")
+        done = subprocess.run(
+            ["unshare", "--map-root-user", "--net", "--pid", "--mount", "--kill-child", sys.executable, "-c",
+             WITHOUT_DNS, node.CLI, node.NODE],
+            cwd=self.directory, capture_output=True, text=True, timeout=node.DEADLINE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_an_ask_without_a_worker_is_not_delivered_with_two_endpoints(self):
+        self.start()
+        worker = host(self.n1)
+        self.assertTrue(worker.opens())
+        worker.call.cancel()
+        ask = [f"--endpoint={self.n1.address},{self.balancer.address}", "--timeout=2s", "ask", "tally:a", "add"]
+        # The node explains shortly before the deadline, which a busy machine can miss.
+        node.wait_until("the ask is refused", lambda: "was not delivered" in self.cli(*ask).stderr)
+
+
+class FailoverTest(BalancerCase):
+    def start_three(self):
+        """The balancer prefers n1 while that is ready. Each node advertises a relay, so that its links can be cut."""
+        self.relays = []
+        for name in ("n1", "n2", "n3"):
+            listen = node.lasting_address()
+            join = ["--join=" + relay.address for relay in self.relays[:1]]
+            self.relays.append(TcpBalancer(self, lambda listen=listen: listen))
+            self.start_node("--shards=4", "--advertise=" + self.relays[-1].address, *join, name=name, listen=listen)
+        self.n1, self.n2, self.n3 = self.nodes
+        self.await_copies(self.n1)
+        node.wait_until("n1 is ready", lambda: self.n1.http("/readyz")[0] == 200)
+        self.balance(lambda: (self.n1 if self.n1.http("/readyz")[0] == 200 else self.n2).address)
+
+    def cut_off_n1(self):
+        self.relays[0].drops = lambda port: True
+        for relay in self.relays[1:]:
+            relay.drops = functools.cache(functools.partial(owns_port, self.n1.pid))
+
+    def assert_clients_survive(self, fault):
+        run = self.script()
+        self.assertEqual(run("incr a"), "1")
+        watch = self.background("watch", "b").await_note("established")
+        holder = self.background("lock", "job", "--", "sh", "-c", f"echo held; sleep {DEFAULT_TTL + 1}").await_lines(1)
+        time.sleep(DEFAULT_TTL / 4)  # A fault shortly before a renewal leaves the least time.
+        fault()
+        self.assertEqual(run("incr a"), "2")
+        self.ok("set", "b", "1")
+        watch.await_lines(1)
+        self.assertEqual(holder.wait(), 0, holder.errors())
+
+    def test_clients_leave_a_node_that_is_cut_off(self):
+        self.start_three()
+        stub = kv_pb2_grpc.KvServiceStub(self.plain_channel())
+        write = kv_pb2.SetRequest(key=b"plain")
+        stub.Set(write, timeout=node.DEADLINE)
+        self.assert_clients_survive(self.cut_off_n1)
+        self.assertFalse(in_majority(self.n1))
+        stub.Set(write, timeout=node.DEADLINE)
+
+    def test_clients_leave_a_frozen_node(self):
+        self.start_three()
+
+        def freeze():
+            self.balancer.choose = lambda: self.n2.address
+            self.n1.pause()
+
+        self.assert_clients_survive(freeze)
+
+    def test_clients_leave_a_stopping_node_that_the_balancer_still_tries(self):
+        self.start_three()
+
+        def stop():
+            self.balancer.choose = lambda: self.nodes[len(self.balancer.ports) % 3].address
+            self.assertEqual(self.n1.stop()[0], 0)
+
+        self.assert_clients_survive(stop)
+
+    def test_a_node_without_a_quorum_sends_clients_away_and_still_serves_what_it_can(self):
+        self.start_three()
+        self.balancer.choose = lambda: self.n1.address
+        self.ok("set", "a", "1")
+        channel = self.plain_channel()
+        leases = coordination_pb2_grpc.LeaseServiceStub(channel)
+        lease = leases.Grant(coordination_pb2.GrantLeaseRequest(ttl_ms=60_000), timeout=node.DEADLINE).lease
+        socket = WebSocket(self, self.n1.http_address).hello()
+        watch = socket.watch(b"a")
+        events = self.enterContext(contextlib.closing(http.client.HTTPConnection(self.n1.http_address, timeout=30)))
+        events.request("GET", "/api/v1/watch?key=a")
+        stream = self.enterContext(events.getresponse())
+        run = self.script()
+        node.wait_until("n1 has the key", lambda: self.cli("get", "a", "--stale").returncode == 0)
+
+        self.n2.kill()
+        self.n3.kill()
+        connections = len(self.balancer.ports)
+        self.assert_refused(UNAVAILABLE, leases.KeepAlive, coordination_pb2.KeepLeaseAliveRequest(lease=lease),
+                            says="cut off")
+        for _ in range(50):
+            self.assertEqual(run("get a --stale"), "1")
+            cluster_pb2_grpc.ClusterServiceStub(channel).ListMembers(cluster_pb2.ListMembersRequest(), timeout=30)
+            time.sleep(0.1)
+        self.assertIn(len(self.balancer.ports) - connections, range(4, 20))
+        self.assertIn("n1", self.cli("status").stdout)
+
+        self.assertIn("cut off", socket.await_status(watch)["message"])
+        self.assertIn("cut off", socket.call(KV + "Get", {"key": b64(b"a")})["status"]["message"])
+        self.assertEqual(socket.await_close().code, 1001)
+        self.assertIn(b"cut off", stream.read())
+        self.assertEqual((stream.headers["Connection"], self.n1.http("/v1/kv/a")[1]["Connection"]), ("close", "close"))
+
+    def test_a_slow_link_carries_a_large_value_once(self):
+        n1 = self.start_node("--shards=1")
+        self.balance(lambda: n1.address)
+        self.environment["TROUPE_TIMEOUT"] = "30s"
+        self.balancer.bytes_per_second = 125_000
+        value = "x" * 1_000_000
+        self.ok(stdin=f"set big {value}\n")
+        self.assertEqual(self.ok("get", "big").strip(), value)
+        self.assertLess(self.balancer.relayed_bytes, 2.1 * len(value))
+        self.assertEqual(len(self.balancer.ports), 2)
+
+    def test_a_connection_to_a_paused_node_is_kept(self):
+        n1 = self.start_node("--shards=1")
+        self.balance(lambda: n1.address)
+        run = self.script()
+        self.assertEqual(run("incr a"), "1")
+        n1.pause()
+        node.wait_until("the client probes twice", lambda: len(self.balancer.ports) >= 3)
+        n1.resume()
+        self.assertEqual(run("incr a"), "2")
+        time.sleep(2)
+        self.balancer.close_next = 100
+        self.assertEqual(run("incr a"), "3")
+
+
+if __name__ == "__main__":
+    claims.main()

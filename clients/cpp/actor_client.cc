@@ -45,7 +45,8 @@ struct ActorAttempt {
 RpcAttempt::Rpc MajorityCheck(absl::Time deadline) {
   auto service = std::make_unique<google::protobuf::StringValue>();
   service->set_value("troupe.majority");
-  return {"/grpc.health.v1.Health/Check", std::move(service), std::make_unique<google::protobuf::Int32Value>(), deadline};
+  return {"/grpc.health.v1.Health/Check", std::move(service), std::make_unique<google::protobuf::Int32Value>(),
+          deadline};
 }
 
 bool SaysServing(const RpcAttempt::Rpc& check) {

@@ -109,7 +109,8 @@ void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status
 
 Recovery ActorFailover::NextStep() const {
   if (stopped_) return {};
-  return {.retry = transient_ || reconnect_ || !busy_.empty() ? Recovery::kUntilDeadline : Recovery::kOncePerNode, .next_node = true};
+  return {.retry = transient_ || reconnect_ || !busy_.empty() ? Recovery::kUntilDeadline : Recovery::kOncePerNode,
+          .next_node = true};
 }
 
 absl::Status ActorFailover::Result() const {

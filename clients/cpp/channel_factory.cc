@@ -37,7 +37,7 @@ bool MayBeHandshakeFailure(const std::string& cause) {
 
 std::shared_ptr<grpc::Channel> NewClientChannel(const std::string& address,
                                                 const std::shared_ptr<grpc::ChannelCredentials>& credentials,
-                                                                                                const std::string& traceparent, grpc::ChannelArguments arguments) {
+                                                const std::string& traceparent, grpc::ChannelArguments arguments) {
   arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
   // Channels share connections by default, and with them the backoff of an earlier failure.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);

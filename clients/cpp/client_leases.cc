@@ -61,7 +61,8 @@ absl::StatusOr<LeaseApi::Lease> ClientLeases::KeepAlive(uint64_t lease, absl::Du
     sent = TimeSinceBoot();
     return LeaseStub(connection.channel).KeepAlive(context, request, &response);
   };
-  absl::Status status = calls_.Run(renew, {.timeout = timeout, .first_share = 0.25, .always_share = true}, scope.token());
+  absl::Status status =
+      calls_.Run(renew, {.timeout = timeout, .first_share = 0.25, .always_share = true}, scope.token());
   if (!status.ok()) return status;
   return LeaseSentAt(sent, lease, response.ttl_ms());
 }

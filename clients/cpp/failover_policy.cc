@@ -54,7 +54,8 @@ absl::Duration RetryBackoff::PauseAfter(const absl::Status& error) {
 
 bool WasClosedEarly(const std::string& cause) {
   // gRPC 1.51 may overwrite errno after connect(), and then closes a good socket for an invalid argument (grpc#35064).
-  constexpr std::array kCauses = {"closed", "reset", "broken pipe", "handshake read", "handshake write", "invalid argument"};
+  constexpr std::array kCauses = {"closed",         "reset",           "broken pipe",
+                                  "handshake read", "handshake write", "invalid argument"};
   return std::ranges::any_of(kCauses, [&](const char* words) { return absl::StrContains(cause, words); });
 }
 
@@ -103,7 +104,8 @@ absl::Time FailoverPolicy::Begin(size_t nodes, absl::Time now) {
   ++attempts_;
   ++running_;
   next_time_ = absl::InfiniteFuture();
-  const bool shares = (nodes_ > 1 || options_.always_share) && options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
+  const bool shares = (nodes_ > 1 || options_.always_share) &&
+                      options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
   attempt_begin_ = now;
   attempt_end_ = shares ? std::min(deadline_, std::max(now, held_until_) + share_) : deadline_;
   return attempt_end_;

@@ -69,9 +69,10 @@ absl::Status SendOn(const Connection& connection, const Connection::Rpc& rpc, ab
     return ConnectionLostError(absl::StrCat(connection.address, " ended the call, as a node does that stops"));
   }
   absl::Status error = ToAbsl(status);
-  // A node marks its own UNAVAILABLE. One of release 0.4 does not, but it stays connected, so a connection that breaks now
-  // was the cause. If it stops, it closes the connection right after its refusal.
-  if (absl::IsUnavailable(error) && !IsNotApplied(error) && !context.GetServerTrailingMetadata().contains("troupe-origin") &&
+  // A node marks its own UNAVAILABLE. One of release 0.4 does not, but it stays connected, so a connection that breaks
+  // now was the cause. If it stops, it closes the connection right after its refusal.
+  if (absl::IsUnavailable(error) && !IsNotApplied(error) &&
+      !context.GetServerTrailingMetadata().contains("troupe-origin") &&
       connection.channel->WaitForStateChange(GRPC_CHANNEL_READY, absl::ToChronoTime(absl::Now() + kBreakShows))) {
     return ConnectionLostError(
         absl::StrCat("the connection to ", connection.address, " broke before the answer (", error.message(), ")"));

@@ -201,7 +201,8 @@ void Sessions::Run() {
       MutexLock lock(mutex_);
       const bool streams =
           std::any_of(nodes_.begin(), nodes_.end(), [](const auto& n) { return n->stream != nullptr; });
-      if (stopping_ && !streams && ending_.empty() && retired_.empty() && !std::exchange(shut_down, true)) queue_.Shutdown();
+      if (stopping_ && !streams && ending_.empty() && retired_.empty() && !std::exchange(shut_down, true))
+        queue_.Shutdown();
       sleeps_ = calls_.empty() && Now() - last_begun_ > kAwake;
       if (!sleeps_) until = std::chrono::system_clock::now() + absl::ToChronoMilliseconds(kLook);
     }

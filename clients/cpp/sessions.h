@@ -96,8 +96,8 @@ class Sessions {
     std::string failure;
     Instant avoid_until;  // other nodes are better until then
     Duration avoid_for;
-    bool named = false;  // whether any routes have listed it
-    bool left = false;   // whether the latest routes no longer do
+    bool named = false;         // whether any routes have listed it
+    bool left = false;          // whether the latest routes no longer do
     bool wanted = false;        // it should connect, even without a call
     bool closed_early = false;  // after its last failure, a new connection may succeed
     bool retired = false;       // see retired_
@@ -115,10 +115,10 @@ class Sessions {
     uint16_t slot = 0;
     Instant begun, deadline;
     Done done;
-    Node* node = nullptr;      // that has it, or will get it
-    Instant assigned;          // when it was given to that node
-    Instant connect_by;        // when to give up that node's connection
-    Instant round_began;       // nodes that have failed since then count as tried
+    Node* node = nullptr;  // that has it, or will get it
+    Instant assigned;      // when it was given to that node
+    Instant connect_by;    // when to give up that node's connection
+    Instant round_began;   // nodes that have failed since then count as tried
     ReconnectPauses reconnects;
     Instant look_at;           // when to see whether the node still answers, or when to try again without a node
     Duration patience;         // with a node that is silent

@@ -116,7 +116,8 @@ bool Sessions::Assign(uint64_t id, UnderWay& call, Instant now) {
   if (node == nullptr) {
     call.node = nullptr;
     const bool closed_early = std::ranges::any_of(nodes_, [](const auto& each) { return each->closed_early; });
-    if (const auto pause = closed_early ? call.reconnects.Next() : std::nullopt; pause.has_value() && now + *pause < call.LastStart()) {
+    if (const auto pause = closed_early ? call.reconnects.Next() : std::nullopt;
+        pause.has_value() && now + *pause < call.LastStart()) {
       call.look_at = call.round_began = now + *pause;
       return true;
     }

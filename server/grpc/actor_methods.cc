@@ -57,7 +57,8 @@ class ConnectStream final : public RpcStream {
   }
   void CallerEnded() override { stream_->Close(absl::OkStatus()); }
   void Drain() override {
-    stream_->Close(absl::UnavailableError("this node is stopping or cut off; calls without a result were not delivered"));
+    stream_->Close(
+        absl::UnavailableError("this node is stopping or cut off; calls without a result were not delivered"));
   }
 
  private:

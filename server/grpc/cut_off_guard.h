@@ -1,7 +1,7 @@
 // Sends clients to other nodes while this one is cut off from its cluster.
 //
-// In each round (server/rpc/reconnect_rounds.h), gRPC connections get a GOAWAY, so new calls use a new connection. Calls
-// in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
+// In each round (server/rpc/reconnect_rounds.h), gRPC connections get a GOAWAY, so new calls use a new connection.
+// Calls in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
 //
 //   KeepAlive: at once, so that the client can renew its lease elsewhere in time.
 //   Session:   at its next request. A WebSocket does the same (server/websocket/call_multiplexer.h).

@@ -31,8 +31,8 @@ class ReconnectRounds {
   bool Update(int64_t intervals) {
     constexpr std::array kFirstRounds = {2, 4, 6, 8, 10, 14, 18, 26};
     constexpr int64_t kPeriod = 20;
-    const bool due = intervals > kFirstRounds.back() ? intervals % kPeriod == 0
-                                                     : std::ranges::count(kFirstRounds, intervals) > 0;
+    const bool due =
+        intervals > kFirstRounds.back() ? intervals % kPeriod == 0 : std::ranges::count(kFirstRounds, intervals) > 0;
     if (intervals == 0) current_ = 0;
     lasting_ = intervals >= kLastingIntervals;
     if (due) current_ = ++count_;

@@ -312,8 +312,17 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*node_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), files_.directory->path(),
-                        tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    tracing_.service(), *grpc_->client_methods().reconnect_rounds};
+  const NodeParts parts{*node_,
+                        transport_,
+                        executor_,
+                        files_.disk->disk(),
+                        files_.directory->path(),
+                        tls_.get(),
+                        access_.audit(),
+                        *websocket_,
+                        tracing_.stats(),
+                        tracing_.service(),
+                        *grpc_->client_methods().reconnect_rounds};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

@@ -211,7 +211,7 @@ class FailoverTest(BalancerCase):
         events.request("GET", "/api/v1/watch?key=a")
         stream = self.enterContext(events.getresponse())
         run = self.script()
-        node.wait_until("n1 has the key", lambda: self.cli("get", "a", "--stale").returncode == 0)
+        node.wait_until("n1 has the key", lambda: self.cli("get", "a", "--max-age=any").returncode == 0)
 
         self.n2.kill()
         self.n3.kill()
@@ -219,7 +219,7 @@ class FailoverTest(BalancerCase):
         self.assert_refused(UNAVAILABLE, leases.KeepAlive, coordination_pb2.KeepLeaseAliveRequest(lease=lease),
                             says="cut off")
         for _ in range(50):
-            self.assertEqual(run("get a --stale"), "1")
+            self.assertEqual(run("get a --max-age=any"), "1")
             cluster_pb2_grpc.ClusterServiceStub(channel).ListMembers(cluster_pb2.ListMembersRequest(), timeout=30)
             time.sleep(0.1)
         self.assertIn(len(self.balancer.ports) - connections, range(4, 20))

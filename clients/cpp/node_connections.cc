@@ -10,7 +10,6 @@
 #include "clients/cpp/grpc_status.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/node_check.h"
-#include "clients/cpp/retrying_calls.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 
@@ -106,7 +105,7 @@ absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration ti
     if (failure.empty()) pending.emplace_back(index, connection);
     const std::optional<absl::Duration> pause = WasClosedEarly(failure) ? pauses.Next() : std::nullopt;
     if (!pause.has_value() || absl::Now() + *pause + kLastTry > request.deadline) continue;
-    if (pending.empty()) PauseUnlessCancelled(*pause, cancel);
+    if (pending.empty()) absl::SleepFor(*pause);
     pending.emplace_back(index, Connection());
   }
   return channels_->Explain(std::move(failures));

@@ -187,7 +187,7 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
       AddSecurityHeaders(answer);
       // A load balancer can send only a new connection to a better node.
       const bool cut_off = parts_.has_value() && parts_->reconnect_rounds.current() != 0;
-      if (answer.stream != nullptr || (cut_off && answer.code >= 500)) answer.headers["Connection"] = "close";
+      if (cut_off && answer.code >= 500) answer.headers["Connection"] = "close";
       return answer;
     });
   };

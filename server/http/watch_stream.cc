@@ -48,9 +48,11 @@ void HttpWatchStream::Start(WatchService& service, const kv::v1::WatchRequest& r
 void HttpWatchStream::Take(kv::v1::WatchResponse response, std::function<void()> next) {
   if (ended_) return;
   if (respond_ != nullptr) {
-    // The second header keeps nginx from buffering the events.
-    RespondWith(std::exchange(respond_, nullptr),
-                {200, "", {{"Content-Type", "text/event-stream"}, {"X-Accel-Buffering", "no"}}, out_});
+    // The second header keeps nginx from buffering the events. The third lets a load balancer move a watch that
+    // resumes.
+    RespondWith(
+        std::exchange(respond_, nullptr),
+        {200, "", {{"Content-Type", "text/event-stream"}, {"X-Accel-Buffering", "no"}, {"Connection", "close"}}, out_});
   }
   response_ = std::move(response);
   events_sent_ = 0;

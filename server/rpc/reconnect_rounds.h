@@ -29,7 +29,7 @@ class ReconnectRounds {
 
   // Takes the number of intervals for which the node has been out of contact. Returns whether a round begins.
   bool Update(int64_t intervals) {
-    constexpr std::array kFirstRounds = {2, 4, 6, 8, 10, 14, 18, 26};
+    constexpr std::array kFirstRounds = {2, 3, 4, 5, 6, 8, 10, 14, 18, 26};
     constexpr int64_t kPeriod = 20;
     const bool due =
         intervals > kFirstRounds.back() ? intervals % kPeriod == 0 : std::ranges::count(kFirstRounds, intervals) > 0;

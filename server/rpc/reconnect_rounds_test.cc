@@ -15,7 +15,7 @@ TEST(ReconnectRoundsTest, ALongOutageCostsAClientSixConnectionsAMinute) {
     for (int i = 0; i < 2 * seconds; ++i) count += rounds.Update(++intervals) ? 1 : 0;
     return count;
   };
-  EXPECT_EQ(rounds_in(5), 5);
+  EXPECT_EQ(rounds_in(5), 7);
   EXPECT_EQ(rounds_in(55), 8);
   EXPECT_EQ(rounds_in(60), 6);
 }

@@ -102,7 +102,7 @@ class ConnectionTest(BalancerCase):
 
     def test_calls_are_retried_if_the_balancer_closes_their_connection(self):
         self.start()
-        for command in ("get a", "set a 2", "members", "ask counter:a get"):
+        for command in ("get a", "set a 2", "members", "ask counter:a Get"):
             self.balancer.close_next = 2
             self.ok(*command.split())
         self.balancer.close_next = 100
@@ -222,7 +222,7 @@ class FailoverTest(BalancerCase):
             self.assertEqual(run("get a --max-age=any"), "1")
             cluster_pb2_grpc.ClusterServiceStub(channel).ListMembers(cluster_pb2.ListMembersRequest(), timeout=30)
             time.sleep(0.1)
-        self.assertIn(len(self.balancer.ports) - connections, range(4, 20))
+        self.assertIn(len(self.balancer.ports) - connections, range(4, 24))
         self.assertIn("n1", self.cli("status").stdout)
 
         self.assertIn("cut off", socket.await_status(watch)["message"])

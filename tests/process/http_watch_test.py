@@ -19,12 +19,13 @@ class Events:
     """An open response of /api/v1/watch."""
 
     def __init__(self, test, connection, query, **headers):
-        self.close = connection.close
-        test.addCleanup(self.close)
+        test.addCleanup(connection.close)
         connection.connect()
         connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
         connection.request("GET", "/api/v1/watch?" + query, headers=headers)
         self.response = connection.getresponse()
+        self.close = self.response.close  # With "Connection: close", the response owns the socket.
+        test.addCleanup(self.close)
         test.assertEqual((self.response.status, self.response.headers["Content-Type"]), (200, "text/event-stream"))
         self.cursor = None
 

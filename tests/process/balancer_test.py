@@ -237,7 +237,10 @@ class FailoverTest(BalancerCase):
         self.environment["TROUPE_TIMEOUT"] = "30s"
         self.balancer.bytes_per_second = 125_000
         value = "x" * 1_000_000
-        self.ok(stdin=f"set big {value}\n")
+        run = self.script()
+        self.assertEqual(run("incr a"), "1")
+        time.sleep(2)  # A new connection would get extra time.
+        run(f"set big {value}")
         self.assertEqual(self.ok("get", "big").strip(), value)
         self.assertLess(self.balancer.relayed_bytes, 2.1 * len(value))
         self.assertEqual(len(self.balancer.ports), 2)

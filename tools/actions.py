@@ -66,6 +66,11 @@ def with_go_program(job: Job, installer: str) -> None:
         process_tests(job.name)(job, **{job.name.upper(): program})
 
 
+def proxies(job: Job) -> None:
+    if root := job.install("unpack", "tools/unpack_proxies.sh", f"{job.cache}/proxies", needs="current package lists"):
+        process_tests("proxies")(job, PROXIES=root)
+
+
 def sdks(job: Job) -> None:
     if not build(job, "opt", "//apps:troupe-node"):
         return

@@ -29,6 +29,8 @@ for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
 for_image=(buildah debootstrap iproute2)
 for_old_commits=(grpc-proto)
+# These are never installed, since that starts services; see unpack_proxies.sh. Pebble is an ACME server.
+unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.

@@ -85,9 +85,10 @@ GATE = [
          tests=process_tests("h2spec")),
     Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=1,
          tests=process_tests("porcupine"), reads="tests/porcupine/*"),
-    Step("sdks", actions.sdks, "test sdks partitions", minutes=30,
+    Step("sdks", actions.sdks, "test sdks partitions", minutes=35,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "sdk_workers")),
+    Step("proxies", actions.proxies, "test partitions", minutes=1, tests=process_tests("proxies")),
     Step("deploy", partial(actions.deploy, package="./run package --quick"), "test package deploy", minutes=5,
          tests=process_tests("deploy_packages", "deploy_containers", "deploy_glibc", "deploy_manifests"),
          reads="CHANGELOG.md docs/operating/deployment.md deploy/* clients/python/* clients/typescript/* "

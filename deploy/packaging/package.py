@@ -80,7 +80,7 @@ class Packager:
         date = time.strftime("%Y-%m-%d", time.gmtime(self.timestamp))
         tree.write(f"{prefix}share/man/man1/troupe.1.gz", output_of(CLI, "help", "--man"))
         tree.write(f"{prefix}share/man/man1/troupe-node.1.gz", node_manual(self.node, self.version, date))
-        for example in (CHECKOUT / "deploy/systemd").iterdir():
+        for example in (*CHECKOUT.glob("deploy/systemd/*"), *CHECKOUT.glob("deploy/proxies/*")):
             tree.copy(f"{prefix}share/doc/troupe/examples/{example.name}", example)
         completions = {
             "bash": "bash-completion/completions/troupe",

@@ -7,11 +7,12 @@ import sys
 import node
 
 
-def become_router():
+def become_router(*unshare_flags):
     """Starts the test again in a network that has no other host."""
     if "TROUPE_TEST_ROUTER" not in os.environ:
         os.environ["TROUPE_TEST_ROUTER"] = "1"
-        os.execvp("unshare", ["unshare", "--user", "--map-root-user", "--net", sys.executable, *sys.argv])
+        os.execvp("unshare", ["unshare", "--user", "--map-root-user", "--net", *unshare_flags,
+                              sys.executable, *sys.argv])
 
 
 def ip(command, inside=()):

@@ -18,6 +18,10 @@ constexpr size_t kTurnBytes = 64 << 10;
 constexpr size_t kMaxUnsentPongBytes = 64 << 10;
 constexpr Duration kHelloTimeout = absl::Seconds(10);
 constexpr Duration kHeartbeatPeriod = absl::Seconds(2);
+// Browsers see no progress within a frame. So that they can tell a slow link from a frozen node, heartbeats are more
+// frequent while a frame arrives, and a large frame is announced.
+constexpr Duration kHeartbeatPeriodInFrame = absl::Milliseconds(250);
+constexpr size_t kAnnouncedFrameBytes = 32 << 10;
 constexpr Duration kPingAfter = absl::Seconds(10);
 constexpr Duration kSilenceTimeout = absl::Seconds(40);
 constexpr Duration kMessageTimeout = absl::Seconds(30);
@@ -146,7 +150,8 @@ void WebSocketConnection::CheckDeadlines() {
 }
 
 void WebSocketConnection::SendHeartbeats(Instant now) {
-  if (!calls_.has_value() || now - last_heartbeat_ < kHeartbeatPeriod) return;
+  const Duration period = message_began_.has_value() ? kHeartbeatPeriodInFrame : kHeartbeatPeriod;
+  if (!calls_.has_value() || now - last_heartbeat_ < period) return;
   last_heartbeat_ = now;
   if (framer_.output().empty()) framer_.Send("{}");
   if (now - last_ping_ < kPingAfter) return;
@@ -184,7 +189,10 @@ void WebSocketConnection::Close(WebSocketFault fault, CloseCode code, std::strin
 void WebSocketConnection::Flush() {
   if (fd_ < 0) return;
   if (Write() && calls_.has_value() && !framer_.closed()) {
-    for (const std::string& frame : calls_->TakeFrames(kTurnBytes, EventLoop::Now())) framer_.Send(frame);
+    for (const std::string& frame : calls_->TakeFrames(kTurnBytes, EventLoop::Now())) {
+      if (frame.size() >= kAnnouncedFrameBytes) framer_.Send(absl::StrCat(R"({"next_bytes":)", frame.size(), "}"));
+      framer_.Send(frame);
+    }
     // Also after the last frames, whose budget the next turn releases.
     const bool more = calls_->has_output() || framer_.output().size() > kTurnBytes;
     if (Write() && more && !std::exchange(flush_posted_, true)) endpoint_.loop.Post(FlushLater());

@@ -80,7 +80,7 @@ class WebSocket:
             frame = self.next_frame()
             assert frame is not None, self.closed
             assert time.monotonic() < deadline, f"no frame came for call {call}"
-            if frame:
+            if frame.keys() - {"next_bytes"}:
                 self.by_call[frame.get("id")].append(frame)
         return self.by_call[call].popleft()
 
@@ -88,7 +88,7 @@ class WebSocket:
         deadline = time.monotonic() + timeout
         while (frame := self.next_frame()) is not None:
             assert time.monotonic() < deadline, "the connection stays open"
-            if frame:
+            if frame.keys() - {"next_bytes"}:
                 self.by_call[frame.get("id")].append(frame)
         return self.closed
 

@@ -12,7 +12,7 @@ from sdk_profile import RUNS_SLOW, SDK  # noqa: E402
 MODULES = ["store_scenarios", "batch_scenarios", "transaction_scenarios", "listing_scenarios", "lock_scenarios",
            "actor_scenarios", "request_scenarios", "handler_scenarios", "scheduling_scenarios", "crash_scenarios",
            "deployment_scenarios", "messaging_scenarios", "retention_scenarios", "setup_scenarios",
-           "credential_scenarios", "fault_scenarios", "waiting_scenarios"]
+           "credential_scenarios", "fault_scenarios", "waiting_scenarios", "balancer_scenarios"]
 
 
 def load_tests(loader, _tests, _pattern):
@@ -22,7 +22,7 @@ def load_tests(loader, _tests, _pattern):
         missing = [each.needs for each in (scenario, method) if hasattr(each, "needs") and not SDK.has(each.needs)]
         if missing:
             print(f"[  SKIPPED ] {claims.name_of(scenario)}: this SDK has no {missing[0]}")
-        elif RUNS_SLOW or not hasattr(method, "slow"):
+        elif RUNS_SLOW or not any(hasattr(each, "slow") for each in (scenario, method)):
             suite.addTest(scenario)
     return suite
 

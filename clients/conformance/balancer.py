@@ -1,0 +1,76 @@
+"""A TCP balancer, which can also be a slow or broken link."""
+
+import contextlib
+import socket
+import threading
+import time
+from collections.abc import Callable
+
+
+def hang_up(*sockets: socket.socket) -> None:
+    for each in sockets:
+        with contextlib.suppress(OSError):
+            each.shutdown(socket.SHUT_RDWR)
+
+
+class Balancer:
+    """Leads each new connection to the first target that accepts it. Removing a target leaves its connections open."""
+
+    def __init__(self, targets: list[str]) -> None:
+        self.targets = list(targets)
+        self.bytes_per_second: int | None = None
+        # So many further connections are accepted, and closed at once.
+        self.to_close = 0
+        # Tells by the client's port whether to lose the bytes of a connection. After one loss it stays silent.
+        self.loses: Callable[[int], bool] = lambda _: False
+        self.client_ports: list[int] = []
+        self._chunks: list[int] = []
+        self._listener = socket.create_server(("127.0.0.1", 0))
+        self._sockets = [self._listener]
+        self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
+        threading.Thread(target=self._accept, daemon=True).start()
+
+    def __enter__(self) -> "Balancer":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        hang_up(*self._sockets)
+        for each in self._sockets:
+            each.close()
+
+    def silence_open_connections(self) -> None:
+        self.loses = set(self.client_ports).__contains__
+
+    def relayed_bytes(self) -> int:
+        return sum(self._chunks)
+
+    def _accept(self) -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                client, (_, port) = self._listener.accept()
+                self.client_ports.append(port)
+                if self.to_close or not (server := self._connect()):
+                    self.to_close = max(0, self.to_close - 1)
+                    client.close()
+                    continue
+                self._sockets += [client, server]
+                for source, sink in ((client, server), (server, client)):
+                    sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                    threading.Thread(target=self._copy, args=(source, sink, port), daemon=True).start()
+
+    def _connect(self) -> socket.socket | None:
+        for target in list(self.targets):
+            host, port = target.rsplit(":", 1)
+            with contextlib.suppress(OSError):
+                return socket.create_connection((host, int(port)))
+        return None
+
+    def _copy(self, source: socket.socket, sink: socket.socket, port: int) -> None:
+        with contextlib.suppress(OSError):
+            while (data := source.recv(8192)) and not self.loses(port):
+                if self.bytes_per_second:
+                    time.sleep(len(data) / self.bytes_per_second)
+                self._chunks.append(len(data))
+                sink.sendall(data)
+        if not self.loses(port):
+            hang_up(sink)

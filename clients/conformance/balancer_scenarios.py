@@ -1,0 +1,145 @@
+"""A client with one address, behind which nodes fail; and slow links."""
+
+import os
+import time
+from collections.abc import Callable
+from typing import Any
+
+import fault_scenarios
+import node
+from balancer import Balancer
+from relayed_cluster import RelayedCluster
+from scenario import Scenario
+from sdk_driver import Driver
+from sdk_profile import SDK, Profile, slow
+
+DEFAULT_TTL = 10
+MEGABIT = 125_000
+
+
+class BalancedScenario(Scenario):
+    """A driver of the scenario's own gets the address of a balancer in place of its endpoints."""
+
+    def start_driver(self, endpoints: list[str], profile: Profile = SDK, **credentials: Any) -> Driver:
+        self.balancer = self.enterContext(Balancer(endpoints))
+        return super().start_driver([self.balancer.address], profile, **credentials)
+
+
+@slow
+class BalancedLostReplyTest(BalancedScenario, fault_scenarios.LostReplyTest):
+    pass
+
+
+@slow
+class BalancedNodeKillTest(BalancedScenario, fault_scenarios.NodeKillTest):
+    pass
+
+
+class BalancedConnectionTest(BalancedScenario):
+    def test_a_call_is_retried_if_its_connection_is_accepted_and_closed(self):
+        for op, arguments in (("get", {}), ("increment", {"by": "1"})):
+            driver = self.start_driver(self.cluster.endpoints(0))
+            self.balancer.to_close = 2
+            driver.call(op, key=self.key, **arguments)
+        self.assertEqual(self.sdk.call("get", key=self.key).bytes("value"), b"1")
+
+    @slow
+    def test_a_handshake_that_gets_no_answer_is_abandoned(self):
+        driver = self.start_driver(self.cluster.endpoints(0))
+        self.balancer.loses = lambda port: port == self.balancer.client_ports[0]
+        driver.call("get", key=self.key, timeout_ms=15_000)
+
+    @slow
+    def test_short_calls_leave_a_silent_connection(self):
+        driver = self.start_driver(self.cluster.endpoints(0))
+        driver.call("get", key=self.key)
+        self.balancer.silence_open_connections()
+        node.wait_until("a call succeeds", lambda: "ok" in driver.send("get", key=self.key, timeout_ms=300).outcome(),
+                        deadline=12)
+
+    @slow
+    def test_a_stream_leaves_a_silent_connection_without_a_call(self):
+        subscription = self.subscribe(self.start_driver(self.cluster.endpoints(0)), self.name)
+        self.balancer.silence_open_connections()
+        self.assertTrue(subscription.event()["gap"])
+
+
+@slow
+class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
+    """Each scenario has a cluster of its own, whose first node fails."""
+
+    circumstances = node.NodeTest.circumstances
+
+    def setUp(self):
+        super().setUp()
+        self.relayed = RelayedCluster(self)
+
+    def assert_client_follows(self, fault: Callable[[], object]) -> None:
+        other = self.start_driver([SDK.endpoint(self.nodes[2])])
+        driver = self.start_driver([SDK.endpoint(each) for each in self.nodes])
+        watch = SDK.has("watch") and self.watch(driver, self.key)
+        subscription = self.subscribe(driver, self.name)
+        self.work(driver)
+        if SDK.has("hosting"):
+            self.host(driver)
+        if SDK.has("locks"):
+            lock = driver.call("lock", name=self.name, ttl_ms=DEFAULT_TTL * 1000)
+            # The worst time for a fault is just before a renewal.
+            time.sleep(DEFAULT_TTL / 3 - 0.3)
+
+        del self.balancer.targets[0]
+        fault()
+        held = SDK.has("locks") and driver.send("held", name=self.name, wait=True, timeout_ms=DEFAULT_TTL * 1000)
+        self.assertEqual(driver.call("increment", key=self.key, by="1", timeout_ms=10_000).int64("value"), 1)
+        if watch:
+            self.assertEqual(watch.event().bytes("value"), b"1")
+        self.assertTrue(subscription.event()["gap"])
+        other.call("publish_acked", topic=self.name, data=b"after", max_attempts=10)
+        subscription.events_until(lambda event: event.bytes("data") == b"after")
+        self.assertEqual(other.call("submit", pool=self.name, tasks=[b"ab"])["results"][0].bytes("data"), b"ba")
+        if SDK.has("hosting"):
+            self.assertEqual(other.call("ask", actor=self.name + ":1", method="add", arg=1)["reply"], 1)
+        if held:
+            self.assertTrue(held.result()["held"], "the lock was lost")
+            self.assertEqual(other.call("get", key=lock.bytes("key"))["version"], lock["token"])
+
+    def test_a_client_leaves_a_node_that_is_cut_off(self):
+        self.assert_client_follows(lambda: self.relayed.cut_off(0))
+
+    def test_a_client_leaves_a_node_that_is_frozen(self):
+        self.assert_client_follows(self.nodes[0].pause)
+
+    def test_a_client_leaves_a_node_that_stops(self):
+        self.assert_client_follows(self.nodes[0].stop)
+
+
+@slow
+class SlowLinkTest(Scenario):
+    def assert_sent_once(self, value: bytes, *calls: tuple[str, dict[str, Any]]) -> None:
+        """Makes each call with one endpoint and with two, all at the same time and on links of their own."""
+        running = []
+        for op, arguments in calls:
+            for endpoints in (1, 2):
+                links = [self.enterContext(Balancer([each])) for each in self.cluster.endpoints(0)[:endpoints]]
+                driver = self.start_driver([link.address for link in links])
+                for link in links:
+                    link.bytes_per_second = MEGABIT
+                running.append((links, driver.send(op, timeout_ms=25_000, **arguments)))
+        encoded = len(value) * (4 / 3 if SDK.transport == "websocket" else 1)
+        for links, call in running:
+            call.result()
+            self.assertAlmostEqual(sum(link.relayed_bytes() for link in links) / encoded, 1, delta=0.05, msg=call.op)
+
+    def test_a_large_value_is_sent_once(self):
+        value = os.urandom(1_000_000)
+        self.sdk.call("set", key=self.key, value=value)
+        self.assert_sent_once(value, ("get", {"key": self.key}), ("set", {"key": self.key, "value": value}))
+
+    def test_large_messages_are_sent_once(self):
+        data, copy = os.urandom(130_000), self.name + "x"
+        messages = 4 * [{"subject": "", "data": data}]
+        for topic in (self.name, copy):
+            self.sdk.call("topic_create", topic=topic, max_messages=0)
+        self.sdk.call("append", topic=self.name, messages=messages)
+        self.assert_sent_once(4 * data, ("append", {"topic": copy, "messages": messages}),
+                              ("fetch", {"topic": self.name, "consumer": "c", "filter": "", "wait_ms": 0}))

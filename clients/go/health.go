@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -54,14 +55,17 @@ func (n *node) probeStore() {
 // untilCutOff gives a context that ends when n is in a minority while another endpoint is not. If all are, the
 // refusal of n is worth waiting for: it says that nothing was done.
 func (c *Client) untilCutOff(ctx context.Context, n *node) (context.Context, context.CancelFunc) {
-	if len(c.nodes) == 1 {
-		return ctx, func() {}
-	}
+	socket := n.readySocket()
 	ctx, cancel := context.WithCancel(ctx)
 	serves := func(other *node) bool { return other.storeStatus() == grpc_health_v1.HealthCheckResponse_SERVING }
 	timer := time.AfterFunc(probeInterval, func() {
 		for ; ctx.Err() == nil; sleep(ctx, healthInterval/2) {
-			if n.storeStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING && slices.ContainsFunc(c.nodes, serves) {
+			// A cut-off node makes its clients reconnect. Behind a balancer, another node then answers the probes.
+			newest := n.readySocket()
+			socket = cmp.Or(socket, newest)
+			reconnected := newest != nil && newest != socket
+			inMinority := len(c.nodes) > 1 && n.storeStatus() == grpc_health_v1.HealthCheckResponse_NOT_SERVING
+			if (reconnected || inMinority) && slices.ContainsFunc(c.nodes, serves) {
 				cancel()
 			}
 		}

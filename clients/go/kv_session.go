@@ -17,7 +17,11 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-const sessionBatchBytes = 1 << 20
+const (
+	sessionBatchBytes = 1 << 20
+	// Heartbeats and the answers to probes have far fewer.
+	minTransferBytes = 4 << 10
+)
 
 type (
 	kvCall   = kvv1.SessionRequest_Call
@@ -44,6 +48,7 @@ type pendingCall struct {
 	session *kvSession
 	node    *node
 	id      uint64
+	size    int
 	// An encoded SessionRequest with this one call; nil once it is sent.
 	encoded []byte
 	done    chan struct{}
@@ -88,7 +93,7 @@ func (n *node) startKV(call *kvCall, deadline time.Time) (*pendingCall, error) {
 	if err := checkRequestSize(len(encoded)); err != nil {
 		return nil, err
 	}
-	p := &pendingCall{session: s, node: n, id: id, encoded: encoded, done: make(chan struct{})}
+	p := &pendingCall{session: s, node: n, id: id, size: len(encoded), encoded: encoded, done: make(chan struct{})}
 	s.enqueue(id, p)
 	return p, nil
 }
@@ -108,7 +113,7 @@ func (p *pendingCall) stalls(ctx context.Context, deadline time.Time, patience t
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	for {
-		received := p.session.received.Load()
+		received, bytesBefore := p.session.received.Load(), p.node.liveness.bytesRead.Load()
 		select {
 		case <-p.done:
 			return false
@@ -116,8 +121,11 @@ func (p *pendingCall) stalls(ctx context.Context, deadline time.Time, patience t
 			return false
 		case <-timer.C:
 		}
+		// A large answer is arriving, or the node is acknowledging a large request.
+		arrived := p.node.liveness.bytesRead.Load() - bytesBefore
+		transferring := arrived >= minTransferBytes || (arrived > 0 && p.size >= minTransferBytes)
 		// A call that a busy leader has not answered is still left some time elsewhere.
-		if p.session.received.Load() == received || time.Until(deadline) < 2*patience {
+		if (p.session.received.Load() == received && !transferring) || time.Until(deadline) < 2*patience {
 			return true
 		}
 		timer.Reset(patience)

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/keepalive"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -28,9 +29,6 @@ const (
 	// No valid request is larger. A node would end a stream that carried one, and with it other callers' requests.
 	maxRequestBytes  = 3 << 20
 	maxResponseBytes = 16 << 20
-
-	probeInterval = 500 * time.Millisecond
-	probeTimeout  = time.Second
 )
 
 // node is the connection to one address.
@@ -50,13 +48,10 @@ type node struct {
 	expected     atomic.Pointer[kvv1.Routes_Identity]
 	reachability reachability
 	health       storeHealth
+	liveness     liveness
 
 	sessionMutex sync.Mutex
 	session      *kvSession
-
-	probeMutex sync.Mutex
-	probed     time.Time
-	silent     bool
 }
 
 func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, error) {
@@ -71,7 +66,9 @@ func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, 
 	n.resolver.InitialState(n.address(n.dialedTLS.Load()))
 	options := append(c.credentials.dialOptions(),
 		grpc.WithResolvers(n.resolver),
-		grpc.WithNoProxy(),
+		grpc.WithContextDialer(n.liveness.dial), // It uses no proxy.
+		// For a connection that drains, which no probe reaches. gRPC allows no shorter time.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUnaryInterceptor(n.interceptCall),
 		grpc.WithStreamInterceptor(n.interceptStream),
@@ -160,37 +157,4 @@ func (n *node) interceptStream(ctx context.Context, desc *grpc.StreamDesc, conn 
 		return nil, notSent(n.endpoint, err)
 	}
 	return stream, nil
-}
-
-// watchdog calls abandon if the node stops answering before ctx ends. A frozen node keeps its connection, so only a
-// probe tells it from a slow call.
-func (n *node) watchdog(ctx context.Context, abandon func()) *time.Timer {
-	return time.AfterFunc(probeInterval, func() {
-		for ctx.Err() == nil {
-			if n.isSilent() && ctx.Err() == nil {
-				abandon()
-				return
-			}
-			sleep(ctx, probeInterval)
-		}
-	})
-}
-
-// isSilent shares one probe between all waiting calls. Any answer counts, also an error.
-func (n *node) isSilent() bool {
-	n.probeMutex.Lock()
-	defer n.probeMutex.Unlock()
-	if time.Since(n.probed) >= probeInterval {
-		ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
-		defer cancel()
-		_, err := kvv1.NewKvServiceClient(n.conn).GetLimits(ctx, &kvv1.GetLimitsRequest{})
-		n.silent, n.probed = err != nil && expired(ctx), time.Now()
-	}
-	return n.silent
-}
-
-func (n *node) silenceError() *Error {
-	e := newError(codes.Unavailable, "%s has stopped answering", n.endpoint)
-	e.progress, e.transient = unanswered, true
-	return e
 }

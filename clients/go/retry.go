@@ -115,13 +115,18 @@ func (c *Client) giveUp(ctx context.Context, failure *Error, maybeDone bool) err
 }
 
 func (c *Client) attemptAt(ctx context.Context, n *node, attempt func(context.Context, *node) error) error {
-	if len(c.nodes) == 1 {
-		return attempt(ctx, n)
-	}
 	guarded, abandon := context.WithCancel(ctx)
 	defer abandon()
-	defer n.watchdog(guarded, abandon).Stop()
+	defer n.watchdog(guarded, func() {
+		// With one endpoint, a retry would use the same connection until that is closed.
+		if len(c.nodes) > 1 {
+			abandon()
+		}
+	}).Stop()
 	err := attempt(guarded, n)
+	if err != nil && ctx.Err() != context.Canceled && expired(ctx) {
+		n.suspect() // The deadline may have been too short for the watchdog.
+	}
 	if err != nil && guarded.Err() != nil && ctx.Err() == nil && classify(err).transient {
 		silence := n.silenceError()
 		silence.progress = classify(err).progress

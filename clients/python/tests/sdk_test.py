@@ -22,6 +22,7 @@ import grpc
 import troupe
 from troupe import _loop
 from troupe._connection import Connection
+from troupe._hosts import static_target
 from troupe._proto import (
     actor_pb2,
     coordination_pb2,
@@ -78,6 +79,18 @@ class ScriptedNode(unittest.IsolatedAsyncioTestCase, grpc.GenericRpcHandler):
 
         self.methods[name] = grpc.unary_unary_rpc_method_handler(handle, request_type.FromString)
         return requests
+
+
+class HostsFileTest(unittest.TestCase):
+    def test_only_listed_names_bypass_dns(self):
+        hosts = self.enterContext(tempfile.NamedTemporaryFile("w"))
+        hosts.write("10.0.0.1 db1 DB # old\n\nnonsense db\n10.0.0.2\tdb db2\n::2 db2\n")
+        hosts.flush()
+        self.assertEqual(static_target("Db:1", hosts.name), "ipv4:10.0.0.1:1,10.0.0.2:1")
+        self.assertEqual(static_target("db2:1", hosts.name), "ipv6:[::ffff:10.0.0.2]:1,[::2]:1")
+        for endpoint in ("old:1", "10.0.0.1:1", "db", "db:https", "dns:///db:1"):
+            self.assertIsNone(static_target(endpoint, hosts.name))
+        self.assertIsNone(static_target("db:1", hosts.name + ".missing"))
 
 
 class RetryTest(ScriptedNode):

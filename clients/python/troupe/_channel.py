@@ -12,21 +12,23 @@ from typing import Any, NamedTuple
 import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from ._fork import before_fork, keep_forever, on_fork
+from ._hosts import static_target
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
 
-_OPTIONS = [
+_OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", 16 << 20),
     ("grpc.enable_http_proxy", 0),
     ("grpc.use_local_subchannel_pool", 1),
     ("grpc.initial_reconnect_backoff_ms", 100),
     ("grpc.max_reconnect_backoff_ms", 1000),
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
-    # Pings break the connection to a frozen node within 4 s, however long its calls are allowed to take.
+    # Despite its name, this limits a handshake. Behind a balancer, the next one may reach a node that is not frozen.
+    ("grpc.min_reconnect_backoff_ms", 5000),
+    # A connection breaks if no byte arrives for 4 s. The ping's own reply may come much later, behind a large value.
     ("grpc.keepalive_time_ms", 1000),
     ("grpc.keepalive_timeout_ms", 3000),
-    ("grpc.http2.ping_timeout_ms", 3000),
     ("grpc.http2.max_pings_without_data", 0),
 ]
 
@@ -120,23 +122,29 @@ class Call:
 
 class Channel:
     def __init__(self, endpoint: str, pem: Pem | None) -> None:
+        target, options = endpoint, _OPTIONS
+        if static := static_target(endpoint):
+            name_option = "grpc.default_authority" if pem is None else "grpc.ssl_target_name_override"
+            target, options = static, [*options, (name_option, endpoint)]
         with _without_fork_handlers():
             self._channel: Any = (
-                grpc.aio.insecure_channel(endpoint, _OPTIONS)
+                grpc.aio.insecure_channel(target, options)
                 if pem is None
-                else grpc.aio.secure_channel(endpoint, grpc.ssl_channel_credentials(*pem), _OPTIONS)
+                else grpc.aio.secure_channel(target, grpc.ssl_channel_credentials(*pem), options)
             )
         _objects.add(self)
 
-    async def connect(self, timeout: float) -> None:
+    async def connect(self, timeout: float) -> bool:
+        """Returns whether it had no connection."""
         if self._channel.get_state() == grpc.ChannelConnectivity.READY:
-            return
+            return False
         try:
             # Unlike the channel's state, a call tells why the connection failed.
             await self.call("/grpc.health.v1.Health/Check", b"", timeout, ())
         except StatusError as error:
             if error.code == Code.CANCELLED or self._channel.get_state() != grpc.ChannelConnectivity.READY:
                 raise
+        return True
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
         with _statuses():

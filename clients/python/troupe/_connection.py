@@ -38,8 +38,12 @@ _MIN_CHANNEL_AGE = 1.0
 _CONNECT_TIMEOUT = 2.0
 # A node that is cut off from the others answers pings, but not calls. The limit grows with each round of attempts.
 _ATTEMPT_TIMEOUT = 3.0
-# Its calls may wait for a locked key. So an attempt gets all the time that is left, and the limit applies to silence.
-_KV_SERVICE = "/troupe.kv.v1.KvService/"
+# Their calls may wait for a locked key, or carry large values. So an attempt lasts as long as its node serves.
+_WATCHED_SERVICES = (
+    "/troupe.kv.v1.KvService/",
+    "/troupe.messaging.v1.DurableTopicService/",
+    "/troupe.messaging.v1.StatePoolService/",
+)
 # Encoded messages of grpc.health.v1. A generated module would clash with a program's own.
 _CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 # The cluster remembers a request ID for this long.
@@ -182,8 +186,10 @@ class Connection:
         if link is None or link.pem != self.credentials.pem:
             link = self._replace(node)
         link.users += 1
+        began = time.monotonic()
         try:
-            await link.channel.connect(min(_CONNECT_TIMEOUT, remaining / len(self.endpoints)))
+            if await link.channel.connect(min(_CONNECT_TIMEOUT, remaining / len(self.endpoints))):
+                self._watchdog.note_reconnect(node, began)
             self.check_open()
         except StatusError as error:
             self.release(link)
@@ -265,8 +271,8 @@ class Connection:
         failure: Failure | None = None
         node = self.node
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
-            limit = hold + _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
-            result = await self._attempt(node, rpc, request, deadline, limit, id_expires if doubt else math.inf)
+            limit = _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
+            result = await self._attempt(node, rpc, request, deadline, hold, limit, id_expires if doubt else math.inf)
             if check and not isinstance(result, Failure):
                 result = check(result) or result
             if not isinstance(result, Failure):
@@ -295,7 +301,7 @@ class Connection:
         raise failure.error
 
     async def _attempt(
-        self, node: int, rpc: Rpc[R], request: Any, deadline: float, limit: float, send_before: float
+        self, node: int, rpc: Rpc[R], request: Any, deadline: float, hold: float, limit: float, send_before: float
     ) -> R | Failure:
         """`send_before` is a time of the wall clock, and `deadline` one of the monotonic clock."""
         try:
@@ -310,12 +316,12 @@ class Connection:
             if time.time() > send_before:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
-            queues = rpc.path.startswith(_KV_SERVICE)
-            timeout = min(_MAX_RETRY_TIME if queues else limit, deadline - time.monotonic())
+            watched = rpc.path.startswith(_WATCHED_SERVICES)
+            timeout = min(hold + (_MAX_RETRY_TIME if watched else limit), deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)
             call = link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata)
-            return rpc.parse(await (self._watchdog.guard(node, limit, call) if queues else call))
+            return rpc.parse(await (self._watchdog.guard(node, hold, limit, call) if watched else call))
         except StatusError as status:
             if self._closed:
                 return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=True)

@@ -152,8 +152,8 @@ class RelayedChannel(Channel):
         self._relay = _relays[loop]
         self._number = self._relay.send(0, "Channel", endpoint, pem)
 
-    async def connect(self, timeout: float) -> None:
-        await self._relay.ask(self._number, "connect", timeout, timeout=timeout)
+    async def connect(self, timeout: float) -> bool:
+        return bool(await self._relay.ask(self._number, "connect", timeout, timeout=timeout))
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
         return bytes(await self._relay.ask(self._number, "call", path, request, timeout, metadata, timeout=timeout))

@@ -1,4 +1,7 @@
-"""Tells a call that waits for a locked key from one whose node is frozen or cut off, by the nodes' health checks."""
+"""Tells a slow call from one whose node is cut off, by the nodes' health checks.
+
+An unanswered check proves nothing, since it may be queued behind a large value. The channel detects a frozen node.
+"""
 
 import asyncio
 import contextlib
@@ -20,6 +23,8 @@ _FRESH = 1.0
 @dataclasses.dataclass
 class _Health:
     serving: bool = False
+    lacks_check: bool = False
+    reconnected: float = -math.inf
     answered: float = -math.inf
     alternative_until: float = -math.inf
     next_probe: float = -math.inf
@@ -35,19 +40,22 @@ class Watchdog:
         self._serves = serves
         self._spawn = spawn
 
-    async def guard(self, node: int, patience: float, call: Awaitable[bytes]) -> bytes:
-        """Cancels the call if its node is silent for `patience`, or does not serve while another one does."""
+    def note_reconnect(self, node: int, began: float) -> None:
+        self._health[node].reconnected = began
+
+    async def guard(self, node: int, hold: float, patience: float, call: Awaitable[bytes]) -> bytes:
+        """After `hold`, cancels the call if its node does not serve while another one does."""
         loop, started = asyncio.get_running_loop(), time.monotonic()
         timer: asyncio.TimerHandle
 
         def check() -> None:
             nonlocal timer
-            if self._should_leave(node, started, patience):
+            if self._should_leave(node, started, hold + patience):
                 limit.reschedule(loop.time())
             else:
                 timer = loop.call_later(_TICK, check)
 
-        timer = loop.call_later(patience / 3, check)
+        timer = loop.call_later(hold + patience / 3, check)
         try:
             async with asyncio.timeout(None) as limit:
                 return await call
@@ -58,10 +66,13 @@ class Watchdog:
 
     def _should_leave(self, node: int, started: float, patience: float) -> bool:
         now, own = time.monotonic(), self._latest(node)
-        if now - max(started, own.answered) >= patience:
+        if own.lacks_check and now - started >= patience:
             return True
-        if own.serving or own.answered < started:
+        if own.answered < started:
             return False
+        if own.serving:
+            # A cut-off node makes its clients reconnect. Behind a balancer, another node then answers the probes.
+            return started < own.reconnected < own.answered
         # If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
         nodes = map(self._latest, range(len(self._health)))
         return any(now < each.alternative_until for each in nodes)
@@ -79,10 +90,11 @@ class Watchdog:
         health = self._health[node]
         try:
             health.serving = await self._serves(node)
-            health.answered = time.monotonic()
+            health.answered, health.lacks_check = time.monotonic(), False
             health.alternative_until = health.answered + _FRESH if health.serving else -math.inf
         except (StatusError, TroupeError) as error:
-            # Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
+            # Release 0.4 and older cannot tell. Such a node is an alternative, but a call stays there for `patience`.
             if error.code == Code.NOT_FOUND:
+                health.lacks_check = True
                 health.alternative_until = time.monotonic() + _FRESH
         health.next_probe = time.monotonic() + _PROBE_INTERVAL

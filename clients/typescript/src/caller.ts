@@ -4,6 +4,8 @@ import { type CallChain, callersOf } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
 import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
+import { StatePoolService } from "./gen/troupe/messaging/v1/state_pools_pb.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
 import { onAbort } from "./time.js";
 import type { Transport } from "./transport.js";
@@ -28,6 +30,7 @@ export interface Settings {
 }
 
 const MAX_SCOPES = 16_384;
+const WATCHED_SERVICES = new Set([KvService, DurableTopicService, StatePoolService].map(({ typeName }) => typeName));
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(-[!-~]{0,200})?$/;
 
 /** Makes the calls of one client, and cancels them when it is closed. */
@@ -148,7 +151,7 @@ export class Caller {
 }
 
 function policyOf(method: Method<DescMessage, DescMessage>, policy: Policy): Policy {
-  return { ...policy, queues: method.parent.typeName === KvService.typeName };
+  return { ...policy, watched: WATCHED_SERVICES.has(method.parent.typeName) };
 }
 
 export async function unary<I extends DescMessage, O extends DescMessage>(

@@ -14,8 +14,8 @@ export interface Policy {
   kind: "read" | "write" | "virtual" | "once";
   /** How long a node may rightly hold the request. With Infinity, a slow attempt is never abandoned. */
   holdMs?: number;
-  /** It may wait for a locked key, so an attempt lasts as long as its node serves. */
-  queues?: boolean;
+  /** It may wait for a locked key or carry large values, so an attempt lasts as long as its node serves. */
+  watched?: boolean;
 }
 
 export interface Attempt {
@@ -51,7 +51,7 @@ export class Failover {
 
   /** `send` is called only on a connected transport. An error of it that is no RpcError ends the call. */
   async run<T>(
-    { kind, holdMs = 0, queues }: Policy,
+    { kind, holdMs = 0, watched }: Policy,
     timeoutMs: number,
     signal: AbortSignal,
     send: (attempt: Attempt) => Promise<T>,
@@ -75,10 +75,11 @@ export class Failover {
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
         if (cancelled() || (unknown && msSince(startedAt) >= timeoutMs)) break;
         sent = true;
-        const limit = kind === "once" || queues ? Infinity : patience + holdMs;
+        const limit = kind === "once" || watched ? Infinity : patience + holdMs;
         const attempt = { transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown };
-        if (!queues || attempt.timeoutMs <= patience) return await send(attempt);
-        return await this.watchdog.guard(transport, patience, signal, (signal) => send({ ...attempt, signal }));
+        if (!watched || attempt.timeoutMs <= Math.min(patience, FIRST_PATIENCE_MS)) return await send(attempt);
+        const sendUntil = (signal: AbortSignal) => send({ ...attempt, signal });
+        return await this.watchdog.guard(transport, holdMs, patience, signal, sendUntil);
       } catch (thrown) {
         if (!(thrown instanceof RpcError)) throw thrown;
         if (thrown instanceof NotSentError) sent = false;

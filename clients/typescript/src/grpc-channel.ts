@@ -4,6 +4,7 @@ import { checkServerIdentity } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 
 import type { Certificates } from "./credentials.js";
+import { Liveness } from "./grpc-liveness.js";
 
 const OPTIONS: grpc.ChannelOptions = {
   "grpc.enable_retries": 0,
@@ -15,25 +16,26 @@ const OPTIONS: grpc.ChannelOptions = {
   // A restarted pod often has a new address.
   "grpc.dns_min_time_between_resolutions_ms": 1000,
   "grpc.max_receive_message_length": 16 << 20,
-  // A frozen node keeps its connections open, so only a ping ends the calls that wait for it.
-  "grpc.keepalive_time_ms": 2000,
-  "grpc.keepalive_timeout_ms": 3000,
+  // Pings make a healthy node send something, which Liveness looks for.
+  "grpc.keepalive_time_ms": 1000,
+  "grpc.keepalive_timeout_ms": 60_000,
 };
 
-function secureClient(endpoint: string, { ca, cert, key }: Certificates, serverName?: string): grpc.Client {
+function secureClient(endpoint: string, { ca, cert, key }: Certificates, liveness: Liveness, serverName?: string) {
   const expected = serverName || endpoint.replace(/^\w+:\/\/\/|^ipv[46]:|:\d+$/g, "").replace(/^\[|\]$/g, "");
   // grpc-js always sends a server name, and Node refuses an address there, as RFC 6066 does.
   const sent = isIP(expected) ? "troupe.invalid" : serverName;
   const verify: grpc.VerifyOptions = isIP(expected)
     ? { checkServerIdentity: (_name, certificate) => checkServerIdentity(expected, certificate) }
     : {};
-  const credentials = grpc.credentials.createSsl(ca, key, cert, verify);
+  const credentials = liveness.attach(grpc.credentials.createSsl(ca, key, cert, verify));
   return new grpc.Client(endpoint, credentials, { ...OPTIONS, ...(sent && { "grpc.ssl_target_name_override": sent }) });
 }
 
 /** The connection to one node with one set of certificates. */
 export class Channel {
   readonly client: grpc.Client;
+  readonly liveness = new Liveness(() => this.calls > 0);
   private calls = 0;
   private retired = false;
 
@@ -43,8 +45,8 @@ export class Channel {
     serverName: string | undefined,
   ) {
     this.client = certificates
-      ? secureClient(endpoint, certificates, serverName)
-      : new grpc.Client(endpoint, grpc.credentials.createInsecure(), OPTIONS);
+      ? secureClient(endpoint, certificates, this.liveness, serverName)
+      : new grpc.Client(endpoint, this.liveness.attach(grpc.credentials.createInsecure()), OPTIONS);
   }
 
   get connected(): boolean {

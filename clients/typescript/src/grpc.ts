@@ -1,4 +1,4 @@
-// The transport for Node. Only it, grpc-channel.ts, credentials.ts and the test kit may use Node's APIs.
+// The transport for Node. Only it, grpc-*.ts, credentials.ts and the test kit may use Node's APIs.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { hostname } from "node:os";
 import { basename } from "node:path";
@@ -98,6 +98,14 @@ class GrpcTransport implements Transport {
     private readonly serverName: string | undefined,
   ) {
     this.channel = new Channel(endpoint, credentials.certificates, serverName);
+  }
+
+  get heardAt(): number {
+    return this.channel.liveness.heardAt;
+  }
+
+  get connectedAt(): number {
+    return this.channel.liveness.connectedAt;
   }
 
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {

@@ -13,6 +13,10 @@ export interface UnaryOptions extends RpcOptions {
 
 /** Carries encoded messages to one node. It never retries, and fails only with RpcError. */
 export interface Transport {
+  /** When the node's silence begins, by performance.now(). It is in the future while a large message is due. */
+  readonly heardAt?: number;
+  /** When the newest connection was made, if calls can stay on an older one. */
+  readonly connectedAt?: number;
   /** Resolves once there is a connection. Fails with UNAVAILABLE, unless the node rejects the caller. */
   ready(timeoutMs: number, signal: AbortSignal): Promise<void>;
   unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array>;

@@ -5,6 +5,7 @@ import { after, onAbort } from "./time.js";
 import { RpcError, type Transport } from "./transport.js";
 import { encode } from "./wire.js";
 
+const FIRST_CHECK_MS = 1000;
 const TICK_MS = 100;
 const PROBE_INTERVAL_MS = 250;
 const PROBE_TIMEOUT_MS = 3000;
@@ -13,21 +14,23 @@ const FRESH_MS = 1000;
 
 interface NodeHealth {
   serving: boolean;
+  lacksCheck?: boolean;
   answeredAt: number;
   alternativeUntil: number;
   /** When the last probe ended; Infinity while one is running. */
   probedAt: number;
 }
 
-/** Tells a call that waits for a locked key from one whose node is frozen or cut off. Slow calls share the probes. */
+/** Tells a slow call from one whose node is frozen or cut off. Slow calls share the probes. */
 export class Watchdog {
   private readonly health = new Map<Transport, NodeHealth>();
 
   constructor(private readonly transports: readonly Transport[]) {}
 
-  /** Cancels the call if its node is silent for `patienceMs`, or does not serve while another one does. */
+  /** After `holdMs`, cancels the call if its node is silent for `patienceMs`, or does not serve while another one does. */
   async guard<T>(
     transport: Transport,
+    holdMs: number,
     patienceMs: number,
     signal: AbortSignal,
     call: (signal: AbortSignal) => Promise<T>,
@@ -35,10 +38,10 @@ export class Watchdog {
     const startedAt = performance.now();
     const attempt = new AbortController();
     const check = () => {
-      if (this.shouldLeave(transport, startedAt, patienceMs, signal)) attempt.abort();
+      if (this.shouldLeave(transport, startedAt, holdMs, patienceMs, signal)) attempt.abort();
       else stop = after(Math.min(TICK_MS, patienceMs / 3), check);
     };
-    let stop = after(patienceMs / 3, check);
+    let stop = after(holdMs + Math.min(patienceMs / 3, FIRST_CHECK_MS), check);
     const detach = onAbort(signal, () => attempt.abort(signal.reason));
     try {
       return await call(attempt.signal);
@@ -51,11 +54,16 @@ export class Watchdog {
     }
   }
 
-  private shouldLeave(transport: Transport, startedAt: number, patienceMs: number, signal: AbortSignal): boolean {
+  private shouldLeave(transport: Transport, startedAt: number, holdMs: number, patienceMs: number, signal: AbortSignal) {
     const now = performance.now();
     const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
-    if (now - Math.max(startedAt, own.answeredAt) >= patienceMs) return true;
-    if (own.serving || own.answeredAt < startedAt) return false;
+    // On a slow link, the probe is queued behind large values.
+    const heardAt = own.lacksCheck ? -Infinity : (transport.heardAt ?? -Infinity);
+    if (now - Math.max(startedAt + holdMs, own.answeredAt, heardAt) >= patienceMs) return true;
+    if (own.answeredAt < startedAt) return false;
+    // A cut-off node makes its clients reconnect. Behind a balancer, another node then answers the probes.
+    const { connectedAt = -Infinity } = transport;
+    if (own.serving) return startedAt < connectedAt && connectedAt < own.answeredAt;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     const all = this.transports.map((each) => this.latest(each, signal, PROBE_INTERVAL_MS));
     return all.some(({ alternativeUntil }) => now < alternativeUntil);
@@ -83,11 +91,15 @@ async function probe(transport: Transport, health: NodeHealth, signal: AbortSign
     const request = encode(check.input, { service: "troupe.majority" });
     const response = await transport.unary(check, request, { timeoutMs: PROBE_TIMEOUT_MS, signal });
     health.serving = fromBinary(check.output, response).status === HealthCheckResponse_ServingStatus.SERVING;
+    health.lacksCheck = false;
     health.answeredAt = performance.now();
     health.alternativeUntil = health.serving ? health.answeredAt + FRESH_MS : -Infinity;
   } catch (error) {
     // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
-    if (error instanceof RpcError && error.code === "NOT_FOUND") health.alternativeUntil = performance.now() + FRESH_MS;
+    if (error instanceof RpcError && error.code === "NOT_FOUND") {
+      health.lacksCheck = true;
+      health.alternativeUntil = performance.now() + FRESH_MS;
+    }
   }
   // A probe ends with the call that started it. Another call then takes over at once.
   health.probedAt = signal.aborted ? -Infinity : performance.now();

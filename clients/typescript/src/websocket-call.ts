@@ -10,6 +10,7 @@ const MAX_UNREPORTED = 64;
 
 /** One call or stream on a connection. The node's window bounds its queue of responses. */
 export class WebSocketCall implements TransportStream, Receiver {
+  readonly hasDeadline: boolean;
   private readonly id: number;
   private readonly responses: Uint8Array[] = [];
   private readonly cleanups: (() => void)[] = [];
@@ -27,6 +28,7 @@ export class WebSocketCall implements TransportStream, Receiver {
   ) {
     if (signal.aborted) throw new NotSentError("CANCELLED", "the call was cancelled");
     this.writable = method.methodKind === "bidi_streaming";
+    this.hasDeadline = timeoutMs !== undefined;
     const timeout_ms = timeoutMs && Math.ceil(timeoutMs);
     const message = messageToJson(method.input, request);
     this.id = connection.start({ method: pathOf(method), timeout_ms, traceparent, message }, this);

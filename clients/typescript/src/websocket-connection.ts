@@ -5,6 +5,7 @@ import { bytes } from "./values.js";
 import { type ClientFrame, errorOf, type NodeFrame } from "./websocket-frames.js";
 
 export interface Receiver {
+  readonly hasDeadline: boolean;
   /** If this throws, the frame counts as invalid. */
   onFrame(frame: NodeFrame): void;
   onBreak(error: RpcError): void;
@@ -12,6 +13,12 @@ export interface Receiver {
 
 const SUBPROTOCOL = "troupe.v1";
 const SILENCE_MS = 10_000;
+// A call must have time left for a new connection, which a balancer may lead to another node.
+const SILENCE_IN_CALL_MS = 3500;
+// A page sees nothing of a frame until it is complete, so the node announces a large one.
+const SLOWEST_BYTES_PER_MS = 16;
+const MAX_FRAME_MS = 30_000;
+const SILENCE_CHECK_MS = 1000;
 // After the page was blocked or frozen, a timer may run before the frames that arrived meanwhile.
 const SILENCE_GRACE_MS = 500;
 // A larger frame would end all calls on the connection.
@@ -37,19 +44,19 @@ async function settleClientCertificate(url: string, signal: AbortSignal): Promis
 export class Connection {
   accepted = false;
   failure?: { error: RpcError; at: number };
+  heardAt = performance.now();
   private socket?: WebSocket;
   private readonly failed = new AbortController();
   private readonly receivers = new Map<number, Receiver>();
   private readonly waiters = new Set<() => void>();
   private nextId = 1;
-  private heardAt = performance.now();
   private cancelTimer: () => void;
 
   constructor(
     private readonly url: string,
     private readonly token: string | undefined,
   ) {
-    this.cancelTimer = after(SILENCE_MS, () => this.checkSilence());
+    this.cancelTimer = after(SILENCE_IN_CALL_MS, () => this.checkSilence());
     // For example, a page from https:// may not open ws://.
     this.connect().catch((error: unknown) => this.close(messageOf(error)));
   }
@@ -147,6 +154,8 @@ export class Connection {
       // Calls that were sent have an unknown outcome, whatever the reason for closing.
       if (!this.accepted && error && hasCode(error, "UNAUTHENTICATED", "PERMISSION_DENIED")) this.fail(error);
       else this.close(error?.message ?? "the node closed it");
+    } else if (frame.next_bytes) {
+      this.heardAt += Math.min(frame.next_bytes / SLOWEST_BYTES_PER_MS, MAX_FRAME_MS);
     } else if (frame.hello) {
       this.accepted = true;
       for (const wake of this.waiters) wake();
@@ -154,9 +163,11 @@ export class Connection {
   }
 
   private checkSilence(confirmed = false): void {
-    const left = this.heardAt + SILENCE_MS - performance.now();
-    if (left > 0) this.cancelTimer = after(left, () => this.checkSilence());
+    const inCall = [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
+    const limit = inCall ? SILENCE_IN_CALL_MS : SILENCE_MS;
+    const left = this.heardAt + limit - performance.now();
+    if (left > 0) this.cancelTimer = after(Math.min(left, SILENCE_CHECK_MS), () => this.checkSilence());
     else if (!confirmed) this.cancelTimer = after(SILENCE_GRACE_MS, () => this.checkSilence(true));
-    else this.close(`the node sent nothing for ${SILENCE_MS} ms`);
+    else this.close(`the node sent nothing for ${limit} ms`);
   }
 }

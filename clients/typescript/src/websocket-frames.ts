@@ -26,6 +26,7 @@ export interface Status {
 }
 
 export interface NodeFrame {
+  next_bytes?: number;
   hello?: object;
   id?: number;
   message?: JsonValue;

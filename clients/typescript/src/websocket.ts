@@ -62,6 +62,10 @@ class WebSocketTransport implements Transport {
     private readonly token: string | undefined,
   ) {}
 
+  get heardAt(): number | undefined {
+    return this.connection?.heardAt;
+  }
+
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const connection = this.connect();
     await connection.awaitHello(timeoutMs, signal);

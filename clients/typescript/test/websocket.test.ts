@@ -177,7 +177,7 @@ test("without timers, the node's heartbeats keep streams and leases alive", asyn
   assert.equal(signal.aborted, false);
 });
 
-test("a silent connection is closed, but not one whose frames had to wait for the page", async (t) => {
+test("a silent connection is closed, but not one whose frames are large or had to wait for the page", async (t) => {
   const skip = throttleTimers(t);
   const pass = (ms: number) => {
     skip(ms);
@@ -189,10 +189,13 @@ test("a silent connection is closed, but not one whose frames had to wait for th
   pass(60_000);
   socket().reply({});
   pass(1000);
-  pass(8000);
+  pass(2000);
+  socket().reply({ next_bytes: 160_000 });
+  pass(12_000);
+  pass(1000);
   assert.equal(socket().readyState, 1);
   pass(2000);
   pass(1000);
-  await assert.rejects(ask, { ...UNKNOWN, message: /sent nothing for 10000 ms/ });
+  await assert.rejects(ask, { ...UNKNOWN, message: /sent nothing for 3500 ms/ });
   assert.equal(socket().readyState, 3);
 });

@@ -20,6 +20,12 @@ final class CallOptions {
 
 const _maxCalls = 16384;
 const _maxTraceparentLength = 128;
+// Their calls may wait for a locked key, or carry large values. So an attempt lasts as long as its node serves.
+const _watchedServices = [
+  '/troupe.kv.v1.KvService/',
+  '/troupe.messaging.v1.DurableTopicService/',
+  '/troupe.messaging.v1.StatePoolService/',
+];
 
 /// Makes the calls of one client.
 final class Caller {
@@ -98,17 +104,16 @@ final class Caller {
     if (_calls >= _maxCalls) {
       throw const UnavailableException(Code.resourceExhausted, '$_maxCalls calls are in progress; await some first');
     }
-    // It may wait for a locked key, so an attempt lasts as long as its node serves.
-    final queues = method.startsWith('/troupe.kv.v1.KvService/');
+    final isWatched = _watchedServices.any(method.startsWith);
     Future<Fields> send(Attempt attempt) {
       Future<Fields> call([Scope? watched]) =>
           attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent, watched);
-      return queues ? _watchdog.guard(attempt.node, attempt.patience, call) : call();
+      return isWatched ? _watchdog.guard(attempt, hold, call) : call();
     }
 
     _calls++;
     try {
-      return await failover.run(retry, timeout, scope, send, hold: queues ? forever : hold);
+      return await failover.run(retry, timeout, scope, send, hold: isWatched ? forever : hold);
     } finally {
       _calls--;
     }

@@ -12,6 +12,12 @@ const heartbeatInterval = Duration(seconds: 2);
 
 /// Silence is counted in ticks, so that a blocked or suspended isolate does not blame the node.
 const maxSilentTicks = 5;
+// A call must have time left for a new connection, which a balancer may lead to another node.
+const _maxSilentTicksInCall = 2;
+
+// A WebSocket shows nothing of a frame until it is complete, so the node announces a large one.
+const _slowestBytesPerMs = 16;
+const _maxFrameMs = 30000;
 
 // A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
 const _maxFrameBytes = 6 << 20;
@@ -36,7 +42,8 @@ final class Connection {
     );
     _webSocket.done.ignore();
     _heartbeat = Timer.periodic(heartbeatInterval, (_) {
-      if (++_silentTicks > maxSilentTicks) return _break('the node is silent');
+      final limit = _calls.values.any((each) => each is _UnaryCall) ? _maxSilentTicksInCall : maxSilentTicks;
+      if (!silence.isNegative && ++_silentTicks > limit) return _break('the node is silent');
       if (_retired && _calls.isEmpty) return close().ignore();
       _send({});
     });
@@ -51,11 +58,16 @@ final class Connection {
   final _greeted = Completer<void>();
   final _disconnected = Completer<void>();
   late final Timer _heartbeat;
+  final _sinceFrame = Stopwatch()..start();
+  var _nextFrameMs = 0;
   var _silentTicks = 0;
   var _lastId = 0;
   var _retired = false;
 
   bool get isOpen => _heartbeat.isActive;
+
+  /// How long the node has sent nothing. It is negative while a large frame is due.
+  Duration get silence => _sinceFrame.elapsed - Duration(milliseconds: _nextFrameMs);
 
   /// Its credentials have been replaced.
   bool get outdated => _isOutdated(credentialRefreshInterval);
@@ -135,6 +147,7 @@ final class Connection {
 
   void _receive(Object? data) {
     _silentTicks = 0;
+    _sinceFrame.reset();
     if (!isOpen) return;
     try {
       _dispatch(jsonDecode(data as String) as Fields);
@@ -146,6 +159,7 @@ final class Connection {
   }
 
   void _dispatch(Fields frame) {
+    _nextFrameMs = (frame.number('next_bytes') ~/ _slowestBytesPerMs).clamp(0, _maxFrameMs);
     final id = frame.number('id');
     final status = frame.message('status');
     if (id != 0) {

@@ -1,6 +1,7 @@
 import 'dart:async';
 
 import 'errors.dart';
+import 'failover.dart';
 import 'failure.dart';
 import 'node.dart';
 import 'scope.dart';
@@ -13,13 +14,14 @@ const _fresh = Duration(seconds: 1);
 
 final class _Health {
   var serving = false;
+  var lacksCheck = false;
   var probing = false;
   Duration answered = -_fresh;
   Duration alternativeUntil = Duration.zero;
   Duration probed = -_fresh;
 }
 
-/// Tells a call that waits for a locked key from one whose node is frozen or cut off. Slow calls share the probes.
+/// Tells a slow call from one whose node is frozen or cut off. Slow calls share the probes.
 final class Watchdog {
   Watchdog(List<Node> nodes, this._scope) : _health = {for (final node in nodes) node: _Health()};
 
@@ -27,23 +29,25 @@ final class Watchdog {
   final Scope _scope;
   final _clock = Stopwatch()..start();
 
-  /// Cancels the scope of [call] if its node is silent for [patience], or does not serve while another one does.
-  Future<T> guard<T>(Node node, Duration patience, Future<T> Function(Scope) call) {
-    final (started, attempt) = (_clock.elapsed, Scope());
+  /// After [hold], cancels the scope of [call] if its node is silent, or does not serve while another one does.
+  Future<T> guard<T>(Attempt attempt, Duration hold, Future<T> Function(Scope) call) {
+    final (started, patience, scope) = (_clock.elapsed + hold, attempt.patience, Scope());
     final tick = patience ~/ 6 < _maxTick ? patience ~/ 6 : _maxTick;
     late Timer timer;
     void check() {
-      if (_shouldLeave(node, started, patience, tick * 2)) return attempt.cancel();
+      if (_shouldLeave(attempt, started, tick * 2)) return scope.cancel();
       timer = Timer(tick, check);
     }
 
-    timer = Timer(patience ~/ 3, check);
-    return Future.sync(() => call(attempt)).whenComplete(() => timer.cancel());
+    timer = Timer(hold + patience ~/ 3, check);
+    return Future.sync(() => call(scope)).whenComplete(() => timer.cancel());
   }
 
-  bool _shouldLeave(Node node, Duration started, Duration patience, Duration interval) {
-    final (now, own) = (_clock.elapsed, _latest(node, interval));
-    if (now - started >= patience && now - own.answered >= patience) return true;
+  bool _shouldLeave(Attempt attempt, Duration started, Duration interval) {
+    final (now, own) = (_clock.elapsed, _latest(attempt.node, interval));
+    // Any frame counts, because on a slow link the probe is queued behind large values.
+    final silent = own.lacksCheck || attempt.connection.silence >= attempt.patience;
+    if (silent && now - started >= attempt.patience) return true;
     if (own.serving || own.answered < started) return false;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     final all = _health.keys.map((each) => _latest(each, interval));
@@ -64,11 +68,16 @@ final class Watchdog {
       final reply = await connection.unary('/grpc.health.v1.Health/Check', {'service': _majority}, _probeTimeout, null);
       health
         ..serving = reply.json['status'] == 'SERVING'
+        ..lacksCheck = false
         ..answered = _clock.elapsed
         ..alternativeUntil = health.serving ? health.answered + _fresh : Duration.zero;
     } on Failure catch (failure) {
       // Release 0.4 and older cannot tell. Such a node is an alternative, but the limit on silence applies to it.
-      if (failure.error.code == Code.notFound) health.alternativeUntil = _clock.elapsed + _fresh;
+      if (failure.error.code == Code.notFound) {
+        health
+          ..lacksCheck = true
+          ..alternativeUntil = _clock.elapsed + _fresh;
+      }
     } on Exception {
       // That counts as silence.
     }

@@ -1,0 +1,166 @@
+package troupe
+
+import (
+	"context"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const (
+	probeInterval = 500 * time.Millisecond
+	probeTimeout  = time.Second
+	// A connection is closed after so many in a row, since a balancer may lead the next one to another node.
+	maxSilentProbes = 3
+	// What arrives this soon after a probe was sent may only acknowledge it, and come from a proxy.
+	acknowledgementTime = probeTimeout / 4
+)
+
+// liveness tells a frozen node, which keeps its connection open, from a slow call or a slow link. On a slow link, a
+// probe is queued behind large values, but bytes keep arriving.
+type liveness struct {
+	socket    atomic.Pointer[countedSocket] // The newest one.
+	bytesRead atomic.Uint64
+	probing   atomic.Bool
+
+	mutex sync.Mutex
+	// It is closed and replaced each time that the node is found silent.
+	silence chan struct{}
+}
+
+type countedSocket struct {
+	net.Conn
+	bytesRead *atomic.Uint64
+}
+
+func (s *countedSocket) Read(buffer []byte) (int, error) {
+	count, err := s.Conn.Read(buffer)
+	s.bytesRead.Add(uint64(count))
+	return count, err
+}
+
+func (l *liveness) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	socket := &countedSocket{conn, &l.bytesRead}
+	l.socket.Store(socket)
+	return socket, nil
+}
+
+// readySocket is that of new calls, or nil if they must connect first.
+func (n *node) readySocket() *countedSocket {
+	if n.conn.GetState() != connectivity.Ready {
+		return nil
+	}
+	return n.liveness.socket.Load()
+}
+
+func (l *liveness) nextSilence() <-chan struct{} {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.silence == nil {
+		l.silence = make(chan struct{})
+	}
+	return l.silence
+}
+
+func (l *liveness) reportSilence() {
+	l.mutex.Lock()
+	defer l.mutex.Unlock()
+	if l.silence != nil {
+		close(l.silence)
+		l.silence = nil
+	}
+}
+
+// suspect probes the node in the background. All callers share the probes.
+func (n *node) suspect() {
+	if n.liveness.probing.CompareAndSwap(false, true) {
+		go func() {
+			defer n.liveness.probing.Store(false)
+			n.probeUntilAnswered()
+			sleep(n.lifetime, probeInterval/2)
+		}()
+	}
+}
+
+// probeUntilAnswered closes a connection that stays silent.
+func (n *node) probeUntilAnswered() {
+	l := &n.liveness
+	socket, slowLink := l.socket.Load(), false
+	for silent := 0; silent < maxSilentProbes; {
+		before := l.bytesRead.Load()
+		if silent > 0 {
+			n.storeStatus() // A starting node holds the probe, but answers this.
+		}
+		outcome, receiving := n.probe()
+		if outcome == answered {
+			return
+		}
+		// A transfer is not abandoned for a short stall.
+		if slowLink = slowLink || receiving; !slowLink {
+			l.reportSilence()
+		}
+		allStreamsInUse := outcome == refused && n.readySocket() != nil
+		if silent++; allStreamsInUse || l.bytesRead.Load() != before {
+			silent = 0
+		}
+	}
+	if socket != nil {
+		socket.Close()
+	}
+}
+
+// probe counts any answer, also an error. It is refused if it could not be sent.
+func (n *node) probe() (outcome progress, receiving bool) {
+	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
+	defer cancel()
+	bytesBefore := make(chan uint64, 1)
+	defer time.AfterFunc(acknowledgementTime, func() { bytesBefore <- n.liveness.bytesRead.Load() }).Stop()
+	_, err := kvv1.NewKvServiceClient(n.conn).GetLimits(ctx, &kvv1.GetLimitsRequest{})
+	if err == nil || !expired(ctx) || n.lifetime.Err() != nil {
+		return answered, true
+	}
+	return classify(err).progress, <-bytesBefore != n.liveness.bytesRead.Load()
+}
+
+// watchdog probes the node until ctx ends, and calls onSilence if it stops answering.
+func (n *node) watchdog(ctx context.Context, onSilence func()) *time.Timer {
+	return time.AfterFunc(probeInterval, func() {
+		for ctx.Err() == nil {
+			silence := n.liveness.nextSilence()
+			n.suspect()
+			select {
+			case <-silence:
+				onSilence()
+			case <-ctx.Done():
+			case <-time.After(probeInterval):
+			}
+		}
+	})
+}
+
+// expectHeartbeats probes the node whenever those of a stream are overdue, until ctx ends.
+func (n *node) expectHeartbeats(ctx context.Context) {
+	for ctx.Err() == nil {
+		before := n.liveness.bytesRead.Load()
+		sleep(ctx, heartbeatInterval+probeInterval)
+		if ctx.Err() == nil && n.liveness.bytesRead.Load() == before {
+			n.suspect()
+		}
+	}
+}
+
+func (n *node) silenceError() *Error {
+	e := newError(codes.Unavailable, "%s has stopped answering", n.endpoint)
+	e.progress, e.transient = unanswered, true
+	return e
+}

@@ -17,11 +17,7 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-const (
-	sessionBatchBytes = 1 << 20
-	// Heartbeats and the answers to probes have far fewer.
-	minTransferBytes = 4 << 10
-)
+const sessionBatchBytes = 1 << 20
 
 type (
 	kvCall   = kvv1.SessionRequest_Call
@@ -121,11 +117,9 @@ func (p *pendingCall) stalls(ctx context.Context, deadline time.Time, patience t
 			return false
 		case <-timer.C:
 		}
-		// A large answer is arriving, or the node is acknowledging a large request.
-		arrived := p.node.liveness.bytesRead.Load() - bytesBefore
-		transferring := arrived >= minTransferBytes || (arrived > 0 && p.size >= minTransferBytes)
+		slowLink := transferring(p.node.liveness.bytesRead.Load()-bytesBefore, uint64(p.size))
 		// A call that a busy leader has not answered is still left some time elsewhere.
-		if (p.session.received.Load() == received && !transferring) || time.Until(deadline) < 2*patience {
+		if (p.session.received.Load() == received && !slowLink) || time.Until(deadline) < 2*patience {
 			return true
 		}
 		timer.Reset(patience)

@@ -18,16 +18,19 @@ const (
 	probeTimeout  = time.Second
 	// A connection is closed after so many in a row, since a balancer may lead the next one to another node.
 	maxSilentProbes = 3
-	// What arrives this soon after a probe was sent may only acknowledge it, and come from a proxy.
-	acknowledgementTime = probeTimeout / 4
+	// Heartbeats, probes and their answers have far fewer.
+	minTransferBytes = 4 << 10
 )
 
 // liveness tells a frozen node, which keeps its connection open, from a slow call or a slow link. On a slow link, a
 // probe is queued behind large values, but bytes keep arriving.
 type liveness struct {
-	socket    atomic.Pointer[countedSocket] // The newest one.
-	bytesRead atomic.Uint64
-	probing   atomic.Bool
+	socket       atomic.Pointer[countedSocket] // The newest one.
+	bytesRead    atomic.Uint64
+	bytesWritten atomic.Uint64
+	probing      atomic.Bool
+	// The bytes that were written before the last answered probe. Only the prober uses it.
+	bytesDelivered uint64
 
 	mutex sync.Mutex
 	// It is closed and replaced each time that the node is found silent.
@@ -36,7 +39,7 @@ type liveness struct {
 
 type countedSocket struct {
 	net.Conn
-	bytesRead *atomic.Uint64
+	*liveness
 }
 
 func (s *countedSocket) Read(buffer []byte) (int, error) {
@@ -45,12 +48,22 @@ func (s *countedSocket) Read(buffer []byte) (int, error) {
 	return count, err
 }
 
+func (s *countedSocket) Write(data []byte) (int, error) {
+	s.bytesWritten.Add(uint64(len(data)))
+	return s.Conn.Write(data)
+}
+
+// transferring says whether a large answer is arriving, or the node is acknowledging a large request.
+func transferring(bytesArrived, bytesSent uint64) bool {
+	return bytesArrived >= minTransferBytes || (bytesArrived > 0 && bytesSent >= minTransferBytes)
+}
+
 func (l *liveness) dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
-	socket := &countedSocket{conn, &l.bytesRead}
+	socket := &countedSocket{conn, l}
 	l.socket.Store(socket)
 	return socket, nil
 }
@@ -97,20 +110,22 @@ func (n *node) probeUntilAnswered() {
 	l := &n.liveness
 	socket, slowLink := l.socket.Load(), false
 	for silent := 0; silent < maxSilentProbes; {
-		before := l.bytesRead.Load()
+		read, written := l.bytesRead.Load(), l.bytesWritten.Load()
 		if silent > 0 {
 			n.storeStatus() // A starting node holds the probe, but answers this.
 		}
-		outcome, receiving := n.probe()
+		outcome := n.probe()
 		if outcome == answered {
+			l.bytesDelivered = written
 			return
 		}
+		arrived := l.bytesRead.Load() - read
 		// A transfer is not abandoned for a short stall.
-		if slowLink = slowLink || receiving; !slowLink {
+		if slowLink = slowLink || transferring(arrived, written-l.bytesDelivered); !slowLink {
 			l.reportSilence()
 		}
 		allStreamsInUse := outcome == refused && n.readySocket() != nil
-		if silent++; allStreamsInUse || l.bytesRead.Load() != before {
+		if silent++; allStreamsInUse || arrived > 0 {
 			silent = 0
 		}
 	}
@@ -120,16 +135,14 @@ func (n *node) probeUntilAnswered() {
 }
 
 // probe counts any answer, also an error. It is refused if it could not be sent.
-func (n *node) probe() (outcome progress, receiving bool) {
+func (n *node) probe() progress {
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
-	bytesBefore := make(chan uint64, 1)
-	defer time.AfterFunc(acknowledgementTime, func() { bytesBefore <- n.liveness.bytesRead.Load() }).Stop()
 	_, err := kvv1.NewKvServiceClient(n.conn).GetLimits(ctx, &kvv1.GetLimitsRequest{})
 	if err == nil || !expired(ctx) || n.lifetime.Err() != nil {
-		return answered, true
+		return answered
 	}
-	return classify(err).progress, <-bytesBefore != n.liveness.bytesRead.Load()
+	return classify(err).progress
 }
 
 // watchdog probes the node until ctx ends, and calls onSilence if it stops answering.

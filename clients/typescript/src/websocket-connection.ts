@@ -50,6 +50,7 @@ export class Connection {
   private readonly receivers = new Map<number, Receiver>();
   private readonly waiters = new Set<() => void>();
   private nextId = 1;
+  private calledAt = -Infinity;
   private cancelTimer: () => void;
 
   constructor(
@@ -82,6 +83,7 @@ export class Connection {
     const id = this.nextId++;
     this.send({ id, ...frame });
     this.receivers.set(id, receiver);
+    if (receiver.hasDeadline) this.calledAt = performance.now();
     return id;
   }
 
@@ -163,7 +165,7 @@ export class Connection {
   }
 
   private checkSilence(confirmed = false): void {
-    const inCall = [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
+    const inCall = this.calledAt > this.heardAt || [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
     const limit = inCall ? SILENCE_IN_CALL_MS : SILENCE_MS;
     const left = this.heardAt + limit - performance.now();
     if (left > 0) this.cancelTimer = after(Math.min(left, SILENCE_CHECK_MS), () => this.checkSilence());

@@ -42,7 +42,8 @@ final class Connection {
     );
     _webSocket.done.ignore();
     _heartbeat = Timer.periodic(heartbeatInterval, (_) {
-      final limit = _calls.values.any((each) => each is _UnaryCall) ? _maxSilentTicksInCall : maxSilentTicks;
+      final inCall = _calledSinceFrame || _calls.values.any((each) => each is _UnaryCall);
+      final limit = inCall ? _maxSilentTicksInCall : maxSilentTicks;
       if (!silence.isNegative && ++_silentTicks > limit) return _break('the node is silent');
       if (_retired && _calls.isEmpty) return close().ignore();
       _send({});
@@ -59,6 +60,7 @@ final class Connection {
   final _disconnected = Completer<void>();
   late final Timer _heartbeat;
   final _sinceFrame = Stopwatch()..start();
+  var _calledSinceFrame = false;
   var _nextFrameMs = 0;
   var _silentTicks = 0;
   var _lastId = 0;
@@ -100,6 +102,7 @@ final class Connection {
 
   /// Cancelling [watched] abandons the call.
   Future<Fields> unary(String method, Json request, Duration timeout, String? traceparent, [Scope? watched]) async {
+    _calledSinceFrame = true;
     final call = _UnaryCall();
     final timeoutMs = milliseconds('timeout', timeout);
     final id = start({
@@ -147,6 +150,7 @@ final class Connection {
 
   void _receive(Object? data) {
     _silentTicks = 0;
+    _calledSinceFrame = false;
     _sinceFrame.reset();
     if (!isOpen) return;
     try {

@@ -41,7 +41,7 @@ absl::Status SnapshotFailure(const absl::Status& cause) {
   if (!IsRetryable(cause) && !absl::IsAborted(cause)) return cause;
   const char* const hint =
       absl::IsCancelled(cause)
-          ? "; a node ends a scan that is left unread for 30 s, so write to a file if the reader is slow"
+          ? "; a busy node ends a scan that is left unread for 30 s, so write to a file if the reader is slow"
           : "";
   return absl::AbortedError(absl::StrCat("the snapshot was lost before its last key (", cause.message(),
                                          "); start again from the first", hint));

@@ -123,7 +123,7 @@ func (s *scanner) next(ctx context.Context) (entries []*kvv1.Entry, err error) {
 		if s.request.Snapshot {
 			hint := ""
 			if failure.Code == codes.Canceled {
-				hint = "; a node ends a scan that is left unread for 30 s"
+				hint = "; a busy node ends a scan that is left unread for 30 s"
 			}
 			return nil, Errorf(codes.Aborted, "the scan has lost its snapshot (%s); discard its entries, and scan again%s",
 				failure.Message, hint)

@@ -58,6 +58,7 @@ void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context
     case BarrierStep::Kind::kDrop:
       p.barrier.Cancel(token);
       p.reader.DropView(view);
+      if (!IsPinned(token)) p.reader.DropView(token);
       reply(ScanResult());
   }
   Advance(context);

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/replica/read_budget.h"
 #include "actor/actor.h"
 #include "kvstore/keyspace/key_bounds.h"
 #include "kvstore/raft/raft.h"
@@ -132,6 +133,10 @@ struct ReplicaHost {
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;
   Tracer* tracer = nullptr;  // null: nothing is traced
+  // What all replicas have loaded on other threads and not yet replied with. Bulk reads run at a low priority, so no
+  // others wait for them.
+  ReadBudget loads{512 << 20};
+  ReadBudget bulk_loads{512 << 20};
 };
 
 }  // namespace troupe

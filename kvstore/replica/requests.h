@@ -272,6 +272,12 @@ struct ScanShard {
   SkipHint skip = {};
 };
 
+// Whether a scan with `hold_view` has more to read. If its view is 0 all the same, the shard holds too many.
+inline bool NeedsView(const ScanResult& result) {
+  return result.more || result.has_system_rows ||
+         std::ranges::any_of(result.entries, [](const KeyRecord& row) { return row.left_out_bytes > 0; });
+}
+
 // One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.
 // After kDrain and kHold, the next step must come before the deadline of the request.
 // Errors: kAborted, the barrier has lapsed; kResourceExhausted, another one is running or has just run.
@@ -280,7 +286,8 @@ struct BarrierStep {
   enum class Kind : uint8_t { kDrain, kHold, kResume, kDrop };
 
   Kind kind = Kind::kDrain;
-  uint64_t token = 0;  // random; names the barrier
+  // Random; names the barrier. kDrop also takes the ID of a plain scan's view, which release 0.4 ignores.
+  uint64_t token = 0;
 };
 
 // The view of such a snapshot is pinned: its ID names the node that holds it, and it is read there whoever leads.

@@ -15,6 +15,7 @@ namespace {
 
 // Values may be large, so the budget is checked after every few keys.
 constexpr size_t kMaxKeysAtOnce = 8;
+constexpr size_t kMaxBatchValueBytes = kMaxBatchKeys * ReadKeyBatch::kSmallValueBytes;
 constexpr size_t kMaxViews = 64;
 constexpr Duration kViewLifetime = absl::Seconds(60);
 // A view keeps deleted rows on disk.
@@ -82,6 +83,18 @@ void StateReader::Tick(Instant now) {
   std::erase_if(views_, [&](const auto& held) { return now - held.second.since > lifetime; });
 }
 
+size_t StateReader::MaxBytesOf(const ScanRequest& request) {
+  // The first row is returned whatever its size.
+  const size_t one_value = request.keys_only ? 0 : std::min(request.max_value_bytes, kMaxValueBytes);
+  return std::max(std::min(request.max_bytes, kMaxPageBytes), kMaxKeyBytes + one_value);
+}
+
+size_t StateReader::MaxBytesOf(const ReadKeyBatch& batch) {
+  size_t bytes = 0;
+  for (const ReadKey& read : batch.reads) bytes += sizeof(LoadedKey) + std::min(read.max_value_bytes, kMaxValueBytes);
+  return std::min(bytes, kMaxBatchValueBytes);
+}
+
 KeyReads StateReader::TakeSome(KeyReads& reads) {
   if (reads.size() <= kMaxKeysAtOnce) return std::exchange(reads, {});
   const auto first = reads.end() - static_cast<std::ptrdiff_t>(kMaxKeysAtOnce);
@@ -113,7 +126,7 @@ StateReader::LoadedKey::LoadedKey(StateReading& found, size_t index, size_t max_
 absl::StatusOr<std::vector<StateReader::LoadedKey>> StateReader::LoadMany(const ReadKeyBatch& batch, LoadSome load) {
   std::vector<LoadedKey> keys;
   keys.reserve(batch.reads.size());
-  size_t space = kMaxBatchKeys * ReadKeyBatch::kSmallValueBytes;
+  size_t space = kMaxBatchValueBytes;
   for (std::vector<RowKey> some; keys.size() < batch.reads.size(); some.clear()) {
     for (size_t i = keys.size(); i < batch.reads.size() && some.size() < kMaxKeysAtOnce; ++i)
       some.emplace_back(batch.reads[i].key, batch.reads[i].kind);
@@ -207,8 +220,7 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
   ++reads_served_;
   page.result.view = scan.view;
   page.result.clock = ClockOfView(scan.view, now);
-  const bool continues = page.result.more || page.result.has_system_rows;
-  if (scan.hold_view && scan.view == 0 && continues && views_.size() < kMaxViews) {
+  if (scan.hold_view && scan.view == 0 && NeedsView(page.result) && views_.size() < kMaxViews) {
     // A term has one leader, so no other replica assigns this ID.
     page.result.view = term.value() << 32 | ++last_view_;
     views_[page.result.view] = {std::move(page.view), now};

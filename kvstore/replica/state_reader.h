@@ -16,6 +16,9 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/any_invocable.h"
+#include "kvstore/replica/read_budget.h"
+#include "kvstore/keyspace/limits.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kvstore/replica/content_requests.h"
@@ -69,6 +72,7 @@ class StateReader {
     auto run = [&states = host_.disk.states, state = state_.id(), slots = slots_, view = std::move(view),
                 scan]() mutable { return RunScan(states, state, std::move(view), slots, scan); };
     const bool bulk = scan.bulk;
+    const size_t bytes = MaxBytesOf(scan.request);
     auto finish = [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
                    reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
       --scans_;
@@ -79,8 +83,7 @@ class StateReader {
       if (!page.ok()) return reply(on_error(page.status()));
       reply(FinishScan(scan, *std::move(page), term, context.Now()));
     };
-    bulk ? context.RunInBackground(std::move(run), std::move(finish))
-         : context.RunBlocking(std::move(run), std::move(finish));
+    Load(bytes, bulk, context, std::move(run), std::move(finish));
   }
 
   template <typename Context, typename OnError>
@@ -91,7 +94,7 @@ class StateReader {
     }
     held->second.since = context.Now();
     const uint64_t clock = ClockOfView(read.view, context.Now());
-    context.RunInBackground([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
+    Load(kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, context, [view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
                             [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
                               if (!part.ok()) return reply(on_error(part.status()));
                               part->clock = clock;
@@ -133,6 +136,23 @@ class StateReader {
     Instant since;
     std::optional<uint64_t> pinned_at = std::nullopt;  // by the shard's clock
   };
+
+  // Runs `work` on another thread once the node has memory for its result, and then `finish` in the actor's turn.
+  template <typename Context, typename Work, typename Finish>
+  void Load(size_t bytes, bool bulk, Context& context, Work work, Finish finish) {
+    using Loaded = decltype(work());
+    absl::AnyInvocable<void(absl::StatusOr<ReadReservation>)> start = [bulk, context, work = std::move(work), finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
+      if (!reservation.ok()) return finish(reservation.status());
+      auto holding = [reservation = *std::move(reservation), finish = std::move(finish)](Loaded loaded) mutable {
+        finish(std::move(loaded));
+      };
+      bulk ? context.RunInBackground(std::move(work), std::move(holding))
+           : context.RunBlocking(std::move(work), std::move(holding));
+    };
+    const ReadBudget& budget = bulk ? host_.bulk_loads : host_.loads;
+    if (ReadReservation at_once = budget.TryReserve(bytes)) return start(std::move(at_once));
+    context.Then(budget.Reserve(bytes), std::move(start));
+  }
 
   template <typename Context, typename OnError>
   bool ServeBatch(ReadBatch batch, ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
@@ -176,7 +196,9 @@ class StateReader {
     };
     absl::StatusOr<StateReading> found = ReadFromMemory(keys);
     if (!absl::IsUnavailable(found.status())) return finish(std::move(found));
-    context.RunBlocking([&states = host_.disk.states, state = state_.id(),
+    // Whole values are loaded, even for a read that leaves them out.
+    const size_t bytes = keys.size() * kMaxValueBytes;
+    Load(bytes, /*bulk=*/false, context, [&states = host_.disk.states, state = state_.id(),
                          keys = std::move(keys)] { return states.Read(state, keys, StateStore::ReadFrom::kDisk); },
                         std::move(finish));
   }
@@ -203,7 +225,7 @@ class StateReader {
     };
     absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
     if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
-    context.RunBlocking(
+    Load(MaxBytesOf(*batch), /*bulk=*/false, context,
         [&states = host_.disk.states, state = state_.id(), batch] {
           return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
             return states.Read(state, some, StateStore::ReadFrom::kDisk);
@@ -212,6 +234,8 @@ class StateReader {
         std::move(finish));
   }
 
+  static size_t MaxBytesOf(const ScanRequest& request);
+  static size_t MaxBytesOf(const ReadKeyBatch& batch);
   static KeyReads TakeSome(KeyReads& reads);
   absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
   using LoadSome = absl::FunctionRef<absl::StatusOr<StateReading>(const std::vector<RowKey>&)>;

@@ -5,6 +5,7 @@
 #include <numeric>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
@@ -38,6 +39,7 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
     : router_(router),
       request_(std::move(request)),
       place_(std::move(place)),
+      only_views_(!request_.pinned_views.empty() || (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
       merger_(router.map().size(), request_.max_entries, request_.max_bytes, request_.range.reverse) {
   for (size_t shard = 0; shard < request_.pinned_views.size(); ++shard) {
     views_[static_cast<ShardId>(shard)] = request_.pinned_views[shard];
@@ -62,6 +64,11 @@ void KeyListing::Next(Instant deadline, Reply<Page> reply) {
                        !SlotOfPrefix(request_.prefix).has_value() &&
                        router_.routes().shared_map()->version >= kOrderedKeysVersion;
   by_node ? AskNodes() : Advance();
+}
+
+std::map<ShardId, uint64_t> KeyListing::views() {
+  MutexLock lock(mutex_);
+  return views_;
 }
 
 void KeyListing::AskNodes() {
@@ -104,13 +111,13 @@ void KeyListing::TakeScans(ShardScans scans) {
 ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& round) const {
   std::optional<std::string> after = merger_.After(shard);
   // What a scan has left over is for its next page.
-  size_t entries = request_.max_entries, bytes = kChunkBytes;
+  size_t entries = request_.max_entries;
+  size_t bytes = std::min(kChunkBytes, kRoundBytes / static_cast<size_t>(router_.map().size()));
   if (in_shard_order() && shard == round.front()) {
     bytes = std::min(request_.max_bytes, kFirstShardChunkBytes);
   } else if (!request_.holds_views) {
     // A page takes about as much from each shard. One that is asked again has more than its share.
     if (!after.has_value()) entries = std::min(entries, 2 * entries / round.size());
-    bytes = std::min(bytes, kRoundBytes / static_cast<size_t>(router_.map().size()));
   }
   entries = std::max(entries, request_.min_chunk_entries);
   if (after.has_value() && request_.filter != nullptr) entries = kMaxPageEntries;
@@ -182,14 +189,21 @@ void KeyListing::Advance() {
   }
 }
 
+bool KeyListing::MayRetry(const absl::Status& error) const {
+  return absl::IsResourceExhausted(error) &&
+         router_.executor().Now() + kBusyShardPause < started_ + (deadline_ - started_) * 3 / 4;
+}
+
 void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
   const Instant retry = router_.executor().Now() + kBusyShardPause;
+  if (only_views_ && chunk.ok() && chunk->view == 0 && NeedsView(*chunk)) {
+    chunk = absl::ResourceExhaustedError(absl::StrCat(ShardName(shard), " has too many open scans; try again in a moment"));
+  }
   ReleasableMutexLock lock(mutex_);
   if (chunk.ok()) {
     views_[shard] = chunk->view;
     merger_.Add(shard, *std::move(chunk), request_.filter);
-  } else if (absl::IsResourceExhausted(chunk.status()) && !request_.holds_views &&
-             retry < started_ + (deadline_ - started_) * 3 / 4) {
+  } else if (MayRetry(chunk.status())) {
     shard_was_busy_ = true;
   } else if (chunk.status() != LeftForNextPage()) {
     failure_.Update(chunk.status());
@@ -208,7 +222,7 @@ void KeyListing::ReadLargeValues() {
     if (page_.entries[i].left_out_bytes > 0) missing.push_back(i);
   }
   if (missing.empty()) return Answer();
-  if (!request_.pinned_views.empty()) return RescanLargeValues(missing);
+  if (only_views_) return RescanLargeValues(missing);
   const Duration left = deadline_ - router_.executor().Now();
   std::vector<ReadKey> reads;
   reads.reserve(missing.size());
@@ -247,29 +261,40 @@ void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
     ScanRange& range = ranges.try_emplace(entry.shard, ScanRange{.from = entry.key}).first->second;
     range = {std::min(range.from, entry.key), std::max(range.to, entry.key + '\0')};
   }
+  const std::map<ShardId, uint64_t> held = views();
   std::vector<Future<ScanResult>> scans;
   scans.reserve(ranges.size());
   for (const auto& [shard, range] : ranges) {
     ScanShard scan{.request = {.max_entries = kMaxPageEntries, .max_bytes = kMaxPageBytes, .range = range},
-                   .view = request_.pinned_views[shard],
+                   .view = held.at(shard),
                    .bulk = true};
     scans.push_back(router_.Scan(shard, std::move(scan), deadline_ - router_.executor().Now()));
   }
-  AllOf(std::move(scans)).Then([self = shared_from_this(), missing](auto results) {
-    absl::Status failure;
-    std::map<std::string, std::string> values;
-    for (absl::StatusOr<ScanResult>& scan : *results) {
-      failure.Update(scan.status());
-      if (!scan.ok()) continue;
+  AllOf(std::move(scans)).Then([self = shared_from_this()](auto results) { self->TakeRescans(*std::move(results)); });
+}
+
+void KeyListing::TakeRescans(std::vector<absl::StatusOr<ScanResult>> scans) {
+  bool busy = false, complete = true;
+  std::map<std::string, std::string> values;
+  for (absl::StatusOr<ScanResult>& scan : scans) {
+    if (scan.ok()) {
       for (KeyRecord& row : scan->entries) values[row.key] = std::move(row.record.value);
+    } else if (MayRetry(scan.status())) {
+      busy = true;
+    } else {
+      return Answer(scan.status());
     }
-    for (const size_t i : missing) {
-      PageEntry& entry = self->page_.entries[i];
-      if (!values.contains(entry.key)) failure.Update(absl::InternalError("a key has left the snapshot"));
-      entry.record.value = std::move(values[entry.key]);
+  }
+  for (PageEntry& entry : page_.entries) {
+    if (const auto value = values.find(entry.key); value != values.end()) {
+      entry.record.value = std::move(value->second);
+      entry.left_out_bytes = 0;
     }
-    self->Answer(failure);
-  });
+    complete &= entry.left_out_bytes == 0;
+  }
+  if (!busy) return Answer(complete ? absl::OkStatus() : absl::InternalError("a key has left the snapshot"));
+  (void)router_.executor().RunAt(router_.executor().Now() + kBusyShardPause,
+                                 [self = shared_from_this()] { self->ReadLargeValues(); });
 }
 
 void KeyListing::Answer(const absl::Status& status) {

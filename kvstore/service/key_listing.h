@@ -75,6 +75,8 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
 
   // Gives the next page. Must not be called before the last one has come.
   void Next(Instant deadline, Reply<Page> reply);
+  // The views that the shards hold for this listing; 0 for none.
+  std::map<ShardId, uint64_t> views();
 
  private:
   // Gets the first chunks of a listing with one request to each node. Advance asks the shards that this leaves out.
@@ -89,13 +91,18 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
   void TakeValues(KeyReadings values);
-  // The same from a snapshot, with one scan for each shard.
+  // The same from the views, with one scan for each shard.
   void RescanLargeValues(const std::vector<size_t>& missing);
+  void TakeRescans(std::vector<absl::StatusOr<ScanResult>> scans);
+  // Whether the error is from a busy shard, and there is time to ask it again.
+  bool MayRetry(const absl::Status& error) const;
   void Answer(const absl::Status& status = absl::OkStatus());
 
   Router& router_;
   const PageRequest request_;
   const std::shared_ptr<void> place_;
+  // Whether nothing is read outside the views. Release 0.4 holds none just for large values, and never drops one early.
+  const bool only_views_;
   Instant started_;
   Instant deadline_;
   bool begun_ = false;

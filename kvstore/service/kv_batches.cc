@@ -1,15 +1,17 @@
 // The calls of KvService that are about many keys.
+#include <functional>
 #include <algorithm>
 #include <memory>
 #include <utility>
 
+#include "kvstore/service/batch_admission.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/kv_wire.h"
-#include "kvstore/service/snapshot_keeper.h"
+#include "kvstore/service/scan_table.h"
 
 namespace troupe {
 namespace {
@@ -57,6 +59,7 @@ void ReadLargeValues(Router& router, std::vector<ReadKey> reads, std::vector<Key
   for (const KeyReading& reading : readings) bytes += reading.record.has_value() ? reading.record->value.size() : 0;
   std::vector<size_t> positions;
   std::vector<ReadKey> large;
+  const size_t small_bytes = bytes;
   for (size_t i = 0; i < readings.size(); ++i) {
     const size_t more = readings[i].left_out_bytes;
     if (more == 0 || bytes + more > kMaxPageBytes) continue;
@@ -65,12 +68,33 @@ void ReadLargeValues(Router& router, std::vector<ReadKey> reads, std::vector<Key
     large.emplace_back(std::move(reads[i])).max_value_bytes = kMaxValueBytes;
   }
   if (large.empty()) return done(BatchGetResponseOf(readings));
-  router.ReadEach(std::move(large), deadline - router.executor().Now())
-      .Then([readings = std::move(readings), positions = std::move(positions),
-             done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
+  Done<KeyReadings> finish = [readings = std::move(readings), positions = std::move(positions),
+                              done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
+    if (!found.ok()) return done(AsReadError(found.status()));
+    for (size_t i = 0; i < positions.size(); ++i) readings[positions[i]] = std::move(found->readings[i]);
+    done(BatchGetResponseOf(readings));
+  };
+  auto load = [&router, deadline, large = std::move(large), finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
+    if (!reservation.ok()) return finish(reservation.status());
+    router.ReadEach(std::move(large), deadline - router.executor().Now())
+        .Then(Holding<KeyReadings>(*std::move(reservation), std::move(finish)));
+  };
+  router.read_memory().large_values().Reserve(bytes - small_bytes, router.executor(), deadline).Then(std::move(load));
+}
+
+void ReadSeparately(Router& router, const ReadConsistency& consistency, const kv::v1::BatchGetRequest& request,
+                    Duration timeout, Done<kv::v1::BatchGetResponse> done) {
+  const ShardMap map = router.map();
+  std::vector<ReadKey> reads;
+  reads.reserve(static_cast<size_t>(request.keys_size()));
+  for (const std::string& key : request.keys())
+    reads.push_back({key, ReadKeyBatch::kSmallValueBytes, consistency.Of(map.ShardOf(key))});
+  const Instant deadline = router.executor().Now() + timeout;
+  Future<KeyReadings> small = router.ReadEach(reads, timeout);
+  std::move(small).Then(
+      [&router, reads = std::move(reads), deadline, done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
         if (!found.ok()) return done(AsReadError(found.status()));
-        for (size_t i = 0; i < positions.size(); ++i) readings[positions[i]] = std::move(found->readings[i]);
-        done(BatchGetResponseOf(readings));
+        ReadLargeValues(router, std::move(reads), std::move(found->readings), deadline, std::move(done));
       });
 }
 
@@ -122,43 +146,61 @@ kv::v1::BatchWriteResponse::Outcome ToProto(const WriteKey& write, const absl::S
 class Scanning : public std::enable_shared_from_this<Scanning> {
  public:
   // `header` has the fields that every message repeats.
-  Scanning(Executor& executor, std::shared_ptr<KeyListing> listing, Instant deadline, Duration message_timeout,
+  Scanning(Executor& executor, ScanTable& table, Instant deadline, Duration message_timeout,
            kv::v1::ScanResponse header, ScanCaller caller)
       : executor_(executor),
-        listing_(std::move(listing)),
+        table_(table),
         deadline_(deadline),
         message_timeout_(message_timeout),
         header_(std::move(header)),
         caller_(std::move(caller)) {}
 
-  void Next() {
-    const Instant deadline = std::min(deadline_, executor_.Now() + message_timeout_);
-    auto [page, reply] = MakeFuture<Page>(executor_, deadline);
-    listing_->Next(deadline, std::move(reply));
-    std::move(page).Then([self = shared_from_this()](absl::StatusOr<Page> page) { self->Give(std::move(page)); });
+  void Begin(PageRequest request, const absl::StatusOr<ClusterSnapshot>& snapshot) {
+    if (!snapshot.ok()) return caller_.end(AsReadError(snapshot.status()));
+    const std::shared_ptr<ScanTable::EndScan> reader(shared_from_this(), &caller_.end);
+    const absl::StatusOr<uint64_t> id = table_.Open(std::move(request), *snapshot, reader);
+    if (!id.ok()) return caller_.end(id.status());
+    id_ = *id;
+    Next(/*more=*/true);
   }
 
  private:
+  void Next(bool more) {
+    const std::shared_ptr<KeyListing> listing = table_.Resume(id_);
+    if (listing == nullptr) return;
+    if (!more) return End(absl::OkStatus());
+    const Instant deadline = std::min(deadline_, executor_.Now() + message_timeout_);
+    auto [page, reply] = MakeFuture<Page>(executor_, deadline);
+    listing->Next(deadline, std::move(reply));
+    std::move(page).Then([self = shared_from_this()](absl::StatusOr<Page> page) { self->Give(std::move(page)); });
+  }
+
   void Give(absl::StatusOr<Page> page) {
     if (!page.ok()) {
       const absl::Status error = AsReadError(page.status());
       // No other node can continue in this snapshot.
       const bool lost = header_.snapshot() && absl::IsUnavailable(error);
-      return caller_.end(lost ? absl::AbortedError(absl::StrCat("the snapshot is lost: ", error.message())) : error);
+      return End(lost ? absl::AbortedError(absl::StrCat("the snapshot is lost: ", error.message())) : error);
     }
     kv::v1::ScanResponse response = header_;
     for (PageEntry& entry : page->entries) Fill(std::move(entry), *response.add_entries());
     const bool more = page->next_after.has_value();
-    caller_.take(response,
-                 [self = shared_from_this(), more] { more ? self->Next() : self->caller_.end(absl::OkStatus()); });
+    table_.Pause(id_);
+    caller_.take(response, [self = shared_from_this(), more] { self->Next(more); });
+  }
+
+  void End(const absl::Status& status) {
+    table_.Close(id_);
+    caller_.end(status);
   }
 
   Executor& executor_;
-  const std::shared_ptr<KeyListing> listing_;
+  ScanTable& table_;
   const Instant deadline_;
   const Duration message_timeout_;
   const kv::v1::ScanResponse header_;
-  const ScanCaller caller_;
+  ScanCaller caller_;
+  uint64_t id_ = 0;
 };
 
 }  // namespace
@@ -173,25 +215,16 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
   absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (valid.ok()) valid = consistency.status();
   if (!valid.ok()) return done(valid);
+  const auto keys = static_cast<size_t>(request.keys_size());
   if (request.atomic()) {
     if (request.consistency().kind_case() != kv::v1::Consistency::KIND_NOT_SET) {
       return done(absl::InvalidArgumentError("an atomic read is linearizable; leave out its consistency"));
     }
     const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
-    return calls.ok() ? ReadAtomically(**calls, request, timeout, std::move(done)) : done(calls.status());
+    if (!calls.ok()) return done(calls.status());
+    return AdmitBatch(router_, request, keys, timeout, std::move(done), std::bind_front(&ReadAtomically, std::ref(**calls)));
   }
-  const ShardMap map = router_.map();
-  std::vector<ReadKey> reads;
-  reads.reserve(static_cast<size_t>(request.keys_size()));
-  for (const std::string& key : request.keys())
-    reads.push_back({key, ReadKeyBatch::kSmallValueBytes, consistency->Of(map.ShardOf(key))});
-  const Instant deadline = router_.executor().Now() + timeout;
-  Future<KeyReadings> small = router_.ReadEach(reads, timeout);
-  std::move(small).Then(
-      [this, reads = std::move(reads), deadline, done = std::move(done)](absl::StatusOr<KeyReadings> found) mutable {
-        if (!found.ok()) return done(AsReadError(found.status()));
-        ReadLargeValues(router_, std::move(reads), std::move(found->readings), deadline, std::move(done));
-      });
+  AdmitBatch(router_, request, keys, timeout, std::move(done), std::bind_front(&ReadSeparately, std::ref(router_), *std::move(consistency)));
 }
 
 void KvService::BatchWrite(const kv::v1::BatchWriteRequest& request, Duration timeout,
@@ -245,17 +278,10 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
   if (request.has_range()) *header.mutable_range() = request.range();
   header.set_snapshot(request.snapshot());
   const Duration message_timeout = TimeoutOf(request.message_timeout_ms());
-  auto begin = [&router = router_, page = std::move(page), header = std::move(header), caller = std::move(caller),
-                deadline = router_.executor().Now() + timeout,
-                message_timeout](absl::StatusOr<ClusterSnapshot> snapshot) mutable {
-    if (!snapshot.ok()) return caller.end(AsReadError(snapshot.status()));
-    for (const ScanResult& shard : snapshot->shards) page.pinned_views.push_back(shard.view);
-    const absl::StatusOr<std::shared_ptr<KeyListing>> listing = router.BeginScan(std::move(page));
-    if (header.snapshot()) KeepSnapshot(router, *std::move(snapshot), listing.value_or(nullptr));
-    if (!listing.ok()) return caller.end(listing.status());
-    std::make_shared<Scanning>(router.executor(), *listing, deadline, message_timeout, std::move(header),
-                               std::move(caller))
-        ->Next();
+  const auto scanning = std::make_shared<Scanning>(router_.executor(), scans_, router_.executor().Now() + timeout,
+                                                   message_timeout, std::move(header), std::move(caller));
+  auto begin = [scanning, page = std::move(page)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
+    scanning->Begin(std::move(page), snapshot);
   };
   if (!request.snapshot()) return begin(ClusterSnapshot());
   const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("a snapshot");

@@ -1,9 +1,12 @@
 #include "kvstore/service/kv_service.h"
 
+#include <functional>
 #include <algorithm>
 #include <string>
 #include <utility>
 
+#include "cluster/tracing/tracer.h"
+#include "kvstore/service/batch_admission.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -34,6 +37,53 @@ const kv::v1::RequestId* IdIn(const Request& request) {
   return request.has_request_id() ? &request.request_id() : nullptr;
 }
 
+absl::StatusOr<kv::v1::GetResponse> GetResponseOf(const std::string& key, KeyReading& reading) {
+  if (!reading.record.has_value()) return NotThere(key, reading.shard, reading.revision);
+  if (reading.left_out_bytes > 0) return absl::OutOfRangeError("the value is larger than asked for");
+  kv::v1::GetResponse response;
+  response.set_value(std::move(reading.record->value));
+  response.set_version(reading.record->version);
+  response.set_shard(reading.shard);
+  response.set_revision(reading.revision);
+  response.set_ttl_ms(reading.ttl_ms);
+  response.set_lease(reading.record->lease());
+  return response;
+}
+
+// A value above the allowance is read again when there is memory for it.
+void ReadValue(Router& router, ReadKey read, ValueAllowance allowed, Duration timeout, Done<kv::v1::GetResponse> done) {
+  const bool may_repeat = allowed.bytes < read.max_value_bytes;
+  const Instant deadline = may_repeat ? router.executor().Now() + timeout : Instant::Never();
+  if (may_repeat) read.traceparent = TraceScope::Current();
+  Future<KeyReading> sent = router.Read({read.key, std::min(allowed.bytes, read.max_value_bytes), read.freshness}, timeout);
+  std::move(sent).Then([&router, may_repeat, deadline, read = std::move(read), reservation = std::move(allowed.reservation),
+                        done = std::move(done)](absl::StatusOr<KeyReading> reading) mutable {
+    if (!reading.ok()) return done(WithLocation(AsReadError(reading.status()), router, read.key));
+    if (reading->left_out_bytes == 0 || !may_repeat) return done(GetResponseOf(read.key, *reading));
+    reservation = nullptr;
+    // The margin limits the repetitions for a value that keeps growing.
+    const size_t bytes = std::min(2 * reading->left_out_bytes, read.max_value_bytes);
+    Future<ReadReservation> reserved = router.read_memory().large_values().Reserve(bytes, router.executor(), deadline, read.key.size());
+    std::move(reserved).Then([&router, deadline, bytes, read = std::move(read), done = std::move(done)](absl::StatusOr<ReadReservation> larger) mutable {
+      if (!larger.ok()) return done(larger.status());
+      const TraceScope scope(read.traceparent);
+      ReadValue(router, read, {bytes, *std::move(larger)}, deadline - router.executor().Now(), std::move(done));
+    });
+  });
+}
+
+void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done) {
+  absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
+  if (!transaction.ok()) return done(transaction.status());
+  auto finish = [&router, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),
+                 steps = SummarizeSteps(*transaction),
+                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+    if (!outcomes.ok()) return done(one_tag ? WithLocation(outcomes.status(), router, key) : outcomes.status());
+    done(TxnResponseOf(steps, *std::move(outcomes)));
+  };
+  writer.Write(*std::move(transaction), timeout, std::move(finish));
+}
+
 }  // namespace
 
 void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, Duration timeout,
@@ -44,21 +94,7 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
   const absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (!consistency.ok()) return done(consistency.status());
   const ShardId shard = router_.map().ShardOf(request.key());
-  router_.Read({request.key(), value_bytes, consistency->Of(shard)}, timeout)
-      .Then(
-          [&router = router_, key = request.key(), done = std::move(done)](absl::StatusOr<KeyReading> reading) mutable {
-            if (!reading.ok()) return done(WithLocation(AsReadError(reading.status()), router, key));
-            if (!reading->record.has_value()) return done(NotThere(key, reading->shard, reading->revision));
-            if (reading->left_out_bytes > 0) return done(absl::OutOfRangeError("the value is larger than asked for"));
-            kv::v1::GetResponse response;
-            response.set_value(std::move(reading->record->value));
-            response.set_version(reading->record->version);
-            response.set_shard(reading->shard);
-            response.set_revision(reading->revision);
-            response.set_ttl_ms(reading->ttl_ms);
-            response.set_lease(reading->record->lease());
-            done(std::move(response));
-          });
+  ReadValue(router_, {request.key(), value_bytes, consistency->Of(shard)}, router_.read_memory().AllowGet(value_bytes), timeout, std::move(done));
 }
 
 void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration timeout,
@@ -165,15 +201,13 @@ void KvService::SetTtl(const kv::v1::SetTtlRequest& request, Duration timeout, D
 
 void KvService::Txn(const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done) {
   done = Counted(Operation::kTxn, std::move(done));
-  absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
-  if (!transaction.ok()) return done(transaction.status());
-  auto finish = [&router = router_, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),
-                 steps = SummarizeSteps(*transaction),
-                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-    if (!outcomes.ok()) return done(one_tag ? WithLocation(outcomes.status(), router, key) : outcomes.status());
-    done(TxnResponseOf(steps, *std::move(outcomes)));
-  };
-  txn_writer_.Write(*std::move(transaction), timeout, std::move(finish));
+  const auto run = std::bind_front(&RunTransaction, std::ref(router_), std::ref(txn_writer_));
+  const auto is_get = [](const auto& operation) { return operation.has_get(); };
+  const int steps = request.compare_size() + request.success_size() + request.failure_size();
+  const bool only_reads = std::all_of(request.success().begin(), request.success().end(), is_get) &&
+                          std::all_of(request.failure().begin(), request.failure().end(), is_get);
+  if (!only_reads || std::cmp_greater(steps, kMaxTxnSteps)) return run(request, timeout, std::move(done));
+  AdmitBatch(router_, request, static_cast<size_t>(steps), timeout, std::move(done), run);
 }
 
 void KvService::DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration timeout,

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 
+#include "kvstore/service/scan_table.h"
 #include "cluster/operators/done.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/request_stats.h"
@@ -28,7 +29,7 @@ struct ScanCaller {
 // The service is thread-safe and never blocks. The router must outlive it.
 class KvService {
  public:
-  explicit KvService(Router& router) : router_(router), txn_writer_(router) {}
+  explicit KvService(Router& router) : router_(router), txn_writer_(router), scans_(router) {}
 
   void Get(const kv::v1::GetRequest& request, Duration timeout, Done<kv::v1::GetResponse> done) {
     GetUpTo(kMaxValueBytes, request, timeout, std::move(done));
@@ -72,6 +73,7 @@ class KvService {
 
   Router& router_;
   TxnWriter txn_writer_;
+  ScanTable scans_;
   RequestStats stats_;
 };
 

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/service/read_memory.h"
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
@@ -32,7 +33,7 @@
 namespace troupe {
 
 //   Threads:  any thread; nothing blocks.
-//   Limits:   the budget's listings and scans at once, each with up to 4 MiB of keys and small values, and a page;
+//   Limits:   the budget's listings at once, each with up to 4 MiB of keys and small values, and a page;
 //             1,024 more listings wait, and any beyond those get kResourceExhausted.
 //   Errors:   every future ends by its timeout. kUnavailable says that nobody served the shard; nothing was done. With
 //             it comes a NoQuorum (kv.proto) if too few copies can be reached.
@@ -69,7 +70,7 @@ class Router {
   Future<ScanResult> Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout);
   // Gives one page over all shards, in byte order.
   Future<Page> List(PageRequest request, Duration timeout);
-  // Begins a scan over all shards, which gives its pages one after the other.
+  // Begins a scan over all shards, which gives its pages one after the other. ScanTable limits their number.
   absl::StatusOr<std::shared_ptr<KeyListing>> BeginScan(PageRequest request);
   // For the cluster map (placement/cluster_map.h), and for one group, which may be the map's.
   Future<KeyReading> ReadMapRow(Duration timeout);
@@ -84,6 +85,8 @@ class Router {
   std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
   // Whether `what` may be used. kFailedPrecondition says how to upgrade; kUnavailable, that no map has arrived yet.
   absl::Status CheckClusterVersion(uint32_t needed, const std::string& what) const;
+  const StoreBudget& budget() const { return budget_; }
+  const ReadMemory& read_memory() const { return read_memory_; }
   Routes& routes() { return routes_; }
   const Routes& routes() const { return routes_; }
   // May change once, when the first cluster map arrives. Listings and scans are refused until then.
@@ -119,6 +122,7 @@ class Router {
   Cluster& cluster_;
   Routes& routes_;
   const StoreBudget budget_;
+  const ReadMemory read_memory_{budget_.read_bytes};
 
   Mutex mutex_;
   Random random_ TROUPE_GUARDED_BY(mutex_);
@@ -131,7 +135,6 @@ class Router {
   std::map<ShardId, AwayFromHere> away_ TROUPE_GUARDED_BY(mutex_);
   size_t listings_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::deque<std::function<void()>> listings_waiting_ TROUPE_GUARDED_BY(mutex_);
-  std::shared_ptr<int> scans_ = std::make_shared<int>();  // its references beyond this one are the scans under way
 };
 
 }  // namespace troupe

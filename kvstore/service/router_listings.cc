@@ -60,12 +60,8 @@ void Router::ListingEnded() {
 
 absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest request) {
   if (!routes_.knows_shards()) return ShardsUnknown();
-  std::shared_ptr<int> place = scans_;
-  if (std::cmp_greater(place.use_count(), 1 + budget_.scans)) {
-    return absl::ResourceExhaustedError("too many scans are running on this node; try again in a moment");
-  }
   request.holds_views = true;
-  return std::make_shared<KeyListing>(*this, std::move(request), std::move(place));
+  return std::make_shared<KeyListing>(*this, std::move(request), /*place=*/nullptr);
 }
 
 }  // namespace troupe

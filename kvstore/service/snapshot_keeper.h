@@ -1,8 +1,8 @@
-// Keeps a snapshot of the cluster for as long as its reader exists.
+// Renews and drops the views that shards hold for scans and snapshots.
 #ifndef TROUPE_KVSTORE_SERVICE_SNAPSHOT_KEEPER_H_
 #define TROUPE_KVSTORE_SERVICE_SNAPSHOT_KEEPER_H_
 
-#include <memory>
+#include <cstdint>
 
 #include "kvstore/replica/content_requests.h"
 #include "kvstore/service/cross_shard.h"
@@ -12,8 +12,8 @@ namespace troupe {
 
 // A read that finds nothing, and only renews the view.
 ReadBucketPart ViewRenewal(const Router& router, ShardId shard, uint64_t view);
-// Renews the views every few seconds while `reader` lives, and then drops them.
-void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> reader);
+// Drops the view of a ScanShard with `hold_view`, unless it is 0, without waiting.
+void DropHeldView(Router& router, ShardId shard, uint64_t view);
 // Ends the snapshot's barrier and drops its views, without waiting. A shard whose view is 0 is told through its leader.
 void DropSnapshot(Router& router, const ClusterSnapshot& snapshot);
 

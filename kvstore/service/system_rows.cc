@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "kvstore/service/snapshot_keeper.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
@@ -64,6 +65,7 @@ void ListNextSystemPage(Router& router, SystemListing listing) {
       listing.bytes += row.key.size() + row.record.value.size();
       listing.rows.push_back(std::move(row));
     }
+    if (!page->more || listing.bytes > kMaxSystemListBytes) DropHeldView(router, listing.shard, page->view);
     if (!page->more) return listing.reply(std::move(listing.rows));
     if (listing.bytes > kMaxSystemListBytes) {
       return listing.reply(

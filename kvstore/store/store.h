@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/replica/read_budget.h"
 #include "absl/container/btree_map.h"
 #include "actor/actor.h"
 #include "cluster/cluster.h"
@@ -148,6 +149,8 @@ class Store : public Actor<Store> {
   ClusterMap wanted_;
   absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
+  const ReadBudget loads_{around_.budget.read_bytes};
+  const ReadBudget bulk_loads_{around_.budget.read_bytes};
   size_t kept_bytes_ = 0;  // the part of them that was there at the last flush
   bool flushing_ = false;
   bool keeping_clock_ = false;

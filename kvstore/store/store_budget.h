@@ -27,6 +27,8 @@ struct StoreBudget {
   size_t scans = 32;
   // Virtual actors: half for their instances, and half for the heads that their owners cache.
   size_t active_actor_bytes = 1 << 30;
+  // For each kind of read in progress (service/read_memory.h, and ReplicaHost::loads).
+  size_t read_bytes = 512 << 20;
 };
 
 struct SessionLimits {

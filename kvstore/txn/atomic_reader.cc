@@ -63,18 +63,23 @@ Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>
   const auto pass = [&] { return router_.ReadEach(reads, call.deadline - router_.executor().Now()); };
   absl::StatusOr<KeyReadings> first = co_await pass();
   if (!first.ok()) co_return AsReadError(first.status());
-  size_t bytes = 0;
+  size_t bytes = 0, large_bytes = 0;
   for (size_t i = 0; i < reads.size(); ++i) {
     const KeyReading& reading = first->readings[i];
     reads[i].max_value_bytes = wanted[i].max_value_bytes == 0 ? 0 : reading.left_out_bytes;
+    large_bytes += reads[i].max_value_bytes;
     bytes += reads[i].max_value_bytes + (reading.record.has_value() ? reading.record->value.size() : 0);
   }
   if (bytes > kMaxPageBytes) {
     co_return absl::OutOfRangeError(absl::StrCat("the values have ", bytes, " bytes; at most ", kMaxPageBytes,
                                                  " can be read atomically: read fewer keys, or scan a snapshot"));
   }
-  if (first->simultaneous && std::ranges::none_of(reads, [](const ReadKey& read) { return read.max_value_bytes > 0; }))
-    co_return std::move(first->readings);
+  if (first->simultaneous && large_bytes == 0) co_return std::move(first->readings);
+  absl::StatusOr<ReadReservation> reservation;
+  if (large_bytes > 0) {
+    reservation = co_await router_.read_memory().large_values().Reserve(large_bytes, router_.executor(), call.deadline);
+    if (!reservation.ok()) co_return reservation.status();
+  }
   absl::StatusOr<KeyReadings> second = co_await pass();
   if (!second.ok()) co_return AsReadError(second.status());
   for (size_t i = 0; i < wanted.size(); ++i) {

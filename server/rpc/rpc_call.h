@@ -66,6 +66,9 @@ class RpcStream {
   virtual void Drain() {}
 };
 
+// A client's library buffers megabytes, and asks for more only when most of them are consumed.
+inline constexpr absl::Duration kSlowReaderPatience = absl::Hours(6);
+
 struct RpcMethod {
   enum class Kind {
     kUnary,    // one message comes, and one goes
@@ -103,6 +106,9 @@ struct RpcMethod {
   bool one_free_per_connection = false;
   // Counts a long poll as a subscription, of which a node admits many more. For those that cost as little.
   bool counts_as_subscription = false;
+  // The handler sends a message only when the last one is taken, limits the number of its calls, and ends idle ones when
+  // it needs their place. So a message may stay unread for kSlowReaderPatience.
+  bool allows_slow_readers = false;
 
   bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll; }
 };

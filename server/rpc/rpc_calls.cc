@@ -312,10 +312,12 @@ void RpcConnection::Callbacks::GiveBack(Call& call, Held kind, size_t at_most) {
   if (amount > 0) call.budget->Give(kind, amount);
 }
 
-bool RpcConnection::Callbacks::CountUntaken(Call& call) {
-  const size_t held = call.held[static_cast<size_t>(Held::kStreamBytes)];
-  if (call.from_node || call.out.size() < held + kCountedStep) return true;
-  return Take(call, Held::kStreamBytes, call.out.size() - held);
+bool RpcConnection::Callbacks::CountUntaken(Call& call, size_t message_bytes) {
+  if (call.from_node || call.AllowsSlowReader()) return true;
+  const size_t held = call.held[static_cast<size_t>(Held::kStreamBytes)], untaken = call.out.size() + message_bytes;
+  // Subscriptions are so many that they get less for free.
+  const size_t uncounted = call.waits && message_bytes > kSmallAnswer ? 0 : kCountedStep;
+  return untaken <= held + uncounted || Take(call, Held::kStreamBytes, untaken - held);
 }
 
 void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
@@ -338,14 +340,14 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
     call.out.append(bytes);
   }
   call.not_taken = call.out.size() - call.out_sent;
-  // Each answer must be taken in time, whatever is sent after it.
-  if (call.take_by == Instant::Never() && (end || !call.from_node)) {
-    call.take_by = EventLoop::Now() + connection.server_.limits_.answer_patience;
-    connection.WatchSoon();
-  }
   if (end) {
     call.ended = true;
     call.status = *end;
+  }
+  // Each answer must be taken in time, whatever is sent after it.
+  if (end || (call.take_by == Instant::Never() && !call.from_node)) {
+    call.take_by = std::min(call.take_by, call.NextTakeBy());
+    connection.WatchSoon();
   }
   if (call.begun_answer) {
     nghttp2_session_resume_data(connection.session_, call.id);
@@ -366,7 +368,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   call.out_sent += now;
   call.not_taken = call.out.size() - call.out_sent;
   if (now > 0 && !call.ended && !call.from_node)
-    call.take_by = EventLoop::Now() + call.connection->server_.limits_.answer_patience;
+    call.take_by = call.NextTakeBy();
   if (call.out_sent < call.out.size()) {
     // A stream may always have something left to send, and must not grow for that.
     if (call.out_sent >= call.out.size() / 2 && !call.ended) call.out.erase(0, std::exchange(call.out_sent, 0));
@@ -446,6 +448,10 @@ void RpcConnection::Callbacks::LeaveIfDone(Call& call) {
   if (--connection.server_.unary_calls_ == 0) connection.server_.changed_.NotifyAll();
 }
 
+Instant RpcConnection::Call::NextTakeBy() const {
+  return EventLoop::Now() + (AllowsSlowReader() ? kSlowReaderPatience : connection->server_.limits_.answer_patience);
+}
+
 void RpcConnection::Call::Send(const google::protobuf::MessageLite& message) { SendFramed(WriteMessage(message)); }
 
 void RpcConnection::Call::SendBytes(std::string_view serialized) { SendFramed(WriteMessage(serialized)); }
@@ -453,10 +459,11 @@ void RpcConnection::Call::SendBytes(std::string_view serialized) { SendFramed(Wr
 void RpcConnection::Call::SendFramed(std::string bytes) {
   MutexLock lock(connection->mutex_);
   if (has_gone || ended) return;
-  // Subscriptions are so many that a message must fit before it is kept.
-  const bool fits = !waits || bytes.size() <= kSmallAnswer || Callbacks::Take(*this, Held::kStreamBytes, bytes.size());
-  if (fits) Callbacks::Answer(*this, std::move(bytes), std::nullopt);
-  if (!fits || !Callbacks::CountUntaken(*this)) Callbacks::Answer(*this, "", TooManyAnswers());
+  if (Callbacks::CountUntaken(*this, bytes.size())) {
+    Callbacks::Answer(*this, std::move(bytes), std::nullopt);
+  } else {
+    Callbacks::Answer(*this, "", TooManyAnswers());
+  }
   connection->FlushAnswer();
 }
 

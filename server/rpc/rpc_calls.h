@@ -58,6 +58,9 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
 
   // `bytes` begin with the message's prefix.
   void SendFramed(std::string bytes);
+  bool AllowsSlowReader() const { return method != nullptr && method->allows_slow_readers && status.ok(); }
+  // When the caller must have taken more, counted from now.
+  Instant NextTakeBy() const;
   // Whether LookAt may have something to do later.
   bool HasTimer() const { return reads || std::min({give_up, take_by, deadline}) != Instant::Never(); }
   // Decompresses one of the call's messages, within the size limit and the budget. Called without the lock.
@@ -144,8 +147,8 @@ struct RpcConnection::Callbacks {
   static bool MayBeginRead(const RpcConnection& connection);
   static bool Take(Call& call, Held kind, size_t amount);
   static void Refuse(Call& call, const absl::Status& status);
-  // Counts what the caller of a stream has not taken yet. Returns false if that is too much.
-  static bool CountUntaken(Call& call);
+  // Counts what the caller of a stream has not taken yet, with a new message. Returns false if that is too much.
+  static bool CountUntaken(Call& call, size_t message_bytes);
   static void GiveBack(Call& call, Held kind, size_t at_most = SIZE_MAX);
   // Ends a call's answer, or adds to it.
   static void Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end);

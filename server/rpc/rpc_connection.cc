@@ -20,6 +20,8 @@ namespace {
 constexpr size_t kReadBytes = 256 << 10;
 // As much of the answers is made ready at once; the rest waits in the calls.
 constexpr size_t kOutBytes = 256 << 10;
+// An idle client keeps no larger buffer.
+constexpr size_t kKeptOutBytes = 32 << 10;
 // What a caller may send ahead, on one call and on all.
 constexpr int32_t kWindowBytes = 1 << 20;
 constexpr int32_t kConnectionWindowBytes = 8 << 20;
@@ -249,6 +251,7 @@ bool RpcConnection::Flush() {
     if (out_.empty()) break;
     if (!SendOut()) return false;
   }
+  if (out_.empty() && out_.capacity() > kKeptOutBytes && peer_stream_ == nullptr) out_.shrink_to_fit();
   // After a graceful stop the client closes first. Otherwise its next frame would cause a reset, and with that an error
   // before it has read its last responses. RpcServer::Close bounds the wait.
   return blocked_ || goaway_.finished() || nghttp2_session_want_read(session_) != 0 ||

@@ -51,6 +51,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.store.snapshot_window_bytes, 64);
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);
+  scale(budgets.store.read_bytes, 16);
   scale(budgets.store.active_actor_bytes, 8);
   scale(budgets.lane_queue_bytes, 32);
 

@@ -228,7 +228,9 @@ void CallMultiplexer::CheckDeadlines(Instant now) {
       waiting_reads_.erase(entry->first);
       Fail(open, absl::DeadlineExceededError("the deadline of the call has passed"));
     }
-    if (open.window_open() || open.call->untaken() == 0 || now - open.window_moved < stall) continue;
+    if (open.window_open() || open.call->untaken() == 0) continue;
+    const bool patient = open.method->rpc.allows_slow_readers && !draining_ && !open.call->ended();
+    if (now - open.window_moved < (patient ? kSlowReaderPatience : stall)) continue;
     // UNAVAILABLE would promise that the requests of a stream had no effect.
     Abort(entry, draining_ && open.method->rpc.kind != RpcMethod::Kind::kStream
                      ? absl::UnavailableError("this node is stopping")

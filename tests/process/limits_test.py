@@ -7,6 +7,7 @@ import sys
 import claims
 import grpc
 import node
+from large_reads import KV, LOCKS, LargeReads, Rpc
 from node import DEADLINE, actor_pb2, cluster_pb2, kv_pb2
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, coordination_pb2, coordination_pb2_grpc
 from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
@@ -32,11 +33,12 @@ def batch_of_size(tag, size):
 
 
 class Requests:
-    """Draws a request for each writing RPC, and says whether it is within the limits; None stands for either."""
+    """Draws a request for each RPC with a size limit, and says whether it is within the limits; None stands for either."""
 
     def __init__(self, seed, channel):
         self.random = random.Random(seed)
         self.within = True
+        self.channel = channel
         self.kv = node.kv_pb2_grpc.KvServiceStub(channel)
         self.actors = node.actor_pb2_grpc.ActorServiceStub(channel)
         self.backup = backup_pb2_grpc.BackupServiceStub(channel)
@@ -176,6 +178,30 @@ class Requests:
         keys = [{"key": key, "value": bytes(MIB - self.random.randrange(100)), "version": 1} for key in self.keys(4)]
         return self.backup.RestoreKeys, backup_pb2.RestoreKeysRequest(keys=keys[:self.random.choice([2, 4])])
 
+    def read(self, method, **fields):
+        return Rpc(method, **fields).first_response, self.channel
+
+    def draw_get(self):
+        return self.read(KV + "Get", key=self.key())
+
+    def draw_batch_get(self):
+        return self.read(KV + "BatchGet", keys=self.keys(self.near(1000), size=2000), atomic=self.random.random() < 0.5)
+
+    def draw_txn_of_many_gets(self):
+        return self.read(KV + "Txn", success=[{"get": {"key": b"none/%d" % i}} for i in range(self.near(1000))])
+
+    def draw_list(self):
+        return self.read(KV + "List", prefix=self.key(), page_size=2**32 - 1)
+
+    def draw_scan(self):
+        return self.read(KV + "Scan", prefix=self.key(), snapshot=self.random.random() < 0.5)
+
+    def draw_watch(self):
+        return self.read("kv.v1.WatchService/Watch", key=self.key(), initial_state=True)
+
+    def draw_observe(self):
+        return self.read(LOCKS + "Observe", name=b"n" * self.near(KIB))
+
     def round(self):
         draws = [name for name in dir(self) if name.startswith("draw_")]
         self.random.shuffle(draws)
@@ -210,6 +236,8 @@ class LimitsTest(node.NodeTest):
             for name, call, request, within in requests.round():
                 expected = {True: self.SERVED, False: self.REFUSED, None: self.SERVED + self.REFUSED}[within]
                 self.assertIn(code_of(call, request), expected, f"{name} in round {number}")
+        for number, (name, rpc) in enumerate(LargeReads(nodes[0]).requests()):
+            self.assertEqual(code_of(rpc.first_response, nodes[number % 3].channel), Code.OK, name)
         self.assert_all_shards_commit(nodes[0])
         for each in nodes:
             self.assertLess(each.peak_memory(), MEMORY_LIMIT)

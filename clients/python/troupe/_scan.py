@@ -16,7 +16,7 @@ from .errors import AbortedError, Code, TroupeError
 
 _SCAN = Rpc("/troupe.kv.v1.KvService/Scan", kv_pb2.ScanResponse)
 _MAX_MESSAGE_TIMEOUT = 30.0
-_SLOW_READER = "; a node ends a scan that is left unread for 30 s"
+_SLOW_READER = "; a busy node ends a scan that is left unread for 30 s"
 
 
 async def scan_responses(

@@ -49,7 +49,7 @@ export async function* scanBatches(
         caller.failover.leave(transport);
         if (request.snapshot) {
           const remedy = "discard its entries, and scan again";
-          const hint = error.code === "CANCELLED" ? "; a node ends a scan that is left unread for 30 s" : "";
+          const hint = error.code === "CANCELLED" ? "; a busy node ends a scan that is left unread for 30 s" : "";
           throw new TroupeError("ABORTED", `the scan has lost its snapshot (${error.message}); ${remedy}${hint}`);
         }
       }

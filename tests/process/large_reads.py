@@ -1,0 +1,88 @@
+"""Data at the size limits, and for each reading RPC the requests that load the most of it."""
+
+import node
+from google.protobuf import descriptor_pool, symbol_database
+from node import DEADLINE, kv_pb2
+from troupe.actor.v1 import virtual_pb2  # noqa: F401 (these imports register their services)
+from troupe.kv.v1 import backup_pb2, coordination_pb2  # noqa: F401
+from troupe.messaging.v1 import durable_topics_pb2, state_pools_pb2  # noqa: F401
+
+KV, BACKUP = "kv.v1.KvService/", "kv.v1.BackupService/"
+LEASES, LOCKS = "kv.v1.LeaseService/", "kv.v1.LockService/"
+TOPICS, POOLS = "messaging.v1.DurableTopicService/", "messaging.v1.StatePoolService/"
+ACTORS = "actor.v1.VirtualActorService/"
+
+
+class Rpc:
+    """A request to a method. Calling it on a channel starts the call, whose responses are an iterator of bytes."""
+
+    def __init__(self, method, **fields):
+        service, name = method.split("/")
+        self.types = descriptor_pool.Default().FindServiceByName("troupe." + service).methods_by_name[name]
+        self.path = "/troupe." + method
+        self.request = symbol_database.Default().GetSymbol(self.types.input_type.full_name)(**fields).SerializeToString()
+
+    def __call__(self, channel, timeout=DEADLINE):
+        return channel.unary_stream(self.path)(self.request, timeout=timeout)
+
+    def first_response(self, channel, timeout=DEADLINE):
+        call = self(channel, timeout)
+        try:
+            return symbol_database.Default().GetSymbol(self.types.output_type.full_name).FromString(next(call))
+        finally:
+            call.cancel()
+
+
+class LargeReads:
+    LARGE = [b"large/%d" % i for i in range(4)]
+    MANY = [b"many/%d" % i for i in range(500)]
+
+    def __init__(self, asked: node.Node):
+        self.channel = asked.channel
+        self.lease = self.call(LEASES + "Grant", ttl_ms=3_600_000).lease
+        self.shard = self.call(KV + "Set", key=b"largest", value=bytes(1 << 20), lease=self.lease).shard
+        self.call(KV + "Set", key=b"small", value=b"v")
+        for keys, size in ((self.LARGE, 500_000), (self.MANY, 4000)):
+            writes = [{"key": key, "value": bytes(size)} for key in keys]
+            asked.kv.BatchWrite(kv_pb2.BatchWriteRequest(writes=writes, not_atomic=True), timeout=DEADLINE)
+        self.call(LOCKS + "Acquire", name=b"lock", value=bytes(1024), lease=self.lease)
+        self.call(TOPICS + "CreateTopic", topic="large")
+        for _ in range(4):
+            self.call(TOPICS + "Append", topic="large", messages=[{"data": bytes(500_000)}])
+        self.call(POOLS + "CreateStatePool", pool="large", initial_json='{"a":"%s"}' % ("x" * 500_000))
+        self.call("actor.v1.ActorService/Ask", actor="counter:c", message="Add", json='{"n":1}')
+
+    def call(self, method, **fields):
+        return Rpc(method, **fields).first_response(self.channel)
+
+    def requests(self):
+        """Yields a name and an Rpc for each."""
+        yield "Get", Rpc(KV + "Get", key=b"largest")
+        for name, keys in (("large", self.LARGE), ("many", self.MANY), ("tiny", [b"small"] * 1000)):
+            yield f"BatchGet {name}", Rpc(KV + "BatchGet", keys=keys)
+            yield f"BatchGet atomic {name}", Rpc(KV + "BatchGet", keys=keys, atomic=True)
+            yield f"Txn {name}", Rpc(KV + "Txn", compare=[{"key": key, "value": b"v"} for key in keys])
+            yield f"Session {name}", Rpc(KV + "Session", calls=[{"id": 1, "batch_get": {"keys": keys}}])
+        yield "Txn gets", Rpc(KV + "Txn", success=[{"get": {"key": self.MANY[0]}}] * 16)
+        yield "List", Rpc(KV + "List", prefix=b"large/")
+        yield "Watch", Rpc("kv.v1.WatchService/Watch", key=b"large", prefix=True, initial_state=True)
+        for method in ("ReadShard", "HashShard", "ReadSystemRows", "ReadBucket"):
+            held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True)
+            place = {"bucket": held.first_bucket} if method == "ReadBucket" else {"shard": self.shard}
+            yield method, Rpc(BACKUP + method, moment=held.moment, **place)
+        for method, fields in (
+                (LEASES + "Describe", {"lease": self.lease, "keys": True}),
+                (LEASES + "List", {}),
+                (LOCKS + "Observe", {"name": b"lock"}),
+                (TOPICS + "Fetch", {"topic": "large", "from": 1}),
+                (TOPICS + "DescribeTopic", {"topic": "large"}),
+                (TOPICS + "ListTopics", {}),
+                (POOLS + "GetState", {"pool": "large"}),
+                (POOLS + "WatchState", {"pool": "large"}),
+                (POOLS + "ListStatePools", {}),
+                (ACTORS + "ListVirtualActors", {}),
+                (ACTORS + "DescribeActor", {"actor": "counter:c"}),
+                (ACTORS + "ReadEvents", {"actor": "counter:c"}),
+                (ACTORS + "ListDeadLetters", {"actor": "counter:c"}),
+                (KV + "Scan", {"prefix": b"large"})):
+            yield method.split(".")[-1], Rpc(method, **fields)

@@ -1,0 +1,100 @@
+"""Any number of readers leaves a node with --memory=256MiB within 512 MiB, and others' small reads are served."""
+
+import argparse
+import concurrent.futures
+import contextlib
+import re
+import socket
+import sys
+
+import claims
+import grpc
+import http2
+import node
+import websocket_client
+from large_reads import KV, LargeReads, Rpc
+
+MIB = 1 << 20
+OVERLOADED = (grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
+
+ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
+ARGUMENTS.add_argument("--reads", default="", help="a pattern for the names in large_reads.py")
+OPTIONS = ARGUMENTS.parse_args(sys.argv[1:])
+
+
+class ReadMemoryTest(node.NodeTest):
+    def setUp(self):
+        super().setUp()
+        node.raise_descriptor_limit()
+        self.n1 = self.start_node("--memory=256MiB", "--shards=8")
+        self.reads = LargeReads(self.n1)
+
+    def assert_bounded(self, name):
+        peak = self.n1.peak_memory()
+        print(f"{name}: {peak // MIB} MiB so far")
+        self.assertLess(peak, 512 * MIB, name)
+
+    def assert_small_reads_work(self):
+        self.assertEqual(self.reads.call(KV + "Get", key=b"small").value, b"v")
+        self.assertEqual(len(self.reads.call(KV + "BatchGet", keys=LargeReads.MANY[:20]).results), 20)
+
+    def flood(self, asked, pattern):
+        options = [("grpc.use_local_subchannel_pool", 1)]
+        channels = [self.enterContext(grpc.insecure_channel(asked.address, options)) for _ in range(128)]
+        for name, rpc in self.reads.requests():
+            if not re.search(pattern, name):
+                continue
+            served = 0
+            for call in [rpc(channel) for _ in range(6) for channel in channels]:
+                try:
+                    next(call)
+                    served += 1
+                except grpc.RpcError as error:
+                    self.assertIn(error.code(), OVERLOADED, f"{name}: {error.details()}")
+                call.cancel()
+            self.assertGreater(served, 0, name)
+            self.assert_bounded(f"{name}, {served} served")
+
+    def test_many_readers_of_each_rpc(self):
+        self.flood(self.n1, OPTIONS.reads)
+
+    def test_reads_that_a_larger_node_forwards(self):
+        entry = self.start_node("--memory=8GiB", "--storage=off", "--join=" + self.n1.address, name="entry")
+        self.flood(entry, OPTIONS.reads or "^Get|BatchGet large|ReadShard|Fetch|GetState")
+
+    def test_stalled_readers_do_not_starve_small_reads(self):
+        host, port = self.n1.address.split(":")
+        batch = {"keys": LargeReads.LARGE}
+        session = Rpc(KV + "Session", calls=[{"id": 1, "timeout_ms": 30_000, "batch_get": batch}]).request
+        calls = http2.call(1, b"Session", session) + http2.call(3, b"BatchGet", Rpc(KV + "BatchGet", **batch).request)
+        stalled = [self.enterContext(socket.create_connection((host, port), node.DEADLINE)) for _ in range(300)]
+        for each in stalled:
+            each.sendall(http2.greeting(window=0) + calls)
+        self.assert_small_reads_work()
+        for each in stalled:
+            with each.makefile("rb") as frames:
+                responses = 0
+                while responses < 2:
+                    header = frames.read(9)
+                    frames.read(int.from_bytes(header[:3], "big"))
+                    responses += header[3] == 1  # HEADERS
+        self.assert_bounded("stalled")
+        self.assert_small_reads_work()
+
+    def test_websocket_and_http_readers(self):
+        sockets = [websocket_client.WebSocket(self, self.n1.http_address).hello() for _ in range(128)]
+        batch = {"keys": [websocket_client.b64(key) for key in LargeReads.LARGE]}
+        calls = [(each, each.start(websocket_client.KV + "BatchGet", batch)) for _ in range(4) for each in sockets]
+
+        def get(_):
+            with contextlib.suppress(ConnectionError):
+                return self.n1.http("/v1/kv/largest")[0]
+
+        with concurrent.futures.ThreadPoolExecutor(128) as threads:
+            self.assertIn(200, list(threads.map(get, range(256))))
+        self.assertIn(0, [each.receive(call)["status"]["code"] for each, call in calls])
+        self.assert_bounded("WebSocket and HTTP")
+
+
+if __name__ == "__main__":
+    claims.main()

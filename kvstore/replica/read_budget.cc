@@ -14,7 +14,8 @@ constexpr size_t kBytesOfWaitingRead = 1 << 10;
 
 absl::Status NoMemoryForRead() {
   return absl::ResourceExhaustedError(
-      "this node's memory for reads is in use; nothing was done; try again with fewer reads at once, or raise --memory");
+      "this node's memory for reads is in use; nothing was done; try again with fewer reads at once, or raise "
+      "--memory");
 }
 
 }  // namespace

@@ -10,12 +10,12 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/replica/read_budget.h"
 #include "actor/actor.h"
 #include "kvstore/keyspace/key_bounds.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/replica/read_rounds.h"
 #include "kvstore/replica/shard_clock.h"
 #include "kvstore/replica/shard_listener.h"

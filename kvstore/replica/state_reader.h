@@ -17,12 +17,12 @@
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
-#include "kvstore/replica/read_budget.h"
-#include "kvstore/keyspace/limits.h"
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/locked_reads.h"
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/replica/read_queue.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/state_machine.h"
@@ -94,12 +94,14 @@ class StateReader {
     }
     held->second.since = context.Now();
     const uint64_t clock = ClockOfView(read.view, context.Now());
-    Load(kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, context, [view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
-                            [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
-                              if (!part.ok()) return reply(on_error(part.status()));
-                              part->clock = clock;
-                              reply(std::move(part));
-                            });
+    Load(
+        kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, context,
+        [view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
+        [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
+          if (!part.ok()) return reply(on_error(part.status()));
+          part->clock = clock;
+          reply(std::move(part));
+        });
   }
 
   // The reads of changes that Serve has taken from the queue. ChangeReader serves them.
@@ -141,14 +143,16 @@ class StateReader {
   template <typename Context, typename Work, typename Finish>
   void Load(size_t bytes, bool bulk, Context& context, Work work, Finish finish) {
     using Loaded = decltype(work());
-    absl::AnyInvocable<void(absl::StatusOr<ReadReservation>)> start = [bulk, context, work = std::move(work), finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
-      if (!reservation.ok()) return finish(reservation.status());
-      auto holding = [reservation = *std::move(reservation), finish = std::move(finish)](Loaded loaded) mutable {
-        finish(std::move(loaded));
-      };
-      bulk ? context.RunInBackground(std::move(work), std::move(holding))
-           : context.RunBlocking(std::move(work), std::move(holding));
-    };
+    absl::AnyInvocable<void(absl::StatusOr<ReadReservation>)> start =
+        [bulk, context, work = std::move(work),
+         finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
+          if (!reservation.ok()) return finish(reservation.status());
+          auto holding = [reservation = *std::move(reservation), finish = std::move(finish)](Loaded loaded) mutable {
+            finish(std::move(loaded));
+          };
+          bulk ? context.RunInBackground(std::move(work), std::move(holding))
+               : context.RunBlocking(std::move(work), std::move(holding));
+        };
     const ReadBudget& budget = bulk ? host_.bulk_loads : host_.loads;
     if (ReadReservation at_once = budget.TryReserve(bytes)) return start(std::move(at_once));
     context.Then(budget.Reserve(bytes), std::move(start));
@@ -198,9 +202,12 @@ class StateReader {
     if (!absl::IsUnavailable(found.status())) return finish(std::move(found));
     // Whole values are loaded, even for a read that leaves them out.
     const size_t bytes = keys.size() * kMaxValueBytes;
-    Load(bytes, /*bulk=*/false, context, [&states = host_.disk.states, state = state_.id(),
-                         keys = std::move(keys)] { return states.Read(state, keys, StateStore::ReadFrom::kDisk); },
-                        std::move(finish));
+    Load(
+        bytes, /*bulk=*/false, context,
+        [&states = host_.disk.states, state = state_.id(), keys = std::move(keys)] {
+          return states.Read(state, keys, StateStore::ReadFrom::kDisk);
+        },
+        std::move(finish));
   }
 
   template <typename Context, typename OnError>
@@ -225,7 +232,8 @@ class StateReader {
     };
     absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
     if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
-    Load(MaxBytesOf(*batch), /*bulk=*/false, context,
+    Load(
+        MaxBytesOf(*batch), /*bulk=*/false, context,
         [&states = host_.disk.states, state = state_.id(), batch] {
           return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
             return states.Read(state, some, StateStore::ReadFrom::kDisk);

@@ -39,7 +39,8 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
     : router_(router),
       request_(std::move(request)),
       place_(std::move(place)),
-      only_views_(!request_.pinned_views.empty() || (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
+      only_views_(!request_.pinned_views.empty() ||
+                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
       merger_(router.map().size(), request_.max_entries, request_.max_bytes, request_.range.reverse) {
   for (size_t shard = 0; shard < request_.pinned_views.size(); ++shard) {
     views_[static_cast<ShardId>(shard)] = request_.pinned_views[shard];
@@ -197,7 +198,8 @@ bool KeyListing::MayRetry(const absl::Status& error) const {
 void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
   const Instant retry = router_.executor().Now() + kBusyShardPause;
   if (only_views_ && chunk.ok() && chunk->view == 0 && NeedsView(*chunk)) {
-    chunk = absl::ResourceExhaustedError(absl::StrCat(ShardName(shard), " has too many open scans; try again in a moment"));
+    chunk =
+        absl::ResourceExhaustedError(absl::StrCat(ShardName(shard), " has too many open scans; try again in a moment"));
   }
   ReleasableMutexLock lock(mutex_);
   if (chunk.ok()) {

@@ -1,14 +1,14 @@
 // The calls of KvService that are about many keys.
-#include <functional>
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <utility>
 
-#include "kvstore/service/batch_admission.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/validation.h"
+#include "kvstore/service/batch_admission.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/scan_table.h"
@@ -74,7 +74,8 @@ void ReadLargeValues(Router& router, std::vector<ReadKey> reads, std::vector<Key
     for (size_t i = 0; i < positions.size(); ++i) readings[positions[i]] = std::move(found->readings[i]);
     done(BatchGetResponseOf(readings));
   };
-  auto load = [&router, deadline, large = std::move(large), finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
+  auto load = [&router, deadline, large = std::move(large),
+               finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
     if (!reservation.ok()) return finish(reservation.status());
     router.ReadEach(std::move(large), deadline - router.executor().Now())
         .Then(Holding<KeyReadings>(*std::move(reservation), std::move(finish)));
@@ -222,9 +223,11 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
     }
     const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
     if (!calls.ok()) return done(calls.status());
-    return AdmitBatch(router_, request, keys, timeout, std::move(done), std::bind_front(&ReadAtomically, std::ref(**calls)));
+    return AdmitBatch(router_, request, keys, timeout, std::move(done),
+                      std::bind_front(&ReadAtomically, std::ref(**calls)));
   }
-  AdmitBatch(router_, request, keys, timeout, std::move(done), std::bind_front(&ReadSeparately, std::ref(router_), *std::move(consistency)));
+  AdmitBatch(router_, request, keys, timeout, std::move(done),
+             std::bind_front(&ReadSeparately, std::ref(router_), *std::move(consistency)));
 }
 
 void KvService::BatchWrite(const kv::v1::BatchWriteRequest& request, Duration timeout,

@@ -1,17 +1,17 @@
 #include "kvstore/service/kv_service.h"
 
-#include <functional>
 #include <algorithm>
+#include <functional>
 #include <string>
 #include <utility>
 
-#include "cluster/tracing/tracer.h"
-#include "kvstore/service/batch_admission.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "kvstore/service/batch_admission.h"
 #include "kvstore/service/delete_range.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/list_token.h"
@@ -55,16 +55,20 @@ void ReadValue(Router& router, ReadKey read, ValueAllowance allowed, Duration ti
   const bool may_repeat = allowed.bytes < read.max_value_bytes;
   const Instant deadline = may_repeat ? router.executor().Now() + timeout : Instant::Never();
   if (may_repeat) read.traceparent = TraceScope::Current();
-  Future<KeyReading> sent = router.Read({read.key, std::min(allowed.bytes, read.max_value_bytes), read.freshness}, timeout);
-  std::move(sent).Then([&router, may_repeat, deadline, read = std::move(read), reservation = std::move(allowed.reservation),
+  Future<KeyReading> sent =
+      router.Read({read.key, std::min(allowed.bytes, read.max_value_bytes), read.freshness}, timeout);
+  std::move(sent).Then([&router, may_repeat, deadline, read = std::move(read),
+                        reservation = std::move(allowed.reservation),
                         done = std::move(done)](absl::StatusOr<KeyReading> reading) mutable {
     if (!reading.ok()) return done(WithLocation(AsReadError(reading.status()), router, read.key));
     if (reading->left_out_bytes == 0 || !may_repeat) return done(GetResponseOf(read.key, *reading));
     reservation = nullptr;
     // The margin limits the repetitions for a value that keeps growing.
     const size_t bytes = std::min(2 * reading->left_out_bytes, read.max_value_bytes);
-    Future<ReadReservation> reserved = router.read_memory().large_values().Reserve(bytes, router.executor(), deadline, read.key.size());
-    std::move(reserved).Then([&router, deadline, bytes, read = std::move(read), done = std::move(done)](absl::StatusOr<ReadReservation> larger) mutable {
+    Future<ReadReservation> reserved =
+        router.read_memory().large_values().Reserve(bytes, router.executor(), deadline, read.key.size());
+    std::move(reserved).Then([&router, deadline, bytes, read = std::move(read),
+                              done = std::move(done)](absl::StatusOr<ReadReservation> larger) mutable {
       if (!larger.ok()) return done(larger.status());
       const TraceScope scope(read.traceparent);
       ReadValue(router, read, {bytes, *std::move(larger)}, deadline - router.executor().Now(), std::move(done));
@@ -72,7 +76,8 @@ void ReadValue(Router& router, ReadKey read, ValueAllowance allowed, Duration ti
   });
 }
 
-void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done) {
+void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest& request, Duration timeout,
+                    Done<kv::v1::TxnResponse> done) {
   absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
   if (!transaction.ok()) return done(transaction.status());
   auto finish = [&router, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),
@@ -94,7 +99,8 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
   const absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (!consistency.ok()) return done(consistency.status());
   const ShardId shard = router_.map().ShardOf(request.key());
-  ReadValue(router_, {request.key(), value_bytes, consistency->Of(shard)}, router_.read_memory().AllowGet(value_bytes), timeout, std::move(done));
+  ReadValue(router_, {request.key(), value_bytes, consistency->Of(shard)}, router_.read_memory().AllowGet(value_bytes),
+            timeout, std::move(done));
 }
 
 void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration timeout,

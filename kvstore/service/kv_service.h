@@ -6,11 +6,11 @@
 #include <cstdint>
 #include <functional>
 
-#include "kvstore/service/scan_table.h"
 #include "cluster/operators/done.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/request_stats.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/scan_table.h"
 #include "kvstore/service/txn_writer.h"
 #include "troupe/kv/v1/kv.pb.h"
 

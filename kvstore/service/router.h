@@ -16,7 +16,6 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/service/read_memory.h"
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
@@ -26,6 +25,7 @@
 #include "kvstore/replica/content_requests.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/key_listing.h"
+#include "kvstore/service/read_memory.h"
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/routes.h"
 #include "kvstore/store/store_budget.h"

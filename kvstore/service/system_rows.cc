@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "kvstore/service/snapshot_keeper.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
 namespace {

@@ -93,8 +93,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .max_unapplied_bytes = around_.budget.unapplied_bytes,
       .listener = shard == kMapShard ? nullptr : around_.listener,
       .tracer = &around_.cluster.tracer(),
-.loads = loads_,
-.bulk_loads = bulk_loads_};
+      .loads = loads_,
+      .bulk_loads = bulk_loads_};
   const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);

@@ -19,7 +19,6 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/replica/read_budget.h"
 #include "absl/container/btree_map.h"
 #include "actor/actor.h"
 #include "cluster/cluster.h"
@@ -29,6 +28,7 @@
 #include "kvstore/replica/beat_sender.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/raft_links.h"
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/shard_clocks.h"
 #include "kvstore/replica/snapshots.h"

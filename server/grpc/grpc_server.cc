@@ -137,7 +137,7 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       {"/troupe.kv.v1.KvService/Scan",
        {.kind = RpcMethod::Kind::kWatch,
         .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); },
-.allows_slow_readers = true}},
+        .allows_slow_readers = true}},
       {"/troupe.kv.v1.KvService/Session",
        {.kind = RpcMethod::Kind::kStream,
         .open = [&node, sessions](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {

@@ -106,8 +106,8 @@ struct RpcMethod {
   bool one_free_per_connection = false;
   // Counts a long poll as a subscription, of which a node admits many more. For those that cost as little.
   bool counts_as_subscription = false;
-  // The handler sends a message only when the last one is taken, limits the number of its calls, and ends idle ones when
-  // it needs their place. So a message may stay unread for kSlowReaderPatience.
+  // The handler sends a message only when the last one is taken, limits the number of its calls, and ends idle ones
+  // when it needs their place. So a message may stay unread for kSlowReaderPatience.
   bool allows_slow_readers = false;
 
   bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll; }

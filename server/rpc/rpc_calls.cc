@@ -367,8 +367,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   std::memcpy(buffer, call.out.data() + call.out_sent, now);
   call.out_sent += now;
   call.not_taken = call.out.size() - call.out_sent;
-  if (now > 0 && !call.ended && !call.from_node)
-    call.take_by = call.NextTakeBy();
+  if (now > 0 && !call.ended && !call.from_node) call.take_by = call.NextTakeBy();
   if (call.out_sent < call.out.size()) {
     // A stream may always have something left to send, and must not grow for that.
     if (call.out_sent >= call.out.size() / 2 && !call.ended) call.out.erase(0, std::exchange(call.out_sent, 0));

@@ -23,7 +23,7 @@ std::vector<size_t> LimitsIn(const MemoryBudgets& budgets) {
                                 budgets.store.unapplied_bytes,
                                 budgets.store.listings,
                                 budgets.store.scans,
-budgets.store.read_bytes,
+                                budgets.store.read_bytes,
                                 budgets.max_log_bytes,
                                 budgets.sessions.calls,
                                 budgets.sessions.bytes,

@@ -61,13 +61,15 @@ bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& 
 // A row may hold up to `in_row` items. If that is more than one, a page that begins in a gap may be short or empty.
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                        Instant deadline, size_t in_row = 1) {
+                                        Instant deadline, size_t in_row = 1, ReadReservation* reservation = nullptr) {
   const ShardId shard = router.map().ShardOf(prefix);
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
   // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
-  const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, shard, scan, deadline);
+  Task<ScanResult> scanning = reservation == nullptr ? ScanWithRetry(router, shard, scan, deadline)
+                                                     : ScanWithinBudget(router, shard, scan, deadline, reservation);
+  const absl::StatusOr<ScanResult> page = co_await std::move(scanning);
   if (!page.ok()) co_return page.status();
   std::vector<Row> rows;
   for (const KeyRecord& entry : page->entries) {
@@ -142,8 +144,9 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline) {
   const size_t in_row = MaxEventsInRow(actor);
   for (bool may_repeat = true;; may_repeat = false) {
+    ReadReservation reservation;
     absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row);
+        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row, &reservation);
     if (!events.ok()) co_return events.status();
     // Read second, so that `last` covers the page, and `first` explains any gap before it.
     const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);

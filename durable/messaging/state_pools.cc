@@ -47,7 +47,11 @@ Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest reque
       created = reading->created();
       version = reading->value().version();
       const uint64_t hash = XXH3_64bits(reading->value().json().data(), reading->value().json().size());
-      if (std::exchange(sent_hash, hash) != hash) status = co_await stream->Send(std::move(*reading->mutable_value()));
+      if (std::exchange(sent_hash, hash) != hash) {
+        // Within the co_await, the argument would live for as long as a stalled watcher is waited for.
+        Future<void> taken = stream->Send(std::move(*reading->mutable_value()));
+        status = co_await std::move(taken);
+      }
     }
     // If other paths change all the time, no wait lasts until a heartbeat.
     if (!status.ok() || !stream->KeepAlive()) break;

@@ -5,6 +5,7 @@
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "kvstore/keyspace/record.h"
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe {
@@ -14,6 +15,10 @@ class Router;
 // Like Router::Scan, but retries while the shard has kMaxScans others, as it does when many leases end or many waiters
 // wake at once.
 Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, Instant deadline);
+// The same within the node's memory for reads (read_memory.h). Sets `reservation`, which the caller keeps with the
+// rows.
+Task<ScanResult> ScanWithinBudget(Router& router, ShardId shard, ScanShard scan, Instant deadline,
+                                  ReadReservation* reservation);
 
 }  // namespace troupe
 

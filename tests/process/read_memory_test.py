@@ -12,7 +12,7 @@ import grpc
 import http2
 import node
 import websocket_client
-from large_reads import KV, LargeReads, Rpc
+from large_reads import KV, POOLS, LargeReads, Rpc
 
 MIB = 1 << 20
 OVERLOADED = (grpc.StatusCode.RESOURCE_EXHAUSTED, grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
@@ -65,8 +65,9 @@ class ReadMemoryTest(node.NodeTest):
     def test_stalled_readers_do_not_starve_small_reads(self):
         host, port = self.n1.address.split(":")
         batch = {"keys": LargeReads.LARGE}
-        session = Rpc(KV + "Session", calls=[{"id": 1, "timeout_ms": 30_000, "batch_get": batch}]).request
-        calls = http2.call(1, b"Session", session) + http2.call(3, b"BatchGet", Rpc(KV + "BatchGet", **batch).request)
+        rpcs = [Rpc(KV + "Session", calls=[{"id": 1, "timeout_ms": 30_000, "batch_get": batch}]),
+                Rpc(KV + "BatchGet", **batch), *[Rpc(POOLS + "WatchState", pool="large")] * 4]
+        calls = b"".join(http2.call(2 * i + 1, rpc.path.encode(), rpc.request) for i, rpc in enumerate(rpcs))
         stalled = [self.enterContext(socket.create_connection((host, port), node.DEADLINE)) for _ in range(300)]
         for each in stalled:
             each.sendall(http2.greeting(window=0) + calls)
@@ -74,7 +75,7 @@ class ReadMemoryTest(node.NodeTest):
         for each in stalled:
             with each.makefile("rb") as frames:
                 responses = 0
-                while responses < 2:
+                while responses < len(rpcs):
                     header = frames.read(9)
                     frames.read(int.from_bytes(header[:3], "big"))
                     responses += header[3] == 1  # HEADERS

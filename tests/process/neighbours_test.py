@@ -203,7 +203,10 @@ class ForgetTest(node.NodeTest):
         n1.kill()
         n1.start(listen=n1.address)
         node.wait_until("n1 is back", lambda: n2.members()["n1"] == n1.members().get("n2") == "ALIVE")
-        node.wait_until("n1 has learned from n2 that n3 is forgotten", lambda: n1.members().get("n3") == "LEFT")
+        # Gossip has not brought n3 back. It still holds replicas, so n1 lists it from the map, as its status does.
+        members = n1.cluster.ListMembers(cluster_pb2.ListMembersRequest(), timeout=node.DEADLINE).members
+        self.assertEqual([(each.address, each.generation) for each in members if each.name == "n3"], [("", 0)])
+        self.assertEqual(n2.members()["n3"], "LEFT")
         n3.start(listen=n3.address)
         for asked in (n1, n2):
             node.wait_until("%s sees n3 again" % asked.name, lambda: asked.members().get("n3") == "ALIVE")

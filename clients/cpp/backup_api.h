@@ -101,10 +101,10 @@ class BackupApi {
   struct RestoredKeys {
     uint64_t written = 0;
     uint64_t kept = 0;
-    uint64_t differing = 0;  // of those that were kept
+    uint64_t differing = 0;  // among those that were kept
   };
   struct RestoreRecord {
-    uint64_t id = 0;  // of the backup; 0 if there is no record
+    uint64_t id = 0;  // identifies the backup; 0 if there is no record
     std::string description = {};
     bool finished = false;
   };

@@ -40,7 +40,7 @@ absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, co
 
 // A top-level array whose items are handed over one at a time, each with its own fields.
 struct StreamedJsonArray {
-  std::string_view name;      // of the object's field; empty if the input is the array itself
+  std::string_view name;      // the object's field; empty if the input is the array itself
   size_t max_item_bytes = 0;  // also limits the text before the first item, and after the last
   std::function<absl::Status(const JsonField& item)> take;
 };

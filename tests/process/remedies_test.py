@@ -47,12 +47,11 @@ def alter_value(stopped, old, new):
     db = call("open", call("options_create"), f"{stopped.data_dir}/state".encode(), ctypes.byref(error))
     row = call("create_iterator", db, call("readoptions_create"))
     call("iter_seek", row, b"c", ctypes.c_size_t(1))
-    key, value = (
-        ctypes.string_at(call("iter_" + part, row, ctypes.byref(size)), size.value) for part in ("key", "value")
-    )
-    assert old in value and len(old) == len(new), "it must be the first key"
-    sized = (key, ctypes.c_size_t(len(key)), value.replace(old, new), size)
-    call("put", db, call("writeoptions_create"), *sized, ctypes.byref(error))
+    while old not in (value := ctypes.string_at(call("iter_value", row, ctypes.byref(size)), size.value)):
+        call("iter_next", row)
+    key = call("iter_key", row, ctypes.byref(size))
+    value = value.replace(old, new)
+    call("put", db, call("writeoptions_create"), key, size, value, ctypes.c_size_t(len(value)), ctypes.byref(error))
     call("iter_destroy", row)
     call("close", db)
 
@@ -101,9 +100,11 @@ class LostNodeTest(remedies.RemedyTest):
         self.await_health()
 
     def test_replicas_that_catch_up(self):
+        self.common_flags += ["--snapshot-rate=1MiB", "--memory=256MiB"]
         self.create_cluster(2, shards=1)
-        self.write({b"%d" % i: os.urandom(1 << 19) for i in range(8)})
-        self.add_node("--snapshot-rate=1MiB")
+        for _ in range(3):  # the log is truncated, so that new replicas need a snapshot
+            self.write({b"%d" % i: os.urandom(1 << 19) for i in range(8)})
+        self.add_node()
         with self.remedy("wait for the replicas to catch up"):
             self.assertIn("n3", self.follow())
         self.await_health()

@@ -120,10 +120,9 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
 std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
   std::vector<Problem> problems;
   if (snapshot.conditions.mass_failure && snapshot.map.version >= kScaleOutVersion) {
-    problems.push_back(
-        {.summary = "so many nodes are down that their replicas are not replaced automatically",
-         .remedy =
-             "start the missing nodes; if all shards serve, remove each lost one with `troupe decommission NODE`"});
+    problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
+                        .remedy = "start the missing nodes; if all shards serve, remove each lost one with `troupe "
+                                  "decommission NODE --no-wait`"});
   }
   if (snapshot.map.epoch > 0 && !snapshot.map_group.has_value()) {
     problems.push_back({.summary = "the map group has no leader, so replicas cannot move and nodes cannot be added",

@@ -83,6 +83,12 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
   clock_->AtLeast(clock, now);
   MutexLock lock(mutex_);
   if (removed_.contains(beat.node())) return {};
+  if (!nodes_.contains(beat.node())) {
+    // Application nodes come and go without ever being removed.
+    std::erase_if(nodes_, [now](const auto& entry) {
+      return entry.second.rows.empty() && now - entry.second.heard > absl::Minutes(1);
+    });
+  }
   Node& node = nodes_[beat.node()];
   if (node.beat != bytes) {
     node.beat = bytes;

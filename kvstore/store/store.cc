@@ -38,6 +38,20 @@ SpawnOptions ShardOptions() {
           .restart_backoff = {.initial = absl::Milliseconds(100), .max = absl::Seconds(10)}};
 }
 
+// An application node that has left stays in the map for a while, and every heartbeat would report it as unheard.
+ClusterMap PresentNodesOf(const ClusterMap& map, const Cluster& cluster) {
+  ClusterMap present;
+  present.version = map.version;
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (!node.storage && node.state != ClusterMap::NodeState::kRemoved) {
+      const std::optional<Directory::Holder> holder = cluster.Find(NodeName(node.number));
+      if ((!holder.has_value() || holder->left) && !map.HasReplicas(node)) continue;
+    }
+    present.nodes.push_back(node);
+  }
+  return present;
+}
+
 // Drops the addresses of nodes without replicas, such as those that were replaced.
 void KeepReplicaHolders(std::set<std::string>& addresses, const ClusterMap& map, const Cluster& cluster) {
   std::set<std::string> kept;
@@ -139,6 +153,7 @@ void Store::Handle(RaftTick, Context& context) {
   const Instant now = context.Now();
   const bool again = now - last_told_ >= kToldAgainAfter;
   around_.cluster.health().workers().OnProgress();
+  if (again && number_ != 0) fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), number_);
   LookAtLinks(now);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
@@ -317,7 +332,7 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
     if (node.number != self->number && node.state != ClusterMap::NodeState::kRemoved) to.others.push_back(node.number);
   }
   beat_sender_.Tell(std::move(to));
-  fitness_.SetMap(wanted_, self->number);
+  fitness_.SetMap(PresentNodesOf(wanted_, around_.cluster), self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);
   converter_.Tell(VersionReached{wanted_.version});

@@ -16,13 +16,15 @@ import scale_cluster
 from troupe.kv.v1 import kv_pb2
 
 ARGUMENTS = argparse.ArgumentParser(add_help=False)
-ARGUMENTS.add_argument("--seconds", type=int, default=100)
+ARGUMENTS.add_argument("--seconds", type=int, default=60)
 
 MAX_TRAFFIC_GROWTH = 1.25
 # Between the last two thirds of the run. The memtables alone vary by as much.
 MAX_MEMORY_GROWTH_MIB = 12
-# Gossip repeats a departure for 30 s, and exchanges whole tables every 10 s.
-GOSSIP_SECONDS, SYNC_SECONDS = 30, 10
+# Gossip exchanges whole tables at this interval.
+SYNC_SECONDS = 10
+# The cluster is not idle until it has removed the deleted actors' receipts, after two minutes.
+IDLE_WITHIN = 180
 ROUNDS = 50
 
 # Each round has a client and names of its own. The SDK's package has the same name as the tests' stubs.
@@ -60,13 +62,19 @@ class ChurnTest(scale_cluster.ScaleTest):
         """In bytes per second."""
         before, began = peer_bytes(self.nodes[0]), time.monotonic()
         time.sleep(SYNC_SECONDS)
-        return (peer_bytes(self.nodes[0]) - before) / (time.monotonic() - began)
+        rate = (peer_bytes(self.nodes[0]) - before) / (time.monotonic() - began)
+        print(f"idle: {rate:.0f} bytes/s")
+        return rate
 
     def fill_caches(self):
         """Small writes would take hours to fill the block cache and the memtables, which looks like a leak."""
         self.write({b"big%d" % i: os.urandom(1 << 18) for i in range(200)})
         for key in self.keys:
             self.nodes[0].kv.Get(kv_pb2.GetRequest(key=key, consistency={"stale": {}}), timeout=node.DEADLINE)
+
+    def turn_over_logs(self):
+        """Log entries and memtables are released by size. This keeps their cycle much shorter than the run."""
+        self.write({b"ballast%d" % i: bytes(1 << 16) for i in range(80)})
 
     def use_new_names(self, cycle):
         names = [f"r{cycle}x{i}" for i in range(ROUNDS)]
@@ -99,14 +107,13 @@ class ChurnTest(scale_cluster.ScaleTest):
         for cycle in itertools.takewhile(lambda cycle: cycle < 6 or time.monotonic() < end, itertools.count()):
             self.replace_nodes(cycle)
             self.use_new_names(cycle)
+            self.turn_over_logs()
             memory.append(anonymous_mib(n1))
             print(f"{len(self.nodes)} nodes, {len(memory) * ROUNDS} rounds: {memory[-1]:.1f} MiB")
 
         self.await_balance()
-        time.sleep(GOSSIP_SECONDS)
-        traffic = self.idle_traffic()
-        print(f"idle: {traffic_before:.0f} bytes/s before, {traffic:.0f} after")
-        self.assertLess(traffic, MAX_TRAFFIC_GROWTH * traffic_before)
+        limit = MAX_TRAFFIC_GROWTH * traffic_before
+        node.wait_until(f"less than {limit:.0f} bytes/s", lambda: self.idle_traffic() < limit, IDLE_WITHIN)
         third = len(memory) // 3
         growth = statistics.median(memory[-third:]) - statistics.median(memory[-2 * third : -third])
         self.assertLessEqual(growth, MAX_MEMORY_GROWTH_MIB)

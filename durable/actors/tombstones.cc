@@ -5,6 +5,8 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <array>
+#include <bitset>
 #include <utility>
 
 #include "cluster/app/virtual_calls.h"
@@ -17,6 +19,18 @@ namespace troupe::durable {
 namespace {
 
 uint64_t TombstoneHashOf(std::string_view actor) { return XXH3_64bits(actor.data(), actor.size()); }
+
+// What TagWithin gives for each bucket, found in one search.
+std::array<uint32_t, kBuckets> TagsOfBuckets() {
+  std::array<uint32_t, kBuckets> tags{};
+  std::bitset<kBuckets> found;
+  for (uint32_t number = 0; !found.all(); ++number) {
+    const size_t bucket = SlotOf(std::to_string(number)) / kSlotsPerBucket;
+    if (!found.test(bucket)) tags[bucket] = number;
+    found.set(bucket);
+  }
+  return tags;
+}
 
 void SetTombstoneState(const google::protobuf::Message& state, pb::ActorHead& head) {
   actor::v1::StoredState& stored = *head.mutable_state();
@@ -59,8 +73,8 @@ void RebuildTombstone(std::string_view actor, uint64_t number, pb::ActorHead& he
 }
 
 std::string TombstoneTable::KeyFor(std::string_view actor) {
-  const int first = SlotOf(ActorKeys(actor).tag()) / kSlotsPerBucket * kSlotsPerBucket;
-  return "g" + TagWithin({static_cast<uint16_t>(first), static_cast<uint16_t>(first + kSlotsPerBucket - 1)});
+  static const std::array<uint32_t, kBuckets> kTags = TagsOfBuckets();
+  return "g{" + std::to_string(kTags[SlotOf(ActorKeys(actor).tag()) / kSlotsPerBucket]) + "}";
 }
 
 std::optional<TombstoneTable> TombstoneTable::Decode(const std::string& value) {

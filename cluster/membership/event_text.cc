@@ -93,8 +93,9 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
       return Problem{
           .summary = absl::StrCat(place, " is dead"),
           .remedy = absl::StrCat(
-              "if it hangs, kill it; start it again on its data directory; if it never "
-              "comes back, add a node unless the others can take its replicas, and run: troupe decommission ",
+              "if it hangs, kill it; start it again on its data directory; one with --storage=off is forgotten after "
+              "--replace-after; if another never comes back, "
+              "add a node unless the others can take its replicas, and run: troupe decommission ",
               node.name),
           .details = how};
     case Kind::kConflict:

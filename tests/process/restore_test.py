@@ -75,6 +75,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
         [warning] = self.warnings()
         made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
         self.assertIn(f"from {made} is unfinished", warning["summary"])
+        self.assertIn("may lack data", self.troupe(self.target, "backup", self.backup.with_name("partial")))
         remedy = warning["remedy"].partition(": troupe ")[2].split()
         said = self.troupe(self.target, *(self.backup if word == "DIR" else word for word in remedy))
         self.assertEqual(said, "OK  restored 500 keys; kept 1,000 existing keys\n")

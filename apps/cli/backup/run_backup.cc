@@ -23,6 +23,7 @@
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -231,6 +232,13 @@ BucketFiles FindReusableBuckets(CommandCall call, const BackupDirectory& directo
 ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, BackupWriter& writer, BucketFiles reusable,
                      Printer& summary) {
   if (call.print.interrupted()) return call.print.Interrupted();
+  if (cluster.cluster_version >= kProgressVersion && !cluster.warnings.empty()) {
+    const auto restore = call.api.backup().RecordRestore({}, 0, call.invocation.settings.timeout);
+    if (restore.ok() && restore->id != 0 && !restore->finished) {
+      call.print.Note(
+          "warning: the cluster has an unfinished restore, so this backup may lack data; see troupe status");
+    }
+  }
   BackupManifest manifest;
   manifest.set_cluster_id(cluster.cluster_id);
   manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));

@@ -1,6 +1,7 @@
 #include "durable/actors/activation/inbox.h"
 
 #include <glog/logging.h>
+#include <xxhash.h>
 
 #include <algorithm>
 
@@ -31,6 +32,12 @@ bool IsFinalError(const absl::Status& error) {
   const CallError::Reason reason = ErrorOfCall(error).reason();
   if (reason == CallError::APPLICATION) return !IsTransientCode(error.code());
   return reason == CallError::MALFORMED || reason == CallError::TOO_LARGE;
+}
+
+// With jitter, or actors that have failed together would return together.
+Duration LoadBackoff(const std::string& actor, uint32_t deferrals) {
+  const auto percent = static_cast<int>(50 + XXH3_64bits_withSeed(actor.data(), actor.size(), deferrals) % 100);
+  return kStallPause * (1 << std::min(deferrals, kMaxLoadDoublings)) * percent / 100;
 }
 
 std::string DeadLettersFullText() {
@@ -268,9 +275,8 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   const bool for_load = std::exchange(ask_delayed_, false) && IsTransientCode(error.code()) &&
                         turn.retry().max_attempts() != 1 && status.deferrals() < kMaxStalls;
   if (turn.retry_after_ms() != 0 || for_load) {
-    const Duration pause = turn.retry_after_ms() != 0
-                               ? absl::Milliseconds(turn.retry_after_ms())
-                               : kStallPause * (1 << std::min(status.deferrals(), kMaxLoadDoublings));
+    const Duration pause = turn.retry_after_ms() != 0 ? absl::Milliseconds(turn.retry_after_ms())
+                                                      : LoadBackoff(record_.name(), status.deferrals());
     status.set_deferrals(status.deferrals() + 1);
     status.clear_failing_since_ms();
     return Pause(error, std::clamp(pause, kMinReminderInterval, kMaxRetryPause), now);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <grpc/support/sync.h>
+#include <grpcpp/grpcpp.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <sys/ioctl.h>
@@ -22,7 +23,7 @@ uint64_t SocketCookie(int fd) {
 }
 
 // ChannelArguments accepts a grpc_socket_mutator, but gRPC installs no header that defines it. The first two members
-// have its layout. tests/process/balancer_test.py fails if a release of gRPC changes that.
+// have its layout in gRPC 1.51.
 struct SocketHook {
   struct Functions {
     bool (*on_socket)(int fd, SocketHook* hook);
@@ -74,6 +75,8 @@ void ChannelSocket::Break() const {
 }
 
 void ObserveSockets(grpc::ChannelArguments& arguments, std::function<void(ChannelSocket)> observer) {
+  // With another release, hung connections stay, and tests/process/balancer_test.py fails until the layout is checked.
+  if (!grpc::Version().starts_with("1.51.")) return;
   auto* const hook = new SocketHook{&kHookFunctions, {}, std::move(observer)};
   gpr_ref_init(&hook->references, 1);
   arguments.SetSocketMutator(reinterpret_cast<grpc_socket_mutator*>(hook));  // takes that reference

@@ -29,6 +29,39 @@ constexpr uint64_t kMaxUploadTicks = 120;
 // gRPC connects only while some thread polls.
 constexpr std::chrono::milliseconds kProbePoll(10);
 
+// A new connection that only shows whether its address answers.
+class AddressProbe {
+ public:
+  explicit AddressProbe(const ConnectionWatchdog::Dial& dial) {
+    grpc::ChannelArguments arguments;
+    ObserveSockets(arguments, [sockets = sockets_](ChannelSocket socket) {
+      const MutexLock lock(sockets->mutex);
+      sockets->all.push_back(socket);
+    });
+    channel_ = dial(arguments);
+  }
+  AddressProbe(const AddressProbe&) = delete;
+  // gRPC 1.51 keeps the socket of a channel that is destroyed while it waits for the server's first frame.
+  ~AddressProbe() {
+    {
+      const MutexLock lock(sockets_->mutex);
+      for (const ChannelSocket& socket : sockets_->all) socket.Break();
+    }
+    channel_->WaitForStateChange(GRPC_CHANNEL_CONNECTING, std::chrono::system_clock::now() + kProbePoll);
+  }
+
+  bool IsAnswered() const { return channel_->WaitForConnected(std::chrono::system_clock::now() + kProbePoll); }
+
+ private:
+  struct Sockets {
+    Mutex mutex;
+    std::vector<ChannelSocket> all TROUPE_GUARDED_BY(mutex);
+  };
+
+  const std::shared_ptr<Sockets> sockets_ = std::make_shared<Sockets>();
+  std::shared_ptr<grpc::Channel> channel_;
+};
+
 // Decides whether one connection hangs.
 class SilenceDetector {
  public:
@@ -57,7 +90,7 @@ class SilenceDetector {
  private:
   struct Silence {
     int64_t ticks = 0;
-    std::shared_ptr<grpc::Channel> probe;
+    std::unique_ptr<AddressProbe> probe;
     int64_t probes = 0;
     int64_t probe_began = 0;  // these two are values of `ticks`
     int64_t break_at = 0;
@@ -65,19 +98,16 @@ class SilenceDetector {
 
   void Probe(const ConnectionWatchdog::Dial& dial) {
     const int64_t limit = std::min(kMinProbeTicks + silence_.probes - 1, kMaxProbeTicks);
-    if (silence_.probe == nullptr || (silence_.ticks - silence_.probe_began >= limit && !ProbeIsAnswered())) {
-      silence_.probe = dial({});
+    if (silence_.probe == nullptr ||
+        (silence_.ticks - silence_.probe_began >= limit && !silence_.probe->IsAnswered())) {
+      silence_.probe = std::make_unique<AddressProbe>(dial);
       silence_.probe_began = silence_.ticks;
       ++silence_.probes;
     }
-    if (!ProbeIsAnswered()) return;
+    if (!silence_.probe->IsAnswered()) return;
     // A node that resumes answers both connections at about the same time.
     silence_.break_at = silence_.ticks + std::max(kMinProbeTicks, silence_.ticks - silence_.probe_began);
     silence_.probe = nullptr;
-  }
-
-  bool ProbeIsAnswered() const {
-    return silence_.probe->WaitForConnected(std::chrono::system_clock::now() + kProbePoll);
   }
 
   ChannelSocket socket_;

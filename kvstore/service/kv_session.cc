@@ -332,7 +332,7 @@ void KvSession::Flush() {
   absl::Status why;
   if (caller_.untaken() > kMostUntaken) {
     why = absl::ResourceExhaustedError("this session has ended: its client does not read the responses");
-  } else if (!said_all_ || !calls_.empty()) {
+  } else if (!abandoned_ && (!said_all_ || !calls_.empty())) {
     return;
   }
   lock.Unlock();
@@ -351,6 +351,20 @@ void KvSession::End() {
   {
     MutexLock lock(mutex_);
     said_all_ = true;
+  }
+  Flush();
+}
+
+void KvSession::Abandon(const absl::Status& error) {
+  {
+    MutexLock lock(mutex_);
+    abandoned_ = true;
+    for (auto& [id, call] : calls_) {
+      if (std::exchange(call.cancelled, true)) continue;
+      Answer& answer = *answers_.add_answers();
+      answer.set_id(id);
+      answer.set_error(EncodeStatus(error));
+    }
   }
   Flush();
 }

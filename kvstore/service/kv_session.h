@@ -62,6 +62,8 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   void Take(const kv::v1::SessionRequest& request);
   // The caller has said all. The stream ends when all is answered.
   void End();
+  // Answers the calls in flight with `error`, although they may still take effect, and ends the stream.
+  void Abandon(const absl::Status& error);
 
   void EndOfTurn() override { Flush(); }
 
@@ -110,6 +112,7 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   size_t answers_bytes_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool flushing_ TROUPE_GUARDED_BY(mutex_) = false;
   bool said_all_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool abandoned_ TROUPE_GUARDED_BY(mutex_) = false;
   bool ended_ TROUPE_GUARDED_BY(mutex_) = false;
   uint64_t told_routes_ TROUPE_GUARDED_BY(mutex_) = 0;
 };

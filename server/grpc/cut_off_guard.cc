@@ -9,9 +9,7 @@
 #include "absl/status/status.h"
 #include "cluster/tls/remote_peer.h"
 #include "proto/rpc_status.h"
-#include "server/grpc/session_stream.h"
 #include "troupe/actor/v1/host.pb.h"
-#include "troupe/kv/v1/kv.pb.h"
 #include "troupe/messaging/v1/worker_pools.pb.h"
 
 namespace troupe {
@@ -33,38 +31,23 @@ std::string DrainRequest() {
   return request.SerializeAsString();
 }
 
-// A stream that carries many calls. It ends when its client sends more after a round.
-class StreamOfCalls final : public RpcStream {
+// Drains a Connect stream when its client sends more after a round of a lasting outage.
+class GuardedConnect final : public RpcStream {
  public:
-  StreamOfCalls(const ReconnectRounds& rounds, bool is_session, std::shared_ptr<RpcCall> call,
-                std::unique_ptr<RpcStream> service)
-      : rounds_(rounds), is_session_(is_session), call_(std::move(call)), service_(std::move(service)) {}
+  GuardedConnect(const ReconnectRounds& rounds, std::unique_ptr<RpcStream> service)
+      : rounds_(rounds), service_(std::move(service)) {}
 
   void Take(const std::string& message) override {
-    if (ended_) return;
-    if (!rounds_.DueSince(opened_in_)) return service_->Take(message);
-    if (is_session_) return EndSession(message);
     service_->Take(message);
-    if (rounds_.lasting()) service_->Drain();
+    if (rounds_.lasting() && rounds_.DueSince(opened_in_)) service_->Drain();
   }
   void CallerEnded() override { service_->CallerEnded(); }
   void Drain() override { service_->Drain(); }
 
  private:
-  // Draining would reject even stale reads for as long as an earlier call waits for a leader.
-  void EndSession(const std::string& message) {
-    ended_ = true;
-    kv::v1::SessionRequest request;
-    if (request.ParseFromString(message)) RejectSessionCalls(*call_, request, CutOffError());
-    call_->Finish(absl::UnavailableError("this node is cut off; writes without an answer have an unknown outcome"));
-  }
-
   const ReconnectRounds& rounds_;
   const uint64_t opened_in_ = rounds_.current();
-  const bool is_session_;
-  const std::shared_ptr<RpcCall> call_;
   const std::unique_ptr<RpcStream> service_;
-  bool ended_ = false;
 };
 
 }  // namespace
@@ -111,7 +94,6 @@ class CutOffGuard::Applicant final : public RpcStream {
 void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
   for (auto& [path, method] : methods) {
     const bool renews = path == "/troupe.kv.v1.LeaseService/KeepAlive";
-    const bool is_session = path == "/troupe.kv.v1.KvService/Session";
     if (renews || method.kind == RpcMethod::Kind::kSubscription) {
       method.handle = [this, renews, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
                                                                         const std::string& request) {
@@ -119,9 +101,9 @@ void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
         const MutexLock lock(mutex_);
         (renews ? renewals_ : watches_).Add(call);
       };
-    } else if (is_session || path == "/troupe.actor.v1.ActorService/Connect") {
-      method.open = [this, is_session, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
-        return std::make_unique<StreamOfCalls>(rounds_, is_session, call, open(call));
+    } else if (path == "/troupe.actor.v1.ActorService/Connect") {
+      method.open = [this, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
+        return std::make_unique<GuardedConnect>(rounds_, open(call));
       };
     }
   }

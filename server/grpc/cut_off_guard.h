@@ -4,7 +4,7 @@
 // Calls in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
 //
 //   KeepAlive: at once, so that the client can renew its lease elsewhere in time.
-//   Session:   at its next request. A WebSocket does the same (server/websocket/call_multiplexer.h).
+//   Session:   at its next request (session_stream.h). So does a WebSocket (server/websocket/call_multiplexer.h).
 //   Connect:   likewise, but only from 5 s on, and after its calls in flight.
 //   Watches:   from 5 s on.
 //

@@ -104,7 +104,8 @@ std::pair<const std::string, RpcMethod> DeliveryMethod(TroupeNode& node, const c
   return {absl::StrCat("/", kBackupService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
 }
 
-std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions) {
+std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions,
+                                           const ReconnectRounds& rounds) {
   return {
       TROUPE_METHOD(kv, KvService, Get, kv, .atomic = true, .answers_may_be_large = true),
       TROUPE_METHOD(kv, KvService, Set, kv, .atomic = true),
@@ -140,8 +141,8 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
         .allows_slow_readers = true}},
       {"/troupe.kv.v1.KvService/Session",
        {.kind = RpcMethod::Kind::kStream,
-        .open = [&node, sessions](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
-          return std::make_unique<SessionStream>(node.kv(), sessions, call);
+        .open = [&node, sessions, &rounds](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+          return std::make_unique<SessionStream>(node.kv(), sessions, rounds, call);
         }}},
       TROUPE_METHOD(cluster, ClusterService, GetStatus, cluster_service, .for_operators = true),
       TROUPE_METHOD(cluster, ClusterService, ListMembers, cluster_service, .for_operators = true),
@@ -279,7 +280,7 @@ void GrpcServer::Impl::AddMethods(std::map<std::string, RpcMethod> methods) {
 
 void GrpcServer::Impl::Start(TroupeNode& node) {
   if (started_) return;
-  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>(options_.sessions)));
+  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>(options_.sessions), *client_methods_.reconnect_rounds));
   AddMethods(WhoAmIMethod(options_.access));
   started_ = true;
   std::map<std::string, RpcMethod> methods = std::move(added_methods_);

@@ -21,8 +21,8 @@ SessionCaller CallerOf(const std::shared_ptr<RpcCall>& call, const std::shared_p
           .end =
               [call, budget, draining](const absl::Status& why) {
                 const bool drained = why.ok() && *draining;
-                call->Finish(drained ? absl::UnavailableError("this node is stopping; calls without an answer were "
-                                                              "not started")
+                call->Finish(drained ? absl::UnavailableError("this node is stopping or cut off; calls without an "
+                                                              "answer were not started")
                                      : why);
               },
           .traceparent = ValidTraceContext(call->traceparent(), call->tracestate())};
@@ -44,8 +44,10 @@ void RejectSessionCalls(RpcCall& call, const kv::v1::SessionRequest& request, co
 }
 
 SessionStream::SessionStream(KvService& service, const std::shared_ptr<SessionBudget>& budget,
-                             const std::shared_ptr<RpcCall>& call)
-    : call_(call), session_(std::make_shared<KvSession>(service, *budget, CallerOf(call, budget, draining_))) {}
+                             const ReconnectRounds& rounds, const std::shared_ptr<RpcCall>& call)
+    : rounds_(rounds),
+      call_(call),
+      session_(std::make_shared<KvSession>(service, *budget, CallerOf(call, budget, draining_))) {}
 
 void SessionStream::Take(const std::string& message) {
   kv::v1::SessionRequest request;
@@ -53,6 +55,11 @@ void SessionStream::Take(const std::string& message) {
     call_->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
   } else if (*draining_) {
     RejectSessionCalls(*call_, request, absl::UnavailableError("this node is stopping; nothing was done"));
+  } else if (rounds_.DueSince(opened_in_round_)) {
+    // Draining would reject even stale reads for as long as an earlier call waits for a leader.
+    *draining_ = true;
+    RejectSessionCalls(*call_, request, CutOffError());
+    session_->Abandon(absl::UnknownError("this node is cut off; the outcome is not known"));
   } else {
     session_->Take(request);
   }

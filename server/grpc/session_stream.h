@@ -3,11 +3,13 @@
 #define TROUPE_SERVER_GRPC_SESSION_STREAM_H_
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "kvstore/service/kv_session.h"
+#include "server/rpc/reconnect_rounds.h"
 #include "server/rpc/rpc_call.h"
 #include "troupe/kv/v1/kv.pb.h"
 
@@ -18,7 +20,8 @@ void RejectSessionCalls(RpcCall& call, const kv::v1::SessionRequest& request, co
 
 class SessionStream final : public RpcStream {
  public:
-  SessionStream(KvService& service, const std::shared_ptr<SessionBudget>& budget, const std::shared_ptr<RpcCall>& call);
+  SessionStream(KvService& service, const std::shared_ptr<SessionBudget>& budget, const ReconnectRounds& rounds,
+                const std::shared_ptr<RpcCall>& call);
 
   void Take(const std::string& message) override;
   void CallerEnded() override;
@@ -26,6 +29,8 @@ class SessionStream final : public RpcStream {
   void Drain() override;
 
  private:
+  const ReconnectRounds& rounds_;
+  const uint64_t opened_in_round_ = rounds_.current();
   const std::shared_ptr<RpcCall> call_;
   // Shared with the session, which may end on any thread and after this object.
   const std::shared_ptr<std::atomic<bool>> draining_ = std::make_shared<std::atomic<bool>>(false);

@@ -497,6 +497,9 @@ void RpcConnection::Call::Finish(const absl::Status& end, const google::protobuf
   std::string bytes = message != nullptr && end.ok() ? WriteMessage(*message) : "";
   MutexLock lock(connection->mutex_);
   answered = true;
+  if (connection->goaway_deferred_ && !has_gone && connection->calls_.size() == 1) {
+    connection->goaway_.Begin(connection->session_);
+  }
   if (reads) connection->answer_size_ = std::max(bytes.size(), connection->answer_size_ / 2);
   // Answers to writes are small and always fit; a large one is a read's, and may be asked for again.
   if (!has_gone && bytes.size() > kSmallAnswer && !Callbacks::Take(*this, Held::kAnswerBytes, bytes.size())) {

@@ -334,9 +334,19 @@ void RpcConnection::AcknowledgeProgress() {
   nghttp2_submit_window_update(session_, NGHTTP2_FLAG_NONE, 0, received);
 }
 
+bool RpcConnection::HasOnlyWorkers() const {
+  return !calls_.empty() && std::ranges::all_of(calls_, [](const auto& entry) {
+    const std::string& path = entry.second->head.path();
+    return path.ends_with(".HostService/Host") || path.ends_with(".WorkerPoolService/Work");
+  });
+}
+
 void RpcConnection::AskToReconnect(Duration timeout) {
   MutexLock lock(mutex_);
   if (session_ == nullptr || peer_stream_ != nullptr || goaway_.begun()) return;
+  // With keepalive, grpc-js drops all calls soon after a GOAWAY, so its workers would lose their tasks.
+  goaway_deferred_ = HasOnlyWorkers();
+  if (goaway_deferred_) return;
   // A connection without any call so far may be a peer's, or that of an idle client that has just reconnected.
   if (nghttp2_session_get_last_proc_stream_id(session_) > 0) BeginGoaway(timeout);
 }

@@ -92,6 +92,8 @@ class RpcConnection final : public EventLoop::Watcher,
   size_t OrdinaryStreams() const;
   // Allows the client more streams as its waiting calls grow, or it would queue its other calls behind them.
   void RaiseStreamLimit() TROUPE_REQUIRES(mutex_);
+  // Whether there are calls, and all are the streams of workers.
+  bool HasOnlyWorkers() const TROUPE_REQUIRES(mutex_);
   void BeginGoaway(Duration timeout) TROUPE_REQUIRES(mutex_);
   // Queues the final GOAWAY. After Drain, it also tells the streams to drain.
   void FinishGoaway() TROUPE_REQUIRES(mutex_);
@@ -144,6 +146,7 @@ class RpcConnection final : public EventLoop::Watcher,
   Instant progress_ TROUPE_GUARDED_BY(mutex_);  // the last time that the socket took something, or had to take nothing
   bool taking_in_ TROUPE_GUARDED_BY(mutex_) = false;  // the loop's thread is about to look at messages_ and to write
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool goaway_deferred_ TROUPE_GUARDED_BY(mutex_) = false;  // until the last call ends
   bool streams_must_drain_ TROUPE_GUARDED_BY(mutex_) = false;
   GoawaySequence goaway_ TROUPE_GUARDED_BY(mutex_);
   int32_t free_call_ TROUPE_GUARDED_BY(mutex_) = 0;        // see RpcMethod::one_free_per_connection

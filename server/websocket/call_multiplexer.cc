@@ -47,12 +47,24 @@ absl::Status CallMultiplexer::Receive(JsonFrame frame, Instant now) {
   return ChargeRefusals();
 }
 
+bool CallMultiplexer::SendsAway(const WebSocketMethods::Method& method) const {
+  const ReconnectRounds& rounds = methods_.reconnect_rounds();
+  if (!rounds.DueSince(opened_in_round_)) return false;
+  if (method.rpc.for_operators || method.path.starts_with("/grpc.health.")) return false;
+  if (rounds.lasting() || method.path.ends_with(".LeaseService/KeepAlive")) return true;
+  // A short outage is not worth a write's outcome or a worker's tasks.
+  return std::ranges::all_of(calls_, [](const auto& entry) {
+    const RpcMethod& open = entry.second.method->rpc;
+    return open.kind == RpcMethod::Kind::kSubscription ||
+           (open.kind == RpcMethod::Kind::kUnary && open.answers_may_be_large);
+  });
+}
+
 absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
   const absl::StatusOr<const WebSocketMethods::Method*> method =
       methods_.Admit(frame.method.value_or(""), caller_->peer(), caller_->authorization());
   if (!method.ok()) return method.status();
-  const bool about_this_node = (*method)->rpc.for_operators || (*method)->path.starts_with("/grpc.health.");
-  if (!draining_ && !about_this_node && methods_.reconnect_rounds().DueSince(opened_in_round_)) {
+  if (!draining_ && SendsAway(**method)) {
     must_reconnect_ = true;
     CutOff();
   }

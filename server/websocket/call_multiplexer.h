@@ -72,6 +72,8 @@ class CallMultiplexer {
   using Calls = std::map<uint64_t, OpenCall>;
 
   absl::Status Start(JsonFrame frame, Instant now);
+  // Whether a new call of this method should end the connection, because the node is cut off.
+  bool SendsAway(const WebSocketMethods::Method& method) const;
   absl::Status Continue(Calls::iterator entry, const JsonFrame& frame, Instant now);
   absl::Status Acknowledge(Calls::iterator entry, uint64_t taken, Instant now);
   static void Begin(OpenCall& open, const std::string& request, Instant now);

@@ -5,9 +5,11 @@ import functools
 import http.client
 import os
 import pathlib
+import queue
 import subprocess
 import sys
 import time
+import types
 
 import claims
 import grpc
@@ -16,6 +18,7 @@ from cli_jobs import Background
 from cut_off_test import UNAVAILABLE, host, in_majority
 from tcp_balancer import TcpBalancer
 from troupe.cluster.v1 import cluster_pb2, cluster_pb2_grpc
+from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2, kv_pb2_grpc
 from websocket_client import KV, WebSocket, b64
 
@@ -230,6 +233,34 @@ class FailoverTest(BalancerCase):
         self.assertEqual(socket.await_close().code, 1001)
         self.assertIn(b"cut off", stream.read())
         self.assertEqual((stream.headers["Connection"], self.n1.http("/v1/kv/a")[1]["Connection"]), ("close", "close"))
+
+    def test_a_session_that_is_sent_away_answers_every_call(self):
+        self.start_three()
+        requests = queue.Queue()
+        self.addCleanup(requests.put, None)
+        session = self.n1.kv.Session(iter(requests.get, None), timeout=node.DEADLINE)
+        watch = coordination_pb2_grpc.WatchServiceStub(self.n1.channel).Watch(
+            coordination_pb2.WatchRequest(key=b"a"), timeout=node.DEADLINE)
+        next(watch)
+        self.n2.kill()
+        self.n3.kill()
+        write = {"timeout_ms": 30_000, "set": {"key": b"a"}}
+        requests.put(kv_pb2.SessionRequest(calls=[{"id": 1, **write}]))
+        self.assertRaises(grpc.RpcError, list, watch)
+        requests.put(kv_pb2.SessionRequest(calls=[{"id": 2, **write}]))
+        answers = [*next(session).answers, *next(session).answers]
+        self.assertEqual({each.id: peer_pb2.StatusDetails.FromString(each.error).code for each in answers},
+                         {1: grpc.StatusCode.UNKNOWN.value[0], 2: UNAVAILABLE.value[0]})
+        self.assertEqual(session.code(), UNAVAILABLE)
+
+    def test_workers_leave_a_node_that_is_cut_off(self):
+        self.start_three()
+        client = types.SimpleNamespace(channel=self.plain_channel())
+        worker = host(client)
+        self.assertTrue(worker.opens())
+        self.cut_off_n1()
+        node.wait_until("the stream ends", worker.call.done)
+        self.assertTrue(host(client).opens())
 
     def test_a_slow_link_carries_a_large_value_once(self):
         n1 = self.start_node("--shards=1")

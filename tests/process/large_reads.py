@@ -20,7 +20,8 @@ class Rpc:
         service, name = method.split("/")
         self.types = descriptor_pool.Default().FindServiceByName("troupe." + service).methods_by_name[name]
         self.path = "/troupe." + method
-        self.request = symbol_database.Default().GetSymbol(self.types.input_type.full_name)(**fields).SerializeToString()
+        request_type = symbol_database.Default().GetSymbol(self.types.input_type.full_name)
+        self.request = request_type(**fields).SerializeToString()
 
     def __call__(self, channel, timeout=DEADLINE):
         return channel.unary_stream(self.path)(self.request, timeout=timeout)

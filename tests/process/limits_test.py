@@ -33,7 +33,7 @@ def batch_of_size(tag, size):
 
 
 class Requests:
-    """Draws a request for each RPC with a size limit, and says whether it is within the limits; None stands for either."""
+    """Draws a request for each RPC with a size limit, and says whether it is within it; None stands for either."""
 
     def __init__(self, seed, channel):
         self.random = random.Random(seed)

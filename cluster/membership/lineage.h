@@ -68,6 +68,8 @@ class Lineage {
   void OnSaved(bool ok);
   // For a node that has left the cluster.
   void Forget(const std::string& name);
+  // For a node that SWIM has forgotten.
+  void EndSessions(const std::string& name);
 
  private:
   using Mark = internal::v1::LineageMark;
@@ -125,8 +127,8 @@ class Lineage {
   Instant next_save_ = Instant::FromNanos(INT64_MIN);
   std::map<std::string, Session> sessions_;  // by address
   std::set<std::string> raft_peers_;
-  // The application nodes that keep this node out of Raft, by address, and when each was last heard.
-  std::map<std::string, Instant> objectors_;
+  std::set<std::string> objectors_;  // the addresses of the application nodes that keep this node out of Raft
+  Instant objection_ends_ = Instant::FromNanos(INT64_MIN);
 };
 
 }  // namespace troupe

@@ -282,7 +282,7 @@ TEST(RpcServerTest, WhatAStreamsCallerDoesNotTakeIsCounted) {
   EXPECT_TRUE(still.AwaitBody(first, 100));
   EXPECT_EQ(served.server().refused_as_too_much(), 0);
   const int32_t more = still.Begin("/talk", TestCaller::Message("600000"), /*whole=*/false);
-  EXPECT_TRUE(still.AwaitBody(more, 100));
+  EXPECT_EQ(CodeOf(still, more), Code::kResourceExhausted) << "a message that does not fit is not kept";
   EXPECT_EQ(served.server().refused_as_too_much(), 1);
 }
 

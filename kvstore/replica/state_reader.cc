@@ -65,7 +65,6 @@ absl::StatusOr<BucketPart> RunShardPass(StateView& view, int first_bucket, const
 }
 
 absl::StatusOr<BucketPart> ReadSystemRowsPart(StateView& view, SystemKind after_kind, const std::string& after_key) {
-  if (IsTransient(after_kind)) return BucketPart{};
   absl::StatusOr<StateView::Piece> piece = view.Read(SystemPlaceAfter(after_kind, after_key), kMaxPageBytes);
   if (!piece.ok()) return piece.status();
   const bool complete = std::erase_if(piece->records, [](const KeyRecord& row) { return IsTransient(row.kind); }) > 0;
@@ -109,6 +108,18 @@ absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<RowKe
   found->revision = state_.applied().revision;
   found->clock = state_.applied().clock;
   for (const std::optional<Record>& record : found->records) bytes_in_turn_ += record ? record->value.size() : 0;
+  return found;
+}
+
+absl::StatusOr<StateReading> StateReader::LoadKeys(StateStore& states, StateId state, const std::vector<RowKey>& keys,
+                                                   const ReadBudget& budget, ReadReservation& reservation) {
+  absl::StatusOr<StateReading> found = states.Read(state, keys, StateStore::ReadFrom::kDisk);
+  if (!found.ok()) return found;
+  size_t bytes = 0;
+  for (const std::optional<Record>& record : found->records) bytes += record ? record->value.size() : 0;
+  if (bytes <= keys.size() * ReadKeyBatch::kSmallValueBytes) return found;
+  reservation = budget.TryReserve(bytes);
+  if (reservation == nullptr) return absl::ResourceExhaustedError("no memory is free for these values");
   return found;
 }
 

@@ -93,6 +93,8 @@ class StateReader {
       return reply(absl::AbortedError("the read snapshot expired; read the shard again"));
     }
     held->second.since = context.Now();
+    if (read.system_rows_after.has_value() && IsTransient(*read.system_rows_after))
+      return reply(BucketPart());  // a renewal
     const uint64_t clock = ClockOfView(read.view, context.Now());
     Load(
         kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, context,
@@ -182,12 +184,14 @@ class StateReader {
     return true;
   }
 
+  // Sizes are not known beforehand, and most are small. So a read waits for memory only after LoadKeys has found none.
   template <typename Context, typename OnError>
-  void ReadKeys(KeyReads reads, Context& context, OnError on_error) {
+  void ReadKeys(KeyReads reads, Context& context, OnError on_error, bool waits_for_memory = false) {
     std::vector<RowKey> keys;
     keys.reserve(reads.size());
     for (const auto& [read, reply] : reads) keys.emplace_back(read.key, read.kind);
-    auto finish = [this, context, on_error, state = state_.id(), lock_changes = state_.locks().changes(),
+    auto finish = [this, context, on_error, waits_for_memory, state = state_.id(),
+                   lock_changes = state_.locks().changes(),
                    reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
       // A snapshot has replaced the state, and a dropped state reads as empty.
       if (state != state_.id()) return ReadKeys(std::move(reads), context, on_error);
@@ -195,11 +199,24 @@ class StateReader {
         KeyReads again = FinishKeys(reads, *found, lock_changes, context.Now());
         return again.empty() ? void() : ReadKeys(std::move(again), context, on_error);
       }
+      if (absl::IsResourceExhausted(found.status()) && !waits_for_memory) {
+        std::erase_if(reads, [](const auto& read) { return !read.second.awaited(); });
+        return reads.empty() ? void() : ReadKeys(std::move(reads), context, on_error, /*waits_for_memory=*/true);
+      }
       const absl::Status error = on_error(found.status());
       for (auto& [read, reply] : reads) reply(error);
     };
     absl::StatusOr<StateReading> found = ReadFromMemory(keys);
     if (!absl::IsUnavailable(found.status())) return finish(std::move(found));
+    if (!waits_for_memory) {
+      const auto reservation = std::make_shared<ReadReservation>();
+      return context.RunBlocking(
+          [&states = host_.disk.states, state = state_.id(), keys = std::move(keys), budget = host_.loads,
+           reservation] { return LoadKeys(states, state, keys, budget, *reservation); },
+          [reservation, finish = std::move(finish)](absl::StatusOr<StateReading> loaded) mutable {
+            finish(std::move(loaded));
+          });
+    }
     // Whole values are loaded, even for a read that leaves them out.
     const size_t bytes = keys.size() * kMaxValueBytes;
     Load(
@@ -246,6 +263,9 @@ class StateReader {
   static size_t MaxBytesOf(const ReadKeyBatch& batch);
   static KeyReads TakeSome(KeyReads& reads);
   absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
+  // Discards large values, with kResourceExhausted, unless it can reserve their memory at once.
+  static absl::StatusOr<StateReading> LoadKeys(StateStore& states, StateId state, const std::vector<RowKey>& keys,
+                                               const ReadBudget& budget, ReadReservation& reservation);
   using LoadSome = absl::FunctionRef<absl::StatusOr<StateReading>(const std::vector<RowKey>&)>;
   static absl::StatusOr<std::vector<LoadedKey>> LoadMany(const ReadKeyBatch& batch, LoadSome load);
   // kUnavailable if it needs the disk, or more than a turn's budget.

@@ -28,7 +28,8 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
         absl::StrCat("the keys have ", key_bytes, " bytes; at most ", kMaxPageBytes, " can be read atomically"));
   }
   const TxnAge age = ages_.Assign(RequestId(), router_.executor().Now(), call.deadline).age;
-  absl::StatusOr<std::vector<KeyReading>> without_locks = co_await ReadTwice(reads, call);
+  ValueMemory memory;
+  absl::StatusOr<std::vector<KeyReading>> without_locks = co_await ReadTwice(reads, call, memory, /*locked=*/false);
   if (!absl::IsAborted(without_locks.status())) co_return std::move(without_locks);
   WriteKeys request;
   request.writes.reserve(reads.size());
@@ -37,6 +38,9 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
   LockRequest locks{SplitByShard(std::move(request), router_.map()), call, age, /*only_reads=*/true};
   absl::Status failure = absl::UnavailableError("the keys kept changing; try again");
   while (router_.executor().Now() < call.deadline) {
+    // The values may grow until they are locked.
+    const absl::Status reserved = co_await Reserve(memory, std::min(2 * memory.needed, kMaxPageBytes), call.deadline);
+    if (!reserved.ok()) co_return reserved;
     const absl::StatusOr<LockRound> round = co_await locker_.Lock(locks);
     if (absl::IsUnavailable(round.status())) failure = round.status();
     if (!round.ok()) break;
@@ -46,14 +50,26 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
       if (absl::IsUnavailable(failure)) continue;
       break;
     }
-    absl::StatusOr<std::vector<KeyReading>> readings = co_await ReadTwice(reads, call);
+    absl::StatusOr<std::vector<KeyReading>> readings = co_await ReadTwice(reads, call, memory, /*locked=*/true);
     locker_.Release(locks, *round);
     if (!absl::IsAborted(readings.status())) co_return std::move(readings);
   }
   co_return failure;
 }
 
-Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call) const {
+Task<absl::Status> AtomicReader::Reserve(ValueMemory& memory, size_t bytes, Instant deadline) const {
+  if (bytes <= memory.reserved) co_return absl::OkStatus();
+  memory.reservation = nullptr;
+  absl::StatusOr<ReadReservation> larger =
+      co_await router_.read_memory().large_values().Reserve(bytes, router_.executor(), deadline);
+  if (!larger.ok()) co_return larger.status();
+  memory.reservation = *std::move(larger);
+  memory.reserved = bytes;
+  co_return absl::OkStatus();
+}
+
+Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call,
+                                                      ValueMemory& memory, bool locked) const {
   std::vector<ReadKey> reads = wanted;
   for (ReadKey& read : reads) {
     // Larger values come with the second pass, when it is known that all fit.
@@ -75,10 +91,11 @@ Task<std::vector<KeyReading>> AtomicReader::ReadTwice(const std::vector<ReadKey>
                                                  " can be read atomically: read fewer keys, or scan a snapshot"));
   }
   if (first->simultaneous && large_bytes == 0) co_return std::move(first->readings);
-  absl::StatusOr<ReadReservation> reservation;
-  if (large_bytes > 0) {
-    reservation = co_await router_.read_memory().large_values().Reserve(large_bytes, router_.executor(), call.deadline);
-    if (!reservation.ok()) co_return reservation.status();
+  memory.needed = large_bytes;
+  if (large_bytes > memory.reserved) {
+    if (locked) co_return absl::AbortedError("the values have grown");
+    const absl::Status reserved = co_await Reserve(memory, large_bytes, call.deadline);
+    if (!reserved.ok()) co_return reserved;
   }
   absl::StatusOr<KeyReadings> second = co_await pass();
   if (!second.ok()) co_return AsReadError(second.status());

@@ -6,8 +6,10 @@
 #ifndef TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 #define TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 
+#include <cstddef>
 #include <vector>
 
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/txn/age_source.h"
 #include "kvstore/txn/locker.h"
 
@@ -26,8 +28,18 @@ class AtomicReader {
   Task<Outcomes> Evaluate(WriteKeys request, TxnCall call) const;
 
  private:
-  // kAborted if a key has changed.
-  Task<std::vector<KeyReading>> ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call) const;
+  // The memory for the large values of one read.
+  struct ValueMemory {
+    size_t needed = 0;
+    size_t reserved = 0;
+    ReadReservation reservation = nullptr;
+  };
+
+  // Makes sure that `bytes` are reserved.
+  Task<absl::Status> Reserve(ValueMemory& memory, size_t bytes, Instant deadline) const;
+  // kAborted if a key has changed, or if it is `locked` and needs more memory: writers must not wait for that.
+  Task<std::vector<KeyReading>> ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call, ValueMemory& memory,
+                                          bool locked) const;
 
   Router& router_;
   Locker& locker_;

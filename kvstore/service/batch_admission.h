@@ -3,12 +3,16 @@
 #define TROUPE_KVSTORE_SERVICE_BATCH_ADMISSION_H_
 
 #include <cstddef>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "cluster/operators/done.h"
 #include "cluster/tracing/tracer.h"
+#include "kvstore/service/consistency.h"
 #include "kvstore/service/read_memory.h"
 #include "kvstore/service/router.h"
 
@@ -23,18 +27,29 @@ Done<Response> Holding(ReadReservation reservation, Done<Response> done) {
   };
 }
 
+// A read without a value of one of the keys whose shard has no leader or no quorum, if there is any.
+std::optional<ReadKey> ProbeOfUnavailableShard(const Router& router, const std::vector<std::string_view>& keys,
+                                               const ReadConsistency& consistency);
+// Reserves only once the probe has succeeded, so that a shard's outage does not use up the budget.
+Future<ReadReservation> ReserveAfterProbe(Router& router, ReadKey probe, size_t bytes, Instant deadline,
+                                          size_t request_bytes);
+
 // Calls `run(request, time left, done)`, or `done` with an error.
 template <typename Request, typename Response, typename Run>
-void AdmitBatch(Router& router, const Request& request, size_t keys, Duration timeout, Done<Response> done, Run run) {
-  const size_t bytes = ReadMemory::BytesOfBatch(keys, request.ByteSizeLong());
+void AdmitBatch(Router& router, const Request& request, const std::vector<std::string_view>& keys,
+                const ReadConsistency& consistency, Duration timeout, Done<Response> done, Run run) {
+  const size_t bytes = ReadMemory::BytesOfBatch(keys.size(), request.ByteSizeLong());
   const ReadBudget& budget = router.read_memory().ForBatch(bytes);
-  if (ReadReservation at_once = budget.TryReserve(bytes))
+  const std::optional<ReadKey> probe = ProbeOfUnavailableShard(router, keys, consistency);
+  if (ReadReservation at_once = probe.has_value() ? nullptr : budget.TryReserve(bytes))
     return run(request, timeout, Holding<Response>(std::move(at_once), std::move(done)));
   Executor& executor = router.executor();
   const Instant deadline = executor.Now() + timeout;
   // A parsed request takes many times as much memory.
   std::string serialized = request.SerializeAsString();
-  Future<ReadReservation> reserved = budget.Reserve(bytes, executor, deadline, serialized.size());
+  Future<ReadReservation> reserved = probe.has_value()
+                                         ? ReserveAfterProbe(router, *probe, bytes, deadline, serialized.size())
+                                         : budget.Reserve(bytes, executor, deadline, serialized.size());
   std::move(reserved).Then([&executor, deadline, run, serialized = std::move(serialized), done = std::move(done),
                             trace = std::string(TraceScope::Current())](absl::StatusOr<ReadReservation> held) mutable {
     if (!held.ok()) return done(held.status());

@@ -2,7 +2,9 @@
 #include <algorithm>
 #include <functional>
 #include <memory>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
@@ -216,18 +218,18 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
   absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (valid.ok()) valid = consistency.status();
   if (!valid.ok()) return done(valid);
-  const auto keys = static_cast<size_t>(request.keys_size());
+  const std::vector<std::string_view> keys(request.keys().begin(), request.keys().end());
   if (request.atomic()) {
     if (request.consistency().kind_case() != kv::v1::Consistency::KIND_NOT_SET) {
       return done(absl::InvalidArgumentError("an atomic read is linearizable; leave out its consistency"));
     }
     const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
     if (!calls.ok()) return done(calls.status());
-    return AdmitBatch(router_, request, keys, timeout, std::move(done),
+    return AdmitBatch(router_, request, keys, *consistency, timeout, std::move(done),
                       std::bind_front(&ReadAtomically, std::ref(**calls)));
   }
-  AdmitBatch(router_, request, keys, timeout, std::move(done),
-             std::bind_front(&ReadSeparately, std::ref(router_), *std::move(consistency)));
+  AdmitBatch(router_, request, keys, *consistency, timeout, std::move(done),
+             std::bind_front(&ReadSeparately, std::ref(router_), *consistency));
 }
 
 void KvService::BatchWrite(const kv::v1::BatchWriteRequest& request, Duration timeout,

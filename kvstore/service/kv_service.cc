@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
@@ -74,6 +76,23 @@ void ReadValue(Router& router, ReadKey read, ValueAllowance allowed, Duration ti
       ReadValue(router, read, {bytes, *std::move(larger)}, deadline - router.executor().Now(), std::move(done));
     });
   });
+}
+
+// None for a transaction that writes, or a short one within a shard: the limits on writes bound those.
+std::vector<std::string_view> KeysToAdmit(const kv::v1::TxnRequest& request, const Router& router) {
+  constexpr size_t kFewSteps = 50;
+  std::vector<std::string_view> keys;
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const auto& operation : *branch) {
+      if (!operation.has_get()) return {};
+      keys.emplace_back(operation.get().key());
+    }
+  }
+  for (const auto& comparison : request.compare()) keys.emplace_back(comparison.key());
+  const ShardMap map = router.map();
+  const auto with_first = [&](std::string_view key) { return map.ShardOf(key) == map.ShardOf(keys.front()); };
+  if (keys.size() > kMaxTxnSteps || (keys.size() <= kFewSteps && std::ranges::all_of(keys, with_first))) return {};
+  return keys;
 }
 
 void RunTransaction(Router& router, TxnWriter& writer, const kv::v1::TxnRequest& request, Duration timeout,
@@ -208,12 +227,9 @@ void KvService::SetTtl(const kv::v1::SetTtlRequest& request, Duration timeout, D
 void KvService::Txn(const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done) {
   done = Counted(Operation::kTxn, std::move(done));
   const auto run = std::bind_front(&RunTransaction, std::ref(router_), std::ref(txn_writer_));
-  const auto is_get = [](const auto& operation) { return operation.has_get(); };
-  const int steps = request.compare_size() + request.success_size() + request.failure_size();
-  const bool only_reads = std::all_of(request.success().begin(), request.success().end(), is_get) &&
-                          std::all_of(request.failure().begin(), request.failure().end(), is_get);
-  if (!only_reads || std::cmp_greater(steps, kMaxTxnSteps)) return run(request, timeout, std::move(done));
-  AdmitBatch(router_, request, static_cast<size_t>(steps), timeout, std::move(done), run);
+  const std::vector<std::string_view> keys = KeysToAdmit(request, router_);
+  if (keys.empty()) return run(request, timeout, std::move(done));
+  AdmitBatch(router_, request, keys, ReadConsistency(), timeout, std::move(done), run);
 }
 
 void KvService::DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration timeout,

@@ -82,6 +82,25 @@ class ReadMemoryTest(node.NodeTest):
         self.assert_bounded("stalled")
         self.assert_small_reads_work()
 
+    def test_batches_for_a_shard_that_is_down_do_not_block_others(self):
+        flags = ("--memory=256MiB", "--shards=8", "--replicas=1")
+        first = self.start_node(*flags, name="a")
+        second = self.start_node(*flags, "--join=" + first.address, name="b")
+
+        def leaders():
+            shards = Rpc("cluster.v1.ClusterService/GetShardMap").first_response(first.channel).shards
+            return [shard.leader for shard in shards]
+
+        node.wait_until("both nodes lead", lambda: leaders().count("b") == leaders().count("a") == 4, deadline=60)
+        results = Rpc(KV + "BatchGet", keys=LargeReads.MANY).first_response(first.channel).results
+        leader_of = leaders()
+        healthy = [key for key, each in zip(LargeReads.MANY, results, strict=True) if leader_of[each.shard] == "a"]
+        second.kill()
+        node.wait_until("b is missed", lambda: first.members()["b"] == "DEAD")
+        waiting = [Rpc(KV + "BatchGet", keys=LargeReads.MANY)(first.channel) for _ in range(10)]
+        Rpc(KV + "BatchGet", keys=healthy).first_response(first.channel, timeout=10)
+        self.assertFalse(any(call.done() for call in waiting))
+
     def test_websocket_and_http_readers(self):
         sockets = [websocket_client.WebSocket(self, self.n1.http_address).hello() for _ in range(128)]
         batch = {"keys": [websocket_client.b64(key) for key in LargeReads.LARGE]}

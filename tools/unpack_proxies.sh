@@ -11,17 +11,17 @@ cd "$1"
 plan=$(LC_ALL=C apt-get install --simulate --reinstall --no-install-recommends "${unpacked_proxies[@]}") ||
   { echo "apt lacks one of ${unpacked_proxies[*]}; run apt-get update"; exit 3; }
 mapfile -t versions < <(sed -n 's/^Inst \([^ ]*\) [^(]*(\([^ ]*\) .*/\1=\2/p' <<<"$plan")
-root=$PWD/$(sha256sum <<<"${versions[*]}" | cut -c 1-16)
+unpacked=$PWD/$(sha256sum <<<"${versions[*]}" | cut -c 1-16)
 
 # Other checkouts share the directory.
 exec 9>lock
 flock 9
-if [[ ! -d $root ]]; then
+if [[ ! -d $unpacked ]]; then
   rm -rf partial
   mkdir partial
   (cd partial && apt-get download "${versions[@]}" >&2)
   for archive in partial/*.deb; do dpkg-deb --extract "$archive" partial/root; done
-  mv partial/root "$root"
+  mv partial/root "$unpacked"
   rm -r partial
 fi
-echo "$root"
+echo "$unpacked"

@@ -26,11 +26,19 @@ _OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
     # Despite its name, this limits a handshake. Behind a balancer, the next one may reach a node that is not frozen.
     ("grpc.min_reconnect_backoff_ms", 5000),
-    # A connection breaks if no byte arrives for 4 s. The ping's own reply may come much later, behind a large value.
+    # A connection breaks if no byte arrives for 4 s. While bytes arrive, gRPC sends no keepalive ping.
     ("grpc.keepalive_time_ms", 1000),
     ("grpc.keepalive_timeout_ms", 3000),
     ("grpc.http2.max_pings_without_data", 0),
 ]
+if tuple(map(int, grpc.__version__.split(".")[:2])) >= (1, 59):
+    # These releases have one timeout for all pings. Those that measure the bandwidth wait behind large values, and
+    # would break a slow link, so the window has a fixed size instead.
+    _OPTIONS += [
+        ("grpc.http2.ping_timeout_ms", 3000),
+        ("grpc.http2.bdp_probe", 0),
+        ("grpc.http2.lookahead_bytes", 4 << 20),
+    ]
 
 
 # gRPC shuts down with the last of these, even if it is closed. In the child of a fork, that would never end.

@@ -9,10 +9,12 @@
 #include "absl/strings/str_cat.h"
 #include "actor/message/await.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/journal_rows.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/tombstones.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -61,13 +63,15 @@ bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& 
 // A row may hold up to `in_row` items. If that is more than one, a page that begins in a gap may be short or empty.
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                        Instant deadline, size_t in_row = 1) {
+                                        Instant deadline, size_t in_row = 1, ReadReservation* reservation = nullptr) {
   const ShardId shard = router.map().ShardOf(prefix);
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
   // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
-  const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, shard, scan, deadline);
+  Task<ScanResult> scanning = reservation == nullptr ? ScanWithRetry(router, shard, scan, deadline)
+                                                     : ScanWithinBudget(router, shard, scan, deadline, reservation);
+  const absl::StatusOr<ScanResult> page = co_await std::move(scanning);
   if (!page.ok()) co_return page.status();
   std::vector<Row> rows;
   for (const KeyRecord& entry : page->entries) {
@@ -95,6 +99,19 @@ Task<absl::Status> LoadRows(Router& router, std::string prefix, uint64_t from, u
   co_return absl::OkStatus();
 }
 
+// For a topic or pool that had no head at `revision`. Its owner reads this from its own replica, without a round trip.
+Task<absl::Status> RecallTombstone(Router& router, const std::string& actor, uint64_t revision, Instant deadline,
+                                   pb::ActorHead& head) {
+  const ReadKey read{
+      .key = TombstoneTable::KeyFor(actor), .freshness = {.min_revision = revision}, .kind = SystemKind::kActor};
+  const absl::StatusOr<KeyReading> reading = co_await router.Read(read, deadline - router.executor().Now());
+  if (!reading.ok() || !reading->record.has_value()) co_return reading.status();
+  const std::optional<TombstoneTable> table = TombstoneTable::Decode(reading->record->value);
+  if (!table.has_value()) co_return UnparsableRow(read.key);
+  if (const uint64_t number = table->NumberOf(actor); number != 0) RebuildTombstone(actor, number, head);
+  co_return absl::OkStatus();
+}
+
 }  // namespace
 
 Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline) {
@@ -109,6 +126,10 @@ Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline) {
     // Other actors may have marks from an earlier life of this one. Each of its messages took a revision.
     stored.head.mutable_outbox()->set_last(reading->revision);
     stored.head.mutable_inbox()->set_last(reading->revision);
+    if (reading->revision != 0 && IsReservedActorType(TypeOfActor(actor))) {
+      const absl::Status recalled = co_await RecallTombstone(router, actor, reading->revision, deadline, stored.head);
+      if (!recalled.ok()) co_return recalled;
+    }
   }
   co_return stored;
 }
@@ -142,8 +163,9 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline) {
   const size_t in_row = MaxEventsInRow(actor);
   for (bool may_repeat = true;; may_repeat = false) {
+    ReadReservation reservation;
     absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row);
+        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row, &reservation);
     if (!events.ok()) co_return events.status();
     // Read second, so that `last` covers the page, and `first` explains any gap before it.
     const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);

@@ -15,6 +15,7 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
+#include "kvstore/replica/read_budget.h"
 #include "kvstore/replica/read_rounds.h"
 #include "kvstore/replica/shard_clock.h"
 #include "kvstore/replica/shard_listener.h"
@@ -132,6 +133,10 @@ struct ReplicaHost {
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;
   Tracer* tracer = nullptr;  // null: nothing is traced
+  // What all replicas have loaded on other threads and not yet replied with. Bulk reads run at a low priority, so no
+  // others wait for them.
+  ReadBudget loads{512 << 20};
+  ReadBudget bulk_loads{512 << 20};
 };
 
 }  // namespace troupe

@@ -10,6 +10,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/request_stats.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/scan_table.h"
 #include "kvstore/service/txn_writer.h"
 #include "troupe/kv/v1/kv.pb.h"
 
@@ -28,7 +29,7 @@ struct ScanCaller {
 // The service is thread-safe and never blocks. The router must outlive it.
 class KvService {
  public:
-  explicit KvService(Router& router) : router_(router), txn_writer_(router) {}
+  explicit KvService(Router& router) : router_(router), txn_writer_(router), scans_(router) {}
 
   void Get(const kv::v1::GetRequest& request, Duration timeout, Done<kv::v1::GetResponse> done) {
     GetUpTo(kMaxValueBytes, request, timeout, std::move(done));
@@ -72,6 +73,7 @@ class KvService {
 
   Router& router_;
   TxnWriter txn_writer_;
+  ScanTable scans_;
   RequestStats stats_;
 };
 

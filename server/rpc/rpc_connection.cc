@@ -20,6 +20,8 @@ namespace {
 constexpr size_t kReadBytes = 256 << 10;
 // As much of the answers is made ready at once; the rest waits in the calls.
 constexpr size_t kOutBytes = 256 << 10;
+// An idle client keeps no larger buffer.
+constexpr size_t kKeptOutBytes = 32 << 10;
 // What a caller may send ahead, on one call and on all.
 constexpr int32_t kWindowBytes = 1 << 20;
 constexpr int32_t kConnectionWindowBytes = 8 << 20;
@@ -28,6 +30,7 @@ constexpr size_t kInflatedAtOnce = 1 << 20;
 constexpr Duration kLookAgain = absl::Milliseconds(200);
 // For a connection with many waiting calls, since each look visits them all.
 constexpr Duration kLookAgainAtManyWaits = absl::Seconds(1);
+constexpr Duration kProgressInterval = absl::Milliseconds(100);
 constexpr size_t kExtraStreamsStep = 64;
 // A graceful stop does not wait for a subscriber whose socket has taken nothing for this long.
 constexpr Duration kSubscriberStall = absl::Milliseconds(500);
@@ -249,6 +252,7 @@ bool RpcConnection::Flush() {
     if (out_.empty()) break;
     if (!SendOut()) return false;
   }
+  if (out_.empty() && out_.capacity() > kKeptOutBytes && peer_stream_ == nullptr) out_.shrink_to_fit();
   // After a graceful stop the client closes first. Otherwise its next frame would cause a reset, and with that an error
   // before it has read its last responses. RpcServer::Close bounds the wait.
   return blocked_ || goaway_.finished() || nghttp2_session_want_read(session_) != 0 ||
@@ -323,9 +327,28 @@ void RpcConnection::StartParkedCalls() {
   RunOnLoop(&RpcConnection::CallHandlersOrEnd);
 }
 
+void RpcConnection::AcknowledgeProgress() {
+  const int32_t received = nghttp2_session_get_effective_recv_data_length(session_);
+  if (received <= 0 || blocked_ || EventLoop::Now() - progress_ < kProgressInterval) return;
+  progress_ = EventLoop::Now();
+  nghttp2_submit_window_update(session_, NGHTTP2_FLAG_NONE, 0, received);
+}
+
+void RpcConnection::AskToReconnect(Duration timeout) {
+  MutexLock lock(mutex_);
+  if (session_ == nullptr || peer_stream_ != nullptr || goaway_.begun()) return;
+  // A connection without any call so far may be a peer's, or that of an idle client that has just reconnected.
+  if (nghttp2_session_get_last_proc_stream_id(session_) > 0) BeginGoaway(timeout);
+}
+
 void RpcConnection::Drain(Duration timeout) {
   MutexLock lock(mutex_);
   if (session_ == nullptr) return;
+  streams_must_drain_ = true;
+  BeginGoaway(goaway_.finished() ? absl::ZeroDuration() : timeout);
+}
+
+void RpcConnection::BeginGoaway(Duration timeout) {
   if (peer_stream_ == nullptr) goaway_.Begin(session_);
   RunOnLoop(&RpcConnection::OnGoawayTimeout, timeout);
   FlushAnswer();
@@ -341,8 +364,9 @@ void RpcConnection::OnGoawayTimeout() {
 }
 
 void RpcConnection::FinishGoaway() {
+  (void)goaway_.Finish(session_);
   // Streams end only now, so that a client that opens a new one already knows to go elsewhere.
-  if (!goaway_.Finish(session_)) return;
+  if (!std::exchange(streams_must_drain_, false)) return;
   for (const auto& [id, call] : calls_) {
     if (call->method == nullptr || call->from_node) continue;
     const RpcMethod::Kind kind = call->method->kind;

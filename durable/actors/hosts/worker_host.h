@@ -74,7 +74,6 @@ class WorkerHost : public Actor<WorkerHost> {
     Type(WorkerType declaration, const WorkerEnv& env);
 
     const WorkerType declared;
-    const Duration idle_timeout;
     const std::shared_ptr<const TurnRules> rules;
     TypeStats& stats;
     LruTable<Instance> instances;
@@ -91,7 +90,7 @@ class WorkerHost : public Actor<WorkerHost> {
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Null if the batch must come again with the state.
-  Instance* Activate(Type& type, HostedBatch& hosted, Instant now);
+  Instance* Activate(Type& type, BatchProgress& progress, Instant now);
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   void Complete(actor::v1::InvocationResult result, Context& context);
   // Passes the turns on to the owner. Returns false if that wants no more of them.

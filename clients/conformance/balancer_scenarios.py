@@ -94,8 +94,12 @@ class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
         if watch:
             self.assertEqual(watch.event().bytes("value"), b"1")
         self.assertTrue(subscription.event()["gap"])
-        other.call("publish_acked", topic=self.name, data=b"after", max_attempts=10)
-        subscription.events_until(lambda event: event.bytes("data") == b"after")
+
+        def delivers() -> bool:
+            other.call("publish", topic=self.name, data=[b"after"])
+            return any(event.bytes("data") == b"after" for event in subscription.events_so_far())
+
+        node.wait_until("the subscriber gets messages again", delivers)
         self.assertEqual(other.call("submit", pool=self.name, tasks=[b"ab"])["results"][0].bytes("data"), b"ba")
         if SDK.has("hosting"):
             self.assertEqual(other.call("ask", actor=self.name + ":1", method="add", arg=1)["reply"], 1)
@@ -117,14 +121,16 @@ class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
 class SlowLinkTest(Scenario):
     def assert_sent_once(self, value: bytes, *calls: tuple[str, dict[str, Any]]) -> None:
         """Makes each call with one endpoint and with two, all at the same time and on links of their own."""
-        running = []
+        prepared = []
         for op, arguments in calls:
             for endpoints in (1, 2):
                 links = [self.enterContext(Balancer([each])) for each in self.cluster.endpoints(0)[:endpoints]]
                 driver = self.start_driver([link.address for link in links])
+                driver.call("get", key=self.key + b"/absent")
                 for link in links:
                     link.bytes_per_second = MEGABIT
-                running.append((links, driver.send(op, timeout_ms=25_000, **arguments)))
+                prepared.append((links, driver, op, arguments))
+        running = [(links, driver.send(op, **arguments)) for links, driver, op, arguments in prepared]
         encoded = len(value) * (4 / 3 if SDK.transport == "websocket" else 1)
         for links, call in running:
             call.result()

@@ -7,8 +7,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
+	"google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -105,11 +107,13 @@ func (n *node) suspect() {
 	}
 }
 
-// probeUntilAnswered closes a connection that stays silent.
+// probeUntilAnswered closes a connection that stays silent while a new one is answered.
 func (n *node) probeUntilAnswered() {
 	l := &n.liveness
 	socket, slowLink := l.socket.Load(), false
-	for silent := 0; silent < maxSilentProbes; {
+	for silent, replaceable := 0, false; silent < maxSilentProbes || !replaceable; {
+		// If the node has only paused, its calls may still succeed, and some of them cannot be retried.
+		replaceable = silent >= maxSilentProbes-1 && n.answersNewConnection()
 		read, written := l.bytesRead.Load(), l.bytesWritten.Load()
 		if silent > 0 {
 			n.storeStatus() // A starting node holds the probe, but answers this.
@@ -132,6 +136,18 @@ func (n *node) probeUntilAnswered() {
 	if socket != nil {
 		socket.Close()
 	}
+}
+
+func (n *node) answersNewConnection() bool {
+	conn, err := grpc.NewClient("passthrough:///"+n.endpoint, append(n.credentials.dialOptions(), grpc.WithNoProxy())...)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
+	defer cancel()
+	_, _ = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
+	return conn.GetState() == connectivity.Ready
 }
 
 // probe counts any answer, also an error. It is refused if it could not be sent.

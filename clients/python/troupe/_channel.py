@@ -133,7 +133,7 @@ class Channel:
         target, options = endpoint, _OPTIONS
         if static := static_target(endpoint):
             name_option = "grpc.default_authority" if pem is None else "grpc.ssl_target_name_override"
-            target, options = static, [*options, (name_option, endpoint)]
+            target, options = static, [*options, (name_option, endpoint.rpartition(":")[0])]
         with _without_fork_handlers():
             self._channel: Any = (
                 grpc.aio.insecure_channel(target, options)

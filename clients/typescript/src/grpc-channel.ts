@@ -16,9 +16,6 @@ const OPTIONS: grpc.ChannelOptions = {
   // A restarted pod often has a new address.
   "grpc.dns_min_time_between_resolutions_ms": 1000,
   "grpc.max_receive_message_length": 16 << 20,
-  // Pings make a healthy node send something, which Liveness looks for.
-  "grpc.keepalive_time_ms": 1000,
-  "grpc.keepalive_timeout_ms": 60_000,
 };
 
 function secureClient(endpoint: string, { ca, cert, key }: Certificates, liveness: Liveness, serverName?: string) {

@@ -1,14 +1,23 @@
+import type { Http2Session } from "node:http2";
 import type { Socket } from "node:net";
 
 import type * as grpc from "@grpc/grpc-js";
 
 // Silence is counted in ticks, so that a blocked event loop does not blame the node.
 const TICK_MS = 250;
+const TICKS_UNTIL_PING = 4;
 const MAX_SILENT_TICKS = 16;
+
+/** Node keeps a socket's session under a symbol, whose name depends on the release. */
+function sessionOf(socket: Socket): Http2Session | undefined {
+  const values = Object.getOwnPropertySymbols(socket).map((symbol): unknown => Reflect.get(socket, symbol));
+  return values.find((value): value is Http2Session => value instanceof Object && "goaway" in value);
+}
 
 /**
  * Breaks a channel's connection when calls wait and no byte arrives for 4 s, because a frozen node keeps it open.
  * The keepalive of grpc-js counts only the reply to its ping, which on a slow link is queued behind large values.
+ * It also ends all calls after a GOAWAY.
  */
 export class Liveness {
   /** When a byte last arrived. */
@@ -23,16 +32,17 @@ export class Liveness {
     credentials._createSecureConnector = (...parameters) => {
       const connector = createConnector(...parameters);
       const connect = connector.connect.bind(connector);
-      connector.connect = (socket) => {
-        this.watch(socket);
-        return connect(socket);
+      connector.connect = async (socket) => {
+        const secured: { socket?: Socket } = {};
+        this.watch(socket, secured);
+        return Object.assign(secured, await connect(socket));
       };
       return connector;
     };
     return credentials;
   }
 
-  private watch(socket: Socket): void {
+  private watch(socket: Socket, secured: { socket?: Socket }): void {
     this.connectedAt = performance.now();
     let [bytesRead, silentTicks] = [0, 0];
     const timer = setInterval(() => {
@@ -40,7 +50,12 @@ export class Liveness {
         clearInterval(timer);
       } else if (socket.bytesRead !== bytesRead) {
         [bytesRead, silentTicks, this.heardAt] = [socket.bytesRead, 0, performance.now()];
-      } else if (this.hasCalls() && ++silentTicks >= MAX_SILENT_TICKS) {
+      } else if (this.hasCalls() && ++silentTicks >= TICKS_UNTIL_PING) {
+        const session = secured.socket && sessionOf(secured.socket);
+        // After a GOAWAY, no ping can be sent, so silence proves nothing.
+        if (secured.socket && (!session || session.closed || session.destroyed)) return;
+        if (silentTicks === TICKS_UNTIL_PING) session?.ping(() => undefined);
+        if (silentTicks < MAX_SILENT_TICKS) return;
         // Without an error, a TLS handshake would never end.
         socket.on("error", () => undefined).destroy(new Error("the node is silent"));
       }

@@ -8,9 +8,9 @@ const TICK_MS = 250;
 const TICKS_UNTIL_PING = 4;
 const MAX_SILENT_TICKS = 16;
 
-/** Node keeps a socket's session under a symbol, whose name depends on the release. */
+/** Node keeps a socket's session in a private property, whose key depends on the release. */
 function sessionOf(socket: Socket): Http2Session | undefined {
-  const values = Object.getOwnPropertySymbols(socket).map((symbol): unknown => Reflect.get(socket, symbol));
+  const values = Reflect.ownKeys(socket).map((key): unknown => Reflect.get(socket, key));
   return values.find((value): value is Http2Session => value instanceof Object && "goaway" in value);
 }
 

@@ -109,12 +109,13 @@ spec:
               port: metrics
             timeoutSeconds: 5
             failureThreshold: 6
+          # Frequent, so that clients stop reaching a failed node well within the TTL of their locks.
           readinessProbe:
             httpGet:
               path: /readyz
               port: metrics
-            periodSeconds: 5
-            timeoutSeconds: 3
+            periodSeconds: 1
+            timeoutSeconds: 1
           # The node sizes its threads and memory budgets by these limits.
           resources:
             requests:

@@ -84,9 +84,12 @@ class HandshakeProbe {
         own_chain_(pem::ParseCertificates(files.certificate)),
         context_(SSL_CTX_new(TLS_client_method())) {
     if (system_roots_) {
+      const absl::Time began = absl::Now();
       SSL_CTX_set_default_verify_paths(context_.get());
       // OpenSSL's defaults are Debian's, also where the tarball runs. gRPC finds Red Hat's file too.
       SSL_CTX_load_verify_file(context_.get(), "/etc/pki/tls/certs/ca-bundle.crt");
+      // On a busy machine, parsing these could use up all the time that the node has to answer.
+      deadline_ += absl::Now() - began;
     }
     for (const pem::Certificate& ca : pem::ParseCertificates(files.ca)) {
       X509_STORE_add_cert(SSL_CTX_get_cert_store(context_.get()), ca.get());
@@ -226,7 +229,7 @@ class HandshakeProbe {
 
   const int fd_;
   const std::string host_;
-  const absl::Time deadline_;
+  absl::Time deadline_;
   const bool system_roots_;
   const std::vector<pem::Certificate> own_chain_;
   const OpenSslPtr<SSL_CTX> context_;

@@ -41,10 +41,11 @@ bool CallBudget::Share::HasRoomNow(size_t kind, size_t amount) const {
   const size_t limit = budget_.limits_[kind];
   const size_t for_address = std::max(limit / kPartOfNode, 2 * budget_.min_shares_[kind]);
   const size_t left_by_others = for_address - (address.held[kind] - held_[kind]);
-  // A response leaves as much as it takes, so that unread large ones cannot keep smaller ones out.
+  // Once more than one connection's share is in use, a response leaves as much as it takes, so that unread large ones
+  // cannot keep smaller ones out.
   const bool is_response =
       static_cast<Held>(kind) == Held::kAnswerBytes || static_cast<Held>(kind) == Held::kStreamBytes;
-  const size_t spare = is_response ? amount : 0;
+  const size_t spare = is_response && budget_.held_[kind] > for_address / 2 ? amount : 0;
   return held_[kind] + amount <= left_by_others / 2 && budget_.held_[kind] + amount + spare <= limit;
 }
 

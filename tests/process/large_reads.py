@@ -4,13 +4,28 @@ import node
 from google.protobuf import descriptor_pool, symbol_database
 from node import DEADLINE, kv_pb2
 from troupe.actor.v1 import virtual_pb2  # noqa: F401 (these imports register their services)
+from troupe.auth.v1 import auth_pb2  # noqa: F401
+from troupe.cluster.v1 import placement_pb2  # noqa: F401
 from troupe.kv.v1 import backup_pb2, coordination_pb2  # noqa: F401
-from troupe.messaging.v1 import durable_topics_pb2, state_pools_pb2  # noqa: F401
+from troupe.messaging.v1 import durable_topics_pb2, pubsub_pb2, state_pools_pb2, worker_pools_pb2  # noqa: F401
+from troupe.tracing.v1 import tracing_pb2  # noqa: F401
 
 KV, BACKUP = "kv.v1.KvService/", "kv.v1.BackupService/"
 LEASES, LOCKS = "kv.v1.LeaseService/", "kv.v1.LockService/"
 TOPICS, POOLS = "messaging.v1.DurableTopicService/", "messaging.v1.StatePoolService/"
 ACTORS = "actor.v1.VirtualActorService/"
+WITHOUT_ARGUMENTS = {
+    KV: "GetLimits",
+    BACKUP: "VerifyShard VerifyFiles",
+    ACTORS: "ListTypes",
+    "actor.v1.ActorService/": "ListActors",
+    "auth.v1.AuthService/": "WhoAmI ListRoles ListUsers",
+    "cluster.v1.ClusterService/": "GetStatus ListMembers GetShardMap DescribeNodes ListEvents",
+    "cluster.v1.PlacementService/": "GetPlacement GetUpgrade",
+    "messaging.v1.PubSubService/": "ListSubscriptions",
+    "messaging.v1.WorkerPoolService/": "ListWorkerPools",
+    "tracing.v1.TraceService/": "ListTraces",
+}
 
 
 class Rpc:
@@ -85,5 +100,8 @@ class LargeReads:
                 (ACTORS + "DescribeActor", {"actor": "counter:c"}),
                 (ACTORS + "ReadEvents", {"actor": "counter:c"}),
                 (ACTORS + "ListDeadLetters", {"actor": "counter:c"}),
+                ("actor.v1.ActorService/Lookup", {"actor": "counter:c"}),
+                ("tracing.v1.TraceService/GetTrace", {"trace_id": "1" * 32}),
+                *((service + name, {}) for service, names in WITHOUT_ARGUMENTS.items() for name in names.split()),
                 (KV + "Scan", {"prefix": b"large"})):
             yield method.split(".")[-1], Rpc(method, **fields)

@@ -12,8 +12,6 @@
 namespace troupe {
 namespace {
 
-using Kind = Keystroke::Kind;
-
 constexpr int kEscape = 0x1b;
 constexpr size_t kMaxParameterBytes = 32;
 constexpr size_t kMaxPasteBytes = 16 << 20;
@@ -46,18 +44,18 @@ std::wstring KeysOfSequence(std::string_view parameters, int last, bool alt) {
 Keystroke KeyReader::Next() {
   const bool pasted = !pasted_.empty();
   const int byte = ReadByte();
-  if (byte < 0) return {Kind::kEnd};
+  if (byte < 0) return {Keystroke::Kind::kEnd};
   if (IsLineEnd(byte)) {
     // CRLF is one line end. The terminal's driver may have swapped the two.
     if (!pasted_.empty() && IsLineEnd(pasted_.front()) && pasted_.front() != byte) pasted_.pop_front();
-    return {Kind::kKeys, L"\n"};
+    return {Keystroke::Kind::kKeys, L"\n"};
   }
-  if (pasted && byte == 0) return {Kind::kInvalid};
+  if (pasted && byte == 0) return {Keystroke::Kind::kInvalid};
   if (!pasted && byte == kEscape) return ReadEscape();
   // Where a paste is not marked, its tabs differ from the key in that more input has arrived with them.
   const bool is_text = pasted || byte >= 0x80 || (byte == '\t' && HasInput(/*timeout_ms=*/0));
-  if (!is_text && byte == Control('V')) return ReadCharacter(ReadByte(), Kind::kText);
-  return ReadCharacter(byte, is_text ? Kind::kText : Kind::kKeys);
+  if (!is_text && byte == Control('V')) return ReadCharacter(ReadByte(), Keystroke::Kind::kText);
+  return ReadCharacter(byte, is_text ? Keystroke::Kind::kText : Keystroke::Kind::kKeys);
 }
 
 bool KeyReader::HasInput(int timeout_ms) const {
@@ -84,7 +82,7 @@ int KeyReader::ReadByte(int timeout_ms) {
   return -1;
 }
 
-Keystroke KeyReader::ReadCharacter(int byte, Kind kind) {
+Keystroke KeyReader::ReadCharacter(int byte, Keystroke::Kind kind) {
   constexpr auto kIncomplete = static_cast<size_t>(-2);
   std::mbstate_t state{};
   for (; byte >= 0; byte = ReadByte()) {
@@ -94,9 +92,9 @@ Keystroke KeyReader::ReadCharacter(int byte, Kind kind) {
     if (size <= 1) return {kind, {character}};
     if (size == kIncomplete) continue;
     if (byte < 0x80) unread_ = byte;
-    return {Kind::kInvalid};
+    return {Keystroke::Kind::kInvalid};
   }
-  return {Kind::kEnd};
+  return {Keystroke::Kind::kEnd};
 }
 
 Keystroke KeyReader::ReadEscape() {
@@ -104,7 +102,7 @@ Keystroke KeyReader::ReadEscape() {
   const bool alt = byte == kEscape;
   while (byte == kEscape) byte = ReadByte();
   if (byte != '[' && byte != 'O') {
-    Keystroke meta = ReadCharacter(byte, Kind::kKeys);
+    Keystroke meta = ReadCharacter(byte, Keystroke::Kind::kKeys);
     if (byte < 0x80) meta.keys.insert(meta.keys.begin(), wchar_t{kEscape});
     return meta;
   }
@@ -116,7 +114,7 @@ Keystroke KeyReader::ReadEscape() {
   if (byte < ' ' || byte > '~') unread_ = byte;
   if (byte == '[') ReadByte();  // F1 to F5 on the Linux console
   if (byte == '~' && parameters == "200") return ReadPaste();
-  return {Kind::kKeys, KeysOfSequence(parameters, byte, alt)};
+  return {Keystroke::Kind::kKeys, KeysOfSequence(parameters, byte, alt)};
 }
 
 // All of it is read now. While its first line runs, the terminal's driver would edit and truncate the others.
@@ -131,7 +129,7 @@ Keystroke KeyReader::ReadPaste() {
     too_large = true;
     text.erase(0, text.size() - kPasteEnd.size());
   }
-  if (too_large) return {Kind::kInvalid};
+  if (too_large) return {Keystroke::Kind::kInvalid};
   if (text.ends_with(kPasteEnd)) text.resize(text.size() - kPasteEnd.size());
   pasted_.assign(text.begin(), text.end());
   return {};

@@ -56,10 +56,11 @@ absl::Status BackupReader::ReadKeys(const BackupFile& bucket, const std::functio
   uint64_t keys = 0;
   status = LoadParts(bucket, [&](std::string_view part) {
     kv::v1::RestoreKeysRequest some;
-    if (next == checksums.size() || checksums[next++] != ChecksumOf(part) ||
+    if (next == checksums.size() || checksums[next] != ChecksumOf(part) ||
         !some.ParseFromArray(part.data(), static_cast<int>(part.size()))) {
       return ChecksumMismatch(bucket);
     }
+    ++next;
     keys += static_cast<uint64_t>(some.keys_size());
     return take(TakeBackupKeys(some));
   });

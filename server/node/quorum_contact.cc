@@ -21,14 +21,18 @@ QuorumContact MeasureQuorumContact(const ClusterMap& map, std::string_view node_
   if (silent.empty()) return QuorumContact::kAtLeastHalf;
 
   const auto leaders = beats.Leaderships(now);
+  const auto hears_quorum = [&](const std::vector<raft::ReplicaId>& replicas) {
+    const auto heard =
+        std::ranges::count_if(replicas, [&](raft::ReplicaId id) { return !silent.contains(NodeOf(id)); });
+    return replicas.empty() || 2 * heard > std::ssize(replicas);
+  };
   int shards = 0;
   int in_contact = 0;
   for (const auto& [shard, group] : map.groups) {
     if (shard == kMapShard) continue;
-    const std::vector<raft::ReplicaId>& members = group.members.empty() ? group.target : group.members;
-    const auto heard = std::ranges::count_if(members, [&](raft::ReplicaId id) { return !silent.contains(NodeOf(id)); });
     ++shards;
-    if (leaders.contains(shard) || 2 * heard > std::ssize(members)) ++in_contact;
+    // The map learns late that a shard has reached its target, and without a quorum never.
+    if (leaders.contains(shard) || (hears_quorum(group.members) && hears_quorum(group.target))) ++in_contact;
   }
   if (2 * in_contact >= shards) return QuorumContact::kAtLeastHalf;
   return in_contact == 0 ? QuorumContact::kNone : QuorumContact::kLessThanHalf;

@@ -6,6 +6,11 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/replica/beats.h"
+#include "kvstore/storage/copy.h"
+#include "server/node/quorum_contact.h"
 #include "tests/sim/cluster_fixture.h"
 
 namespace troupe::sim {
@@ -181,6 +186,21 @@ TEST_F(RollbackTest, ANodeThatHasHadReplicasSinceTheCopyIsRefusedWithoutStorageT
   cluster_.Start("app");
   Pass(5);
   EXPECT_THAT(cluster_.refused("app"), HasSubstr("is a copy, or was rolled back"));
+}
+
+TEST(QuorumContactTest, AMovingShardWithoutALeaderNeedsTheQuorumOfItsTarget) {
+  ClusterMap map;
+  map.version = kScaleOutVersion;
+  ClusterMap::Group& group = map.groups[0];
+  for (const uint32_t number : {1U, 2U, 3U}) {
+    map.nodes.push_back({.number = number, .id = std::to_string(number)});
+    group.target.emplace_back(uint64_t{number} << kCopyBits);
+  }
+  group.members = {group.target.front()};
+  const Beats unheard(nullptr);
+  EXPECT_EQ(MeasureQuorumContact(map, "1", unheard, Instant()), QuorumContact::kNone);
+  group.target = group.members;
+  EXPECT_EQ(MeasureQuorumContact(map, "1", unheard, Instant()), QuorumContact::kAtLeastHalf);
 }
 
 }  // namespace

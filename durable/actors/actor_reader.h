@@ -15,7 +15,7 @@
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/loaded_actor.h"
 #include "durable/actors/turn_context.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/service/key_listing.h"
 
 namespace troupe {

@@ -21,7 +21,7 @@
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/owner/virtual_router.h"
 #include "durable/actors/type_stats.h"
-#include "kvstore/replica/shard_listener.h"
+#include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/store/task_runner.h"
 
 namespace troupe {

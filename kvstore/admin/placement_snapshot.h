@@ -9,7 +9,7 @@
 
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/node_conditions.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

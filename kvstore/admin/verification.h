@@ -8,8 +8,8 @@
 #include "absl/status/status.h"
 #include "actor/message/future.h"
 #include "kvstore/keyspace/content_hash.h"
-#include "kvstore/replica/content_requests.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/content_requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/service/router.h"
 
 namespace troupe {

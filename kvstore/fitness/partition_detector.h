@@ -10,7 +10,7 @@
 #include <set>
 
 #include "actor/base/time.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 
 namespace troupe {
 

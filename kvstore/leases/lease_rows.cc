@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/lease_id.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "troupe/internal/v1/lease_rows.pb.h"
 
 namespace troupe::leases {

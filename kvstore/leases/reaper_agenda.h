@@ -10,7 +10,7 @@
 #include "actor/base/mutex.h"
 #include "actor/executor/executor.h"
 #include "kvstore/leases/reaper_schedule.h"
-#include "kvstore/replica/shard_listener.h"
+#include "kvstore/replica/commands/shard_listener.h"
 
 namespace troupe::leases {
 

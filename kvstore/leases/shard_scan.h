@@ -5,8 +5,8 @@
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "kvstore/keyspace/record.h"
-#include "kvstore/replica/read_budget.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/host/read_budget.h"
 
 namespace troupe {
 

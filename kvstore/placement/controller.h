@@ -21,7 +21,7 @@
 #include "kvstore/placement/placement.h"
 #include "kvstore/placement/reconcile.h"
 #include "kvstore/placement/replacement.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {

@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/placement/replacement.h"
-#include "kvstore/replica/raft_links.h"
+#include "kvstore/replica/links/raft_links.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe {

@@ -14,7 +14,7 @@
 #include "cluster/cluster.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/reconcile.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/log_writer.h"
 
 namespace troupe {

@@ -15,7 +15,7 @@
 
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/legacy_planner.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

@@ -12,7 +12,7 @@
 #include "absl/strings/escaping.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/store/raise_revision.h"
 

@@ -13,7 +13,7 @@
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/plan_summary.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/storage/memory_log_store.h"
 #include "kvstore/storage/memory_state_store.h"
 #include "kvstore/storage/restore.h"

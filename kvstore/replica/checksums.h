@@ -11,8 +11,8 @@
 
 #include "absl/status/statusor.h"
 #include "actor/message/future.h"
-#include "kvstore/replica/content_requests.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/content_requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe::replica {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/host/replica_host.h"
 #include "kvstore/replica/state_machine.h"
 #include "kvstore/storage/layout_conversion.h"
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "kvstore/raft/raft.h"
+#include "kvstore/replica/host/replica_host.h"
 #include "kvstore/replica/policies.h"
-#include "kvstore/replica/replica_host.h"
 
 namespace troupe::replica {
 

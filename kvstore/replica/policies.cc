@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/raft/quorum.h"
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/mutants.h"
-#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "kvstore/raft/types.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe::replica {
 

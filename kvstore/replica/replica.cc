@@ -6,13 +6,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/conversion_step.h"
 #include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
-#include "kvstore/replica/traced_reply.h"
+#include "kvstore/replica/writes/traced_reply.h"
 
 namespace troupe {
 

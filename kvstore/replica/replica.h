@@ -31,10 +31,10 @@
 #include "actor/actor.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/raft/raft.h"
-#include "kvstore/replica/changes.h"
-#include "kvstore/replica/content_requests.h"
-#include "kvstore/replica/replica_host.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/changes.h"
+#include "kvstore/replica/commands/content_requests.h"
+#include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/host/replica_host.h"
 #include "kvstore/storage/restore.h"
 
 namespace troupe {

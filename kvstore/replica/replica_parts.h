@@ -4,23 +4,23 @@
 
 #include <optional>
 
-#include "kvstore/replica/barrier.h"
-#include "kvstore/replica/change_reader.h"
 #include "kvstore/replica/checksums.h"
-#include "kvstore/replica/expiry_scheduler.h"
-#include "kvstore/replica/leader_transfer.h"
-#include "kvstore/replica/leadership_notifier.h"
+#include "kvstore/replica/leadership/leader_transfer.h"
+#include "kvstore/replica/leadership/leadership_notifier.h"
+#include "kvstore/replica/leadership/membership_changer.h"
+#include "kvstore/replica/leadership/progress_monitor.h"
+#include "kvstore/replica/leadership/quiescence.h"
 #include "kvstore/replica/log_truncator.h"
-#include "kvstore/replica/membership_changer.h"
-#include "kvstore/replica/parked_writes.h"
-#include "kvstore/replica/progress_monitor.h"
-#include "kvstore/replica/proposal_queue.h"
-#include "kvstore/replica/quiescence.h"
+#include "kvstore/replica/reads/change_reader.h"
+#include "kvstore/replica/reads/state_reader.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/snapshot_receiver.h"
-#include "kvstore/replica/state_reader.h"
 #include "kvstore/replica/state_repair.h"
+#include "kvstore/replica/writes/barrier.h"
+#include "kvstore/replica/writes/expiry_scheduler.h"
+#include "kvstore/replica/writes/parked_writes.h"
+#include "kvstore/replica/writes/proposal_queue.h"
 
 namespace troupe {
 

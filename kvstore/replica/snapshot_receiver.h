@@ -9,7 +9,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/disk_tasks.h"
-#include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/host/replica_host.h"
 
 namespace troupe::replica {
 

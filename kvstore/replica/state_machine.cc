@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/judge.h"
+#include "kvstore/replica/commands/judge.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/storage/restore.h"
 

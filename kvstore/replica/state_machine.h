@@ -12,12 +12,12 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/raft/raft.h"
-#include "kvstore/replica/answered_requests.h"
-#include "kvstore/replica/batch_input.h"
-#include "kvstore/replica/command.h"
-#include "kvstore/replica/history.h"
-#include "kvstore/replica/lock_table.h"
-#include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/commands/answered_requests.h"
+#include "kvstore/replica/commands/batch_input.h"
+#include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/commands/history.h"
+#include "kvstore/replica/commands/lock_table.h"
+#include "kvstore/replica/host/replica_host.h"
 
 namespace troupe::replica {
 

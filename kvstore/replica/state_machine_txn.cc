@@ -2,9 +2,9 @@
 #include <optional>
 #include <utility>
 
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/state_machine.h"
-#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 namespace {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe::replica {
 

@@ -14,7 +14,7 @@
 #include "absl/functional/any_invocable.h"
 #include "actor/executor/deterministic_executor.h"
 #include "gtest/gtest.h"
-#include "kvstore/replica/peer_tracker.h"
+#include "kvstore/replica/leadership/peer_tracker.h"
 #include "kvstore/replica/state_machine.h"
 #include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/memory_log_store.h"

@@ -6,7 +6,7 @@
 #include <map>
 #include <optional>
 
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

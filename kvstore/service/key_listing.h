@@ -15,7 +15,7 @@
 #include "actor/base/mutex.h"
 #include "actor/message/future.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/service/consistency.h"
 #include "kvstore/service/page_merger.h"
 #include "kvstore/store/node_scan.h"

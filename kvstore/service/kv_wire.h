@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/service/consistency.h"
 #include "kvstore/service/page_merger.h"
 #include "troupe/kv/v1/kv.pb.h"

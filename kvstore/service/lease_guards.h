@@ -6,7 +6,7 @@
 
 #include "actor/base/time.h"
 #include "actor/message/future.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

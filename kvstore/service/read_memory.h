@@ -9,8 +9,8 @@
 #include <cstddef>
 #include <utility>
 
-#include "kvstore/replica/read_budget.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/host/read_budget.h"
 
 namespace troupe {
 

@@ -12,7 +12,7 @@
 #include "cluster/remote/wire_status.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/service/shard_span.h"
 #include "kvstore/service/shard_steps.h"

@@ -6,7 +6,7 @@
 #include <type_traits>
 
 #include "cluster/tracing/tracer.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

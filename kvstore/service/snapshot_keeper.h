@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "kvstore/replica/content_requests.h"
+#include "kvstore/replica/commands/content_requests.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/router.h"
 

@@ -8,7 +8,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/validation.h"
-#include "kvstore/replica/transaction.h"
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/txn_writer.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

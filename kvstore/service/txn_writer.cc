@@ -11,7 +11,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "cluster/operators/done.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/service/cross_shard.h"
 #include "kvstore/service/lease_guards.h"
 #include "kvstore/service/router.h"

@@ -8,8 +8,8 @@
 
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/slots.h"
-#include "kvstore/replica/content_requests.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/content_requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/store/record_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
 

@@ -10,9 +10,9 @@
 #include "cluster/cluster.h"
 #include "cluster/tracing/trace_context.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/changes.h"
-#include "kvstore/replica/command.h"
-#include "kvstore/replica/txn_rows.h"
+#include "kvstore/replica/commands/changes.h"
+#include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/store/record_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
 

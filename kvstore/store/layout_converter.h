@@ -12,8 +12,8 @@
 #include <utility>
 
 #include "actor/actor.h"
-#include "kvstore/replica/beats.h"
-#include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/host/beats.h"
+#include "kvstore/replica/host/replica_host.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {

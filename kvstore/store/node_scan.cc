@@ -5,7 +5,7 @@
 #include <memory>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/skipping_scan.h"
+#include "kvstore/replica/reads/skipping_scan.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "actor/actor.h"
-#include "kvstore/replica/snapshots.h"
+#include "kvstore/replica/links/snapshots.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {

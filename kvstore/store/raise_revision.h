@@ -7,7 +7,7 @@
 
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 

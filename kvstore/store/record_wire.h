@@ -9,7 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe::shard_wire {

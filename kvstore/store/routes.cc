@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/replica/raft_links.h"
+#include "kvstore/replica/links/raft_links.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {

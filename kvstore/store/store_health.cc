@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "kvstore/storage/sync_latency.h"
 
 namespace troupe {

@@ -14,7 +14,7 @@
 #include "actor/base/time.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/ids.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/store/routes.h"
 

@@ -9,8 +9,8 @@
 #include <string>
 #include <utility>
 
-#include "kvstore/replica/cluster_clock.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/host/cluster_clock.h"
 #include "kvstore/store/recent_cache.h"
 
 namespace troupe::txn {

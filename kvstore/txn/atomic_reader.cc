@@ -7,8 +7,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/mutants.h"
-#include "kvstore/replica/transaction.h"
 #include "kvstore/service/kv_wire.h"
 
 namespace troupe::txn {

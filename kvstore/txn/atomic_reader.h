@@ -9,7 +9,7 @@
 #include <cstddef>
 #include <vector>
 
-#include "kvstore/replica/read_budget.h"
+#include "kvstore/replica/host/read_budget.h"
 #include "kvstore/txn/age_source.h"
 #include "kvstore/txn/locker.h"
 

@@ -3,8 +3,8 @@
 #include <memory>
 #include <utility>
 
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/mutants.h"
-#include "kvstore/replica/transaction.h"
 
 namespace troupe::txn {
 namespace {

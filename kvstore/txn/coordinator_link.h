@@ -4,7 +4,7 @@
 #define TROUPE_KVSTORE_TXN_COORDINATOR_LINK_H_
 
 #include "cluster/cluster.h"
-#include "kvstore/replica/shard_listener.h"
+#include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/txn/attempt_table.h"
 
 namespace troupe::txn {

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "kvstore/replica/txn_rows.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/shard_steps.h"
 

@@ -1,6 +1,6 @@
 // Takes a request's locks. It sends all Locks at once, and the leaders let them wait by age
-// (kvstore/replica/parked_writes.h). An attempt that is asked to yield before it has all its locks is replaced by a new
-// one of the same age. It has sent no Commit, so releasing it needs no fence.
+// (kvstore/replica/writes/parked_writes.h). An attempt that is asked to yield before it has all its locks is replaced
+// by a new one of the same age. It has sent no Commit, so releasing it needs no fence.
 #ifndef TROUPE_KVSTORE_TXN_LOCKER_H_
 #define TROUPE_KVSTORE_TXN_LOCKER_H_
 

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "actor/base/mutex.h"
-#include "kvstore/replica/shard_listener.h"
-#include "kvstore/replica/txn_rows.h"
+#include "kvstore/replica/commands/shard_listener.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/task_runner.h"
 #include "kvstore/txn/attempt_table.h"

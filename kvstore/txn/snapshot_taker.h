@@ -1,4 +1,5 @@
-// Takes all shards through the steps of a barrier (kvstore/replica/barrier.h), and begins again if any step fails.
+// Takes all shards through the steps of a barrier (kvstore/replica/writes/barrier.h), and begins again if any step
+// fails.
 #ifndef TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
 #define TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
 

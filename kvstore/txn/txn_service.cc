@@ -6,7 +6,7 @@
 
 #include "cluster/cluster.h"
 #include "cluster/tracing/tracer.h"
-#include "kvstore/replica/transaction.h"
+#include "kvstore/replica/commands/transaction.h"
 #include "kvstore/store/task_runner.h"
 #include "kvstore/txn/atomic_reader.h"
 #include "kvstore/txn/coordinator.h"

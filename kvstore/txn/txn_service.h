@@ -5,7 +5,8 @@
 // that has the request coordinates it, and keeps nothing that must survive. If it dies, the shards' leaders resolve
 // what it has left. Clocks decide when that happens, but never the outcome.
 //
-// Read next: coordinator.h, locker.h, resolver.h, atomic_reader.h, snapshot_taker.h, kvstore/replica/lock_table.h.
+// Read next: coordinator.h, locker.h, resolver.h, atomic_reader.h, snapshot_taker.h,
+// kvstore/replica/commands/lock_table.h.
 #ifndef TROUPE_KVSTORE_TXN_TXN_SERVICE_H_
 #define TROUPE_KVSTORE_TXN_TXN_SERVICE_H_
 

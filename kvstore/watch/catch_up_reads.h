@@ -12,7 +12,7 @@
 #include <set>
 
 #include "actor/base/time.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "kvstore/watch/watch_queue.h"
 #include "kvstore/watch/watch_tracker.h"
 

@@ -11,7 +11,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "actor/base/time.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "kvstore/watch/watch_index.h"
 
 namespace troupe {

@@ -11,7 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "kvstore/watch/send_pacer.h"
 #include "kvstore/watch/shard_feed.h"
 #include "kvstore/watch/watch_cursor.h"

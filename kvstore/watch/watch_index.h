@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 
 namespace troupe {
 

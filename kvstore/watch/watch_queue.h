@@ -11,7 +11,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "kvstore/keyspace/ids.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

@@ -14,7 +14,7 @@
 
 #include "absl/functional/function_ref.h"
 #include "kvstore/keyspace/ids.h"
-#include "kvstore/replica/changes.h"
+#include "kvstore/replica/commands/changes.h"
 #include "kvstore/watch/watch_cursor.h"
 
 namespace troupe {

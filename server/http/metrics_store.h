@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 #include "server/http/metrics_text.h"
 #include "server/http/node_parts.h"
 

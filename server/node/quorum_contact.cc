@@ -6,7 +6,7 @@
 
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 
 namespace troupe {
 

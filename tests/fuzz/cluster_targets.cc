@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "kvstore/replica/raft_frame.h"
+#include "kvstore/replica/links/raft_frame.h"
 #include "kvstore/storage/rows.h"
 #include "tests/fuzz/cluster_run.h"
 #include "tests/fuzz/targets.h"

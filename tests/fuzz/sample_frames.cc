@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/replica/raft_frame.h"
+#include "kvstore/replica/links/raft_frame.h"
 #include "tests/fuzz/cluster_run.h"
 #include "troupe/internal/v1/membership.pb.h"
 #include "troupe/internal/v1/raft.pb.h"

@@ -20,7 +20,7 @@
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/lease_service.h"
-#include "kvstore/replica/skipping_scan.h"
+#include "kvstore/replica/reads/skipping_scan.h"
 #include "tests/progress/round_trip_fixture.h"
 
 namespace troupe::sim {

@@ -8,7 +8,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/replica/beats.h"
+#include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/copy.h"
 #include "server/node/quorum_contact.h"
 #include "tests/sim/cluster_fixture.h"

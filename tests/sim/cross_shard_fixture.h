@@ -15,7 +15,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "gtest/gtest.h"
-#include "kvstore/replica/txn_rows.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "tests/sim/cluster_fixture.h"
 
 namespace troupe::sim {

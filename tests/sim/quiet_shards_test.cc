@@ -1,5 +1,5 @@
-// Many shards over three nodes, in which nothing happens for a while: they rest (kvstore/replica/beats.h). Whatever
-// goes wrong then, each shard must answer again soon.
+// Many shards over three nodes, in which nothing happens for a while: they rest (kvstore/replica/host/beats.h).
+// Whatever goes wrong then, each shard must answer again soon.
 #include <stdexcept>
 #include <string>
 #include <vector>

@@ -1,9 +1,9 @@
-// Reads of whole nodes that are confirmed in shared rounds (kvstore/replica/read_rounds.h).
+// Reads of whole nodes that are confirmed in shared rounds (kvstore/replica/host/read_rounds.h).
 #include <string>
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
-#include "kvstore/replica/raft_frame.h"
+#include "kvstore/replica/links/raft_frame.h"
 #include "kvstore/replica/replica.h"
 #include "tests/sim/cluster_fixture.h"
 

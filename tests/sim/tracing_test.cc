@@ -5,7 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
-#include "kvstore/replica/command.h"
+#include "kvstore/replica/commands/command.h"
 #include "tests/sim/probe_fixture.h"
 #include "tests/sim/span_tree.h"
 

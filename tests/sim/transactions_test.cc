@@ -14,8 +14,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/leases/lease_service.h"
-#include "kvstore/replica/shard_listener.h"
-#include "kvstore/replica/txn_rows.h"
+#include "kvstore/replica/commands/shard_listener.h"
+#include "kvstore/replica/commands/txn_rows.h"
 #include "kvstore/txn/txn_service.h"
 #include "tests/sim/cross_shard_fixture.h"
 

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "actor/message/future.h"
 #include "durable/actors/wire_messages.h"
-#include "kvstore/replica/requests.h"
+#include "kvstore/replica/commands/requests.h"
 
 namespace troupe::durable {
 

@@ -16,7 +16,7 @@
 #include "durable/actors/activation/owner_settings.h"
 #include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/wire_messages.h"
-#include "kvstore/replica/shard_listener.h"
+#include "kvstore/replica/commands/shard_listener.h"
 
 namespace troupe {
 

@@ -20,7 +20,7 @@
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/raft_links.h"
+#include "kvstore/replica/links/raft_links.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::durable {

@@ -1,0 +1,59 @@
+// What an entry of a shard's log does: writes that are judged in order when the entry is applied.
+#ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_COMMAND_H_
+#define TROUPE_KVSTORE_REPLICA_COMMANDS_COMMAND_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "kvstore/replica/commands/changes.h"
+#include "kvstore/replica/commands/operation.h"
+#include "kvstore/replica/commands/requests.h"
+
+namespace troupe {
+
+namespace internal::v1 {
+class ShardChange;
+class ShardTxnPart;
+class ShardWriteKeys;
+class ShardWriteOutcome;
+}  // namespace internal::v1
+
+struct LogCommand {
+  uint64_t clock = 0;  // the shard's, when the entry was made (shard_clock.h)
+  std::vector<WriteKeys> requests;
+  std::vector<std::unique_ptr<replica::LogOperation>> operations;  // applied before the requests
+};
+
+// The first byte is the format (operation.h). A format that this program does not know is kDataLoss.
+std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests);
+std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
+std::string EncodeContentMark(uint64_t clock);
+std::string EncodeTarget(uint64_t clock, const ShardTarget& target);
+std::string EncodeSkipRevisions(uint64_t clock, uint64_t count);
+std::string EncodeRenewHistory(uint64_t clock);
+// kInvalidArgument if an entry with this request could not be replicated.
+absl::Status CheckEntrySize(const WriteKeys& request);
+// The bytes of the keys, values and conditions.
+size_t PayloadBytesOf(const WriteKeys& request);
+absl::StatusOr<LogCommand> DecodeCommand(std::string_view command);
+// LogCommand::clock, without decoding the rest. 0 if the command has none.
+uint64_t StampOf(std::string_view command);
+
+// Requests and answers have the same form in the log and between nodes.
+void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out);
+WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& request);
+void EncodeTxnPart(const TxnPart& part, internal::v1::ShardTxnPart& out);
+bool IsValidTxnPart(const internal::v1::ShardTxnPart& part);
+TxnPart DecodeTxnPart(const internal::v1::ShardTxnPart& part);
+void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome& out);
+WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& outcome);
+void EncodeChange(const KeyChange& change, internal::v1::ShardChange& out);
+KeyChange DecodeChange(internal::v1::ShardChange& change);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_COMMANDS_COMMAND_H_

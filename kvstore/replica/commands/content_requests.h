@@ -1,0 +1,64 @@
+// The requests with which backups read a shard's content, and verification compares it between replicas.
+#ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_CONTENT_REQUESTS_H_
+#define TROUPE_KVSTORE_REPLICA_COMMANDS_CONTENT_REQUESTS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kvstore/keyspace/content_hash.h"
+#include "kvstore/keyspace/record.h"
+
+namespace troupe {
+
+// Marks a place in the log at which all replicas take hashes of their content. The answer is the index of that entry.
+struct MarkContent {
+  using Result = uint64_t;
+};
+// The hashes of a replica's content, a bucket after the other.
+struct CopyContent {
+  int first_bucket = 0;
+  std::vector<ContentHash> buckets;
+};
+// Asks any replica for its hashes at such a place. The answer comes when they are there. kUnavailable: the replica has
+// not taken them, since it got its state from another one, or has taken later ones.
+struct GetContent {
+  using Result = CopyContent;
+  uint64_t index = 0;
+};
+
+// The replica's content differs from that of most others, so it is to be replaced.
+struct Distrust {};
+
+// A part of one bucket, as it was at one moment.
+struct BucketPart {
+  std::vector<KeyRecord> records;  // also those that have expired
+  bool more = false;
+  uint64_t clock = 0;  // the shard's
+  bool same = false;   // the bucket has the hash that is known, and was not read
+  // The key after which the next part of a bucket begins, or the cursor of a pass. Earlier releases leave it empty.
+  std::string next = {};
+  std::vector<uint64_t> hashes = {};  // see ShardPass
+};
+// A step of one pass over the users' keys of all buckets.
+struct ShardPass {
+  std::string cursor = {};
+  std::vector<uint32_t> skip_buckets = {};
+  // If there are any, the keys are added to these hashes of the requested bucket and those after it, and not returned.
+  std::vector<uint64_t> hashes = {};
+};
+struct ReadBucketPart {
+  using Result = BucketPart;
+  uint64_t view = 0;  // held by a scan (ScanShard)
+  int bucket = 0;
+  std::string after = {};  // the last key of the part before
+  std::optional<uint64_t> known_hash = std::nullopt;
+  // Reads the system rows of the bucket's whole shard instead, beginning after this kind and the key `after`.
+  std::optional<SystemKind> system_rows_after = std::nullopt;
+  std::optional<ShardPass> pass = std::nullopt;  // from cluster version 9 on
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_COMMANDS_CONTENT_REQUESTS_H_

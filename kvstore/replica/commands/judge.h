@@ -1,0 +1,51 @@
+// Decides about writes: whether their conditions hold, and which versions they get. A pure function of the writes in
+// their order and of what is there, so that all copies of a shard come to the same state.
+#ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_JUDGE_H_
+#define TROUPE_KVSTORE_REPLICA_COMMANDS_JUDGE_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "kvstore/replica/commands/requests.h"
+
+namespace troupe {
+
+// A record whose value may be cut short. With one byte more than another value has, it still compares correctly.
+struct PartialRecord : Record {
+  size_t omitted_bytes = 0;
+  std::optional<int64_t> number = std::nullopt;  // what the whole value denotes, if bytes were omitted
+
+  size_t value_bytes() const { return value.size() + omitted_bytes; }
+};
+PartialRecord TruncateRecord(Record record, size_t max_value_bytes);
+
+// Keys with their records; none for a key that does not exist. batch_input.h says how much of a value must be there.
+using KeyRecords = std::map<RowKey, std::optional<PartialRecord>>;
+
+// Whether the write's outcome depends on the present record of its key. That of an overwrite without a condition does
+// not.
+bool NeedsRecord(const WriteKey& write);
+// Whether the record should be there when the write is judged. One that gives the key another end wants to know the
+// former one, so that no trace of that is left.
+inline bool WantsRecord(const WriteKey& write) { return NeedsRecord(write) || write.ttl_ms != 0 || write.lease != 0; }
+
+// Evaluates one write of a request, as Judge does.
+WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,
+                      std::vector<KeyWrite>& writes);
+
+// Judges one request at a time of the shard's clock. `records` has the records of the keys for which a write wants
+// them, as earlier writes left them, and is changed as the request changes them. `revision` counts the shard's writes.
+// What has to be written is added to `writes`.
+std::vector<WriteOutcome> Judge(ShardId shard, const WriteKeys& request, uint64_t clock, KeyRecords& records,
+                                uint64_t& revision, std::vector<KeyWrite>& writes);
+
+// Removes a key that has reached its end, unless it was written since: then its former end is added to `stale`.
+void EndKey(const Expiry& expiry, KeyRecords& records, uint64_t& revision, std::vector<KeyWrite>& writes,
+            std::vector<Expiry>& stale);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_COMMANDS_JUDGE_H_

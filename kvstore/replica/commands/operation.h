@@ -1,0 +1,47 @@
+// A log command other than a client's write.
+//
+// To add one, give it a field in ShardCommand (shard.proto), write a header named *_command.h after the model of
+// skip_revisions_command.h, and add its class to the table in command.cc.
+#ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
+#define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
+
+#include <set>
+
+#include "kvstore/replica/commands/judge.h"
+#include "kvstore/storage/state_store.h"
+
+namespace troupe::replica {
+
+// The first byte of a command. An entry has the lowest format that covers its fields, so that older releases can read
+// it whenever possible.
+inline constexpr char kBaseFormat = 3;          // release 0.2
+inline constexpr char kScaleOutFormat = 4;      // cluster version 6
+inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
+inline constexpr char kCoordinationFormat = 6;  // cluster version 8
+inline constexpr char kTransactionsFormat = 7;  // cluster version 11
+inline constexpr char kProgressFormat = 8;      // cluster version 12
+
+class LockTable;
+
+// Each subclass also has:
+//   static constexpr char kFormat                             the format that introduced it
+//   static void Encode(arguments..., ShardCommand&)
+//   static std::unique_ptr<LogOperation> Decode(ShardCommand&)   null if the entry has no such operation
+class LogOperation {
+ public:
+  virtual ~LogOperation() = default;
+
+  // Adds the keys whose records Apply needs.
+  virtual void AddKeys(std::set<RowKey>& /*keys*/) const {}
+  // Called right before Apply, so that it changes no locked row.
+  virtual void SkipLockedRows(const LockTable& /*locks*/) {}
+  // Must be deterministic. `change.applied` is set, and reflects all earlier entries.
+  virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
+  // Whether every replica computes checksums of its state right after this entry.
+  virtual bool TakesChecksums() const { return false; }
+  virtual bool EnablesHistory() const { return false; }
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_

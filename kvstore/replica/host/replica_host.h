@@ -1,0 +1,144 @@
+// What a node and the copies of its shards tell each other, and what the node lends them.
+#ifndef TROUPE_KVSTORE_REPLICA_HOST_REPLICA_HOST_H_
+#define TROUPE_KVSTORE_REPLICA_HOST_REPLICA_HOST_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actor/actor.h"
+#include "kvstore/keyspace/key_bounds.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/commands/shard_listener.h"
+#include "kvstore/replica/host/beats.h"
+#include "kvstore/replica/host/cluster_clock.h"
+#include "kvstore/replica/host/read_budget.h"
+#include "kvstore/replica/host/read_rounds.h"
+#include "kvstore/replica/host/shard_clock.h"
+#include "kvstore/replica/host/term_table.h"
+#include "kvstore/storage/disk.h"
+
+namespace troupe {
+
+class Tracer;
+
+// Comes from the node, at equal intervals; the core counts them.
+struct RaftTick {};
+// Messages of other replicas of the shard, in the order in which they were sent.
+struct RaftMessages {
+  std::vector<raft::Message> messages;
+  std::shared_ptr<void> place;  // what they take of the node's budget for messages that wait
+  uint64_t clock = 0;           // the cluster's, when they were sent
+  std::optional<ClockReading> shard_clock;
+  bool legacy_clock = false;  // the sender runs release 0.2
+};
+// The states are on disk as they were, so logs may be cut up to there.
+struct StatesFlushed {};
+
+struct FetchedState {
+  StateId state;
+  AppliedPoint applied;
+  std::vector<AnswersRow> answers;
+  uint64_t next_expiry = 0;  // the earliest end of a key; 0 if none has one
+  std::vector<KeyRecord> txn_rows = {};
+};
+// Fetches the state of a shard from a node. When the answer comes, the state is on this node's disk. An error says that
+// nothing of it is left here, or will be removed at the next start.
+struct FetchState {
+  using Result = FetchedState;
+  ShardId shard = 0;
+  uint32_t from = 0;  // the number of the node
+  SlotRange slots;    // a key outside of these fails the transfer
+};
+// A snapshot could not be read from this state.
+struct StateDamaged {
+  StateId state;
+  absl::Status error;
+};
+
+// Makes the replica confirm that it leads, as for a linearizable read. The caller then reads the state itself.
+struct ConfirmedState {
+  StateId state;       // has every acknowledged write, unless it has been dropped since
+  uint64_t clock = 0;  // the shard's
+};
+struct ConfirmRead {
+  using Result = ConfirmedState;
+  // The rows that the caller will read. The answer waits for their locks.
+  std::optional<KeyBounds> bounds = std::nullopt;
+  SystemKind kind = SystemKind::kNone;
+};
+// Takes one step of the conversion to the ordered layout (storage/layout_conversion.h).
+struct ConversionProgress {
+  size_t keys = 0;  // moved by this step
+  bool complete = false;
+};
+struct ConvertLayout {
+  using Result = ConversionProgress;
+};
+
+// The replicas that the cluster's map wants, and the one that should lead.
+struct WantedCopies {
+  std::vector<raft::ReplicaId> copies;
+  raft::ReplicaId leader;
+  // The epoch at which the map chose `copies`. It is 0 before cluster version 6, and for a shard that has never moved.
+  uint64_t epoch = 0;
+  // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
+  std::vector<raft::ReplicaId> drained = {};
+
+  bool operator==(const WantedCopies&) const = default;
+};
+// This node is about to stop: another one should lead.
+struct GiveUpLead {};
+// A node does not answer any more: connections to it are refused.
+struct NodeGone {
+  uint32_t node = 0;
+};
+
+// As ReadRounds::Begin.
+using BeginReadRound = std::function<std::optional<Future<void>>(ReadQuorum)>;
+
+// The surroundings of the copies of a node.
+struct ReplicaHost {
+  Disk disk;
+  // Carries messages to the replicas that they name. It may lose them, but does not block.
+  std::function<void(ShardId, std::vector<raft::Message>)> send;
+  // Called when the replica here learns of another leader, or (kNobody) of the loss of one.
+  std::function<void(ShardId, raft::ReplicaId leader, raft::Term term)> leader_changed;
+  // Called when a change of the shard's members is committed, if the replica here leads.
+  std::function<void(ShardId, const raft::Configuration&)> members_changed = [](ShardId, const raft::Configuration&) {};
+  raft::Options options;  // the id is each copy's own, and so is the seed
+  // Called when the state cannot be read or written: it is damaged, or the disk is full. On any thread.
+  std::function<void(const absl::Status&)> state_failed = [](const absl::Status&) {};
+  // Called with what has become of a damaged state.
+  std::function<void(ShardId, const std::string&)> healed = [](ShardId, const std::string&) {};
+  // The number of a state that turned out to be damaged, for the next incarnation of its replica.
+  std::shared_ptr<std::atomic<uint64_t>> condemned = std::make_shared<std::atomic<uint64_t>>(0);
+  std::shared_ptr<ClusterClock> clock = std::make_shared<ClusterClock>();
+  std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);
+  // Null: each replica ticks all the time, and knows of the others by their messages alone.
+  std::shared_ptr<Beats> beats;
+  std::shared_ptr<TermTable> terms = std::make_shared<TermTable>();
+  BeginReadRound begin_read_round = nullptr;  // null: Raft confirms all reads
+  // Copies the state of the shard from another node.
+  std::function<Future<FetchedState>(FetchState)> fetch;
+  // Logs are cut when those of the node have so many bytes. For followers that are behind, up to three times that is
+  // kept.
+  size_t max_log_bytes = 64 << 20;
+  // The bytes of all logs of the node that are applied and not cut yet.
+  std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
+  size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
+  std::shared_ptr<ShardListener> listener = nullptr;
+  Tracer* tracer = nullptr;  // null: nothing is traced
+  // What all replicas have loaded on other threads and not yet replied with. Bulk reads run at a low priority, so no
+  // others wait for them.
+  ReadBudget loads{512 << 20};
+  ReadBudget bulk_loads{512 << 20};
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_HOST_REPLICA_HOST_H_

@@ -1,0 +1,67 @@
+// Tells a ShardListener what one replica does as the leader.
+#ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_LEADERSHIP_NOTIFIER_H_
+#define TROUPE_KVSTORE_REPLICA_LEADERSHIP_LEADERSHIP_NOTIFIER_H_
+
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "actor/base/time.h"
+#include "kvstore/replica/commands/lock_table.h"
+#include "kvstore/replica/commands/shard_listener.h"
+
+namespace troupe::replica {
+
+class LeadershipNotifier {
+ public:
+  // The listener may be null.
+  LeadershipNotifier(ShardId shard, SlotRange slots, ShardListener* listener)
+      : shard_(shard), slots_(slots), listener_(listener) {}
+
+  // `term` is the one that the replica leads, or 0. Returns whether it has lost the term that it led.
+  bool Update(raft::Term term) {
+    if (term == led_) return false;
+    due_.clear();
+    const bool lost = std::exchange(led_, term) != raft::Term();
+    if (listener_ != nullptr && lost) listener_->OnLeadershipLost(shard_);
+    if (listener_ != nullptr && led_ != raft::Term()) listener_->OnLeadershipGained(shard_, slots_, led_);
+    return lost;
+  }
+
+  void OnApplied(const std::vector<KeyWrite>& writes) const {
+    if (listener_ == nullptr || led_ == raft::Term()) return;
+    for (const KeyWrite& write : writes) {
+      if (write.kind != SystemKind::kNone && write.kind != SystemKind::kHistory && write.kind != SystemKind::kTxn) {
+        listener_->OnSystemRowWritten(shard_, write);
+      }
+    }
+  }
+
+  // Reports the attempts that are overdue.
+  void Tick(const LockTable& locks, Instant now) {
+    if (listener_ == nullptr || led_ == raft::Term() || now < next_sweep_) return;
+    next_sweep_ = now + kSweepPeriod;
+    const std::map<UnfinishedAttempt, Instant> known = std::exchange(due_, {});
+    for (UnfinishedAttempt& attempt : locks.Unfinished()) {
+      const auto found = known.find(attempt);
+      const bool overdue = found != known.end() && found->second <= now;
+      if (overdue) listener_->OnAttemptOverdue(shard_, attempt);
+      due_.emplace(std::move(attempt), found == known.end() || overdue ? now + kOverdueAfter : found->second);
+    }
+  }
+
+ private:
+  static constexpr Duration kSweepPeriod = absl::Milliseconds(200);
+  static constexpr Duration kOverdueAfter = absl::Seconds(1);
+
+  const ShardId shard_;
+  const SlotRange slots_;
+  ShardListener* const listener_;
+  raft::Term led_;
+  Instant next_sweep_;
+  std::map<UnfinishedAttempt, Instant> due_;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_LEADERSHIP_LEADERSHIP_NOTIFIER_H_

@@ -1,0 +1,121 @@
+#include "kvstore/replica/leadership/peer_tracker.h"
+
+namespace troupe::replica {
+namespace {
+
+// A replica that lacks no more entries than this catches up within a moment.
+constexpr uint64_t kMaxEntriesBehind = 64;
+// So does one that has all but the entries of these last ticks, which a long link keeps in flight.
+constexpr size_t kMaxTicksBehind = 8;
+// A node vouches this long for a silent replica, whose replies may be queued behind a lot of data. After that, another
+// leader may have a better connection.
+constexpr uint64_t kVouchedTicks = 60;
+
+}  // namespace
+
+void PeerTracker::Tick(const raft::Raft& raft) {
+  ++ticks_;
+  if (raft.role() != raft::Role::kLeader) return recent_ends_.clear();
+  if (recent_ends_.size() > kMaxTicksBehind) recent_ends_.erase(recent_ends_.begin());
+  recent_ends_.push_back(raft.log().last_index());
+}
+
+void PeerTracker::OnWake(const raft::Raft& raft) {
+  quiescent_ = false;
+  for (const auto& [peer, progress] : raft.progress()) peers_[peer].last_message = ticks_;
+}
+
+bool PeerTracker::SentWithin(raft::ReplicaId peer, uint64_t ticks) const {
+  const auto found = peers_.find(peer);
+  return found != peers_.end() && ticks_ - found->second.last_message <= ticks;
+}
+
+bool PeerTracker::IsVouchedFor(raft::ReplicaId peer, Instant now) const {
+  return host_.beats != nullptr && host_.beats->Heard(NodeOf(peer), now) &&
+         (quiescent_ || SentWithin(peer, kVouchedTicks));
+}
+
+bool PeerTracker::IsResponsive(raft::ReplicaId peer, Instant now) const {
+  return SentWithin(peer, kResponsiveTicks) || IsVouchedFor(peer, now);
+}
+
+bool PeerTracker::IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const {
+  const auto found = raft.progress().find(peer);
+  if (found == raft.progress().end() || !IsResponsive(peer, now)) return false;
+  const raft::Progress& progress = found->second;
+  // In a short log, even an empty replica lacks only a few entries.
+  if (progress.match == raft::LogIndex() || progress.state == raft::Progress::State::kSnapshot) return false;
+  return progress.match + kMaxEntriesBehind >= raft.log().last_index() ||
+         (!recent_ends_.empty() && progress.match >= recent_ends_.front());
+}
+
+Beats::DiskNews PeerTracker::NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {
+  if (host_.beats == nullptr) return {};
+  return member == raft.options().id ? host_.beats->own_disk() : host_.beats->DiskOf(NodeOf(member), now);
+}
+
+bool PeerTracker::IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant now) const {
+  return NodeNews(raft, member, now).fit();
+}
+
+bool PeerTracker::ShortensTtls(raft::ReplicaId peer, Instant now) const {
+  const auto found = peers_.find(peer);
+  return found != peers_.end() && found->second.legacy_clock && host_.shard_clock->Lag(now) > kClocksDiffer;
+}
+
+GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
+  GroupStatus group{.leader = raft.options().id};
+  const auto add = [&](raft::ReplicaId id, bool voter) {
+    const bool self = id == group.leader;
+    const auto progress = raft.progress().find(id);
+    const bool lags =
+        progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
+    group.members.push_back({.id = id,
+                             .voter = voter,
+                             .responsive = self || IsResponsive(id, now),
+                             .caught_up = self || IsCaughtUp(raft, id, now),
+                             .fit = IsFit(raft, id, now),
+                             .shortens_ttls = ShortensTtls(id, now),
+                             .lags = lags});
+  };
+  const raft::Configuration& members = raft.configuration();
+  group.members.reserve(members.voters.size() + members.learners.size());
+  for (const raft::ReplicaId id : members.voters) add(id, /*voter=*/true);
+  for (const raft::ReplicaId id : members.learners) add(id, /*voter=*/false);
+  return group;
+}
+
+VoterSpace PeerTracker::Space(const raft::Raft& raft, Instant now) const {
+  VoterSpace space;
+  for (const raft::ReplicaId voter : raft.configuration().voters) {
+    const DiskRoom room = NodeNews(raft, voter, now).room;
+    ++space.voters;
+    if (room == DiskRoom::kEnough) ++space.with_space;
+    if (room != DiskRoom::kNone) ++space.with_reserve;
+  }
+  return space;
+}
+
+std::vector<FollowerPosition> PeerTracker::Positions(const raft::Raft& raft, Instant now) const {
+  std::vector<FollowerPosition> followers;
+  followers.reserve(raft.progress().size());
+  for (const auto& [peer, progress] : raft.progress()) {
+    followers.push_back({IsResponsive(peer, now), progress.state == raft::Progress::State::kSnapshot, progress.match});
+  }
+  return followers;
+}
+
+std::vector<CopyState> PeerTracker::Report(const raft::Raft& raft, Instant now) const {
+  // Until a membership change is committed, some replicas do not know who may elect them.
+  const bool stable = !raft.ChangePending();
+  std::vector<CopyState> replicas = {{.node = NodeOf(raft.options().id), .voter = true, .ready = stable}};
+  for (const auto& [peer, progress] : raft.progress()) {
+    replicas.push_back({.node = NodeOf(peer),
+                        .voter = raft.configuration().IsVoter(peer),
+                        .ready = stable && IsCaughtUp(raft, peer, now),
+                        .entries_behind = raft.log().last_index() - progress.match});
+  }
+  return replicas;
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,61 @@
+// What a replica knows about the other members, from their messages and from their nodes' heartbeats (beats.h).
+#ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_PEER_TRACKER_H_
+#define TROUPE_KVSTORE_REPLICA_LEADERSHIP_PEER_TRACKER_H_
+
+#include <cstdint>
+#include <map>
+#include <vector>
+
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/host/replica_host.h"
+#include "kvstore/replica/policies.h"
+
+namespace troupe::replica {
+
+class PeerTracker {
+ public:
+  // A peer is responsive for this many ticks after a message.
+  static constexpr uint64_t kResponsiveTicks = 12;
+
+  explicit PeerTracker(const ReplicaHost& host) : host_(host) {}
+
+  void Tick(const raft::Raft& raft);
+  uint64_t ticks() const { return ticks_; }
+  void OnMessage(raft::ReplicaId from, bool legacy_clock) { peers_[from] = {ticks_, legacy_clock}; }
+  // While the shard is quiescent, a peer's silence means nothing.
+  void OnQuiesce() { quiescent_ = true; }
+  void OnWake(const raft::Raft& raft);
+
+  bool SentWithin(raft::ReplicaId peer, uint64_t ticks) const;
+  // Whether the heartbeats of the peer's node stand in for its own messages.
+  bool IsVouchedFor(raft::ReplicaId peer, Instant now) const;
+  bool IsResponsive(raft::ReplicaId peer, Instant now) const;
+  // MemberStatus explains these three.
+  bool IsCaughtUp(const raft::Raft& raft, raft::ReplicaId peer, Instant now) const;
+  bool IsFit(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
+  bool ShortensTtls(raft::ReplicaId peer, Instant now) const;
+
+  // Only a leader may call these.
+  GroupStatus Group(const raft::Raft& raft, Instant now) const;
+  VoterSpace Space(const raft::Raft& raft, Instant now) const;
+  std::vector<FollowerPosition> Positions(const raft::Raft& raft, Instant now) const;
+  std::vector<CopyState> Report(const raft::Raft& raft, Instant now) const;
+
+ private:
+  struct Peer {
+    uint64_t last_message = 0;  // a tick
+    bool legacy_clock = false;  // it runs release 0.2
+  };
+
+  Beats::DiskNews NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
+
+  const ReplicaHost& host_;
+  uint64_t ticks_ = 0;
+  bool quiescent_ = false;
+  std::vector<raft::LogIndex> recent_ends_;  // a leader's last index at each of the latest ticks, the oldest first
+  std::map<raft::ReplicaId, Peer> peers_;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_LEADERSHIP_PEER_TRACKER_H_

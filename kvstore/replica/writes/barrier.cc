@@ -1,0 +1,71 @@
+#include "kvstore/replica/writes/barrier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/replica/mutants.h"
+
+namespace troupe::replica {
+
+absl::Status ShardBarrier::LapsedError() const {
+  return absl::AbortedError(absl::StrCat(ShardName(shard_), " was not ready in time, or has another leader"));
+}
+
+absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, Instant lapses) {
+  if (token == token_) return active() ? absl::OkStatus() : LapsedError();
+  if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another snapshot is being taken");
+  if (shard_ == 0) next_admitted_ = now + kInterval;
+  stage_ = Stage::kDraining;
+  token_ = token;
+  term_ = term;
+  began_ = now;
+  lapses_ = lapses;
+  queue_.set_draining(true);
+  return absl::OkStatus();
+}
+
+void ShardBarrier::OnConfirmed(uint64_t token, Reply<ScanResult> reply) {
+  if (token != token_ || !active()) return reply(LapsedError());
+  if (stage_ != Stage::kDraining) return reply(ScanResult());
+  drained_ = std::move(reply);
+}
+
+absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
+  if (token != token_ || stage_ != Stage::kDrained) return LapsedError();
+  // A Lock that arrived during the election has no claim, and may have been applied since.
+  if (state_.locks().intents() > 0 && !Planted(ReplicaMutant::kHoldSkipsDrain)) return LapsedError();
+  stage_ = Stage::kHolding;
+  lapses_ = lapses;
+  state_.Pause();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<raft::Term> ShardBarrier::Resume(uint64_t token) {
+  if (token != token_ || (stage_ != Stage::kHolding && !Planted(ReplicaMutant::kResumeIgnoresLapse)))
+    return LapsedError();
+  End();
+  return term_;
+}
+
+void ShardBarrier::Cancel(uint64_t token) {
+  if (token == token_) End();
+}
+
+void ShardBarrier::Update(raft::Term term, Instant now) {
+  if (!active()) return;
+  if (shard_ == 0) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
+  if (term != term_ || now >= lapses_) return End();
+  const bool unlocked = queue_.has_no_claims() && state_.locks().intents() == 0;
+  if (!drained_.asked() || (!unlocked && !Planted(ReplicaMutant::kHoldSkipsDrain))) return;
+  stage_ = Stage::kDrained;
+  drained_(ScanResult());
+}
+
+void ShardBarrier::End() {
+  if (std::exchange(stage_, Stage::kOff) == Stage::kHolding) state_.Resume();
+  queue_.set_draining(false);
+  drained_(LapsedError());
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,99 @@
+// Parks the writes that name a locked row at the leader, and passes all others on to the ProposalQueue. Waiting thus
+// costs no log entries. The state machine checks the locks again, so safety does not depend on this class.
+//
+//   Order:     a Lock waits behind the older requests that it conflicts with. Other requests hold nothing, so they pass
+//              whenever their rows are free. They get an age when they arrive, and become the oldest after
+//              kPatienceWithHolders.
+//   Yielding:  a request that only younger holders keep waiting asks them to yield (wound-wait). So the oldest request
+//              of the cluster gets all its locks, and no cycle lasts.
+//   Overload:  a Lock is refused as soon as it cannot expect its turn in time. A full queue refuses its youngest.
+//
+// It goes by the locks as they will be after the proposed entries, so a waiter follows a release in the same entry.
+#ifndef TROUPE_KVSTORE_REPLICA_WRITES_PARKED_WRITES_H_
+#define TROUPE_KVSTORE_REPLICA_WRITES_PARKED_WRITES_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "absl/functional/function_ref.h"
+#include "absl/status/status.h"
+#include "kvstore/replica/commands/lock_table.h"
+#include "kvstore/replica/host/replica_host.h"
+#include "kvstore/replica/state_machine.h"
+#include "kvstore/replica/writes/proposal_queue.h"
+#include "kvstore/replica/writes/wait_queue.h"
+
+namespace troupe::replica {
+
+class ParkedWrites {
+ public:
+  using Outcomes = ProposalQueue::Outcomes;
+
+  ParkedWrites(ShardId shard, const ReplicaHost& host, const ShardStateMachine& state, ProposalQueue& proposals)
+      : shard_(shard), host_(host), state_(state), locks_(state.locks()), proposals_(proposals) {}
+
+  void Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now);
+  // Passes on the requests that need not wait any longer. Returns whether any did.
+  bool Wake(Instant now);
+  // Refuses the requests that are out of time, and lets Wake repeat the requests to yield.
+  void Tick(Instant now);
+  void AskToYield(const Intent& holder);
+  void RejectAll(const absl::Status& error);
+
+  // While it is set, all holders are asked to yield, and no Lock passes. Those without an age get kBusy.
+  void set_draining(bool draining);
+  // Whether no Lock is on its way through the log.
+  bool has_no_claims() const { return claims_->locking.empty(); }
+  size_t size() const { return queue_.entries().size(); }
+
+ private:
+  using Entry = WaitQueue::Entry;
+  // What has passed and is not answered yet. It may outlive this object.
+  struct Claims {
+    std::multimap<RowKey, bool> rows;    // those of the Locks, and whether each is shared
+    std::multiset<std::string> locking;  // their attempts
+    size_t bytes = 0;
+    std::multiset<std::string> ending;  // the attempts with a Commit, Finish or Release
+    bool changed = false;               // whether Wake has a reason to look again
+  };
+
+  void AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply);
+  void Park(const Entry& waiter, Instant now);
+  void Pass(const Entry& waiter);
+  void Dismiss(const Entry& waiter, const absl::StatusOr<Outcomes>& answer);
+  // Calls `leaves` with each waiter, the oldest first. Returns whether any has left.
+  bool DismissIf(absl::FunctionRef<bool(LockWaiter&)> leaves, const absl::StatusOr<Outcomes>& answer);
+
+  // These three also ask the younger holders to yield.
+  bool MustWait(const Entry& waiter, Instant now);
+  bool WaitsForHolders(const Entry& waiter, Instant now);
+  bool WaitsForSpace(const Entry& lock);
+  bool IsClaimed(const WriteKeys& request) const;
+  bool IsEnding(const Intent& holder) const { return claims_->ending.contains(holder.lock.part->attempt); }
+  bool CannotExpectTurn(const LockWaiter& waiter, Instant now) const;
+  void PromoteOverdue(Instant now);
+  void RefuseBacklog(Instant now);
+  std::shared_ptr<void> Claim(const WriteKeys& lock);
+
+  const ShardId shard_;
+  const ReplicaHost& host_;
+  const ShardStateMachine& state_;
+  const LockTable& locks_;
+  ProposalQueue& proposals_;
+  const std::shared_ptr<Claims> claims_ = std::make_shared<Claims>();
+  WaitQueue queue_;
+  std::weak_ptr<LockWaiter> lacks_space_;  // the oldest Lock whose intent does not fit
+  std::set<std::string> asked_;            // the attempts that were asked to yield
+  Instant asks_again_;
+  uint64_t arrivals_ = 0;
+  uint64_t woken_at_ = 0;  // LockTable::changes at the last Wake
+  bool draining_ = false;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_WRITES_PARKED_WRITES_H_

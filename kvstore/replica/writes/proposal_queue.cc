@@ -1,0 +1,154 @@
+#include "kvstore/replica/writes/proposal_queue.h"
+
+#include <iterator>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/commands/batch_input.h"
+#include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/commands/transaction.h"
+#include "kvstore/replica/mutants.h"
+#include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/writes/traced_reply.h"
+
+namespace troupe::replica {
+namespace {
+
+// A single larger write still gets an entry.
+constexpr size_t kMaxCommandBytes = 1 << 20;
+// Roughly what deduplication keeps per write, so that many small writes are not counted as free.
+constexpr size_t kBytesPerOutcome = 64;
+
+}  // namespace
+
+size_t RequestBytes(const WriteKeys& request) {
+  return request.writes.size() * kBytesPerOutcome + PayloadBytesOf(request);
+}
+
+ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
+  return {.bytes = RequestBytes(steps),
+          .loaded_bytes = LoadedBytesOf(steps),
+          .result_bytes = HasAction(steps, TxnStep::Action::kRead) ? kMaxTxnResultBytes : 0,
+          // The keys that a range delete matches are limited per entry.
+          .alone = HasAction(steps, TxnStep::Action::kDeletePrefix)};
+}
+
+bool ProposalQueue::Fits(size_t bytes, size_t scale) const {
+  return waiting_.size() < scale * kMaxWaitingWrites && waiting_bytes_ + bytes <= scale * kMaxWaitingWriteBytes;
+}
+
+void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
+                        const WriteKeys* intent) {
+  if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
+  if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
+  const bool runs_intent = write.Is(TxnPart::Phase::kCommit) || write.Is(TxnPart::Phase::kFinish);
+  Cost cost = CostOf(intent != nullptr ? *intent : write);
+  cost.alone |= runs_intent && intent == nullptr;
+  // What ends a transaction has a reserve, because other requests wait for it.
+  const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
+  if (!Fits(cost.bytes, unlocks ? 2 : 1)) return reply(BusyError(shard_));
+  waiting_bytes_ += cost.bytes;
+  waiting_.push_back({{std::move(reply), std::move(claim)}, std::move(write), cost});
+}
+
+void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged) {
+  // A write whose caller has given up must not take effect later.
+  std::erase_if(waiting_, [this](const Waiting& waiting) {
+    if (waiting.reply.awaited()) return false;
+    waiting_bytes_ -= waiting.cost.bytes;
+    return true;
+  });
+  if (raft.role() != raft::Role::kLeader) {
+    if (!waiting_.empty() && raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
+    return;
+  }
+  while (!waiting_.empty() && !backlogged) {
+    std::vector<const WriteKeys*> command;
+    size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
+    for (const Waiting& waiting : waiting_) {
+      const Cost& cost = waiting.cost;
+      const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
+      if (!command.empty() && (cost.alone || full || bytes + cost.bytes > kMaxCommandBytes)) break;
+      bytes += cost.bytes;
+      loaded_bytes += cost.loaded_bytes;
+      result_bytes += cost.result_bytes;
+      command.push_back(&waiting.write);
+      if (cost.alone) break;
+    }
+    const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command));
+    // Too much is uncommitted, or leadership is being transferred. The writes wait.
+    if (proposed.refusal != raft::Refusal::kNone) return;
+    std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
+    const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(command.size());
+    for (auto waiting = waiting_.begin(); waiting != end; ++waiting) {
+      if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
+        const TraceSpan span = tracer_->Start(waiting->write.traceparent, "raft.replicate");
+        span.SetAttribute("troupe.batch_size", absl::StrCat(command.size()));
+        EndSpanWithReply(span, waiting->reply, MakeFuture<Outcomes>());
+      }
+      proposals.push_back({std::move(waiting->reply), std::move(waiting->claim)});
+    }
+    waiting_.erase(waiting_.begin(), end);
+    waiting_bytes_ -= bytes;
+  }
+}
+
+void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
+                             const std::vector<std::vector<Outcomes>>& outcomes) {
+  if (entries.empty()) return;
+  const auto reject = [this](std::vector<Proposal>& proposals) {
+    for (Proposal& proposal : proposals) {
+      proposal.reply(absl::UnavailableError(
+          absl::StrCat("another leader took over ", ShardName(shard_), " first; nothing was done")));
+    }
+  };
+  for (size_t i = 0; i < entries.size() && !proposed_.empty(); ++i) {
+    const raft::Entry& entry = *entries[i];
+    // This replica may have proposed at this index in several terms. At most one of those entries was committed.
+    while (!proposed_.empty() && proposed_.begin()->first.first <= entry.index) {
+      auto proposal = proposed_.extract(proposed_.begin());
+      const bool committed = proposal.key() == std::pair(entry.index, entry.term) ||
+                             (Planted(ReplicaMutant::kAnswersForAnotherTerm) && !outcomes[i].empty());
+      if (!committed) reject(proposal.mapped());
+      for (size_t k = 0; committed && k < proposal.mapped().size(); ++k) {
+        Reply<Outcomes>& reply = proposal.mapped()[k].reply;
+        const Outcomes& answer = outcomes[i].at(k);
+        if (answer.empty()) {
+          reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
+        } else if (answer.front().progress == TxnProgress::kBlocked) {
+          // The leader did not foresee that lock, as after an election. The router's retry waits in ParkedWrites.
+          reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
+        } else {
+          reply(answer);
+        }
+      }
+    }
+  }
+  // Terms never decrease along a log, so a proposal of an earlier term can no longer commit.
+  for (auto proposal = proposed_.begin(); proposal != proposed_.end();) {
+    const auto next = std::next(proposal);
+    if (proposal->first.second < entries.back()->term) reject(proposed_.extract(proposal).mapped());
+    proposal = next;
+  }
+}
+
+void ProposalQueue::RejectWaiting(const absl::Status& error) {
+  for (Waiting& waiting : std::exchange(waiting_, {})) waiting.reply(error);
+  waiting_bytes_ = 0;
+}
+
+void ProposalQueue::RejectNearDeadline(Instant now) {
+  std::erase_if(waiting_, [&](Waiting& waiting) {
+    if (!RejectIfNearDeadline(shard_, waiting.reply, now)) return false;
+    waiting_bytes_ -= waiting.cost.bytes;
+    return true;
+  });
+}
+
+void ProposalQueue::RejectProposed(const absl::Status& error) {
+  for (auto& [position, proposals] : std::exchange(proposed_, {})) {
+    for (Proposal& proposal : proposals) proposal.reply(error);
+  }
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,84 @@
+// Client writes from their arrival to their reply. Writes that wait together become one log entry.
+#ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
+#define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
+
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/message/future.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/host/shard_clock.h"
+
+namespace troupe {
+class Tracer;
+}  // namespace troupe
+
+namespace troupe::replica {
+
+// What a request counts against the limit of a queue.
+size_t RequestBytes(const WriteKeys& request);
+
+class ProposalQueue {
+ public:
+  using Outcomes = std::vector<WriteOutcome>;
+
+  explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr) : shard_(shard), tracer_(tracer) {}
+
+  // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
+  // Commit or Finish will run, if they are known.
+  void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
+           const WriteKeys* intent = nullptr);
+  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*scale=*/1); }
+  // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
+  // leader is known, they keep waiting.
+  void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
+  // Replies to the proposals that these applied entries decide. `outcomes` has one element per entry and request.
+  void Complete(const std::vector<raft::EntryPtr>& entries, const std::vector<std::vector<Outcomes>>& outcomes);
+
+  // These two affect only writes that are not proposed yet.
+  void RejectWaiting(const absl::Status& error);
+  void RejectNearDeadline(Instant now);
+  // Tells the callers of proposed writes that the outcome is unknown.
+  void AbandonProposed() { proposed_.clear(); }
+  // Only a mutant calls this: a proposed write may still commit.
+  void RejectProposed(const absl::Status& error);
+
+  bool has_proposed() const { return !proposed_.empty(); }
+  bool empty() const { return waiting_.empty() && proposed_.empty(); }
+
+ private:
+  // What a request adds to its entry.
+  struct Cost {
+    size_t bytes = 0;
+    size_t loaded_bytes = 0;
+    size_t result_bytes = 0;
+    bool alone = false;
+  };
+  struct Proposal {
+    Reply<Outcomes> reply;
+    std::shared_ptr<void> claim;
+  };
+  struct Waiting : Proposal {
+    WriteKeys write;
+    Cost cost;
+  };
+
+  static Cost CostOf(const WriteKeys& steps);
+  bool Fits(size_t bytes, size_t scale) const;
+
+  const ShardId shard_;
+  Tracer* const tracer_;
+  std::vector<Waiting> waiting_;
+  size_t waiting_bytes_ = 0;
+  // Keyed by index and term, because a later leader's entry may take the same index.
+  std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Proposal>> proposed_;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_

@@ -86,7 +86,7 @@ ARCHITECTURE.md /^## Where to change what/d
 ARCHITECTURE.md /^[|] a log command/d
 docs/internals/code-guide.md s,actor/message/address.h,actor/message/postcode.h,
 docs/internals/releasing.md s,tools/version.py,tools/release.py,
-docs/internals/storage-formats.md s,kvstore/storage/state_row_types.h,kvstore/storage/state_keys.h,
+docs/internals/storage-formats.md s,kvstore/storage/rocksdb/state_row_types.h,kvstore/storage/state_keys.h,
 SPOILS
   ((status == 0)) && echo 'every injected error was detected'
   return "$status"

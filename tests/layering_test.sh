@@ -74,7 +74,7 @@ objection() {
     google/protobuf/*) [[ $layer != actor ]] || reject 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
-        tests/*|kvstore/storage/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
+        tests/*|kvstore/storage/rocksdb/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
         *) reject 'RocksDB stays in files that bear its name' ;;
       esac ;;
   esac
@@ -245,7 +245,7 @@ bad|cluster/swim/swim.cc|#include "troupe/internal/v1/peer.pb.h"
 clean|kvstore/store/a.cc|#include "cluster/cluster.h"
 bad|kvstore/a.cc|#include "server/node/node.h"
 bad|kvstore/a.cc|#include "tests/checkers.h"
-clean|kvstore/storage/rocksdb_storage.h|#include <rocksdb/db.h>
+clean|kvstore/storage/rocksdb/rocksdb_storage.h|#include <rocksdb/db.h>
 bad|kvstore/service/router.cc|#include <rocksdb/db.h>
 bad|clients/cpp.cc|#include <grpcpp/grpcpp.h>
 clean|clients/cpp/client.cc|#include <grpcpp/grpcpp.h>

@@ -10,7 +10,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/storage/restore.h"
-#include "kvstore/storage/rocksdb_stores.h"
+#include "kvstore/storage/rocksdb/rocksdb_stores.h"
 
 namespace troupe {
 namespace {

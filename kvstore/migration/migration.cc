@@ -7,7 +7,7 @@
 #include "kvstore/migration/rocksdb_legacy_store.h"
 #include "kvstore/migration/staging_directory.h"
 #include "kvstore/storage/disk_space.h"
-#include "kvstore/storage/rocksdb_stores.h"
+#include "kvstore/storage/rocksdb/rocksdb_stores.h"
 
 namespace troupe {
 namespace {

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/storage/log_framing.h"
-#include "kvstore/storage/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/log_framing.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
 
 namespace troupe {

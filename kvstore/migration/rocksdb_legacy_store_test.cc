@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/storage/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
 
 namespace troupe {

@@ -14,8 +14,8 @@
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/plan_summary.h"
 #include "kvstore/replica/commands/command.h"
-#include "kvstore/storage/memory_log_store.h"
-#include "kvstore/storage/memory_state_store.h"
+#include "kvstore/storage/memory/memory_log_store.h"
+#include "kvstore/storage/memory/memory_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/store/raise_revision.h"
 

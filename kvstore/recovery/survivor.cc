@@ -10,9 +10,9 @@
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/recovery_files.h"
-#include "kvstore/storage/rocksdb_log_store.h"
-#include "kvstore/storage/rocksdb_state_store.h"
-#include "kvstore/storage/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/rocksdb_log_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
 
 namespace troupe::recovery {
 namespace {

@@ -17,8 +17,8 @@
 #include "kvstore/replica/leadership/peer_tracker.h"
 #include "kvstore/replica/state_machine.h"
 #include "kvstore/storage/buffered_state_store.h"
-#include "kvstore/storage/memory_log_store.h"
-#include "kvstore/storage/memory_state_store.h"
+#include "kvstore/storage/memory/memory_log_store.h"
+#include "kvstore/storage/memory/memory_state_store.h"
 
 namespace troupe::replica {
 

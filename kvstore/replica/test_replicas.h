@@ -15,7 +15,7 @@
 #include "actor/executor/deterministic_executor.h"
 #include "gtest/gtest.h"
 #include "kvstore/replica/replica.h"
-#include "kvstore/storage/memory_disk.h"
+#include "kvstore/storage/memory/memory_disk.h"
 
 namespace troupe {
 

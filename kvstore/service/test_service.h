@@ -13,7 +13,7 @@
 #include "kvstore/admin/cluster_service.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_service.h"
-#include "kvstore/storage/memory_disk.h"
+#include "kvstore/storage/memory/memory_disk.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/store/store.h"
 

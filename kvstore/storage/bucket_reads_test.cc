@@ -13,8 +13,8 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/storage/layout_conversion.h"
-#include "kvstore/storage/memory_state_store.h"
-#include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/memory/memory_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe {

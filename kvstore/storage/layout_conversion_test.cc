@@ -13,7 +13,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/stores_fixture.h"
 #include "kvstore/storage/testing/table_files.h"
 

@@ -11,8 +11,8 @@
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/storage/memory_log_store.h"
-#include "kvstore/storage/rocksdb_log_store.h"
+#include "kvstore/storage/memory/memory_log_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_log_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe {

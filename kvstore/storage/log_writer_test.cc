@@ -9,7 +9,7 @@
 #include "actor/executor/deterministic_executor.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/storage/memory_log_store.h"
+#include "kvstore/storage/memory/memory_log_store.h"
 
 namespace troupe {
 namespace {

@@ -19,8 +19,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/storage/restore.h"
-#include "kvstore/storage/rocksdb_log_store.h"
-#include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_log_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe {

@@ -12,8 +12,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/storage/bucket_reads.h"
-#include "kvstore/storage/memory_state_store.h"
-#include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/memory/memory_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe {

@@ -8,7 +8,7 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/directory/data_dir.h"
-#include "kvstore/storage/node_disk.h"
+#include "kvstore/storage/rocksdb/node_disk.h"
 
 namespace troupe {
 

@@ -9,7 +9,7 @@
 #include "actor/executor/executor.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/storage/disk.h"
-#include "kvstore/storage/memory_disk.h"
+#include "kvstore/storage/memory/memory_disk.h"
 
 namespace troupe::sim {
 

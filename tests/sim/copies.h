@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/storage/memory_disk.h"
+#include "kvstore/storage/memory/memory_disk.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace troupe::sim {

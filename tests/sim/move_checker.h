@@ -17,7 +17,7 @@
 #include <vector>
 
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/storage/memory_disk.h"
+#include "kvstore/storage/memory/memory_disk.h"
 
 namespace troupe::sim {
 

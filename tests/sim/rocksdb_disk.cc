@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/restore.h"
-#include "kvstore/storage/rocksdb_stores.h"
+#include "kvstore/storage/rocksdb/rocksdb_stores.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe::sim {

@@ -5,7 +5,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/links/shard_clocks.h"
-#include "kvstore/storage/memory_log_store.h"
+#include "kvstore/storage/memory/memory_log_store.h"
 #include "kvstore/storage/restore.h"
 
 namespace troupe {

@@ -12,7 +12,7 @@
 #include "actor/base/random.h"
 #include "gtest/gtest.h"
 #include "kvstore/storage/restore.h"
-#include "kvstore/storage/rocksdb_stores.h"
+#include "kvstore/storage/rocksdb/rocksdb_stores.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
 
 namespace troupe {

@@ -2,7 +2,7 @@
 
 #include <glog/logging.h>
 
-#include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 
 namespace troupe {
 

@@ -1,0 +1,83 @@
+#include "kvstore/storage/rocksdb/node_disk.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "actor/base/log_limit.h"
+#include "kvstore/storage/rocksdb/space_reclaimer.h"
+
+namespace troupe {
+
+void WorkThread::Run(absl::AnyInvocable<void()> work) {
+  MutexLock lock(mutex_);
+  queue_.push_back(std::move(work));
+  changed_.NotifyOne();
+}
+
+void WorkThread::Work() {
+  MutexLock lock(mutex_);
+  while (true) {
+    while (queue_.empty()) {
+      if (ending_) return;
+      changed_.Wait(mutex_);
+    }
+    absl::AnyInvocable<void()> work = std::move(queue_.front());
+    queue_.pop_front();
+    MutexUnlock unlock(mutex_);
+    work();
+  }
+}
+
+WorkThread::~WorkThread() {
+  {
+    MutexLock lock(mutex_);
+    ending_ = true;
+    changed_.NotifyOne();
+  }
+  thread_.join();
+}
+
+absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& options, Executor& executor,
+                                                         LogWriter::Exit exit) {
+  StoresOptions adjusted = options;
+  adjusted.pause_compaction = !AutoCompactionFits(UseOfDisk(options.directory), /*stored_bytes=*/UINT64_MAX);
+  absl::StatusOr<Stores> stores = OpenStores(adjusted);
+  if (!stores.ok()) return stores.status();
+  return std::unique_ptr<NodeDisk>(new NodeDisk(options.directory, *std::move(stores), executor, std::move(exit)));
+}
+
+DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
+  DiskUse use = UseOfDisk(directory_);
+  free_bytes_ = std::min(use.free, use.total);
+  total_bytes_ = use.total;
+  use.pending = stores_.logs->pending_bytes() + stores_.states->pending_bytes();
+  room_ = RoomOf(use, reserve, room_);
+  if (!reclaiming_.exchange(true)) {
+    reclaim_thread_.Run([this, room = room_, reserve] {
+      const absl::Status status = reclaimer_->Tick(room, reserve);
+      static LogLimit limit;
+      LOG_IF(WARNING, !status.ok() && limit.NextWithoutTimer() != 0)
+          << "reclaiming disk space will be retried: " << status.message();
+      reclaiming_ = false;
+    });
+  }
+  return room_;
+}
+
+NodeDisk::NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit)
+    : directory_(std::move(directory)),
+      stores_(std::move(stores)),
+      thread_(std::make_unique<WorkThread>()),
+      reclaimer_(std::make_unique<SpaceReclaimer>(stores_, [this] { return UseOfDisk(directory_); })) {
+  auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };
+  writer_ = std::make_unique<LogWriter>(*stores_.logs, executor, std::move(run), std::move(exit));
+}
+
+NodeDisk::~NodeDisk() {
+  thread_.reset();
+  if (reclaiming_) reclaimer_->Cancel();
+}
+
+}  // namespace troupe

@@ -1,0 +1,75 @@
+// The disk of a node, as a program opens it: both stores in one directory, and the thread that writes the logs.
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_NODE_DISK_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_NODE_DISK_H_
+
+#include <atomic>
+#include <deque>
+#include <memory>
+#include <string>
+#include <thread>
+
+#include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
+#include "actor/base/mutex.h"
+#include "kvstore/storage/disk.h"
+#include "kvstore/storage/disk_space.h"
+#include "kvstore/storage/rocksdb/rocksdb_stores.h"
+
+namespace troupe {
+
+class SpaceReclaimer;
+
+// Runs pieces of work in their order. Run may be called on any thread.
+class WorkThread {
+ public:
+  WorkThread() : thread_([this] { Work(); }) {}
+  // Runs what is left, and what that adds.
+  ~WorkThread();
+
+  void Run(absl::AnyInvocable<void()> work);
+
+ private:
+  void Work();
+
+  Mutex mutex_;
+  CondVar changed_;
+  std::deque<absl::AnyInvocable<void()>> queue_ TROUPE_GUARDED_BY(mutex_);
+  bool ending_ TROUPE_GUARDED_BY(mutex_) = false;
+  std::thread thread_;  // the last member, since it uses the others
+};
+
+class NodeDisk {
+ public:
+  // `executor` and `exit` are those of LogWriter. The errors are those of OpenStores.
+  static absl::StatusOr<std::unique_ptr<NodeDisk>> Open(const StoresOptions& options, Executor& executor,
+                                                        LogWriter::Exit exit);
+
+  // The copies must have ended. Finishes what the writer was given, and flushes the states.
+  ~NodeDisk();
+
+  // How much room the disk has now. May block; one thread at a time. To be called about once a second, since it also
+  // drives compaction on a nearly full disk (space_reclaimer.h).
+  DiskRoom Look(const DiskReserve& reserve);
+  // What the last Look has found. It never blocks.
+  DiskUse last_use() const { return {.free = free_bytes_, .total = total_bytes_}; }
+
+  Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit()}; }
+
+ private:
+  NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit);
+
+  const std::string directory_;
+  const Stores stores_;
+  DiskRoom room_ = DiskRoom::kEnough;
+  std::atomic<uint64_t> free_bytes_ = 0;
+  std::atomic<uint64_t> total_bytes_ = 0;
+  std::unique_ptr<WorkThread> thread_;
+  std::unique_ptr<LogWriter> writer_;
+  const std::unique_ptr<SpaceReclaimer> reclaimer_;
+  std::atomic<bool> reclaiming_ = false;
+  WorkThread reclaim_thread_;  // the last member, since its work uses the others
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_NODE_DISK_H_

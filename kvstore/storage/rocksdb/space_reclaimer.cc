@@ -1,0 +1,98 @@
+#include "kvstore/storage/rocksdb/space_reclaimer.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+namespace troupe {
+namespace {
+
+// A smaller memtable would fill within a few rounds of the log writer, which then waits for flushes.
+constexpr uint64_t kMinLogTableBytes = 8 << 20;
+// Compactions for the sake of scans take a tenth of the time at most. A pass leaves out what it has no time for, which
+// the next scan reports again.
+constexpr int kPausePerCompactionTime = 9;
+constexpr std::chrono::seconds kMaxSlowRangesTime(2);
+
+}  // namespace
+
+SpaceReclaimer::SpaceReclaimer(const Stores& stores, std::function<DiskUse()> measure)
+    : measure_(std::move(measure)),
+      erased_logs_(*stores.erased_logs),
+      dropped_states_(*stores.dropped_states),
+      slow_ranges_(*stores.slow_ranges),
+      // A flush of the log store preallocates a new write-ahead log while the old one still exists.
+      logs_(*stores.log_db, [this, &logs = *stores.log_db] { return Budget(logs.GetOptions().write_buffer_size); }),
+      states_(*stores.state_db, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
+
+uint64_t SpaceReclaimer::Budget(uint64_t pending) const {
+  DiskUse use = measure_();
+  use.pending = pending;
+  return CompactionBudget(use);
+}
+
+absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
+  const DiskUse use = measure_();
+  if (!policy_.has_value()) policy_.emplace(use, reserve);
+  bool reclaim = policy_->Tick(room);
+  const bool automatic =
+      room == DiskRoom::kEnough && AutoCompactionFits(use, logs_.table_bytes() + states_.table_bytes());
+  const uint64_t table_bytes = TargetTableBytes(use, reserve);
+  // A failure of one stage must not keep the others from freeing space.
+  absl::Status status = states_.SetTargetTableBytes(table_bytes);
+  status.Update(logs_.SetTargetTableBytes(std::max(table_bytes, kMinLogTableBytes)));
+  status.Update(logs_.SetAutoCompaction(automatic));
+  status.Update(states_.SetAutoCompaction(automatic));
+  if (erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
+    if (automatic) {
+      status.Update(CompactErasedReplicas());
+    } else {
+      // The compaction of a range has no budget, so a full pass does the work.
+      reclaim |= logs_.TakeUnread(erased_logs_).size() + states_.TakeUnread(dropped_states_).size() > 0;
+    }
+  }
+  if (reclaim || (!automatic && logs_.has_backlog())) status.Update(logs_.CompactIfMostlyDeleted());
+  if (reclaim) {
+    status.Update(states_.CompactIfMostlyDeleted());
+    if (states_.memtable_bytes() < measure_().free) status.Update(states_.Flush());
+  }
+  if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
+  if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
+  return status;
+}
+
+absl::Status SpaceReclaimer::CompactSlowRanges(bool has_space) {
+  const std::vector<DeletedRange> ranges = states_.TakeUnread(slow_ranges_);
+  if (ranges.empty()) return absl::OkStatus();
+  const auto elapsed = [start = std::chrono::steady_clock::now()] { return std::chrono::steady_clock::now() - start; };
+  absl::Status status;
+  if (has_space) {
+    for (const DeletedRange& range : ranges) {
+      if (elapsed() < kMaxSlowRangesTime) status.Update(states_.CompactIfSlow(range));
+    }
+  } else if (states_.memtable_bytes() < measure_().free) {
+    status.Update(states_.Flush());
+    status.Update(states_.CompactInSteps());
+  }
+  ticks_before_slow_ranges_ = elapsed() * kPausePerCompactionTime / std::chrono::seconds(1);
+  return status;
+}
+
+absl::Status SpaceReclaimer::CompactErasedReplicas() {
+  const std::vector<DeletedRange> logs = logs_.TakeUnread(erased_logs_);
+  // Recent entries are in the write-ahead log, which only a flush removes.
+  absl::Status status = logs.empty() ? absl::OkStatus() : logs_.Flush();
+  status.Update(logs_.CompactDeleted(logs));
+  status.Update(states_.CompactDeleted(states_.TakeUnread(dropped_states_)));
+  return status;
+}
+
+void SpaceReclaimer::Cancel() {
+  // RocksDB would discard a flush that is running, and the next start would have to replay the log.
+  states_.Flush().IgnoreError();
+  logs_.Cancel();
+  states_.Cancel();
+}
+
+}  // namespace troupe

@@ -1,0 +1,273 @@
+#include "kvstore/storage/rocksdb/space_reclaimer.h"
+
+#include <atomic>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/storage/testing/stores_fixture.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kMiB = 1 << 20;
+
+TEST(ReclaimPolicyTest, PassesRunWhileTheDiskIsFullAndForAWhileAfterwards) {
+  ReclaimPolicy policy({.free = 200}, {.bytes = 100});
+  const auto passes = [&](DiskRoom room, int ticks) {
+    int count = 0;
+    for (int i = 0; i < ticks; ++i) count += policy.Tick(room);
+    return count;
+  };
+  EXPECT_EQ(passes(DiskRoom::kEnough, 1000), 0);
+  EXPECT_EQ(passes(DiskRoom::kLow, 1), 1);
+  EXPECT_EQ(passes(DiskRoom::kNone, 10), 5);
+  EXPECT_EQ(passes(DiskRoom::kEnough, 120), 11);
+  EXPECT_EQ(passes(DiskRoom::kEnough, 1000), 0);
+}
+
+TEST(ReclaimPolicyTest, ARestartCloseToTheReserveContinuesToReclaim) {
+  EXPECT_TRUE(ReclaimPolicy({.free = 199}, {.bytes = 100}).Tick(DiskRoom::kEnough));
+}
+
+TEST(ReclaimPolicyTest, ALargeDiskKeepsTheDefaultsOfRocksDb) {
+  const DiskUse large{.free = 5000 * kMiB, .total = 100'000 * kMiB}, small{.free = 300 * kMiB, .total = 500 * kMiB};
+  EXPECT_TRUE(AutoCompactionFits(large, 95'000 * kMiB));
+  EXPECT_FALSE(AutoCompactionFits(small, 200 * kMiB));
+  EXPECT_EQ(TargetTableBytes(large, {.bytes = kMiB, .percent = 0}), 64 * kMiB);
+  EXPECT_EQ(TargetTableBytes(small, {}), 32 * kMiB);
+}
+
+TEST(ReclaimPolicyTest, TheBudgetLeavesSpaceForPendingWritesButNeverVanishes) {
+  EXPECT_EQ(CompactionBudget({.free = 120}), 80u);
+  EXPECT_EQ(CompactionBudget({.free = 120, .pending = 60}), 40u);
+  EXPECT_EQ(CompactionBudget({.free = 120, .pending = 500}), 20u);
+}
+
+TEST(ErasurePolicyTest, WaitsForAQuietMomentButNotForEver) {
+  ErasurePolicy policy;
+  EXPECT_FALSE(policy.Tick(0));
+  EXPECT_FALSE(policy.Tick(1));
+  EXPECT_FALSE(policy.Tick(1));
+  EXPECT_TRUE(policy.Tick(1));
+  for (size_t waiting = 1; waiting < ErasurePolicy::kMaxDelayTicks; ++waiting) EXPECT_FALSE(policy.Tick(waiting));
+  EXPECT_TRUE(policy.Tick(100));
+}
+
+class SpaceReclaimerTest : public StoresFixture {
+ protected:
+  static constexpr DiskReserve kReserve{.bytes = 5 * kMiB, .percent = 0};
+  static constexpr int kKeys = 2000;  // 20 MB
+
+  SpaceReclaimerTest() {
+    Close();
+    files_->SetHook([this](ForgetfulFileSystem::Operation, const std::string&) {
+      if (Used() > capacity_) overflowed_ = true;
+      return rocksdb::IOStatus::OK();
+    });
+    Restart();
+  }
+  ~SpaceReclaimerTest() override {
+    Close();
+    EXPECT_FALSE(overflowed_);
+  }
+
+  void Restart() {
+    CHECK(Reopen().ok());
+    reclaimer_.emplace(stores_, [this] {
+      return DiskUse{.free = capacity_ - std::min(capacity_.load(), Used()), .total = capacity_};
+    });
+  }
+
+  uint64_t Used() const {
+    uint64_t bytes = 0;
+    for (const auto& [path, size] : files_->Files()) bytes += size;
+    return bytes;
+  }
+
+  void Tick(int ticks, DiskRoom room = DiskRoom::kLow) {
+    for (int i = 0; i < ticks; ++i) ASSERT_EQ(reclaimer_->Tick(room, kReserve), absl::OkStatus());
+  }
+
+  std::string Key(int i) const { return absl::StrCat(prefix_, i); }
+  void Put(int i) { Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}); }
+  void DeleteEvery(int nth) {
+    for (int i = 0; i < kKeys; i += nth) Apply({.writes = {{Key(i), std::nullopt, 2}}, .applied = At(2)});
+  }
+
+  // Fills the disk up to its reserve.
+  void Fill() {
+    for (int i = 0; i < kKeys; ++i) {
+      if (i % 200 == 0) Tick(1, DiskRoom::kEnough);
+      Put(i);
+    }
+    Tick(2);
+  }
+
+  std::string prefix_ = "key";
+  std::atomic<uint64_t> capacity_ = 25 * kMiB;
+  std::atomic<bool> overflowed_ = false;
+  std::optional<SpaceReclaimer> reclaimer_;
+};
+
+TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
+  const auto slow_scans = [this] {
+    const ScanRequest scan{.prefix = "{q}", .max_entries = 10, .max_bytes = kMiB};
+    EXPECT_EQ((*stores_.states->OpenView(kState))->Scan({0, kSlots - 1}, scan)->entries.size(), 1u);
+    EXPECT_EQ(stores_.states->Expiries(kState, 0, 10)->size(), 0u);
+    return stores_.slow_ranges->size();
+  };
+  Apply({.writes = {{"{q}live", "v", 1}}, .applied = At(1)});
+  for (const uint64_t capacity : {10'000 * kMiB, 25 * kMiB}) {
+    capacity_ = capacity;
+    for (int i = 0; i < 1000; ++i) {
+      Apply({.writes = {{absl::StrCat("{q}", i), "v", 1, 500}}, .applied = At(1)});
+      Apply({.writes = {{absl::StrCat("{q}", i), std::nullopt, 2, 0, 500}}, .applied = At(2)});
+    }
+    ASSERT_EQ(slow_scans(), 2u);
+    Tick(100, DiskRoom::kEnough);
+    EXPECT_EQ(slow_scans(), 0u) << capacity;
+  }
+}
+
+TEST_F(SpaceReclaimerTest, PartialDeletesAreReclaimedWithFarLessFreeSpaceThanLiveData) {
+  Fill();
+  DeleteEvery(4);
+  Tick(2);
+  EXPECT_LT(Used(), 15'500'000u);
+  for (int i = 0; i < kKeys; ++i) {
+    ASSERT_EQ(stores_.states->Read(kState, {Key(i)}, kDisk)->records[0].has_value(), i % 4 != 0) << i;
+  }
+}
+
+TEST_F(SpaceReclaimerTest, DeletesInOneSlotAreReclaimedAfterARestart) {
+  prefix_ = "{tag}";
+  Fill();
+  DeleteEvery(2);
+  Restart();
+  Tick(2);
+  EXPECT_LT(Used(), 10'500'000u);
+}
+
+TEST_F(SpaceReclaimerTest, ADroppedStateLargerThanTheFreeSpaceIsReclaimed) {
+  for (int i = 0; i < kKeys; ++i) {
+    if (i % 200 == 0) Tick(1, DiskRoom::kEnough);
+    Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}, kState + i % 2);
+  }
+  Tick(2);
+  ASSERT_EQ(stores_.states->Drop(kState + 1), absl::OkStatus());
+  Tick(4);
+  EXPECT_LT(Used(), 10'500'000u + kMiB);  // one table is shared with the other state
+  EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys} / 2);
+}
+
+TEST_F(SpaceReclaimerTest, ADiskFullOfLiveDataIsLeftAlone) {
+  Fill();
+  Tick(2);
+  const auto files = files_->Files();
+  Tick(20);
+  EXPECT_EQ(files_->Files(), files);
+}
+
+TEST_F(SpaceReclaimerTest, AnOpenViewKeepsItsRowsUntilItIsClosed) {
+  Fill();
+  std::unique_ptr<StateView> view = *stores_.states->OpenView(kState);
+  DeleteEvery(1);
+  ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
+  Tick(4);
+  EXPECT_EQ(view->Read("", SIZE_MAX)->records.size(), size_t{kKeys});
+  view.reset();
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+}
+
+TEST_F(SpaceReclaimerTest, ATableLargerThanTheFreeSpaceIsReclaimedWhenItsKeysAreDeleted) {
+  for (int i = 0; i < kKeys; ++i) Put(i);
+  Restart();
+  DeleteEvery(1);
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+}
+
+TEST_F(SpaceReclaimerTest, ATruncatedLogFreesItsTablesAndItsWriteAheadLog) {
+  for (uint64_t i = 1; i <= 200; ++i) {
+    Append(i, RandomBytes(100'000));
+    if (i == 100) Restart();
+  }
+  TruncateLog(197);
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+  EXPECT_EQ(stores_.logs->Load(0)->entries.size(), 3u);
+}
+
+// A node with plenty of free space, whose replicas share their tables and the write-ahead log.
+class ErasedReplicasTest : public SpaceReclaimerTest {
+ protected:
+  static constexpr ShardId kShards = 50;
+  static constexpr uint64_t kStateBytes = 200'000, kLogBytes = 100'000;
+
+  ErasedReplicasTest() {
+    capacity_ = 100'000 * kMiB;
+    Tick(1, DiskRoom::kEnough);
+    for (ShardId shard = 1; shard <= kShards; ++shard) {
+      const raft::Entry entry{.index = raft::LogIndex(1), .term = raft::Term(1), .data = RandomBytes(kLogBytes)};
+      WriteLog({.shard = shard,
+                .begin = Copy{raft::ReplicaId(1), kState + shard},
+                .hard_state = raft::HardState(),
+                .append = {std::make_shared<raft::Entry>(entry)}});
+      if (shard == kShards / 2) CHECK(stores_.log_db->Flush({}).ok());
+    }
+    for (int i = 0; i < 20; ++i) {
+      for (ShardId shard = 1; shard <= kShards; ++shard) {
+        Apply({.writes = {{Key(i), RandomBytes(kStateBytes / 20), 1}}, .applied = At(1)}, kState + shard);
+      }
+      if (i == 9) CHECK(stores_.state_db->CompactRange({}, nullptr, nullptr).ok());
+    }
+    CHECK(stores_.states->Flush().ok());
+  }
+
+  void Erase(ShardId shard) {
+    WriteLog({.shard = shard, .erase = true});
+    ASSERT_EQ(stores_.states->Drop(kState + shard), absl::OkStatus());
+  }
+
+  uint64_t CompactedBytes() const {
+    uint64_t bytes = 0;
+    for (const EngineCounts& counts : {stores_.logs->counts(), stores_.states->counts()}) {
+      for (const auto& [name, count] : counts) bytes += name == "compaction_bytes_written" ? count : 0;
+    }
+    return bytes;
+  }
+};
+
+TEST_F(ErasedReplicasTest, FortyInARowAreReclaimedInOnePass) {
+  const uint64_t compacted = CompactedBytes();
+  for (ShardId shard = 1; shard <= kShards; ++shard) {
+    if (shard % 5 == 0) {
+      Tick(1, DiskRoom::kEnough);
+    } else {
+      Erase(shard);
+    }
+  }
+  Tick(ErasurePolicy::kQuietTicks, DiskRoom::kEnough);
+  const uint64_t live = 10 * (kStateBytes + kLogBytes);
+  EXPECT_LT(Used(), live * 11 / 10);
+  EXPECT_LT(CompactedBytes() - compacted, live * 11 / 10);
+  EXPECT_EQ((*stores_.states->OpenView(kState + 5))->Read("", SIZE_MAX)->records.size(), 20u);
+  EXPECT_EQ(stores_.logs->Load(5)->entries.size(), 1u);
+  const auto files = files_->Files();
+  Tick(30, DiskRoom::kEnough);
+  EXPECT_EQ(files_->Files(), files);
+}
+
+TEST_F(ErasedReplicasTest, TheSpaceReturnsAfterASnapshotTransferHasEnded) {
+  std::unique_ptr<StateView> view = *stores_.states->OpenView(kState + 1);
+  for (ShardId shard = 1; shard <= kShards; ++shard) Erase(shard);
+  Tick(10, DiskRoom::kEnough);
+  EXPECT_EQ(view->Read("", SIZE_MAX)->records.size(), 20u);
+  view.reset();
+  Tick(ErasurePolicy::kTicksBetweenPasses, DiskRoom::kEnough);
+  EXPECT_LT(Used(), kMiB);
+}
+
+}  // namespace
+}  // namespace troupe

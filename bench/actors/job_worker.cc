@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 #include "troupe/actor/v1/host.pb.h"
 
 namespace troupe::bench {

@@ -15,7 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "bench/harness/load_result.h"
-#include "clients/cpp/grpc_status.h"
+#include "clients/cpp/internal/calls/grpc_status.h"
 
 namespace troupe {
 

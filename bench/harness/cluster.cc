@@ -7,7 +7,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "bench/harness/delayed_links.h"
-#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 #include "clients/cpp/placement_client.h"
 
 namespace troupe {

@@ -12,7 +12,7 @@
 #include "bench/harness/call_loop.h"
 #include "bench/kv/store.h"
 #include "bench/peers/etcd.grpc.pb.h"
-#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 
 namespace troupe {
 namespace {

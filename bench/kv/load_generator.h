@@ -12,7 +12,7 @@
 #include "bench/harness/call_loop.h"
 #include "bench/harness/cluster.h"
 #include "bench/kv/bench_keys.h"
-#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 #include "troupe/internal/v1/peer.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 

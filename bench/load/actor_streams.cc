@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "bench/harness/call_loop.h"
-#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 
 namespace troupe::bench {

@@ -16,12 +16,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
-#include "clients/cpp/actor_failover.h"
-#include "clients/cpp/channel_factory.h"
 #include "clients/cpp/client_target.h"
-#include "clients/cpp/failover_policy.h"
+#include "clients/cpp/internal/calls/actor_failover.h"
+#include "clients/cpp/internal/calls/failover_policy.h"
+#include "clients/cpp/internal/calls/rpc_attempt.h"
+#include "clients/cpp/internal/connections/channel_factory.h"
 #include "clients/cpp/kv_api.h"
-#include "clients/cpp/rpc_attempt.h"
 #include "kvstore/keyspace/request_id.h"
 
 namespace troupe {

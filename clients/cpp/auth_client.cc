@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "troupe/auth/v1/auth.grpc.pb.h"
 
 namespace troupe {

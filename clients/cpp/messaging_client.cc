@@ -5,7 +5,7 @@
 #include <type_traits>
 #include <utility>
 
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/request_id.h"

@@ -8,8 +8,8 @@
 
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
-#include "clients/cpp/node_check.h"
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
+#include "clients/cpp/internal/connections/node_check.h"
 #include "troupe/cluster/v1/placement.grpc.pb.h"
 
 namespace troupe {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "clients/cpp/resuming_reader.h"
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/resuming_reader.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "troupe/messaging/v1/pubsub.grpc.pb.h"
 
 namespace troupe {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "troupe/tracing/v1/tracing.grpc.pb.h"
 
 namespace troupe {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/request_id.h"
 #include "troupe/actor/v1/virtual.grpc.pb.h"

@@ -11,7 +11,7 @@
 #include <memory>
 
 #include "absl/strings/str_cat.h"
-#include "clients/cpp/hosts_file.h"
+#include "clients/cpp/internal/connections/hosts_file.h"
 #include "server/grpc/port_owner.h"
 #include "troupe/internal/v1/peer.grpc.pb.h"
 

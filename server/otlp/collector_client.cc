@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "clients/cpp/hosts_file.h"
+#include "clients/cpp/internal/connections/hosts_file.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 #include "support/text.h"

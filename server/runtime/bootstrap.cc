@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "clients/cpp/hosts_file.h"
+#include "clients/cpp/internal/connections/hosts_file.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "clients/cpp/backup_wire.h"
+#include "clients/cpp/internal/calls/backup_wire.h"
 #include "durable/messaging/row_versions.h"
 #include "kvstore/keyspace/system_kind.h"
 #include "troupe/kv/v1/backup.pb.h"

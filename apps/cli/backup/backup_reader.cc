@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
-#include "clients/cpp/backup_wire.h"
+#include "clients/cpp/internal/calls/backup_wire.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"

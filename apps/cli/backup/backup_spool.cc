@@ -3,7 +3,7 @@
 #include <string_view>
 #include <utility>
 
-#include "clients/cpp/backup_wire.h"
+#include "clients/cpp/internal/calls/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
 

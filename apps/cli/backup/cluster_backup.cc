@@ -8,7 +8,7 @@
 #include "apps/cli/backup/backup_cut.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/view_keeper.h"
-#include "clients/cpp/backup_wire.h"
+#include "clients/cpp/internal/calls/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
 

@@ -11,7 +11,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
-#include "clients/cpp/failover_policy.h"
+#include "clients/cpp/internal/calls/failover_policy.h"
 #include "clients/cpp/kv_api.h"
 
 namespace troupe {

@@ -10,7 +10,7 @@
 #include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/wait_progress.h"
-#include "clients/cpp/wire.h"
+#include "clients/cpp/internal/calls/wire.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 

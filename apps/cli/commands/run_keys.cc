@@ -8,7 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/lease_flag.h"
 #include "apps/cli/commands/run.h"
-#include "clients/cpp/error_text.h"
+#include "clients/cpp/internal/calls/error_text.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"

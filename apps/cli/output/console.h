@@ -15,7 +15,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/output/exit_code.h"
 #include "apps/cli/shell/arguments.h"
-#include "clients/cpp/error_text.h"
+#include "clients/cpp/internal/calls/error_text.h"
 
 namespace troupe {
 

@@ -1,0 +1,196 @@
+#include "clients/cpp/internal/calls/client_backup.h"
+
+#include <utility>
+
+#include "clients/cpp/internal/calls/backup_wire.h"
+#include "troupe/kv/v1/backup.grpc.pb.h"
+
+namespace troupe {
+namespace {
+
+using BackupStub = kv::v1::BackupService::Stub;
+
+BackupApi::HeldShard HeldShardOf(const kv::v1::HoldShardResponse& wire) {
+  return {wire.moment(), wire.revision(), wire.first_bucket(), wire.last_bucket(), wire.has_system_rows()};
+}
+
+}  // namespace
+
+absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard, uint64_t place,
+                                                                 absl::Duration timeout) {
+  kv::v1::VerifyShardRequest request;
+  request.set_shard(shard);
+  request.set_place(place);
+  const auto response = calls_.Call(&BackupStub::VerifyShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  ShardCopies copies{.keys = response->keys(), .bytes = response->bytes(), .place = response->place()};
+  for (const kv::v1::VerifyShardResponse::Copy& wire : response->copies()) {
+    Copy& copy = copies.copies.emplace_back(Copy{wire.node(), wire.error(), {}, wire.not_ready()});
+    for (int i = 0; i < wire.first_slots_size() && i < wire.last_slots_size(); ++i) {
+      copy.differs_in.emplace_back(wire.first_slots(i), wire.last_slots(i));
+    }
+  }
+  return copies;
+}
+
+absl::StatusOr<std::string> ClientBackup::VerifyFiles(const std::string& node, absl::Duration timeout) {
+  kv::v1::VerifyFilesRequest request;
+  request.set_node(node);
+  const auto response = calls_.Call(&BackupStub::VerifyFiles, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->damage();
+}
+
+absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t shard, absl::Duration timeout) {
+  kv::v1::HoldShardRequest request;
+  request.set_shard(shard);
+  request.set_with_system_rows(true);
+  const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return HeldShardOf(*response);
+}
+
+absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(absl::Duration timeout) {
+  const auto response = calls_.Call(&BackupStub::OpenSnapshot, {}, {timeout});
+  if (!response.ok()) return response.status();
+  std::vector<HeldShard> shards;
+  shards.reserve(static_cast<size_t>(response->shards_size()));
+  for (const kv::v1::HoldShardResponse& shard : response->shards()) shards.push_back(HeldShardOf(shard));
+  return shards;
+}
+
+absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query, absl::Duration timeout) {
+  kv::v1::ReadBucketRequest request;
+  request.set_bucket(query.bucket);
+  request.set_moment(query.moment);
+  request.set_after(query.after);
+  if (query.known_hash.has_value()) request.set_known_hash(*query.known_hash);
+  auto response = calls_.Call(&BackupStub::ReadBucket, request, {timeout});
+  if (!response.ok()) return response.status();
+  return Part{.keys = TakeBackupKeys(*response),
+              .more = response->more(),
+              .same = response->same(),
+              .last_key = response->last_key(),
+              .leased_keys = response->leased_keys()};
+}
+
+absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& query, absl::Duration timeout) {
+  kv::v1::ReadShardRequest request;
+  request.set_shard(query.shard);
+  request.set_moment(query.moment);
+  request.set_cursor(query.cursor);
+  request.mutable_skip_buckets()->Add(query.skip_buckets.begin(), query.skip_buckets.end());
+  auto response = calls_.Call(&BackupStub::ReadShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ShardPart{TakeBackupKeys(*response), response->cursor(), response->leased_keys()};
+}
+
+absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, uint64_t moment,
+                                                               const ShardHashes& previous, absl::Duration timeout) {
+  kv::v1::HashShardRequest request;
+  request.set_shard(shard);
+  request.set_moment(moment);
+  request.set_cursor(previous.cursor);
+  request.mutable_hashes()->Add(previous.hashes.begin(), previous.hashes.end());
+  const auto response = calls_.Call(&BackupStub::HashShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ShardHashes{{response->hashes().begin(), response->hashes().end()}, response->cursor()};
+}
+
+absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) {
+  kv::v1::RestoreKeysRequest request;
+  for (const Key& key : keys) AddBackupKey(key, request);
+  // To write the same keys again does no harm, so this may be sent again like a question.
+  return calls_.Call(&BackupStub::RestoreKeys, request, {timeout}).status();
+}
+
+absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQuery& query, absl::Duration timeout) {
+  kv::v1::ReadSystemRowsRequest request;
+  request.set_shard(query.shard);
+  request.set_moment(query.moment);
+  request.set_after_kind(query.after_kind);
+  request.set_after_key(query.after_key);
+  request.set_renew_only(query.renew_only);
+  auto response = calls_.Call(&BackupStub::ReadSystemRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  if (response->more() && response->rows().empty()) {
+    return absl::InternalError("the node announced more system rows, but sent none");
+  }
+  return SystemPart{.rows = TakeSystemRows(*response), .more = response->more()};
+}
+
+absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) {
+  kv::v1::RestoreSystemRowsRequest request;
+  AddSystemRows(rows, request);
+  // Safe to retry: a second attempt finds the rows and writes nothing.
+  const auto response = calls_.Call(&BackupStub::RestoreSystemRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->written();
+}
+
+absl::StatusOr<uint64_t> ClientBackup::RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) {
+  kv::v1::RaiseRevisionsRequest request;
+  request.set_highest_old_revision(highest_old_revision);
+  const auto response = calls_.Call(&BackupStub::RaiseRevisions, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->revision();
+}
+
+absl::StatusOr<BackupApi::RestoredKeys> ClientBackup::RestoreMissingKeys(const std::vector<Key>& keys,
+                                                                         absl::Duration timeout) {
+  kv::v1::RestoreKeysRequest request;
+  request.set_only_missing(true);
+  for (const Key& key : keys) AddBackupKey(key, request);
+  // Safe to retry: a second attempt keeps what the first has written.
+  const auto response = calls_.Call(&BackupStub::RestoreKeys, request, {timeout});
+  if (!response.ok()) return response.status();
+  return RestoredKeys{response->written(), response->kept(), response->differing()};
+}
+
+absl::StatusOr<BackupApi::RestoreRecord> ClientBackup::RecordRestore(const RestoreRecord& record, uint64_t replaces,
+                                                                     absl::Duration timeout) {
+  kv::v1::TrackActorRestoreRequest request;
+  if (record.id != 0) {
+    request.mutable_restore()->set_id(record.id);
+    request.mutable_restore()->set_description(record.description);
+    request.mutable_restore()->set_finished(record.finished);
+    request.set_replaces(replaces);
+  }
+  const auto response = calls_.Call(&BackupStub::TrackActorRestore, request, {timeout});
+  if (!response.ok()) return response.status();
+  return RestoreRecord{response->restore().id(), response->restore().description(), response->restore().finished()};
+}
+
+absl::Status ClientBackup::PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) {
+  kv::v1::PauseDeliveryRequest request;
+  request.set_token(token);
+  request.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
+  return calls_.Call(&BackupStub::PauseDelivery, request, {timeout}).status();
+}
+
+absl::Status ClientBackup::ResumeDelivery(uint64_t token, absl::Duration timeout) {
+  kv::v1::ResumeDeliveryRequest request;
+  request.set_token(token);
+  // Safe to retry: at worst, a second attempt reports a good pause as broken.
+  return calls_.Call(&BackupStub::ResumeDelivery, request, {timeout}).status();
+}
+
+absl::StatusOr<std::string> ClientBackup::RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) {
+  kv::v1::RestoreActorRowsRequest request;
+  AddSystemRows(rows, request);
+  const auto response = calls_.Call(&BackupStub::RestoreActorRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->conflicting_key();
+}
+
+absl::StatusOr<BackupApi::ActorRestoreMark> ClientBackup::TrackActorRestore(const ActorRestoreMark& reached,
+                                                                            absl::Duration timeout) {
+  kv::v1::TrackActorRestoreRequest request;
+  request.set_backup(reached.backup);
+  request.set_steps(reached.steps);
+  const auto response = calls_.Call(&BackupStub::TrackActorRestore, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ActorRestoreMark{response->backup(), response->steps()};
+}
+
+}  // namespace troupe

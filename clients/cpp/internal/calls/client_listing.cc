@@ -1,0 +1,117 @@
+// Client's List and Scan. Older nodes ignore a range and a snapshot, so each response must repeat them.
+#include <algorithm>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "clients/cpp/client.h"
+#include "clients/cpp/internal/calls/client_stream.h"
+#include "clients/cpp/internal/calls/grpc_status.h"
+#include "clients/cpp/internal/calls/request_wire.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+#include "proto/rpc_status.h"
+#include "troupe/kv/v1/kv.grpc.pb.h"
+
+namespace troupe {
+namespace {
+
+// Leaves out the default range, which clusters below version 11 can serve.
+template <typename Request>
+void SetKeyRange(const KvApi::KeyRange& range, Request& request) {
+  if (range == KvApi::KeyRange()) return;
+  request.mutable_range()->set_from_key(range.from);
+  request.mutable_range()->set_to_key(range.to);
+  request.mutable_range()->set_reverse(range.reverse);
+}
+
+absl::Status CheckRangeEcho(const KvApi::KeyRange& range, const kv::v1::KeyRange& echo) {
+  if (range == KvApi::KeyRange{echo.from_key(), echo.to_key(), echo.reverse()}) return absl::OkStatus();
+  return NodeTooOld("a key range or reverse order", kTransactionsVersion, "the node");
+}
+
+absl::Status CheckScanEcho(const KvApi::ScanQuery& query, const kv::v1::ScanResponse& response) {
+  if (query.snapshot && !response.snapshot()) return NodeTooOld("a snapshot", kTransactionsVersion, "the node");
+  return CheckRangeEcho(query.range, response.range());
+}
+
+// Replaces the errors after which another scan would resume.
+absl::Status SnapshotFailure(const absl::Status& cause) {
+  if (!IsRetryable(cause) && !absl::IsAborted(cause)) return cause;
+  const char* const hint =
+      absl::IsCancelled(cause)
+          ? "; a busy node ends a scan that is left unread for 30 s, so write to a file if the reader is slow"
+          : "";
+  return absl::AbortedError(absl::StrCat("the snapshot was lost before its last key (", cause.message(),
+                                         "); start again from the first", hint));
+}
+
+}  // namespace
+
+absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Duration timeout) {
+  kv::v1::ListRequest request;
+  request.set_prefix(query.prefix);
+  request.set_page_size(query.page_size);
+  request.set_page_token(query.page_token);
+  request.set_keys_only(query.keys_only);
+  SetKeyRange(query.range, request);
+  auto response = unary_->Call(&kv::v1::KvService::Stub::List, request, {timeout});
+  if (!response.ok()) return response.status();
+  if (absl::Status echo = CheckRangeEcho(query.range, response->range()); !echo.ok()) return echo;
+  ListPage page;
+  page.entries.reserve(response->entries().size());
+  for (kv::v1::Entry& entry : *response->mutable_entries()) page.entries.push_back(TakeEntry(entry));
+  page.next_page_token = response->next_page_token();
+  return page;
+}
+
+absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each, absl::Duration timeout) {
+  kv::v1::ScanRequest request;
+  request.set_prefix(query.prefix);
+  request.set_after(query.after);
+  request.set_keys_only(query.keys_only);
+  request.set_snapshot(query.snapshot);
+  SetKeyRange(query.range, request);
+  request.set_message_timeout_ms(
+      static_cast<uint32_t>(absl::ToInt64Milliseconds(std::clamp(timeout, absl::Milliseconds(1), kMaxTimeout))));
+  const std::stop_token cancel = unary_->CancelToken();
+  bool progressed = false;
+  // Ends the scan. An attempt that sets it reports success, so that it is not retried.
+  std::optional<absl::Status> result;
+  const auto read = [&](const Connection& connection, grpc::ClientContext* context) {
+    ClientStream stream(connection.channel, *context, request, {"/troupe.kv.v1.KvService/Scan", timeout});
+    kv::v1::ScanResponse response;
+    // An older node may end the stream without any message.
+    absl::Status echo = CheckScanEcho(query, response);
+    while (!result.has_value() && stream.Read(response, absl::Now() + timeout)) {
+      echo = CheckScanEcho(query, response);
+      if (!echo.ok()) result = echo;
+      for (int i = 0; !result.has_value() && i < response.entries_size(); ++i) {
+        progressed = true;
+        request.set_after(response.entries(i).key());
+        if (!each(TakeEntry(*response.mutable_entries(i)))) result = absl::OkStatus();
+      }
+    }
+    const grpc::Status status = stream.Finish(response);
+    if (result.has_value()) return grpc::Status::OK;
+    if (status.ok()) {
+      result = echo;
+    } else if (query.snapshot && progressed && !cancel.stop_requested()) {
+      result = SnapshotFailure(ToAbsl(status));
+    }
+    return result.has_value() ? grpc::Status::OK : status;
+  };
+  while (true) {
+    progressed = false;
+    absl::Status status = unary_->Run(read, {timeout}, cancel);
+    if (result.has_value()) return *result;
+    // A shard's view has expired, or the node has gone. As long as keys come, the scan resumes after the last one.
+    const std::optional<absl::Duration> pause = RetryHintOf(status);
+    const bool resumable = pause.has_value() || absl::IsAborted(status) || absl::IsUnavailable(status);
+    if (query.snapshot || !progressed || !resumable || NoNodeAnswered(status)) return status;
+    if (!PauseUnlessCancelled(pause.value_or(absl::ZeroDuration()), cancel)) return absl::CancelledError("cancelled");
+  }
+}
+
+}  // namespace troupe

@@ -1,0 +1,106 @@
+// Ranges and snapshots in the client's listings, against scripted nodes.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "clients/cpp/client.h"
+#include "clients/cpp/tests/coordination_fixtures.h"
+
+namespace troupe {
+namespace {
+
+using testing::HasSubstr;
+
+// One scan of a node: its messages, and how it ends.
+struct ScriptedScan {
+  std::vector<std::string> messages;
+  grpc::StatusCode end = grpc::OK;
+};
+
+class ListingTest : public SingleNodeTest {
+ protected:
+  absl::Status Scan(const KvApi::ScanQuery& query, const std::vector<ScriptedScan>& scans) {
+    keys_.clear();
+    node_.scan.Set([scans, first = node_.scan.Requests().size()](size_t number, const auto&, auto& writer) {
+      const ScriptedScan& scan = scans.at(number - first);
+      for (const std::string& text : scan.messages) {
+        kv::v1::ScanResponse response;
+        Parse(text, response);
+        writer.Write(response);
+      }
+      return grpc::Status(scan.end, "scripted");
+    });
+    const auto collect = [this](const KvApi::KeyValue& entry) {
+      keys_ += entry.key;
+      return true;
+    };
+    return client_.Scan(query, collect, kPatient);
+  }
+
+  static void ExpectTooOld(const absl::Status& status) {
+    EXPECT_TRUE(absl::IsFailedPrecondition(status)) << status;
+    EXPECT_THAT(MessageOf(status), HasSubstr("troupe upgrade finalize"));
+  }
+
+  const KvApi::KeyRange range_{.from = "a", .to = "x", .reverse = true};
+  const std::string echo_ = "range { from_key: 'a' to_key: 'x' reverse: true }";
+  std::string keys_;
+};
+
+TEST_F(ListingTest, AListSendsItsRangeAndNeedsItRepeated) {
+  node_.list.Set(Answers("entries { key: 'k' }"));
+  EXPECT_TRUE(client_.List({}, kPatient).ok());
+  ExpectTooOld(client_.List({.range = range_}, kPatient).status());
+  node_.list.Set(Answers(echo_ + " entries { key: 'k' }"));
+  EXPECT_EQ(client_.List({.range = range_}, kPatient).value().entries.size(), 1);
+  EXPECT_FALSE(node_.list.Requests().front().has_range());
+  EXPECT_EQ(node_.list.Requests().back().range().ShortDebugString(), R"(from_key: "a" to_key: "x" reverse: true)");
+}
+
+TEST_F(ListingTest, AScanGivesNoKeyOfANodeThatIgnoresItsRangeOrSnapshot) {
+  for (const KvApi::ScanQuery& query : {KvApi::ScanQuery{.range = range_}, KvApi::ScanQuery{.snapshot = true}}) {
+    ExpectTooOld(Scan(query, {{.messages = {"entries { key: 'k' }"}}}));
+    EXPECT_EQ(keys_, "");
+    ExpectTooOld(Scan(query, {ScriptedScan()}));
+  }
+  EXPECT_TRUE(Scan({}, {ScriptedScan()}).ok());
+}
+
+TEST_F(ListingTest, AReverseScanResumesBelowItsLastKeyInTheSameRange) {
+  EXPECT_TRUE(Scan({.range = range_}, {{{echo_ + " entries { key: 'd' } entries { key: 'c' }"}, grpc::ABORTED},
+                                       {{echo_ + " entries { key: 'b' }"}, grpc::OK}})
+                  .ok());
+  EXPECT_EQ(keys_, "dcb");
+  const std::vector<kv::v1::ScanRequest> requests = node_.scan.Requests();
+  ASSERT_EQ(requests.size(), 2);
+  EXPECT_EQ(requests[1].after(), "c");
+  EXPECT_EQ(requests[1].range().DebugString(), requests[0].range().DebugString());
+}
+
+TEST_F(ListingTest, AResumedScanChecksItsNewNodeToo) {
+  ExpectTooOld(Scan({.range = range_},
+                    {{{echo_ + " entries { key: 'd' }"}, grpc::ABORTED}, {{"entries { key: 'e' }"}, grpc::OK}}));
+  EXPECT_EQ(keys_, "d");
+}
+
+TEST_F(ListingTest, AScanNeverContinuesOnAnotherSnapshot) {
+  for (const grpc::StatusCode end : {grpc::ABORTED, grpc::UNAVAILABLE, grpc::CANCELLED}) {
+    const absl::Status status = Scan({.snapshot = true}, {{{"snapshot: true entries { key: 'a' }"}, end},
+                                                          {{"snapshot: true entries { key: 'b' }"}, grpc::OK}});
+    EXPECT_TRUE(absl::IsAborted(status)) << status;
+    EXPECT_EQ(keys_, "a");
+  }
+  EXPECT_TRUE(node_.scan.Requests().back().snapshot());
+}
+
+TEST_F(ListingTest, ASnapshotIsRetriedBeforeItsFirstKey) {
+  EXPECT_TRUE(Scan({.snapshot = true},
+                   {{{"snapshot: true"}, grpc::CANCELLED}, {{"snapshot: true entries { key: 'a' }"}, grpc::OK}})
+                  .ok());
+  EXPECT_EQ(keys_, "a");
+}
+
+}  // namespace
+}  // namespace troupe

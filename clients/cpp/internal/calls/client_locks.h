@@ -1,0 +1,71 @@
+// LockApi over the network. Waits are repeated long polls.
+#ifndef TROUPE_CLIENTS_CPP_INTERNAL_CALLS_CLIENT_LOCKS_H_
+#define TROUPE_CLIENTS_CPP_INTERNAL_CALLS_CLIENT_LOCKS_H_
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <unordered_set>
+
+#include "actor/base/mutex.h"
+#include "clients/cpp/internal/calls/retrying_calls.h"
+#include "clients/cpp/internal/calls/sessions.h"
+#include "clients/cpp/lock_api.h"
+
+namespace troupe {
+
+// The latest places in queues that this client's acquisitions have taken. Nodes of release 0.3 give one place to all
+// users of a lease, and do not say who was first. Thread-safe.
+class ClaimedPlaces {
+ public:
+  // Returns false if it was claimed before.
+  bool Claim(std::string_view name, uint64_t lease, uint64_t token);
+
+ private:
+  Mutex mutex_;
+  std::unordered_set<uint64_t> hashes_ TROUPE_GUARDED_BY(mutex_);
+  std::deque<uint64_t> by_age_ TROUPE_GUARDED_BY(mutex_);
+};
+
+// One stay of a lease in a lock's queue. All its requests have the same ID, so that none of them can join the queue
+// again after the release, however late it arrives.
+struct LockStay {
+  std::string name;
+  uint64_t lease = 0;
+  std::shared_ptr<const RequestId> id;
+  uint64_t token = 0;  // 0 until an answer has shown that this ID has created the place
+};
+
+class ClientLocks final : public LockApi {
+ public:
+  ClientLocks(RetryingCalls& calls, Sessions& sessions) : calls_(calls), sessions_(sessions) {}
+
+  absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) override;
+  absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value,
+                                  absl::Duration timeout) override;
+  absl::StatusOr<bool> Unlock(const Entry& entry, absl::Duration timeout) override;
+  absl::StatusOr<State> Observe(std::string_view name, uint64_t known_token, absl::Duration wait,
+                                absl::Duration timeout, const std::stop_token& cancel) override;
+
+ private:
+  // Sets `lease_in_use` if another acquisition under the same lease has the place in the queue.
+  absl::StatusOr<Attempt> Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
+                                  bool& lease_in_use);
+  void NoteOrphan(LockStay orphan);
+  std::optional<LockStay> TakeOrphan(std::string_view name, uint64_t lease);
+
+  RetryingCalls& calls_;
+  Sessions& sessions_;
+  ClaimedPlaces claimed_;
+  Mutex mutex_;
+  // Places that this client has failed to leave. The next acquisition of that lock and lease does so first.
+  std::deque<LockStay> orphans_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_INTERNAL_CALLS_CLIENT_LOCKS_H_

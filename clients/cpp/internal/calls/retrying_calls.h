@@ -1,0 +1,86 @@
+// Makes blocking calls: it runs the attempts that a FailoverPolicy asks for on NodeConnections. Thread-safe.
+#ifndef TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RETRYING_CALLS_H_
+#define TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RETRYING_CALLS_H_
+
+#include <grpcpp/grpcpp.h>
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "actor/base/mutex.h"
+#include "clients/cpp/client_target.h"
+#include "clients/cpp/internal/calls/failover_policy.h"
+#include "clients/cpp/internal/connections/node_connections.h"
+
+namespace troupe {
+
+class RetryingCalls {
+ public:
+  // Makes the error that replaces a node's UNIMPLEMENTED.
+  using TooOld = std::function<absl::Status(const std::string& node)>;
+  // An UNIMPLEMENTED that says "the node runs `release`", and what to do.
+  static TooOld NodeRuns(const char* release);
+
+  // `rule` is for the calls whose options have none.
+  RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> channels, FailoverRule rule,
+                TooOld too_old = nullptr);
+  // Calls only the endpoints, with RetryOrSkipOlder and NodeRuns.
+  RetryingCalls(const ClientTarget& target, const char* older_release);
+
+  // Makes attempts until one succeeds or the policy gives up. With `cancel`, that token alone cancels the call.
+  absl::Status Run(const Connection::Rpc& rpc, FailoverOptions options, std::optional<std::stop_token> cancel = {});
+
+  template <typename Stub, typename Request, typename Response>
+  absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                                const std::type_identity_t<Request>& request, FailoverOptions options,
+                                std::optional<std::stop_token> cancel = {}) {
+    Response response;
+    const auto rpc = [&](const Connection& connection, grpc::ClientContext* context) {
+      return (Stub(connection.channel).*method)(context, request, &response);
+    };
+    if (absl::Status status = Run(rpc, std::move(options), std::move(cancel)); !status.ok()) return status;
+    return response;
+  }
+
+  // Cancels the calls in flight, and stops the tokens that were given out. Later calls are not affected.
+  void CancelCalls();
+  // For an operation that consists of several calls.
+  std::stop_token CancelToken();
+
+  void RefreshNodes() const { connections_.known().refresh(); }
+
+ private:
+  const FailoverRule rule_;
+  const TooOld too_old_;
+  NodeConnections connections_;
+  Mutex mutex_;
+  std::stop_source cancel_all_ TROUPE_GUARDED_BY(mutex_);
+};
+
+// An operation that is cancelled by CancelCalls, by the caller's token or by Cancel.
+class CancelScope {
+ public:
+  explicit CancelScope(RetryingCalls& calls, const std::stop_token& cancel = {})
+      : by_client_(calls.CancelToken(), [this] { Cancel(); }), by_caller_(cancel, [this] { Cancel(); }) {}
+
+  std::stop_token token() const { return source_.get_token(); }
+  void Cancel() { source_.request_stop(); }
+
+ private:
+  std::stop_source source_;
+  std::stop_callback<std::function<void()>> by_client_;
+  std::stop_callback<std::function<void()>> by_caller_;
+};
+
+// Waits for so long. Returns false, and at once, if `cancel` is stopped.
+bool PauseUnlessCancelled(absl::Duration pause, const std::stop_token& cancel);
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RETRYING_CALLS_H_

@@ -16,7 +16,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "server/runtime/app_flags.h"
-#include "tests/sim/test_app.h"
+#include "tests/sim/harness/test_app.h"
 #include "troupe/client.h"
 #include "troupe/node.h"
 

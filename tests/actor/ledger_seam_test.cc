@@ -1,6 +1,6 @@
 // One seam: an Address does not know whether a LocalCell or another layer's Cell stands behind it. A cell of this
 // test's own serves an actor of a second system over a link that is slow and can be cut, as cluster/ does in production
-// (tests/sim/remote_actors_test.cc). Each claim must hold for an actor here and for one over there.
+// (tests/sim/cluster/remote_actors_test.cc). Each claim must hold for an actor here and for one over there.
 #include <map>
 #include <typeindex>
 

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
-#include "tests/sim/sim_cluster.h"
+#include "tests/sim/harness/sim_cluster.h"
 #include "troupe/internal/v1/remote.pb.h"
 
 // Any messages would do for the application. These have fields of many types.

@@ -1,4 +1,4 @@
-"""Inspecting virtual actors of real nodes over gRPC and HTTP. tests/sim/inspection_test.cc covers the logic."""
+"""Inspecting virtual actors of real nodes over gRPC and HTTP. tests/sim/actors/inspection_test.cc covers the logic."""
 
 import json
 import urllib.parse

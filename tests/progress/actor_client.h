@@ -12,7 +12,7 @@
 #include "tests/progress/actor_program.h"
 #include "tests/progress/findings.h"
 #include "tests/progress/turn_history.h"
-#include "tests/sim/actor_cluster.h"
+#include "tests/sim/harness/actor_cluster.h"
 
 namespace troupe::sim {
 

@@ -16,7 +16,7 @@
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/virtual_runtime.h"
 #include "tests/progress/simulated_worker.h"
-#include "tests/sim/steady_disk.h"
+#include "tests/sim/harness/steady_disk.h"
 
 namespace troupe::sim {
 namespace {

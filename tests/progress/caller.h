@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/store/task_runner.h"
 #include "tests/progress/environment.h"
-#include "tests/sim/sim_cluster.h"
+#include "tests/sim/harness/sim_cluster.h"
 
 namespace troupe::sim {
 

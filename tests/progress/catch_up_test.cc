@@ -10,8 +10,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/progress/steady_writer.h"
-#include "tests/sim/cluster_fixture.h"
-#include "tests/sim/steady_disk.h"
+#include "tests/sim/harness/cluster_fixture.h"
+#include "tests/sim/harness/steady_disk.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe::sim {

@@ -14,8 +14,8 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/service/router.h"
-#include "tests/sim/cluster_fixture.h"
-#include "tests/sim/messaging_fixture.h"
+#include "tests/sim/harness/cluster_fixture.h"
+#include "tests/sim/messaging/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {
 namespace {

@@ -8,8 +8,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/txn/txn_service.h"
-#include "tests/sim/cross_shard_fixture.h"
-#include "tests/sim/steady_disk.h"
+#include "tests/sim/harness/cross_shard_fixture.h"
+#include "tests/sim/harness/steady_disk.h"
 
 namespace troupe::sim {
 namespace {

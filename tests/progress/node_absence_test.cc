@@ -11,7 +11,7 @@
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/copy.h"
 #include "server/node/quorum_contact.h"
-#include "tests/sim/cluster_fixture.h"
+#include "tests/sim/harness/cluster_fixture.h"
 
 namespace troupe::sim {
 namespace {

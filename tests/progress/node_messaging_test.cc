@@ -14,8 +14,8 @@
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
-#include "tests/sim/cluster_fixture.h"
-#include "tests/sim/steady_disk.h"
+#include "tests/sim/harness/cluster_fixture.h"
+#include "tests/sim/harness/steady_disk.h"
 
 namespace troupe::sim {
 namespace {

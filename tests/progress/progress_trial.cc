@@ -13,7 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/store/fan_in.h"
-#include "tests/sim/steady_disk.h"
+#include "tests/sim/harness/steady_disk.h"
 
 namespace troupe::sim {
 namespace {

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "tests/sim/sim_cluster.h"
+#include "tests/sim/harness/sim_cluster.h"
 
 namespace troupe::sim {
 

@@ -1,0 +1,77 @@
+// Bank transfers between durable actors on whole nodes, under crashes, power loss, partitions, freezes, clock jumps,
+// stalled disks and replica moves. bank_checker.h lists the checks. The second build of this file plants bugs in the
+// actor runtime, and wants each to be found by the check that is made for it.
+//
+// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
+#include <cstdint>
+#include <cstdlib>
+#include <iostream>
+#include <string>
+
+#include "absl/strings/match.h"
+#include "durable/actors/activation/mutants.h"
+#include "gtest/gtest.h"
+#include "tests/sim/actors/bank_trial.h"
+
+namespace troupe::sim {
+namespace {
+
+#ifndef TROUPE_ACTOR_MUTANTS
+uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+}
+
+TEST(BankTest, MoneyIsConservedAndEveryTransferAppliesOnce) {
+  constexpr uint64_t kDefaultSeeds = 24;
+  const uint64_t first = FromEnvironment("TROUPE_SEED", 1);
+  const uint64_t count = FromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? kDefaultSeeds : 1);
+  BankCoverage all;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    BankTrial trial(seed);
+    EXPECT_EQ(trial.Run(), "") << "again: TROUPE_SEED=" << seed << " bazel run //tests/sim:bank_test";
+    trial.AddTo(all);
+  }
+  std::cout << count << " seeds; transfers: " << all.acknowledged << " acknowledged, " << all.rejected << " rejected, "
+            << all.undelivered << " not delivered, " << all.unknown << " unknown, " << all.repeated_replies
+            << " with repeated replies, " << all.reminders << " by reminder, " << all.replayed << " replayed; "
+            << all.decommissioned << " decommissions\n";
+  if (count < kDefaultSeeds) return;
+  EXPECT_GT(all.acknowledged, 20 * count);
+  for (const size_t each : {all.rejected, all.unknown, all.repeated_replies, all.reminders}) EXPECT_GT(each, count);
+  for (const size_t each : {all.undelivered, all.replayed, all.decommissioned}) EXPECT_GT(each, count / 24);
+}
+
+TEST(BankTest, TheSameSeedIsTheSameRun) {
+  BankTrial first(5), second(5);
+  EXPECT_EQ(first.Run(), second.Run());
+  EXPECT_EQ(first.trace_hash(), second.trace_hash());
+}
+#else
+using durable::ActorMutant;
+
+// Tries a seed that is known to find the bug, and after a change of the code, others.
+// Only one in several hundred loses money without the fence, so record the seed that a search prints.
+void ExpectFound(ActorMutant bug, const std::string& check, uint64_t known_seed) {
+  for (uint64_t i = 0; i <= 1500; ++i) {
+    const uint64_t seed = i == 0 ? known_seed : i;
+    durable::planted_actor_mutant = bug;
+    const std::string found = BankTrial(seed).Run();
+    durable::planted_actor_mutant = ActorMutant::kNone;
+    if (!absl::StrContains(found, check + ": ")) continue;
+    std::cout << "seed " << seed << ":\n" << found << "\n";
+    EXPECT_EQ(BankTrial(seed).Run(), "") << "without the bug";
+    return;
+  }
+  ADD_FAILURE() << "the check \"" << check << "\" found nothing";
+}
+
+TEST(PlantedActorBugsTest, ARemovedFence) { ExpectFound(ActorMutant::kNoFence, "conservation", 426); }
+TEST(PlantedActorBugsTest, AnEarlyReply) { ExpectFound(ActorMutant::kEarlyReply, "lost", 2); }
+TEST(PlantedActorBugsTest, ALostReceipt) { ExpectFound(ActorMutant::kLostReceipt, "duplicate", 1); }
+TEST(PlantedActorBugsTest, AnUncheckedRead) { ExpectFound(ActorMutant::kNoReadCheck, "linearizability", 30); }
+TEST(PlantedActorBugsTest, ALostMark) { ExpectFound(ActorMutant::kLostMark, "conservation", 2); }
+#endif
+
+}  // namespace
+}  // namespace troupe::sim

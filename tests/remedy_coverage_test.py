@@ -1,4 +1,4 @@
-"""Fails when a remedy names a command that no case of tests/process/remedies_test.py runs.
+"""Fails when a remedy names a command that no case of tests/process/cluster/remedies_test.py runs.
 
 It looks at each string that has a command, in each source file that sets or prints a remedy. A case claims one such
 string by passing a part of it to `self.remedy`.
@@ -10,10 +10,10 @@ import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
-CASES = "tests/process/remedies_test.py"
+CASES = "tests/process/cluster/remedies_test.py"
 EXEMPT = [
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
-    "troupe restore DIR --again",  # tests/process/restore_test.py runs it
+    "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
 ]
 
 

@@ -1,4 +1,4 @@
-// The client library over TLS, against scripted nodes. tests/process/tls_cli_test.py has the refusals of real ones.
+// The client library over TLS, against scripted nodes. tests/process/cli/tls_cli_test.py has the refusals of real ones.
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>

@@ -289,7 +289,7 @@ class GateStepsTest(RunnerCase):
 
     def test_the_pages_that_unsandboxed_tests_open_are_declared(self):
         reads = {step.name: step.reads.split() for step in steps.GATE}
-        for file in (*ROOT.glob("tests/process/*.py"), *ROOT.glob("deploy/packaging/*.py")):
+        for file in (*ROOT.glob("tests/process/*/*.py"), *ROOT.glob("deploy/packaging/*.py")):
             for page in re.findall(r'CHECKOUT / "([^"]+\.md)"', file.read_text()):
                 self.assertIn(page, reads["deploy" if "deploy" in str(file.relative_to(ROOT)) else "guides"], file)
 
@@ -391,7 +391,7 @@ class GateTest(RunnerCase):
             with mock.patch("gate.write_tree", return_value=gate.write_tree()):
                 return {(step.name, gate.inputs_id(step)) for step in steps.GATE}
 
-        sources = ["//:README.md", "//tests/process:h2spec_test.py"]
+        sources = ["//:README.md", "//tests/process:protocols/h2spec_test.py"]
         self.patch("bazel_tests.query", lambda expression: sources if "h2spec" in expression else ["//:WORKSPACE"])
         self.commit("a.cc")
         before = inputs()
@@ -400,8 +400,8 @@ class GateTest(RunnerCase):
             "docs/operating/deployment.md": {"commands", "deploy"},
             "clients/go/README.md": {"commands", "sdks"},
             "README.md": {"commands", "h2spec"},
-            "tests/process/h2spec_test.py": {"commands", "lint", "h2spec"},
-            "tests/process/imported_test.py": {"commands", "lint", "h2spec"},
+            "tests/process/protocols/h2spec_test.py": {"commands", "lint", "h2spec"},
+            "tests/process/protocols/imported_test.py": {"commands", "lint", "h2spec"},
             "tests/process/BUILD.bazel": GATE,
             "a.cc": GATE,
         }.items():

@@ -1,4 +1,4 @@
-// tests/process/tls_cli_test.py checks that other programs accept the certificates.
+// tests/process/cli/tls_cli_test.py checks that other programs accept the certificates.
 #include "apps/certs/certs.h"
 
 #include <gmock/gmock.h>

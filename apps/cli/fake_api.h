@@ -170,7 +170,7 @@ class FakeApi final : public KvApi {
     return ResolvedFuture<Written>(Written{found->second.version = ++revision_, 11, revision_});
   }
 
-  // tests/process/backup_test.py tries the commands for backups.
+  // tests/process/backup/backup_test.py tries the commands for backups.
   BackupApi& backup() override { std::abort(); }
 
   absl::Status ForgetMember(const std::string&, absl::Duration) override { return failure; }

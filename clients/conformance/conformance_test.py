@@ -4,7 +4,7 @@ import os
 import sys
 import unittest
 
-sys.path.append(os.path.abspath("tests/process"))
+sys.path.append(os.path.abspath("tests/process/harness"))
 
 import claims  # noqa: E402
 from sdk_profile import RUNS_SLOW, SDK  # noqa: E402

@@ -1,4 +1,5 @@
-// The decisions of the access check, on a clock that the test sets. tests/process/access_test.py covers the RPCs.
+// The decisions of the access check, on a clock that the test sets. tests/process/security/access_test.py covers the
+// RPCs.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

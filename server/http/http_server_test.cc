@@ -1,5 +1,5 @@
-// What the server does with callers who leave early, send slowly, or do not read. tests/process/http_test.py asks a
-// node for what is served.
+// What the server does with callers who leave early, send slowly, or do not read. tests/process/protocols/http_test.py
+// asks a node for what is served.
 #include "server/http/http_server.h"
 
 #include <arpa/inet.h>

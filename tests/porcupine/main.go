@@ -2,7 +2,7 @@
 //
 //	check-history [-timeout=60s] [-visualize=FILE.html] HISTORY
 //
-// HISTORY has one JSON object per line, as tests/process/coordination_history.py writes them. All keys start out
+// HISTORY has one JSON object per line, as tests/process/harness/coordination_history.py writes them. All keys start out
 // missing. Exit codes: 0 linearizable, 1 not linearizable, 2 bad input, 3 undecided at the timeout.
 package main
 

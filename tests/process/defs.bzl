@@ -3,11 +3,14 @@
 def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False, only = None, shards = None):
     """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree.
 
+    They can import the modules in harness/, and the helpers in their own folder.
     With `timed`, the cases marked `@claims.timed` are a second test, `name`_timed, which runs alone.
     With `only`, a pattern as for --test_filter, the test has just the cases that match.
     With `shards`, that many processes share the cases, so that a long test does not end last.
     """
-    main = main or name + ".py"
+    main = main or native.glob(["*/%s.py" % name], allow_empty = False)[0]
+    if not main.startswith("//"):
+        data = data + native.glob([main.split("/")[0] + "/*.py"], exclude = ["*/*_test.py"])
     env = {"TESTBRIDGE_TEST_ONLY": only} if only else {}
     _cases(name, dict(env, CASES = "untimed" if timed else "all"), main, args, tags, data, size, shards)
     if timed:
@@ -22,20 +25,7 @@ def _cases(name, env, main, args, tags, data, size, shards = None):
         shard_count = shards,
         srcs = ["run_python.sh"],
         args = ["$(location %s)" % main] + args,
-        data = [
-            main,
-            "claims.py",
-            "http2.py",
-            "node.py",
-            "ports.py",
-            "terminal.py",
-            "strace.py",
-            "tls_cluster.py",
-            ":libhold_syncs.so",
-            ":stubs",
-            "//apps:troupe",
-            "//apps:troupe-node",
-        ] + data,
+        data = [main, ":harness", ":libhold_syncs.so", "//apps:troupe"] + data,
         # The tests run once, with the programs as shipped: a sanitizer would cost a second build, and mostly wait.
         tags = tags + ["noasan"],
     )

@@ -1,4 +1,4 @@
-// import --format=etcd and consul. tests/process/etcd_import_test.py runs the first with the real etcdctl.
+// import --format=etcd and consul. tests/process/backup/etcd_import_test.py runs the first with the real etcdctl.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-// ActorClient against scripted nodes. tests/process/actor_calls_test.py uses real ones.
+// ActorClient against scripted nodes. tests/process/actors/actor_calls_test.py uses real ones.
 #include "clients/cpp/actor_client.h"
 
 #include <arpa/inet.h>

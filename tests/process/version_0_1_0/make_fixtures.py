@@ -1,7 +1,7 @@
 """Made single.tar.gz and cluster.tar.gz with the troupe-node of release 0.1 (commit 3cba685). Each holds data
 directories and expected.json, which has what that release answered. Run it in the runfiles of upgrade_test:
 
-    PYTHONPATH=tests/process /usr/bin/python3 tests/process/version_0_1_0/make_fixtures.py OLD_TROUPE_NODE OUTPUT_DIR
+    tests/process/run_python.sh tests/process/version_0_1_0/make_fixtures.py OLD_TROUPE_NODE OUTPUT_DIR
 """
 
 import json

@@ -75,7 +75,8 @@ void ChannelSocket::Break() const {
 }
 
 void ObserveSockets(grpc::ChannelArguments& arguments, std::function<void(ChannelSocket)> observer) {
-  // With another release, hung connections stay, and tests/process/balancer_test.py fails until the layout is checked.
+  // With another release, hung connections stay, and tests/process/failover/balancer_test.py fails until the layout is
+  // checked.
   if (!grpc::Version().starts_with("1.51.")) return;
   auto* const hook = new SocketHook{&kHookFunctions, {}, std::move(observer)};
   gpr_ref_init(&hook->references, 1);

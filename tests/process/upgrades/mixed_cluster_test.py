@@ -18,7 +18,7 @@ from backlogs import Backlog
 from bank_workloads import Bank
 from coordination_client import DirectClient, FailoverClient, Txn, calls_of_version_11, increment
 from coordination_workloads import WorkloadTest
-from links_test import await_connections, connections, write_through_each
+from lanes import await_connections, connections, write_through_each
 
 import grpc
 from troupe.actor.v1 import actor_pb2

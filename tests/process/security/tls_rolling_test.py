@@ -10,7 +10,7 @@ import claims
 import node
 import openssl_ca
 import tls_peers
-from links_test import write_through_each
+from lanes import write_through_each
 
 import grpc
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc

@@ -13,7 +13,7 @@ from pathlib import Path
 import claims
 import node
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+CHECKOUT = Path(__file__).resolve().parents[3]
 BUILD_TIMEOUT_SECONDS = 2400
 # In the tutorial, a paragraph that ends with "`NAME`:" introduces the content of that file, or more of it.
 TUTORIAL_FILE = re.compile(r"`([\w.]+)`:\n\n```\w*\n(.*?)^```$", re.MULTILINE | re.DOTALL)

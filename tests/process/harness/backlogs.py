@@ -23,7 +23,7 @@ class Backlog:
             TROUPE_ENDPOINT=",".join(each.address for each in nodes or [self.via]),
             PYTHONPATH=os.path.join(node.RUNFILES, "clients/python"),
         )
-        program = os.path.join(node.RUNFILES, "tests/process/backlog_worker.py")
+        program = os.path.join(node.RUNFILES, "tests/process/harness/backlog_worker.py")
         worker = subprocess.Popen(
             [sys.executable, "-B", program, self.directory, str(concurrency), *types], env=environment
         )

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import claims
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+CHECKOUT = Path(__file__).resolve().parents[3]
 DIST = CHECKOUT / "dist"
 # A tmpfs that only this test sees, so that installing packages does not load the disk.
 SCRATCH = Path("/run")

@@ -12,6 +12,10 @@ def process_test(name, main = None, args = [], tags = [], data = [], size = "med
     if not main.startswith("//"):
         data = data + native.glob([main.split("/")[0] + "/*.py"], exclude = ["*/*_test.py"])
     env = {"TESTBRIDGE_TEST_ONLY": only} if only else {}
+
+    # These run side by side, where one that writes much would delay every sync of the others.
+    if not tags:
+        env["SIMULATED_SYNC_MS"] = "1"
     _cases(name, dict(env, CASES = "untimed" if timed else "all"), main, args, tags, data, size, shards)
     if timed:
         _cases(name + "_timed", dict(env, CASES = "timed"), main, args, tags + ["exclusive"], data, size)

@@ -1,6 +1,6 @@
 // A slow disk for tests. This library is loaded before a program's own libraries (LD_PRELOAD), and holds back each
 // fdatasync as long as the file exists that HOLD_SYNCS_WHILE names. With SYNC_MICROSECONDS, an fdatasync only sleeps
-// that long, so that its time does not depend on the machine's disk.
+// that long and an fsync does nothing, so that their time does not depend on the machine's disk.
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -15,4 +15,8 @@ extern "C" int fdatasync(int fd) {
     return 0;
   }
   return static_cast<int>(syscall(SYS_fdatasync, fd));
+}
+
+extern "C" int fsync(int fd) {
+  return std::getenv("SYNC_MICROSECONDS") != nullptr ? 0 : static_cast<int>(syscall(SYS_fsync, fd));
 }

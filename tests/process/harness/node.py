@@ -166,6 +166,8 @@ class Node:
         if tracer:
             # The leak checker is a tracer itself, and a process can have only one.
             environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"
+        elif sync_ms is None and "SIMULATED_SYNC_MS" in os.environ:
+            sync_ms = int(os.environ["SIMULATED_SYNC_MS"])
         if sync_ms is not None:
             environment["SYNC_MICROSECONDS"] = str(1000 * sync_ms)
         if slow_disk or sync_ms is not None:

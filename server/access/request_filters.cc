@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 
 namespace troupe {
 

@@ -3,7 +3,7 @@
 #include <functional>
 
 #include "durable/actors/virtual_runtime.h"
-#include "server/grpc/duplex_method.h"
+#include "server/api/duplex_method.h"
 
 namespace troupe {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "proto/rpc_status.h"
-#include "server/grpc/session_stream.h"
+#include "server/api/session_stream.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

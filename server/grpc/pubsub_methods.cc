@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "server/grpc/duplex_method.h"
+#include "server/api/duplex_method.h"
 #include "server/grpc/unary_method.h"
 
 namespace troupe {

@@ -7,7 +7,7 @@
 #include "absl/status/statusor.h"
 #include "cluster/app/call_error.h"
 #include "cluster/workers/worker_pools.h"
-#include "server/grpc/duplex_method.h"
+#include "server/api/duplex_method.h"
 #include "server/grpc/unary_method.h"
 #include "troupe/messaging/v1/worker_pools.pb.h"
 

@@ -1,6 +1,6 @@
 // KvService.Session as an RPC stream.
-#ifndef TROUPE_SERVER_GRPC_SESSION_STREAM_H_
-#define TROUPE_SERVER_GRPC_SESSION_STREAM_H_
+#ifndef TROUPE_SERVER_API_SESSION_STREAM_H_
+#define TROUPE_SERVER_API_SESSION_STREAM_H_
 
 #include <atomic>
 #include <cstdint>
@@ -40,4 +40,4 @@ class SessionStream final : public RpcStream {
 
 }  // namespace troupe
 
-#endif  // TROUPE_SERVER_GRPC_SESSION_STREAM_H_
+#endif  // TROUPE_SERVER_API_SESSION_STREAM_H_

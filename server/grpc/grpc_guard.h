@@ -1,6 +1,6 @@
 // Puts the access check in front of gRPC methods, whose services know nothing of it.
-#ifndef TROUPE_SERVER_ACCESS_GRPC_GUARD_H_
-#define TROUPE_SERVER_ACCESS_GRPC_GUARD_H_
+#ifndef TROUPE_SERVER_GRPC_GRPC_GUARD_H_
+#define TROUPE_SERVER_GRPC_GRPC_GUARD_H_
 
 #include <map>
 #include <memory>
@@ -50,4 +50,4 @@ class GrpcGuard {
 
 }  // namespace troupe
 
-#endif  // TROUPE_SERVER_ACCESS_GRPC_GUARD_H_
+#endif  // TROUPE_SERVER_GRPC_GRPC_GUARD_H_

@@ -1,4 +1,4 @@
-#include "server/access/grpc_guard.h"
+#include "server/grpc/grpc_guard.h"
 
 #include <glog/logging.h>
 
@@ -10,7 +10,7 @@
 #include "proto/call_status.h"
 #include "proto/rpc_status.h"
 #include "server/access/audited_call.h"
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 #include "server/access/rules.h"
 
 namespace troupe {

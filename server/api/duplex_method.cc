@@ -1,4 +1,4 @@
-#include "server/grpc/duplex_method.h"
+#include "server/api/duplex_method.h"
 
 #include <atomic>
 #include <string_view>

@@ -1,4 +1,4 @@
-#include "server/grpc/session_stream.h"
+#include "server/api/session_stream.h"
 
 #include <functional>
 #include <utility>

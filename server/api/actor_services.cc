@@ -3,7 +3,7 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_limits.h"
 #include "proto/call_status.h"
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"
 #include "troupe/actor/v1/virtual.pb.h"

@@ -1,6 +1,6 @@
 // What the request filters of all services are made of.
-#ifndef TROUPE_SERVER_ACCESS_FILTER_PARTS_H_
-#define TROUPE_SERVER_ACCESS_FILTER_PARTS_H_
+#ifndef TROUPE_SERVER_API_FILTER_PARTS_H_
+#define TROUPE_SERVER_API_FILTER_PARTS_H_
 
 #include <google/protobuf/repeated_field.h>
 
@@ -82,4 +82,4 @@ absl::StatusOr<std::string> FilterWith(const FilterContext& context, const std::
 
 }  // namespace troupe
 
-#endif  // TROUPE_SERVER_ACCESS_FILTER_PARTS_H_
+#endif  // TROUPE_SERVER_API_FILTER_PARTS_H_

@@ -3,7 +3,7 @@
 
 #include "kvstore/keyspace/lock_keys.h"
 #include "proto/rpc_status.h"
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 #include "troupe/kv/v1/coordination.pb.h"
 #include "troupe/kv/v1/kv.pb.h"
 

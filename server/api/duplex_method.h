@@ -1,6 +1,6 @@
 // Adapts a service's ClientSession to a streaming RPC method, with heartbeats in both directions.
-#ifndef TROUPE_SERVER_GRPC_DUPLEX_METHOD_H_
-#define TROUPE_SERVER_GRPC_DUPLEX_METHOD_H_
+#ifndef TROUPE_SERVER_API_DUPLEX_METHOD_H_
+#define TROUPE_SERVER_API_DUPLEX_METHOD_H_
 
 #include <functional>
 #include <memory>
@@ -42,4 +42,4 @@ RpcMethod Duplex(Executor& executor,
 
 }  // namespace troupe
 
-#endif  // TROUPE_SERVER_GRPC_DUPLEX_METHOD_H_
+#endif  // TROUPE_SERVER_API_DUPLEX_METHOD_H_

@@ -1,4 +1,4 @@
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 
 #include <glog/logging.h>
 #include <openssl/evp.h>

@@ -1,5 +1,5 @@
 // The request filters of the services for topics and pools.
-#include "server/access/filter_parts.h"
+#include "server/api/filter_parts.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
 #include "troupe/messaging/v1/pubsub.pb.h"
 #include "troupe/messaging/v1/state_pools.pb.h"

@@ -72,7 +72,7 @@ self_check() {
   done <<'SPOILS'
 ARCHITECTURE.md s,kvstore/replica/state_machine.cc,kvstore/replica/applied.cc,
 ARCHITECTURE.md s,durable/actors/activation/outbox.cc,durable/actors/postbox.cc,
-ARCHITECTURE.md s,server/access/rules.cc,server/access/laws.cc,
+ARCHITECTURE.md s,server/access/rules_test.cc,server/access/laws.cc,
 ARCHITECTURE.md /^[|] .actor.timers/d
 ARCHITECTURE.md /^[|] .durable.messaging/d
 ARCHITECTURE.md /^[|] .server.otlp/d

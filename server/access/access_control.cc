@@ -7,7 +7,6 @@
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
-#include "server/access/rules.h"
 
 namespace troupe {
 namespace {
@@ -99,6 +98,27 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
 
 }  // namespace
 
+auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode mode) {
+  auth::v1::WhoAmIResponse response;
+  response.set_user(principal.user->name);
+  response.set_authenticated_by(principal.proof == Principal::Proof::kToken         ? "token"
+                                : principal.proof == Principal::Proof::kCertificate ? "certificate"
+                                                                                    : "none");
+  const Permissions& permissions = principal.user->permissions;
+  auth::v1::Permissions& out = *response.mutable_permissions();
+  out.mutable_read()->Add(permissions.read.begin(), permissions.read.end());
+  out.mutable_write()->Add(permissions.write.begin(), permissions.write.end());
+  out.mutable_call()->Add(permissions.call.begin(), permissions.call.end());
+  out.mutable_publish()->Add(permissions.publish.begin(), permissions.publish.end());
+  out.mutable_subscribe()->Add(permissions.subscribe.begin(), permissions.subscribe.end());
+  out.mutable_pool()->Add(permissions.pool.begin(), permissions.pool.end());
+  out.mutable_host()->Add(permissions.host.begin(), permissions.host.end());
+  out.set_monitor(permissions.monitor);
+  out.set_admin(permissions.admin);
+  response.set_tls_mode(TlsModeName(mode));
+  return response;
+}
+
 std::string_view BearerToken(std::string_view authorization) {
   constexpr absl::string_view kScheme = "Bearer ";
   if (!absl::StartsWithIgnoreCase({authorization.data(), authorization.size()}, kScheme)) return authorization;
@@ -109,16 +129,15 @@ std::string_view BearerToken(std::string_view authorization) {
 AccessControl::AccessControl(TlsMode mode, AuditLog::Sink audit, std::function<absl::Time()> now)
     : mode_(mode), now_(std::move(now)), audit_(std::move(audit), now_) {}
 
-absl::StatusOr<Principal> AccessControl::Admit(std::string_view operation, const RemotePeer& peer,
+absl::StatusOr<Principal> AccessControl::Admit(const GuardedOperation& operation, const RemotePeer& peer,
                                                std::string_view token) {
-  const AccessRule* rule = FindAccessRule(operation);
-  const Who who = rule == nullptr ? Who::kAdmin : rule->who;
+  const Who who = operation.rule.who;
   Principal principal{.user = Nobody(), .address = peer.address};
   if (who == Who::kAnyone) return principal;
   absl::Status status = who == Who::kNode ? AuthenticateNode(peer) : Authenticate(peer, token, principal);
   if (status.ok()) status = CheckRole(principal, who);
   if (status.ok()) return principal;
-  if (!absl::IsUnavailable(status)) RecordDenial(principal, operation, status);
+  if (!absl::IsUnavailable(status)) RecordDenial(principal, operation.name, status);
   return status;
 }
 
@@ -192,6 +211,18 @@ absl::StatusOr<std::shared_ptr<const AuthPolicy>> AccessControl::Policy() const 
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = source->Current();
   if (!policy.ok()) return WithRetryInfo(policy.status());
   return policy;
+}
+
+void AccessControl::RecordCall(const Principal& principal, const GuardedOperation& operation, std::string_view request,
+                               const absl::Status& outcome) {
+  const AccessRule::Audit audit = operation.rule.audit;
+  const AuditEvent event{.user = principal.user->name,
+                         .token_id = principal.token_id,
+                         .address = principal.address,
+                         .operation = operation.name,
+                         .request = audit == AccessRule::Audit::kAction ? request : "",
+                         .outcome = outcome};
+  audit == AccessRule::Audit::kDataTransfer ? audit_.RecordDataTransfer(event) : audit_.RecordAction(event);
 }
 
 void AccessControl::RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason) {

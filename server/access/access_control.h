@@ -1,11 +1,9 @@
-// The one access check, for gRPC and HTTP. An operation without a rule is denied to all but administrators.
+// The one access check, for gRPC and HTTP.
 //
 //   absl::StatusOr<Principal> principal = access.Admit(operation, peer, token);   // who is it, and may it call this?
-//   absl::Status allowed = access.Check(*principal, operation, {AccessKind::kRead, key});   // for each key or actor
+//   absl::Status allowed = access.Check(*principal, operation.name, {AccessKind::kRead, key});   // for each key
 //
-// An operation is the path of an RPC, or the name of an HTTP route, such as "GET /metrics".
-//
-// Read next: rules.h, grpc_guard.h, audit_log.h.
+// Read next: rules.h, audit_log.h, server/api/api.h.
 #ifndef TROUPE_SERVER_ACCESS_ACCESS_CONTROL_H_
 #define TROUPE_SERVER_ACCESS_ACCESS_CONTROL_H_
 
@@ -21,6 +19,8 @@
 #include "cluster/tls/tls_mode.h"
 #include "kvstore/auth/policy_source.h"
 #include "server/access/audit_log.h"
+#include "server/access/rules.h"
+#include "troupe/auth/v1/auth.pb.h"
 
 namespace troupe {
 
@@ -35,7 +35,12 @@ struct Principal {
 
   // Whether it has all permissions by definition, and not by a role that it could gain or lose.
   bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
+  // The `owner` for its requests about existing leases. An administrator sees those of all users.
+  std::string visible_lease_owner() const { return user->permissions.admin ? "" : user->name; }
 };
+
+// What a caller is told about itself.
+auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode mode);
 
 enum class AccessKind {
   kRead,
@@ -58,9 +63,6 @@ struct Access {
   std::string_view target;  // a key, a prefix, a pattern, or the name of an actor, type, topic or pool
 };
 
-// The prefix that a listing of virtual actors needs as kCallPrefix. An empty type lists those of all types.
-inline std::string PrefixOfActorType(const std::string& type) { return type.empty() ? "" : type + ":"; }
-
 // The token in the value of an Authorization header. Any other value is returned whole, so that it is rejected.
 std::string_view BearerToken(std::string_view authorization);
 
@@ -74,8 +76,11 @@ class AccessControl {
   void SetPolicySource(const PolicySource& source) { source_ = &source; }
 
   // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
-  absl::StatusOr<Principal> Admit(std::string_view operation, const RemotePeer& peer, std::string_view token);
+  absl::StatusOr<Principal> Admit(const GuardedOperation& operation, const RemotePeer& peer, std::string_view token);
   absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
+  // Audits a call whose rule asks for more than denials. `request` is a summary.
+  void RecordCall(const Principal& principal, const GuardedOperation& operation, std::string_view request,
+                  const absl::Status& outcome);
 
   TlsMode mode() const { return mode_; }
   AuditLog& audit() { return audit_; }

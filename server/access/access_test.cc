@@ -10,6 +10,7 @@
 #include "kvstore/auth/test_policy.h"
 #include "server/access/access_control.h"
 #include "server/access/rules.h"
+#include "server/api/api.h"
 #include "server/http/routes.h"
 
 namespace troupe {
@@ -43,7 +44,7 @@ struct Checker {
   }
 
   StatusCode Admit(const char* operation, const RemotePeer& peer, const std::string& token = "") {
-    return access.Admit(operation, peer, token).status().code();
+    return access.Admit(OperationOfRpc(operation), peer, token).status().code();
   }
 
   absl::Time now = kStart;
@@ -56,19 +57,14 @@ TEST(AccessControlTest, AnonymousCallersGetOnlyHealthChecksAndTheLoginPage) {
   Checker checker;
   for (const RemotePeer& peer : {Plaintext(), Tls()}) {
     std::set<std::string> admitted;
-    for (const AccessRule& rule : AccessRules()) {
-      if (checker.access.Admit(rule.operation, peer, "").ok()) admitted.emplace(rule.operation);
-    }
+    const auto attempt = [&](const GuardedOperation& operation) {
+      if (checker.access.Admit(operation, peer, "").ok()) admitted.emplace(operation.name);
+    };
+    for (const auto& [path, method] : ApiMethods()) attempt({path, method->rule});
+    for (const HttpRoute& route : HttpRoutes()) attempt(route.operation());
     EXPECT_THAT(admitted, ElementsAre("/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch", "GET /console/*",
                                       "GET /livez", "GET /login", "GET /readyz", "POST /login", "POST /logout"));
   }
-}
-
-// A node checks the same for its RPCs when it starts.
-TEST(AccessControlTest, EveryHttpRouteHasARule) {
-  ASSERT_FALSE(HttpOperations().empty());
-  for (const std::string& operation : HttpOperations()) EXPECT_NE(FindAccessRule(operation), nullptr) << operation;
-  EXPECT_EQ(FindAccessRule(kNoRouteOperation), nullptr);
 }
 
 TEST(AccessControlTest, AnOperationWithoutARuleIsDenied) {
@@ -87,7 +83,7 @@ TEST(AccessControlTest, MonitorAndAdminAreSeparatePermissions) {
 
 TEST(AccessControlTest, GrantsApplyByPrefix) {
   Checker checker;
-  const Principal alice = *checker.access.Admit(kGet, Tls(), TestToken(1));
+  const Principal alice = *checker.access.Admit(OperationOfRpc(kGet), Tls(), TestToken(1));
   const auto may = [&](AccessKind kind, const char* target) {
     return checker.access.Check(alice, kGet, {kind, target}).ok();
   };
@@ -106,7 +102,8 @@ TEST(AccessControlTest, LeasesAreForUsersWhoMayWriteSomeKey) {
   Checker checker;
   constexpr char kGrant[] = "/troupe.kv.v1.LeaseService/Grant";
   const auto code_for = [&](const char* user) {
-    return checker.access.Check(*checker.access.Admit(kGrant, Certified(user), ""), kGrant, {AccessKind::kLease, ""})
+    return checker.access
+        .Check(*checker.access.Admit(OperationOfRpc(kGrant), Certified(user), ""), kGrant, {AccessKind::kLease, ""})
         .code();
   };
   EXPECT_EQ(code_for("alice"), StatusCode::kOk);

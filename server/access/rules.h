@@ -1,8 +1,8 @@
-// The table of who may use which RPC and which HTTP route.
+// Who may use an RPC or an HTTP route, and what is audited. Each row of a table names its rule, and rules_test.cc lists
+// them all.
 #ifndef TROUPE_SERVER_ACCESS_RULES_H_
 #define TROUPE_SERVER_ACCESS_RULES_H_
 
-#include <span>
 #include <string_view>
 
 namespace troupe {
@@ -23,14 +23,39 @@ struct AccessRule {
     kDataTransfer,  // like kOpaqueAction, for calls that come in large numbers
   };
 
-  std::string_view operation;
-  Who who = Who::kAdmin;
-  Audit audit = Audit::kDenials;
+  // There is no default, so that a row without a rule does not compile.
+  constexpr explicit AccessRule(Who callers, Audit audited = Audit::kDenials, bool owned = false)
+      : who(callers), audit(audited), sets_owner(owned) {}
+  bool operator==(const AccessRule&) const = default;
+
+  Who who;
+  Audit audit;
+  bool sets_owner;  // the filter fills in the caller's name, and therefore applies to the administrator too
 };
 
-std::span<const AccessRule> AccessRules();
-// Null if the operation has no rule.
-const AccessRule* FindAccessRule(std::string_view operation);
+namespace allow {
+inline constexpr AccessRule kAnyone(AccessRule::Who::kAnyone);
+inline constexpr AccessRule kNode(AccessRule::Who::kNode);
+inline constexpr AccessRule kUser(AccessRule::Who::kUser);
+inline constexpr AccessRule kGranted(AccessRule::Who::kGranted);
+inline constexpr AccessRule kOwner(AccessRule::Who::kGranted, AccessRule::Audit::kDenials, /*owned=*/true);
+inline constexpr AccessRule kMonitor(AccessRule::Who::kMonitor);
+inline constexpr AccessRule kAdmin(AccessRule::Who::kAdmin);
+inline constexpr AccessRule kAdminAction(AccessRule::Who::kAdmin, AccessRule::Audit::kAction);
+inline constexpr AccessRule kAdminOpaqueAction(AccessRule::Who::kAdmin, AccessRule::Audit::kOpaqueAction);
+inline constexpr AccessRule kAdminDataTransfer(AccessRule::Who::kAdmin, AccessRule::Audit::kDataTransfer);
+}  // namespace allow
+
+struct GuardedOperation {
+  std::string_view name;  // for the audit log: the path of an RPC, or a route such as "GET /metrics"
+  AccessRule rule;
+};
+
+// Only an administrator learns that an RPC or a route does not exist.
+constexpr GuardedOperation UnknownOperation(std::string_view name) { return {name, allow::kAdmin}; }
+
+// A browser cannot set headers on a WebSocket, so this applies to its first frame and not to its handshake.
+inline constexpr GuardedOperation kWebSocketHello{"GET /v1/rpc", allow::kUser};
 
 }  // namespace troupe
 

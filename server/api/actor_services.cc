@@ -1,17 +1,54 @@
-// The request filters of the services that call, inspect and host actors.
+// The services that call, inspect and host actors: their filters, their handlers, and then their tables.
+#include <functional>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "cluster/app/app_host.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/call_router.h"
+#include "cluster/app/call_stream.h"
+#include "cluster/app/payload_codec.h"
+#include "cluster/tracing/trace_context.h"
+#include "cluster/transport/event_loop.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/inspect/actor_inspector.h"
+#include "durable/actors/virtual_runtime.h"
 #include "proto/call_status.h"
+#include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
+#include "server/api/handlers.h"
+#include "server/api/query_message.h"
+#include "server/node/node.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"
 #include "troupe/actor/v1/virtual.pb.h"
 
 namespace troupe {
+
+static CallRouter& ServiceOf(const ApiBackend& api, ServiceTag<CallRouter>) { return api.node.app_host().router(); }
+static ActorService& ServiceOf(const ApiBackend& api, ServiceTag<ActorService>) { return api.node.actor_service(); }
+static ActorInspector ServiceOf(const ApiBackend& api, ServiceTag<ActorInspector>) {
+  return {api.node.cluster(), api.node.kv().router(), api.node.virtual_actors()};
+}
+
 namespace {
 
 namespace actor1 = actor::v1;
+
+// An empty type lists the actors of all types.
+std::string PrefixOfActorType(const std::string& type) { return type.empty() ? "" : type + ":"; }
+
+// Without this, a user could read another's reply by guessing its key, or use the key first. The result is stored, so
+// this mapping must not change.
+void ScopeIdempotencyKey(const Principal& principal, actor::v1::Call& call) {
+  const std::string& key = call.idempotency_key();
+  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
+  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(principal, absl::StrCat(key.size(), ":", key))));
+}
 
 absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {
   return NeedForCall(context, AccessKind::kCall, request.actor());
@@ -37,9 +74,11 @@ absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& 
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
-  // The service rejects a request that also names an actor.
-  if (!request.type().empty()) return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()));
-  return Need(context, AccessKind::kCall, request.actor());
+  if (request.type().empty()) return Need(context, AccessKind::kCall, request.actor());
+  // kCall keeps the reserved types to administrators. The service rejects a request that also names an actor.
+  const std::string prefix = PrefixOfActorType(request.type());
+  absl::Status status = Need(context, AccessKind::kCallPrefix, prefix);
+  return status.ok() ? Need(context, AccessKind::kCall, prefix) : status;
 }
 
 // The switch has no default, so that a new kind of frame does not compile until it has a check.
@@ -98,27 +137,99 @@ absl::Status Authorize(const FilterContext& context, actor1::HostRequest& reques
   return absl::OkStatus();
 }
 
-constexpr OperationFilter kActorFilters[] = {
-    {"/troupe.actor.v1.ActorService/Lookup", FilterWith<actor1::LookupRequest, Authorize>},
-    {"/troupe.actor.v1.ActorService/Ask", FilterWith<actor1::Call, Authorize>},
-    {"/troupe.actor.v1.ActorService/Tell", FilterWith<actor1::Call, Authorize>},
-    {"/troupe.actor.v1.ActorService/Connect", FilterWith<actor1::ClientFrames, Authorize>},
-    {"/troupe.actor.v1.VirtualActorService/ListVirtualActors", FilterWith<actor1::ListVirtualActorsRequest, Authorize>},
-    {"/troupe.actor.v1.VirtualActorService/DescribeActor", FilterWith<actor1::DescribeActorRequest, Authorize>},
-    {"/troupe.actor.v1.VirtualActorService/ReadEvents", FilterWith<actor1::ReadEventsRequest, Authorize>},
-    {"/troupe.actor.v1.VirtualActorService/ListDeadLetters", FilterWith<actor1::ListDeadLettersRequest, Authorize>},
-    {"/troupe.actor.v1.HostService/Host", FilterWith<actor1::HostRequest, Authorize>},
+class ConnectStream final : public RpcStream {
+ public:
+  ConnectStream(CallRouter& router, const std::shared_ptr<RpcCall>& call)
+      : stream_(std::make_shared<CallStream>(
+            router, CallStream::Sink{
+                        .send = [call](const actor::v1::ServerFrames& frames) { call->Send(frames); },
+                        .finish = [call](const absl::Status& status) { call->Finish(status); },
+                        .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
+                        .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
+        trace_context_(ValidTraceContext(call->traceparent(), call->tracestate())) {}
+
+  void Take(const std::string& message) override {
+    actor::v1::ClientFrames frames;
+    if (!frames.ParseFromString(message)) return stream_->Close(UnparsableCall(frames));
+    const TraceScope scope(trace_context_);
+    stream_->Receive(std::move(frames));
+  }
+  void CallerEnded() override { stream_->Close(absl::OkStatus()); }
+  void Drain() override {
+    stream_->Close(
+        absl::UnavailableError("this node is stopping or cut off; calls without a result were not delivered"));
+  }
+
+ private:
+  const std::shared_ptr<CallStream> stream_;
+  const std::string trace_context_;
 };
+
+std::unique_ptr<RpcStream> OpenConnect(const ApiCall& call) {
+  return std::make_unique<ConnectStream>(call.backend.node.app_host().router(), call.rpc);
+}
+
+std::unique_ptr<RpcStream> OpenHost(const ApiCall& call) {
+  return Duplex(call, call.backend.node.virtual_actors(), &VirtualRuntime::OpenWorker);
+}
+
+ApiService ActorRpcs() {
+  const RpcMethod calling{
+      .calls_actor = true,
+      .reply_dropped = CallFailure(CallError::OVERLOADED, CallError::DELIVERED,
+                                   "the reply was dropped, because this connection has too many unread replies"),
+      .request_too_large = Undelivered(
+          CallError::TOO_LARGE,
+          absl::StrCat("the request is too large: the limit for its payload is ", kMaxCallPayloadBytes, " bytes"))};
+  const std::vector<ApiMethod> rows = {
+      {"Lookup", Unary<&CallRouter::Lookup, Authorize>(), allow::kGranted, calling},
+      {"Ask", Unary<&CallRouter::Ask, Authorize>(), allow::kGranted, calling},
+      {"Tell", Unary<&CallRouter::Tell, Authorize>(), allow::kGranted, calling},
+      {"Connect", Filtered<actor1::ClientFrames, Authorize>({.open = OpenConnect}), allow::kGranted},
+      {"ListActors",
+       Unary<&ActorService::ListActors>(),
+       allow::kMonitor,
+       {.for_operators = true},
+       HttpBinding{"GET /api/v1/actors", kMonitoringRoutes, ReadLeniently}},
+  };
+  return {"troupe.actor.v1.ActorService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService HostRpcs() {
+  const std::vector<ApiMethod> rows = {
+      {"Host", Filtered<actor1::HostRequest, Authorize>({.open = OpenHost}), allow::kGranted},
+  };
+  return {"troupe.actor.v1.HostService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService VirtualActorRpcs() {
+  const RpcMethod reading{.answers_may_be_large = true};
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      // IDs are users' data, as keys are, so the monitor permission shows only the types.
+      {"ListTypes", Unary<&ActorInspector::ListTypes>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/virtual/types", kMonitoringRoutes}},
+      {"ListVirtualActors", Unary<&ActorInspector::ListVirtualActors, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/virtual/actors", kInspectionRoutes}},
+      {"DescribeActor", Unary<&ActorInspector::DescribeActor, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/virtual/describe", kInspectionRoutes}},
+      {"ReadEvents", Unary<&ActorInspector::ReadEvents, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/virtual/events", kInspectionRoutes}},
+      {"ListDeadLetters", Unary<&ActorInspector::ListDeadLetters, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/virtual/dead_letters", kInspectionRoutes}},
+      // A dead letter may be a message that no client could send.
+      {"ReplayDeadLetters", Unary<&ActorInspector::ReplayDeadLetters>(), allow::kAdminAction, operating,
+       HttpBinding{"POST /api/v1/virtual/replay"}},
+      {"DeleteActor", Unary<&ActorInspector::DeleteActor>(), allow::kAdminAction, operating,
+       HttpBinding{"POST /api/v1/virtual/delete"}},
+      {"ForgetType", Unary<&ActorInspector::ForgetType>(), allow::kAdminAction, operating,
+       HttpBinding{"POST /api/v1/virtual/forget"}},
+  };
+  return {"troupe.actor.v1.VirtualActorService", ServiceHealth::kWithStore, rows};
+}
 
 }  // namespace
 
-// The result is stored, so this mapping must not change.
-void ScopeIdempotencyKey(const Principal& principal, actor::v1::Call& call) {
-  const std::string& key = call.idempotency_key();
-  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
-  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(principal, absl::StrCat(key.size(), ":", key))));
-}
-
-std::span<const OperationFilter> ActorFilters() { return kActorFilters; }
+std::vector<ApiService> ActorServices() { return {ActorRpcs(), HostRpcs(), VirtualActorRpcs()}; }
 
 }  // namespace troupe

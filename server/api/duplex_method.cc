@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "server/node/node.h"
 
 namespace troupe {
 namespace {
@@ -71,12 +72,8 @@ class DuplexStream final : public RpcStream {
 
 }  // namespace
 
-RpcMethod UntypedDuplex(Executor& executor, OpenSession open) {
-  return {
-      .kind = RpcMethod::Kind::kStream,
-      .open = [&executor, open = std::move(open)](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
-        return std::make_unique<DuplexStream>(executor, open, call);
-      }};
+std::unique_ptr<RpcStream> UntypedDuplex(const ApiCall& call, const OpenSession& open) {
+  return std::make_unique<DuplexStream>(call.backend.node.system().executor(), open, call.rpc);
 }
 
 }  // namespace troupe

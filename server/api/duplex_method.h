@@ -7,9 +7,8 @@
 #include <string>
 #include <utility>
 
-#include "actor/executor/executor.h"
 #include "cluster/streams/client_stream.h"
-#include "server/rpc/rpc_call.h"
+#include "server/api/api.h"
 
 namespace troupe {
 
@@ -21,15 +20,16 @@ struct UntypedSession {
 using OpenSession = std::function<UntypedSession(std::shared_ptr<ClientSink>)>;
 
 // Sends an empty message every 2 s, and ends the stream with UNAVAILABLE after 10 s without a message from the client,
-// or when the node stops. A client that closes its side ends it with OK. `executor` must outlive the server.
-RpcMethod UntypedDuplex(Executor& executor, OpenSession open);
+// or when the node stops. A client that closes its side ends it with OK.
+std::unique_ptr<RpcStream> UntypedDuplex(const ApiCall& call, const OpenSession& open);
 
 // The session does not see the client's heartbeats.
-template <typename Request>
-RpcMethod Duplex(Executor& executor,
-                 std::function<std::unique_ptr<ClientSession<Request>>(std::shared_ptr<ClientSink>)> open) {
-  return UntypedDuplex(executor, [open = std::move(open)](std::shared_ptr<ClientSink> sink) {
-    const std::shared_ptr session = open(std::move(sink));
+template <typename Service, typename Request>
+std::unique_ptr<RpcStream> Duplex(
+    const ApiCall& call, Service& service,
+    std::unique_ptr<ClientSession<Request>> (Service::*open)(std::shared_ptr<ClientSink>)) {
+  return UntypedDuplex(call, [&](std::shared_ptr<ClientSink> sink) {
+    const std::shared_ptr session = (service.*open)(std::move(sink));
     const auto receive = [session](const std::string& bytes) {
       Request request;
       if (!request.ParseFromString(bytes)) return false;

@@ -20,11 +20,11 @@ absl::Status NeedForCall(const FilterContext& context, AccessKind kind, const st
 absl::Status NeedForStream(const FilterContext& context, AccessKind kind, const std::string& target) {
   // Far more than any service accepts.
   constexpr size_t kMaxLastingAccesses = 1024;
-  if (context.lasting.size() == kMaxLastingAccesses) {
+  if (context.lasting->size() == kMaxLastingAccesses) {
     return absl::InvalidArgumentError("this stream declares too many names; open several streams");
   }
   absl::Status status = NeedForCall(context, kind, target);
-  if (status.ok()) context.lasting.push_back({kind, target});
+  if (status.ok()) context.lasting->push_back({kind, target});
   return status;
 }
 

@@ -5,24 +5,13 @@
 #include <google/protobuf/repeated_field.h>
 
 #include <cstdint>
-#include <span>
 #include <string>
-#include <string_view>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "kvstore/keyspace/request_id.h"
-#include "server/access/request_filters.h"
+#include "server/api/api.h"
 
 namespace troupe {
-
-struct OperationFilter {
-  std::string_view operation;
-  RequestFilter filter;
-};
-
-std::span<const OperationFilter> KeyFilters();
-std::span<const OperationFilter> ActorFilters();
-std::span<const OperationFilter> MessagingFilters();
 
 absl::Status Need(const FilterContext& context, AccessKind kind, const std::string& target);
 // The same for a service whose errors carry a CallError.
@@ -65,19 +54,8 @@ absl::Status AuthorizeEach(const FilterContext& context, google::protobuf::Repea
   }
   if (kept == calls.size()) return absl::OkStatus();
   calls.DeleteSubrange(kept, calls.size() - kept);
-  context.call.Send(denials);
+  context.call->Send(denials);
   return absl::OkStatus();
-}
-
-// The service gets the serialization of what was checked, so it cannot read the message in another way.
-template <typename Request, absl::Status (*kAuthorize)(const FilterContext&, Request&)>
-absl::StatusOr<std::string> FilterWith(const FilterContext& context, const std::string& message) {
-  Request request;
-  if (!request.ParseFromString(message)) {
-    return absl::InvalidArgumentError("the request is not a valid " + request.GetTypeName());
-  }
-  if (absl::Status status = kAuthorize(context, request); !status.ok()) return status;
-  return request.SerializeAsString();
 }
 
 }  // namespace troupe

@@ -1,13 +1,27 @@
-// The request filters of the services for keys, watches, leases and locks.
+// The services for keys, watches, leases and locks: their filters, their handlers, and then their tables.
 #include <algorithm>
+#include <memory>
+#include <vector>
 
 #include "kvstore/keyspace/lock_keys.h"
+#include "kvstore/leases/lease_service.h"
+#include "kvstore/locks/lock_service.h"
+#include "kvstore/watch/watch_service.h"
 #include "proto/rpc_status.h"
 #include "server/api/filter_parts.h"
+#include "server/api/handlers.h"
+#include "server/api/query_message.h"
+#include "server/api/session_stream.h"
+#include "server/node/node.h"
 #include "troupe/kv/v1/coordination.pb.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
+
+static KvService& ServiceOf(const ApiBackend& api, ServiceTag<KvService>) { return api.node.kv(); }
+static LeaseService& ServiceOf(const ApiBackend& api, ServiceTag<LeaseService>) { return api.node.leases(); }
+static LockService& ServiceOf(const ApiBackend& api, ServiceTag<LockService>) { return api.node.locks(); }
+
 namespace {
 
 namespace kv1 = kv::v1;
@@ -130,8 +144,7 @@ absl::Status Authorize(const FilterContext& context, kv1::GrantLeaseRequest& req
 // A request about existing leases. Without an owner it applies to those of all users.
 template <typename Request, typename = decltype(&Request::owner)>
 absl::Status Authorize(const FilterContext& context, Request& request) {
-  const AuthUser& user = *context.principal.user;
-  request.set_owner(user.permissions.admin ? "" : user.name);
+  request.set_owner(context.principal.visible_lease_owner());
   return Need(context, AccessKind::kLease, "");
 }
 
@@ -191,32 +204,91 @@ absl::Status Authorize(const FilterContext& context, kv1::SessionRequest& reques
                                                                         AddDenial);
 }
 
-constexpr OperationFilter kKeyFilters[] = {
-    {"/troupe.kv.v1.KvService/Get", FilterWith<kv1::GetRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Set", FilterWith<kv1::SetRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Delete", FilterWith<kv1::DeleteRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/List", FilterWith<kv1::ListRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Increment", FilterWith<kv1::IncrementRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/BatchGet", FilterWith<kv1::BatchGetRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/BatchWrite", FilterWith<kv1::BatchWriteRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Scan", FilterWith<kv1::ScanRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/SetTtl", FilterWith<kv1::SetTtlRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Txn", FilterWith<kv1::TxnRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/DeleteRange", FilterWith<kv1::DeleteRangeRequest, Authorize>},
-    {"/troupe.kv.v1.KvService/Session", FilterWith<kv1::SessionRequest, Authorize>},
-    {"/troupe.kv.v1.WatchService/Watch", FilterWith<kv1::WatchRequest, Authorize>},
-    {"/troupe.kv.v1.LeaseService/Grant", FilterWith<kv1::GrantLeaseRequest, Authorize>},
-    {"/troupe.kv.v1.LeaseService/KeepAlive", FilterWith<kv1::KeepLeaseAliveRequest, Authorize>},
-    {"/troupe.kv.v1.LeaseService/Revoke", FilterWith<kv1::RevokeLeaseRequest, Authorize>},
-    {"/troupe.kv.v1.LeaseService/Describe", FilterWith<kv1::DescribeLeaseRequest, Authorize>},
-    {"/troupe.kv.v1.LeaseService/List", FilterWith<kv1::ListLeasesRequest, Authorize>},
-    {"/troupe.kv.v1.LockService/Acquire", FilterWith<kv1::AcquireLockRequest, Authorize>},
-    {"/troupe.kv.v1.LockService/Release", FilterWith<kv1::ReleaseLockRequest, Authorize>},
-    {"/troupe.kv.v1.LockService/Observe", FilterWith<kv1::ObserveLockRequest, Authorize>},
-};
+void ServeScan(const ApiCall& call, const kv1::ScanRequest& request) {
+  call.backend.node.kv().Scan(request, call.rpc->timeout(), StreamingTo<ScanCaller>(call.rpc));
+}
+
+void ServeWatch(const ApiCall& call, const kv1::WatchRequest& request) {
+  call.rpc->KeepUntilOver(call.backend.node.watch().Watch(request, StreamingTo<WatchCaller>(call.rpc)));
+}
+
+std::unique_ptr<RpcStream> OpenKvSession(const ApiCall& call) {
+  const ApiBackend& api = call.backend;
+  return std::make_unique<SessionStream>(api.node.kv(), api.sessions, api.reconnect_rounds, call.rpc);
+}
+
+absl::Status ReadKeysQuery(const UrlQuery& query, google::protobuf::Message& request) {
+  auto& list = static_cast<kv1::ListRequest&>(request);
+  for (const auto& [name, value] : query) {
+    if (name == "from" && !value.empty()) list.mutable_range()->set_from_key(value);
+    if (name == "to" && !value.empty()) list.mutable_range()->set_to_key(value);
+    if (name == "reverse" && value == "true") list.mutable_range()->set_reverse(true);
+  }
+  return ReadLeniently(query, list);
+}
+
+ApiService KvRpcs() {
+  const RpcMethod atomic{.atomic = true};
+  const RpcMethod reading{.atomic = true, .answers_may_be_large = true};
+  const RpcMethod transaction{
+      .atomic = true,
+      .reply_dropped = absl::UnknownError("the transaction ran, but this connection has too many unread "
+                                          "replies; retry with the same request_id for its result")};
+  const RpcMethod scanning{.kind = RpcMethod::Kind::kWatch, .allows_slow_readers = true};
+  const std::vector<ApiMethod> rows = {
+      {"Get", Unary<&KvService::Get, Authorize>(), allow::kGranted, reading},
+      {"BatchGet", Unary<&KvService::BatchGet, Authorize>(), allow::kGranted, reading},
+      {"List", Unary<&KvService::List, Authorize>(), allow::kGranted, reading,
+       HttpBinding{"GET /api/v1/keys", kKeyReadRoutes, ReadKeysQuery}},
+      {"Scan", Unary<ServeScan, Authorize>(), allow::kGranted, scanning},
+      {"Set", Unary<&KvService::Set, Authorize>(), allow::kGranted, atomic},
+      {"SetTtl", Unary<&KvService::SetTtl, Authorize>(), allow::kGranted, atomic},
+      {"Increment", Unary<&KvService::Increment, Authorize>(), allow::kGranted, atomic},
+      {"Delete", Unary<&KvService::Delete, Authorize>(), allow::kGranted, atomic},
+      {"DeleteRange", Unary<&KvService::DeleteRange, Authorize>(), allow::kGranted, atomic},
+      {"BatchWrite", Unary<&KvService::BatchWrite, Authorize>(), allow::kGranted, atomic},
+      {"Txn", Unary<&KvService::Txn, Authorize>(), allow::kGranted, transaction},
+      {"Session", Filtered<kv1::SessionRequest, Authorize>({.open = OpenKvSession}), allow::kGranted},
+      {"GetLimits", Unary<&KvService::GetLimits>(), allow::kUser},
+  };
+  return {"troupe.kv.v1.KvService", ServiceHealth::kWithStore, rows};
+}
+
+ApiService WatchRpcs() {
+  const std::vector<ApiMethod> rows = {
+      {"Watch", Unary<ServeWatch, Authorize>(), allow::kGranted, {.kind = RpcMethod::Kind::kSubscription}},
+  };
+  return {"troupe.kv.v1.WatchService", ServiceHealth::kWithStore, rows};
+}
+
+ApiService LeaseRpcs() {
+  const RpcMethod atomic{.atomic = true};
+  const RpcMethod reading{.atomic = true, .answers_may_be_large = true};
+  const std::vector<ApiMethod> rows = {
+      {"Grant", Unary<&LeaseService::Grant, Authorize>(), allow::kOwner, atomic},
+      {"KeepAlive", Unary<&LeaseService::KeepAlive, Authorize>(), allow::kOwner, atomic},
+      // It can fail after its first write, so it marks its refusals itself.
+      {"Revoke", Unary<&LeaseService::Revoke, Authorize>(), allow::kOwner},
+      {"Describe", Unary<&LeaseService::Describe, Authorize>(), allow::kOwner, reading,
+       HttpBinding{"GET /api/v1/lease", "GET /api/v1/leases"}},
+      {"List", Unary<&LeaseService::List, Authorize>(), allow::kOwner, reading, HttpBinding{"GET /api/v1/leases"}},
+  };
+  return {"troupe.kv.v1.LeaseService", ServiceHealth::kWithStore, rows};
+}
+
+ApiService LockRpcs() {
+  constexpr auto kLongPoll = RpcMethod::Kind::kLongPoll;
+  const std::vector<ApiMethod> rows = {
+      // It can fail after its first write, so it marks its refusals itself.
+      {"Acquire", Unary<&LockService::Acquire, Authorize>(), allow::kGranted, {.kind = kLongPoll}},
+      {"Release", Unary<&LockService::Release, Authorize>(), allow::kGranted, {.atomic = true}},
+      {"Observe", Unary<&LockService::Observe, Authorize>(), allow::kGranted, {.kind = kLongPoll, .atomic = true}},
+  };
+  return {"troupe.kv.v1.LockService", ServiceHealth::kWithStore, rows};
+}
 
 }  // namespace
 
-std::span<const OperationFilter> KeyFilters() { return kKeyFilters; }
+std::vector<ApiService> KeyServices() { return {KvRpcs(), WatchRpcs(), LeaseRpcs(), LockRpcs()}; }
 
 }  // namespace troupe

@@ -1,11 +1,30 @@
-// The request filters of the services for topics and pools.
+// The services for topics and pools: their filters, their handlers, and then their tables.
+#include <algorithm>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "cluster/app/call_error.h"
+#include "cluster/pubsub/pubsub.h"
+#include "cluster/workers/worker_pools.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
+#include "server/api/duplex_method.h"
 #include "server/api/filter_parts.h"
+#include "server/api/handlers.h"
+#include "server/node/node.h"
 #include "troupe/messaging/v1/durable_topics.pb.h"
 #include "troupe/messaging/v1/pubsub.pb.h"
 #include "troupe/messaging/v1/state_pools.pb.h"
 #include "troupe/messaging/v1/worker_pools.pb.h"
 
 namespace troupe {
+
+static PubSub& ServiceOf(const ApiBackend& api, ServiceTag<PubSub>) { return api.node.pubsub(); }
+static DurableTopics& ServiceOf(const ApiBackend& api, ServiceTag<DurableTopics>) { return api.node.durable_topics(); }
+static StatePools& ServiceOf(const ApiBackend& api, ServiceTag<StatePools>) { return api.node.state_pools(); }
+
 namespace {
 
 namespace messaging1 = messaging::v1;
@@ -68,39 +87,114 @@ absl::Status AuthorizePoolChange(const FilterContext& context, Request& request)
   return AuthorizePoolUse(context, request);
 }
 
-constexpr OperationFilter kMessagingFilters[] = {
-    {"/troupe.messaging.v1.PubSubService/Publish", FilterWith<messaging1::PublishRequest, Authorize>},
-    {"/troupe.messaging.v1.PubSubService/PublishAcked", FilterWith<messaging1::PublishAckedRequest, Authorize>},
-    {"/troupe.messaging.v1.PubSubService/Subscribe", FilterWith<messaging1::SubscribeRequest, Authorize>},
-    {"/troupe.messaging.v1.DurableTopicService/CreateTopic",
-     FilterWith<messaging1::CreateTopicRequest, AuthorizeProducer>},
-    {"/troupe.messaging.v1.DurableTopicService/UpdateTopic",
-     FilterWith<messaging1::UpdateTopicRequest, AuthorizeTopicOwner>},
-    {"/troupe.messaging.v1.DurableTopicService/DeleteTopic",
-     FilterWith<messaging1::DeleteTopicRequest, AuthorizeTopicOwner>},
-    {"/troupe.messaging.v1.DurableTopicService/DescribeTopic", FilterWith<messaging1::DescribeTopicRequest, Authorize>},
-    {"/troupe.messaging.v1.DurableTopicService/Append", FilterWith<messaging1::AppendRequest, AuthorizeProducer>},
-    {"/troupe.messaging.v1.DurableTopicService/Fetch", FilterWith<messaging1::FetchRequest, Authorize>},
-    {"/troupe.messaging.v1.DurableTopicService/CommitCursor",
-     FilterWith<messaging1::CommitCursorRequest, AuthorizeConsumer>},
-    {"/troupe.messaging.v1.DurableTopicService/DeleteConsumer",
-     FilterWith<messaging1::DeleteConsumerRequest, AuthorizeConsumer>},
-    {"/troupe.messaging.v1.WorkerPoolService/Submit", FilterWith<messaging1::SubmitRequest, AuthorizePoolUse>},
-    {"/troupe.messaging.v1.WorkerPoolService/Work", FilterWith<messaging1::WorkRequest, Authorize>},
-    {"/troupe.messaging.v1.StatePoolService/CreateStatePool",
-     FilterWith<messaging1::CreateStatePoolRequest, AuthorizePoolChange>},
-    {"/troupe.messaging.v1.StatePoolService/SetStatePoolQuota",
-     FilterWith<messaging1::SetStatePoolQuotaRequest, AuthorizePoolChange>},
-    {"/troupe.messaging.v1.StatePoolService/DeleteStatePool",
-     FilterWith<messaging1::DeleteStatePoolRequest, AuthorizePoolChange>},
-    {"/troupe.messaging.v1.StatePoolService/GetState", FilterWith<messaging1::GetStateRequest, AuthorizePoolUse>},
-    {"/troupe.messaging.v1.StatePoolService/UpdateState",
-     FilterWith<messaging1::UpdateStateRequest, AuthorizePoolChange>},
-    {"/troupe.messaging.v1.StatePoolService/WatchState", FilterWith<messaging1::GetStateRequest, AuthorizePoolUse>},
-};
+// The service parses the request itself.
+void ServePublish(const ApiCall& call, const std::string& request) {
+  call.backend.node.pubsub().Publish(request, TimeoutOf(call.rpc->timeout()), FinishCall(call));
+}
+
+std::unique_ptr<RpcStream> OpenSubscribe(const ApiCall& call) {
+  return Duplex(call, call.backend.node.pubsub(), &PubSub::Subscribe);
+}
+
+void ServeSubmit(const ApiCall& call, messaging1::SubmitRequest request) {
+  const auto finish = [rpc = call.rpc](const absl::StatusOr<messaging1::SubmitResponse>& response) {
+    rpc->Finish(response.status(), response.ok() ? &*response : nullptr);
+  };
+  call.rpc->KeepUntilOver(call.backend.node.worker_pools().Submit(std::move(request), call.rpc->timeout(), finish));
+}
+
+std::unique_ptr<RpcStream> OpenWork(const ApiCall& call) {
+  return Duplex(call, call.backend.node.worker_pools(), &WorkerPools::Work);
+}
+
+void ServeListWorkerPools(const ApiCall& call, const messaging1::ListWorkerPoolsRequest&) {
+  call.backend.node.worker_pools().List(TimeoutOf(call.rpc->timeout()), FinishCall(call));
+}
+
+// The default timeout would cut the wait short.
+void ServeFetch(const ApiCall& call, const messaging1::FetchRequest& request) {
+  call.backend.node.durable_topics().Fetch(request, std::min(call.rpc->timeout(), kMaxTimeout), FinishCall(call));
+}
+
+void ServeWatchState(const ApiCall& call, const messaging1::GetStateRequest& request) {
+  call.rpc->KeepUntilOver(call.backend.node.state_pools().WatchState(request, StreamingTo<StateWatcher>(call.rpc)));
+}
+
+ApiService PubSubRpcs() {
+  const std::vector<ApiMethod> rows = {
+      {"Publish", Filtered<messaging1::PublishRequest, Authorize>({.serve = ServePublish}), allow::kGranted},
+      {"PublishAcked",
+       Unary<&PubSub::PublishAcked, Authorize>(),
+       allow::kGranted,
+       {.kind = RpcMethod::Kind::kLongPoll}},
+      {"Subscribe", Filtered<messaging1::SubscribeRequest, Authorize>({.open = OpenSubscribe}), allow::kGranted},
+      {"ListSubscriptions",
+       Unary<&PubSub::ListSubscriptions>(),
+       allow::kMonitor,
+       {.for_operators = true},
+       HttpBinding{"GET /api/v1/messaging/subscriptions", kMonitoringRoutes}},
+  };
+  return {"troupe.messaging.v1.PubSubService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService WorkerPoolRpcs() {
+  const RpcMethod submit{
+      .kind = RpcMethod::Kind::kLongPoll,
+      .reply_dropped = CallFailure(CallError::OVERLOADED, CallError::DELIVERED,
+                                   "the tasks ran, but this connection has too many unread replies for their results"),
+      .request_too_large = Undelivered(CallError::TOO_LARGE, "the request is too large; submit at most 2 MiB at once")};
+  const std::vector<ApiMethod> rows = {
+      {"Submit", Unary<ServeSubmit, AuthorizePoolUse>(), allow::kGranted, submit},
+      {"Work", Filtered<messaging1::WorkRequest, Authorize>({.open = OpenWork}), allow::kGranted},
+      {"ListWorkerPools",
+       Unary<ServeListWorkerPools>(),
+       allow::kMonitor,
+       {},
+       HttpBinding{"GET /api/v1/messaging/worker_pools", kMonitoringRoutes}},
+  };
+  return {"troupe.messaging.v1.WorkerPoolService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService DurableTopicRpcs() {
+  const RpcMethod reading{.answers_may_be_large = true};
+  const RpcMethod polling{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
+  const std::vector<ApiMethod> rows = {
+      {"CreateTopic", Unary<&DurableTopics::CreateTopic, AuthorizeProducer>(), allow::kGranted},
+      {"UpdateTopic", Unary<&DurableTopics::UpdateTopic, AuthorizeTopicOwner>(), allow::kGranted, reading},
+      {"DeleteTopic", Unary<&DurableTopics::DeleteTopic, AuthorizeTopicOwner>(), allow::kGranted},
+      {"DescribeTopic", Unary<&DurableTopics::DescribeTopic, Authorize>(), allow::kGranted, reading},
+      {"Append", Unary<&DurableTopics::Append, AuthorizeProducer>(), allow::kGranted},
+      {"Fetch", Unary<ServeFetch, Authorize>(), allow::kGranted, polling},
+      {"CommitCursor", Unary<&DurableTopics::CommitCursor, AuthorizeConsumer>(), allow::kGranted},
+      {"DeleteConsumer", Unary<&DurableTopics::DeleteConsumer, AuthorizeConsumer>(), allow::kGranted},
+      {"ListTopics", Unary<&DurableTopics::ListTopics>(), allow::kMonitor, reading,
+       HttpBinding{"GET /api/v1/messaging/topics", kMonitoringRoutes}},
+  };
+  return {"troupe.messaging.v1.DurableTopicService", ServiceHealth::kWithStore, rows};
+}
+
+ApiService StatePoolRpcs() {
+  const RpcMethod watching{.kind = RpcMethod::Kind::kSubscription};
+  const std::vector<ApiMethod> rows = {
+      {"CreateStatePool", Unary<&StatePools::CreateStatePool, AuthorizePoolChange>(), allow::kGranted},
+      {"SetStatePoolQuota", Unary<&StatePools::SetStatePoolQuota, AuthorizePoolChange>(), allow::kGranted},
+      {"DeleteStatePool", Unary<&StatePools::DeleteStatePool, AuthorizePoolChange>(), allow::kGranted},
+      {"UpdateState", Unary<&StatePools::UpdateState, AuthorizePoolChange>(), allow::kGranted},
+      {"GetState", Unary<&StatePools::GetState, AuthorizePoolUse>(), allow::kGranted, {.answers_may_be_large = true}},
+      {"WatchState", Unary<ServeWatchState, AuthorizePoolUse>(), allow::kGranted, watching},
+      {"ListStatePools",
+       Unary<&StatePools::ListStatePools>(),
+       allow::kMonitor,
+       {},
+       HttpBinding{"GET /api/v1/messaging/state_pools", kMonitoringRoutes}},
+  };
+  return {"troupe.messaging.v1.StatePoolService", ServiceHealth::kWithStore, rows};
+}
 
 }  // namespace
 
-std::span<const OperationFilter> MessagingFilters() { return kMessagingFilters; }
+std::vector<ApiService> MessagingServices() {
+  return {PubSubRpcs(), WorkerPoolRpcs(), DurableTopicRpcs(), StatePoolRpcs()};
+}
 
 }  // namespace troupe

@@ -4,7 +4,7 @@
 // the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays. The address
 // of a page is #NAME or #NAME/ARGUMENT.
 //
-// Read next: store.js, dom.js, listing.js, locks.js as an example of a page, server/http/cluster_api.h.
+// Read next: store.js, dom.js, listing.js, locks.js as an example of a page, server/http/routes.h.
 import {actors} from './actors.js';
 import {config} from './config.js';
 import {h} from './dom.js';

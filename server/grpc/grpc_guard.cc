@@ -1,6 +1,7 @@
 #include "server/grpc/grpc_guard.h"
 
 #include <glog/logging.h>
+#include <google/protobuf/message.h>
 
 #include <iterator>
 #include <string_view>
@@ -9,26 +10,19 @@
 
 #include "proto/call_status.h"
 #include "proto/rpc_status.h"
-#include "server/access/audited_call.h"
 #include "server/api/filter_parts.h"
-#include "server/access/rules.h"
+#include "server/rpc/observed_call.h"
 
 namespace troupe {
 
 // The checks of one method. After a failed check the call has been finished with the error.
 class GrpcGuard::Method {
  public:
-  Method(AccessControl& access, const AccessRule& rule, RpcMethod::Kind kind)
-      : access_(access),
-        rule_(rule),
-        kind_(kind),
-        filter_(FindRequestFilter(rule.operation)),
-        sets_owner_(FilterSetsOwner(rule.operation)) {
-    CHECK_EQ(filter_ != nullptr, rule.who == AccessRule::Who::kGranted) << "the filter of " << rule.operation;
-  }
+  Method(AccessControl& access, std::string_view path, const ApiMethod& row, RpcMethod::Kind kind)
+      : access_(access), operation_{path, row.rule}, handler_(row.handler), kind_(kind) {}
 
   absl::StatusOr<Principal> Admit(const RpcCall& call) const {
-    return access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
+    return access_.Admit(operation_, call.peer(), BearerToken(call.authorization()));
   }
 
   // Calls `deliver` with the principal and with what the service may have of the message. `lasting` is checked too,
@@ -37,16 +31,16 @@ class GrpcGuard::Method {
   bool Check(RpcCall& call, const absl::StatusOr<Principal>& principal, const std::string& message,
              std::vector<LastingAccess>& lasting, Deliver deliver, bool begun = false) const {
     if (!principal.ok()) return Deny(call, begun ? Interrupted(principal.status()) : AsRefusal(principal.status()));
-    const bool owns = sets_owner_ && !principal->user->name.empty();
-    if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
+    const bool owns = operation_.rule.sets_owner && !principal->user->name.empty();
+    if (handler_.filter == nullptr || (principal->unrestricted() && !owns)) {
       deliver(*principal, message);
       return true;
     }
-    const FilterContext context{access_, *principal, rule_.operation, call, lasting};
+    const FilterContext context{access_, *principal, operation_.name, &call, &lasting};
     for (const auto& [kind, target] : lasting) {
       if (const absl::Status kept = NeedForCall(context, kind, target); !kept.ok()) return Deny(call, kept);
     }
-    const absl::StatusOr<std::string> allowed = filter_(context, message);
+    const absl::StatusOr<std::string> allowed = Filter(context, message);
     if (!allowed.ok()) return Deny(call, begun ? WithUnknownDelivery(allowed.status()) : allowed.status());
     deliver(*principal, *allowed);
     return true;
@@ -54,11 +48,34 @@ class GrpcGuard::Method {
 
   std::shared_ptr<RpcCall> Audited(const std::shared_ptr<RpcCall>& call, const Principal& principal,
                                    const std::string& request) const {
-    if (rule_.audit == AccessRule::Audit::kDenials) return call;
-    return AuditedCall(call, access_.audit(), rule_, principal, request);
+    if (operation_.rule.audit == AccessRule::Audit::kDenials) return call;
+    const std::string summary = operation_.rule.audit == AccessRule::Audit::kAction ? Summarize(request) : "";
+    return std::make_shared<ObservedCall>(
+        call, [&access = access_, operation = operation_, principal, summary](const absl::Status& outcome) {
+          access.RecordCall(principal, operation, summary, outcome);
+        });
   }
 
  private:
+  // The service gets the serialization of what was checked, so it cannot read the message in another way.
+  absl::StatusOr<std::string> Filter(const FilterContext& context, const std::string& message) const {
+    const std::unique_ptr<google::protobuf::Message> request(handler_.request->New());
+    if (!request->ParseFromString(message)) {
+      return absl::InvalidArgumentError("the request is not a valid " + request->GetTypeName());
+    }
+    if (absl::Status status = handler_.filter(context, *request); !status.ok()) return status;
+    return request->SerializeAsString();
+  }
+
+  std::string Summarize(const std::string& message) const {
+    constexpr size_t kMaxSummarizedBytes = 64 << 10;
+    if (message.size() > kMaxSummarizedBytes) return "(too large to show)";
+    const std::unique_ptr<google::protobuf::Message> request(handler_.request->New());
+    if (!request->ParseFromString(message)) return "";
+    request->DiscardUnknownFields();
+    return request->ShortDebugString();
+  }
+
   // A filter's denial says that nothing was delivered, but a worker may be running the task by now.
   absl::Status WithUnknownDelivery(const absl::Status& denial) const {
     if (kind_ == RpcMethod::Kind::kStream || kind_ == RpcMethod::Kind::kWatch || !CallErrorOf(denial)) return denial;
@@ -68,7 +85,7 @@ class GrpcGuard::Method {
 
   // Clients take an error of the admission for a refusal, and would send the tasks or the message again.
   absl::Status Interrupted(const absl::Status& reason) const {
-    const std::string_view operation = rule_.operation;
+    const std::string_view operation = operation_.name;
     if (!operation.ends_with("/Submit") && !operation.ends_with("/PublishAcked")) return reason;
     using actor::v1::CallError;
     return WithCallError(absl::Status(reason.code(), reason.message()),
@@ -86,10 +103,9 @@ class GrpcGuard::Method {
   }
 
   AccessControl& access_;
-  const AccessRule& rule_;
+  const GuardedOperation operation_;
+  const ApiHandler& handler_;
   const RpcMethod::Kind kind_;
-  const RequestFilter filter_;
-  const bool sets_owner_;
 };
 
 class GrpcGuard::Stream final : public RpcStream {
@@ -122,7 +138,8 @@ class GrpcGuard::Stream final : public RpcStream {
 
 absl::Status GrpcGuard::Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) {
   if (access_.mode() == TlsMode::kOff) return absl::OkStatus();
-  return access_.Admit(path, peer, BearerToken(authorization)).status();
+  const GuardedOperation operation = path == kWebSocketHello.name ? kWebSocketHello : OperationOfRpc(path);
+  return access_.Admit(operation, peer, BearerToken(authorization)).status();
 }
 
 void GrpcGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
@@ -130,12 +147,13 @@ void GrpcGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
 }
 
 void GrpcGuard::WrapMethod(const std::string& path, RpcMethod& method) {
-  const AccessRule* rule = FindAccessRule(path);
-  CHECK(rule != nullptr) << path << " has no rule in server/access/rules.cc";
-  const auto guarded = std::make_shared<const Method>(access_, *rule, method.kind);
+  const auto row = ApiMethods().find(path);
+  CHECK(row != ApiMethods().end()) << path << " has no row in server/api/";
+  const AccessRule rule = row->second->rule;
+  const auto guarded = std::make_shared<const Method>(access_, row->first, *row->second, method.kind);
   // What these two allow cannot be revoked, so Admit is enough.
-  if (rule->who == AccessRule::Who::kAnyone || rule->who == AccessRule::Who::kNode) return;
-  if (access_.mode() == TlsMode::kOff && rule->audit == AccessRule::Audit::kDenials) return;
+  if (rule.who == AccessRule::Who::kAnyone || rule.who == AccessRule::Who::kNode) return;
+  if (access_.mode() == TlsMode::kOff && rule.audit == AccessRule::Audit::kDenials) return;
   if (method.kind == RpcMethod::Kind::kStream) {
     method.open = [this, guarded, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
       Track({guarded, call, ""});

@@ -10,7 +10,7 @@
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
 #include "server/access/access_control.h"
-#include "server/access/request_filters.h"
+#include "server/api/api.h"
 #include "server/rpc/rpc_call.h"
 
 namespace troupe {

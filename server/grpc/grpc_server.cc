@@ -10,28 +10,21 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cluster/transport/event_loop.h"
-#include "durable/actors/delivery_pause.h"
-#include "durable/actors/virtual_runtime.h"
-#include "kvstore/keyspace/limits.h"
-#include "kvstore/service/kv_session.h"
-#include "server/grpc/grpc_guard.h"
-#include "server/access/who_am_i.h"
 #include "server/grpc/cut_off_guard.h"
+#include "server/grpc/grpc_guard.h"
 #include "server/grpc/health_service.h"
 #include "server/grpc/join_guard.h"
 #include "server/grpc/listen_failure.h"
 #include "server/grpc/reflection_service.h"
-#include "server/api/session_stream.h"
 #include "server/grpc/traced_methods.h"
-#include "server/grpc/unary_method.h"
 #include "server/rpc/rpc_server.h"
-#include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
 namespace {
@@ -39,19 +32,6 @@ namespace {
 // Time for callers to hear that the server goes, before it cuts them off.
 constexpr absl::Duration kGoodbye = absl::Milliseconds(200);
 
-constexpr char kStoreService[] = "troupe.kv.v1.KvService";
-constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
-constexpr char kWatchService[] = "troupe.kv.v1.WatchService";
-constexpr char kLeaseService[] = "troupe.kv.v1.LeaseService";
-constexpr char kLockService[] = "troupe.kv.v1.LockService";
-constexpr char kDurableTopicService[] = "troupe.messaging.v1.DurableTopicService";
-constexpr char kStatePoolService[] = "troupe.messaging.v1.StatePoolService";
-constexpr char kVirtualActorService[] = "troupe.actor.v1.VirtualActorService";
-constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
-constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
-constexpr char kPubSubService[] = "troupe.messaging.v1.PubSubService";
-constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
-constexpr char kTraceService[] = "troupe.tracing.v1.TraceService";
 constexpr char kMajority[] = "troupe.majority";
 constexpr Duration kLook = CutOffGuard::kInterval;
 // What was refused is a problem until nothing was refused for so long.
@@ -67,110 +47,13 @@ void RunAndWait(EventLoop& loop, const std::function<void()>& task) {
   finished.wait();
 }
 
-void Scan(KvService& service, const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
-  kv::v1::ScanRequest request;
-  if (ParseOrFinish(*call, bytes, request)) service.Scan(request, call->timeout(), StreamingTo<ScanCaller>(call));
-}
-
-// A method of a service whose function has the same name. The last arguments are fields of RpcMethod.
-#define TROUPE_METHOD(package, service, method, logic, ...)                 \
-  {                                                                         \
-    "/troupe." #package ".v1." #service "/" #method,                        \
-        Unary<package::v1::method##Request, package::v1::method##Response>( \
-            [&node](const auto& request, Duration timeout, auto done) {     \
-              node.logic().method(request, timeout, std::move(done));       \
-            },                                                              \
-            RpcMethod{__VA_ARGS__})                                         \
+std::set<std::string> HealthCheckedNames() {
+  std::set<std::string> names = {"", kMajority};
+  for (const ApiService& service : ApiServices()) {
+    if (service.health != ServiceHealth::kUnlisted) names.insert(service.name);
   }
-
-template <typename Request, typename Response>
-std::pair<const std::string, RpcMethod> PlacementMethod(TroupeNode& node, const char* name,
-                                                        void (PlacementService::*method)(const Request&, Duration,
-                                                                                         Done<Response>)) {
-  const auto handle = [&node, method](const Request& request, Duration timeout, Done<Response> done) {
-    (node.placement_service().*method)(request, timeout, std::move(done));
-  };
-  return {absl::StrCat("/", kPlacementService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
+  return names;
 }
-
-template <typename Request, typename Response>
-std::pair<const std::string, RpcMethod> DeliveryMethod(TroupeNode& node, const char* name,
-                                                       void (durable::DeliveryPause::*method)(const Request&, Duration,
-                                                                                              Done<Response>)) {
-  const auto handle = [&node, method](const Request& request, Duration timeout, Done<Response> done) {
-    durable::DeliveryPause pause(node.kv().router(), node.virtual_actors().router());
-    (pause.*method)(request, timeout, std::move(done));
-  };
-  return {absl::StrCat("/", kBackupService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
-}
-
-std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions,
-                                           const ReconnectRounds& rounds) {
-  return {
-      TROUPE_METHOD(kv, KvService, Get, kv, .atomic = true, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, Set, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, Delete, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, List, kv, .atomic = true, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, Increment, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, BatchGet, kv, .atomic = true, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, BatchWrite, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, SetTtl, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, Txn, kv, .atomic = true,
-                    .reply_dropped = absl::UnknownError("the transaction ran, but this connection has too many unread "
-                                                        "replies; retry with the same request_id for its result")),
-      TROUPE_METHOD(kv, KvService, DeleteRange, kv, .atomic = true),
-      TROUPE_METHOD(kv, KvService, GetLimits, kv),
-      TROUPE_METHOD(kv, BackupService, VerifyShard, backup),
-      TROUPE_METHOD(kv, BackupService, VerifyFiles, backup),
-      TROUPE_METHOD(kv, BackupService, HoldShard, backup),
-      TROUPE_METHOD(kv, BackupService, OpenSnapshot, backup),
-      TROUPE_METHOD(kv, BackupService, ReadBucket, backup, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, BackupService, ReadShard, backup, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, BackupService, HashShard, backup),
-      TROUPE_METHOD(kv, BackupService, RestoreKeys, backup),
-      TROUPE_METHOD(kv, BackupService, ReadSystemRows, backup, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, BackupService, RestoreSystemRows, backup),
-      TROUPE_METHOD(kv, BackupService, RaiseRevisions, backup),
-      DeliveryMethod(node, "PauseDelivery", &durable::DeliveryPause::PauseDelivery),
-      DeliveryMethod(node, "ResumeDelivery", &durable::DeliveryPause::ResumeDelivery),
-      TROUPE_METHOD(kv, BackupService, RestoreActorRows, backup),
-      TROUPE_METHOD(kv, BackupService, TrackActorRestore, backup),
-      {"/troupe.kv.v1.KvService/Scan",
-       {.kind = RpcMethod::Kind::kWatch,
-        .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); },
-        .allows_slow_readers = true}},
-      {"/troupe.kv.v1.KvService/Session",
-       {.kind = RpcMethod::Kind::kStream,
-        .open = [&node, sessions, &rounds](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
-          return std::make_unique<SessionStream>(node.kv(), sessions, rounds, call);
-        }}},
-      TROUPE_METHOD(cluster, ClusterService, GetStatus, cluster_service, .for_operators = true),
-      TROUPE_METHOD(cluster, ClusterService, ListMembers, cluster_service, .for_operators = true),
-      TROUPE_METHOD(cluster, ClusterService, GetShardMap, cluster_service, .for_operators = true),
-      TROUPE_METHOD(cluster, ClusterService, ForgetMember, cluster_service, .for_operators = true),
-      TROUPE_METHOD(cluster, ClusterService, DescribeNodes, cluster_service, .for_operators = true),
-      TROUPE_METHOD(cluster, ClusterService, ListEvents, cluster_service, .for_operators = true),
-      PlacementMethod(node, "GetPlacement", &PlacementService::GetPlacement),
-      PlacementMethod(node, "DrainNode", &PlacementService::DrainNode),
-      PlacementMethod(node, "DecommissionNode", &PlacementService::DecommissionNode),
-      PlacementMethod(node, "ConfigurePlacement", &PlacementService::ConfigurePlacement),
-      PlacementMethod(node, "GetUpgrade", &PlacementService::GetUpgrade),
-      PlacementMethod(node, "FinalizeUpgrade", &PlacementService::FinalizeUpgrade),
-      TROUPE_METHOD(actor, ActorService, ListActors, actor_service, .for_operators = true),
-      {"/troupe.internal.v1.PeerService/Identify", Unary<internal::v1::IdentifyRequest, internal::v1::IdentifyResponse>(
-                                                       [&node](const auto&, Duration, auto done) {
-                                                         internal::v1::IdentifyResponse response;
-                                                         response.set_cluster_id(node.identity().cluster_id);
-                                                         response.set_node_name(node.identity().name);
-                                                         response.set_node_id(node.identity().id);
-                                                         response.set_generation(node.identity().generation);
-                                                         response.set_pid(static_cast<uint32_t>(getpid()));
-                                                         done(std::move(response));
-                                                       },
-                                                       RpcMethod{.for_operators = true})}};
-}
-
-#undef TROUPE_METHOD
 
 }  // namespace
 
@@ -181,10 +64,9 @@ class GrpcServer::Impl {
   absl::Status Listen(const std::string& host_port, TcpTransport& transport,
                       std::map<std::string, RpcMethod> peer_methods);
   void ReleaseConnections();
-  void AddMethods(std::map<std::string, RpcMethod> methods);
-  void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
+  void RejectWhileJoining(const ApiBackend& api, const absl::Status& reason);
   void RejectBeforeStart(const absl::Status& reason);
-  void Serve(TroupeNode& node);
+  void Serve(const ApiBackend& api);
   void AnnounceStop() { health_.SetNoneServing(); }
   bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
                 const std::function<bool(Instant)>& drain_others);
@@ -193,7 +75,7 @@ class GrpcServer::Impl {
 
  private:
   // Starts to serve client methods, unless that has been done.
-  void Start(TroupeNode& node);
+  void Start(const ApiBackend& api);
   void Take(AcceptedConnection connection);
   void StopLooking();
   void UpdateHealth(TroupeNode& node);
@@ -206,12 +88,7 @@ class GrpcServer::Impl {
   GrpcGuard guard_;
   std::atomic<RequestStats*> stats_ = nullptr;  // null unless the node serves
   TcpTransport* transport_ = nullptr;
-  HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
-                         kDurableTopicService, kStatePoolService, kVirtualActorService,
-                         "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService,
-                         kMajority}};
-  std::map<std::string, RpcMethod> added_methods_;
+  HealthService health_{HealthCheckedNames()};
   ClientMethods client_methods_;
   bool started_ = false;
   CutOffGuard cut_off_guard_{*client_methods_.reconnect_rounds, [this] { server_->AskToReconnect(); }};
@@ -272,22 +149,14 @@ void GrpcServer::Impl::ReleaseConnections() {
   });
 }
 
-void GrpcServer::Impl::AddMethods(std::map<std::string, RpcMethod> methods) {
-  CHECK(!started_) << "AddMethods comes before RejectWhileJoining and Serve";
-  added_methods_.merge(methods);
-  CHECK(methods.empty()) << methods.begin()->first << " was added twice";
-}
-
-void GrpcServer::Impl::Start(TroupeNode& node) {
+void GrpcServer::Impl::Start(const ApiBackend& api) {
   if (started_) return;
-  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>(options_.sessions), *client_methods_.reconnect_rounds));
-  AddMethods(WhoAmIMethod(options_.access));
   started_ = true;
-  std::map<std::string, RpcMethod> methods = std::move(added_methods_);
+  std::map<std::string, RpcMethod> methods = BindApi(api);
   health_.AddTo(methods);
   AddReflection(methods);
   // Inside the access check, so that a caller who is denied cannot evict the spans of others.
-  TraceMethods(node.kv().router().tracer(), methods);
+  TraceMethods(api.node.kv().router().tracer(), methods);
   cut_off_guard_.Wrap(methods);
   guard_.Wrap(methods);
   for (auto& [name, method] : methods) {
@@ -297,9 +166,9 @@ void GrpcServer::Impl::Start(TroupeNode& node) {
   server_->Open(std::move(methods));
 }
 
-void GrpcServer::Impl::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
+void GrpcServer::Impl::RejectWhileJoining(const ApiBackend& api, const absl::Status& reason) {
   join_guard_.SetRejection(reason);
-  Start(node);
+  Start(api);
 }
 
 void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
@@ -313,10 +182,11 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
   server_->ServeUntilOpen(std::move(methods));
 }
 
-void GrpcServer::Impl::Serve(TroupeNode& node) {
+void GrpcServer::Impl::Serve(const ApiBackend& api) {
+  TroupeNode& node = api.node;
   join_guard_.SetRejection(absl::OkStatus());
   UpdateHealth(node);
-  Start(node);
+  Start(api);
   stats_ = &node.kv().stats();
   transport_->port_loop()->Post([this, &node] {
     node_ = &node;
@@ -326,14 +196,11 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
 }
 
 void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
-  for (const char* service :
-       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-        "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService}) {
-    health_.SetServing(service, !node.health().workers().hung());
-  }
-  for (const char* service : {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
-                              kDurableTopicService, kStatePoolService, kVirtualActorService}) {
-    health_.SetServing(service, node.health().store_serves());
+  const bool node_serves = !node.health().workers().hung();
+  health_.SetServing("", node_serves);
+  for (const ApiService& service : ApiServices()) {
+    if (service.health == ServiceHealth::kWithNode) health_.SetServing(service.name, node_serves);
+    if (service.health == ServiceHealth::kWithStore) health_.SetServing(service.name, node.health().store_serves());
   }
   // For clients that choose among nodes. A node in a minority may still serve some shards, and so stays ready.
   health_.SetServing(kMajority, node.health().store_serves() && node.quorum_contact() == QuorumContact::kAtLeastHalf);
@@ -424,12 +291,11 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string
 
 const std::string& GrpcServer::address() const { return impl_->address(); }
 void GrpcServer::ReleaseConnections() { impl_->ReleaseConnections(); }
-void GrpcServer::AddMethods(std::map<std::string, RpcMethod> methods) { impl_->AddMethods(std::move(methods)); }
-void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
-  impl_->RejectWhileJoining(node, reason);
+void GrpcServer::RejectWhileJoining(const ApiBackend& api, const absl::Status& reason) {
+  impl_->RejectWhileJoining(api, reason);
 }
 void GrpcServer::RejectBeforeStart(const absl::Status& reason) { impl_->RejectBeforeStart(reason); }
-void GrpcServer::Serve(TroupeNode& node) { impl_->Serve(node); }
+void GrpcServer::Serve(const ApiBackend& api) { impl_->Serve(api); }
 void GrpcServer::AnnounceStop() { impl_->AnnounceStop(); }
 const ClientMethods& GrpcServer::client_methods() const { return impl_->client_methods(); }
 bool GrpcServer::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,

@@ -1,7 +1,7 @@
-// The one layer between gRPC and the services' logic: turns a call into a request with a timeout, and a Status into a
-// gRPC status with its details. No gRPC type passes below it, and its header shows none either.
+// Serves the tables of server/api/ over gRPC, behind the guards of this module. No gRPC type passes below it, and its
+// header shows none either.
 //
-// Read next: unary_method.h, the *_methods.h of each service, server/access/rules.h.
+// Read next: server/api/api.h, grpc_guard.h, join_guard.h, cut_off_guard.h.
 #ifndef TROUPE_SERVER_GRPC_GRPC_SERVER_H_
 #define TROUPE_SERVER_GRPC_GRPC_SERVER_H_
 
@@ -13,6 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "cluster/transport/tcp_transport.h"
+#include "server/api/api.h"
 #include "server/node/node.h"
 #include "server/rpc/client_methods.h"
 #include "server/rpc/rpc_call.h"
@@ -20,12 +21,9 @@
 
 namespace troupe {
 
-class AccessControl;
-
 struct GrpcServerOptions {
   AccessControl& access;  // checks every call, and must outlive the server
   RpcLimits limits = {};
-  SessionLimits sessions = {};
   unsigned loops = 1;  // the threads for clients' connections; with 1 they share the port's
   // Until ReleaseConnections, new HTTP/2 connections get no reply, so gRPC clients keep using other nodes. For slow
   // work before the transport starts, such as recovering the store; it would reject streams from other nodes anyway.
@@ -46,21 +44,18 @@ class GrpcServer {
 
   void ReleaseConnections();
 
-  // Adds client methods. Must come before RejectWhileJoining and Serve.
-  void AddMethods(std::map<std::string, RpcMethod> methods);
-
   // The host:port that was taken.
   const std::string& address() const;
 
   // Until Serve, fails calls with `reason` instead of letting them wait; health checks say NOT_SERVING. May be called
   // again with a newer reason.
-  void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
+  void RejectWhileJoining(const ApiBackend& api, const absl::Status& reason);
 
   // The same while there is no node yet, until RejectWhileJoining or Serve.
   void RejectBeforeStart(const absl::Status& reason);
 
   // Answers calls from now on. The node must outlive Shutdown.
-  void Serve(TroupeNode& node);
+  void Serve(const ApiBackend& api);
 
   // For the WebSocket endpoint. Valid after Serve; the methods may be called until Shutdown's `drain_others` returns.
   const ClientMethods& client_methods() const;

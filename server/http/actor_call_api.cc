@@ -8,10 +8,10 @@
 #include "cluster/app/app_host.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
-#include "server/access/request_filters.h"
 #include "server/http/answers.h"
 #include "server/http/request_options.h"
 #include "server/http/request_trace.h"
+#include "server/http/rpc_route.h"
 #include "server/node/node.h"
 #include "support/text.h"
 
@@ -19,6 +19,7 @@ namespace troupe {
 namespace {
 
 constexpr char kActorsPath[] = "/v1/actors/";
+constexpr char kAskRpc[] = "/troupe.actor.v1.ActorService/Ask";
 
 // Still percent-encoded. The message is empty if the path has only one part.
 std::pair<std::string_view, std::string_view> SplitCallPath(const HttpRequest& request) {
@@ -26,6 +27,9 @@ std::pair<std::string_view, std::string_view> SplitCallPath(const HttpRequest& r
   const size_t slash = rest.rfind('/');
   return {rest.substr(0, slash), slash == std::string_view::npos ? "" : rest.substr(slash + 1)};
 }
+
+// Its ID may contain slashes.
+std::string CalledActor(const HttpRequest& request) { return Unescaped(SplitCallPath(request).first); }
 
 // A handler's own code is not mapped: clients and proxies would take its 401 or 503 for the node's.
 int HttpCodeOfCall(const CallError& error) {
@@ -116,18 +120,23 @@ HttpAnswer CallAnswer(const actor::v1::Accepted& accepted) {
 
 }  // namespace
 
-std::string CalledActor(const HttpRequest& request) { return Unescaped(SplitCallPath(request).first); }
+absl::Status AuthorizeActorCall(const FilterContext& context, const HttpRequest& request) {
+  actor::v1::Call call;
+  call.set_actor(CalledActor(request));
+  return AuthorizeAs(kAskRpc, context, call);
+}
 
 HttpAnswer CallDenialAnswer(const HttpRequest& request, const absl::Status& denial) {
   const CallError::Reason reason = absl::IsUnavailable(denial) ? CallError::HOST_UNAVAILABLE : CallError::DENIED;
-  const HttpAnswer json = CallErrorAnswer(WithCallError(denial, reason, CallError::NOT_DELIVERED));
+  const HttpAnswer json =
+      CallErrorAnswer(CallErrorOf(denial) ? denial : WithCallError(denial, reason, CallError::NOT_DELIVERED));
   HttpAnswer answer = DenialAnswer(request, denial);
   answer.body = json.body;
   answer.headers["Content-Type"] = "application/json";
   return answer;
 }
 
-void ActorCallApi::Answer(TroupeNode& node, const Principal& principal, const HttpRequest& request,
+void ActorCallApi::Answer(TroupeNode& node, const FilterContext& context, const HttpRequest& request,
                           HttpServer::Respond respond) {
   CallRouter& router = node.app_host().router();
   const RequestTrace trace(router.tracer(), kActorsPath, "{actor}/{message}", request, respond);
@@ -137,6 +146,8 @@ void ActorCallApi::Answer(TroupeNode& node, const Principal& principal, const Ht
   if (!call.ok()) return refuse(call.status());
   const absl::StatusOr<Duration> timeout = TimeoutIn(request);
   if (!timeout.ok()) return refuse(MalformedCall(timeout.status().message()));
+  // The filter also gives the caller idempotency keys of its own.
+  if (const absl::Status allowed = AuthorizeAs(kAskRpc, context, *call); !allowed.ok()) return refuse(allowed);
   // A named actor counts as a type of its own.
   const std::string type = call->actor().substr(0, call->actor().find(':'));
   const size_t bytes = request.body.size();
@@ -145,7 +156,6 @@ void ActorCallApi::Answer(TroupeNode& node, const Principal& principal, const Ht
         Undelivered(CallError::OVERLOADED, absl::StrCat("this node has no room for another HTTP call to ",
                                                         QuotedExcerpt(type), "; retry shortly, or use an SDK")));
   }
-  if (!principal.unrestricted()) ScopeIdempotencyKey(principal, *call);
   auto done = [this, type, bytes, respond = std::move(respond)](auto result) {
     respond([this, type, bytes, result = std::move(result)] {
       slots_.Release(type, bytes);

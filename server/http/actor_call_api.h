@@ -13,7 +13,7 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "server/access/access_control.h"
+#include "server/api/api.h"
 #include "server/http/call_slots.h"
 #include "server/http/http_server.h"
 
@@ -21,8 +21,7 @@ namespace troupe {
 
 class TroupeNode;
 
-// The actor in the request's path. Its ID may contain slashes.
-std::string CalledActor(const HttpRequest& request);
+absl::Status AuthorizeActorCall(const FilterContext& context, const HttpRequest& request);
 // For an error of the access check.
 HttpAnswer CallDenialAnswer(const HttpRequest& request, const absl::Status& denial);
 
@@ -31,7 +30,7 @@ class ActorCallApi {
  public:
   ActorCallApi(size_t max_calls, size_t max_bytes) : slots_(max_calls, max_bytes) {}
 
-  void Answer(TroupeNode& node, const Principal& principal, const HttpRequest& request, HttpServer::Respond respond);
+  void Answer(TroupeNode& node, const FilterContext& context, const HttpRequest& request, HttpServer::Respond respond);
 
  private:
   CallSlots slots_;

@@ -6,9 +6,6 @@
 #include <utility>
 
 #include "absl/status/status.h"
-#include "absl/status/statusor.h"
-#include "actor/base/time.h"
-#include "cluster/operators/done.h"
 #include "server/http/http_server.h"
 
 namespace google::protobuf {
@@ -33,23 +30,6 @@ HttpAnswer DenialAnswer(const HttpRequest& request, const absl::Status& denial);
 
 inline void RespondWith(const HttpServer::Respond& respond, HttpAnswer answer) {
   respond([answer = std::move(answer)] { return answer; });
-}
-
-// The callback for a service, whose answer becomes JSON.
-template <typename Response>
-Done<Response> RespondInJson(HttpServer::Respond respond) {
-  return [respond = std::move(respond)](absl::StatusOr<Response> response) {
-    respond([response = std::move(response)] {
-      return response.ok() ? JsonAnswer(ToJson(*response)) : JsonFailure(response.status());
-    });
-  };
-}
-
-// Calls a method of a service, whose answer becomes JSON.
-template <typename Service, typename Request, typename Response>
-void AnswerWith(Service& service, void (Service::*method)(const Request&, Duration, Done<Response>),
-                const Request& request, Duration timeout, HttpServer::Respond respond) {
-  (service.*method)(request, timeout, RespondInJson<Response>(std::move(respond)));
 }
 
 }  // namespace troupe

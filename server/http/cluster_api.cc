@@ -5,13 +5,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "cluster/operators/trace_service.h"
 #include "server/http/answers.h"
-#include "server/http/query_message.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -21,20 +17,6 @@ constexpr Duration kPatience = absl::Seconds(5);
 constexpr uint32_t kLargestPage = 1000;
 // More actors than this are no help to anybody.
 constexpr int kMaxActors = 10'000;
-
-uint32_t PageSize(const HttpRequest& request) {
-  uint32_t size = 0;
-  return absl::SimpleAtoi(request.Query("page_size"), &size) ? size : 0;
-}
-
-actor::v1::ListActorsRequest ActorsRequest(const HttpRequest& request) {
-  actor::v1::ListActorsRequest list;
-  list.set_name_prefix(request.Query("name_prefix"));
-  list.set_node(request.Query("node"));
-  list.set_page_size(PageSize(request));
-  list.set_page_token(request.Query("page_token"));
-  return list;
-}
 
 // The actors of all nodes, each inside the one that has spawned it.
 std::string TreeJson(const actor::v1::ListActorsResponse& actors, bool truncated) {
@@ -99,6 +81,8 @@ class AllActors : public std::enable_shared_from_this<AllActors> {
   actor::v1::ListActorsResponse all_;
 };
 
+}  // namespace
+
 void AnswerTree(ActorService& service, const HttpRequest& request, HttpServer::Respond respond) {
   actor::v1::ListActorsRequest list;
   list.set_node(request.Query("node"));
@@ -142,78 +126,6 @@ void AnswerConfig(ClusterService& service, HttpServer::Respond respond) {
                             return JsonAnswer(JsonObject().Raw("nodes", JsonArray(nodes)).ToString());
                           });
                         });
-}
-
-}  // namespace
-
-void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
-  kv::v1::ListRequest list;
-  list.set_prefix(request.Query("prefix"));
-  list.set_page_size(PageSize(request));
-  list.set_page_token(request.Query("page_token"));
-  list.set_keys_only(request.Query("keys_only") == "true");
-  if (const std::string from = request.Query("from"); !from.empty()) list.mutable_range()->set_from_key(from);
-  if (const std::string to = request.Query("to"); !to.empty()) list.mutable_range()->set_to_key(to);
-  if (request.Query("reverse") == "true") list.mutable_range()->set_reverse(true);
-  AnswerWith(service, &KvService::List, list, kPatience, std::move(respond));
-}
-
-void AnswerAboutTraces(const TraceService& service, const HttpRequest& request, HttpServer::Respond respond) {
-  if (request.path.ends_with("/traces")) {
-    return AnswerQuery<tracing::v1::ListTracesRequest, tracing::v1::ListTracesResponse>(
-        std::bind_front(&TraceService::ListTraces, &service), request, std::move(respond));
-  }
-  AnswerQuery<tracing::v1::GetTraceRequest, tracing::v1::GetTraceResponse>(
-      std::bind_front(&TraceService::GetTrace, &service), request, std::move(respond));
-}
-
-void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond) {
-  const std::string what = request.path.substr(sizeof kApiPath - 1);
-  ClusterService& cluster = node.cluster_service();
-  if (what == "status") {
-    return AnswerWith(cluster, &ClusterService::GetStatus, {}, kPatience, std::move(respond));
-  }
-  if (what == "members") {
-    return AnswerWith(cluster, &ClusterService::ListMembers, {}, kPatience, std::move(respond));
-  }
-  if (what == "shards") {
-    return AnswerWith(cluster, &ClusterService::GetShardMap, {}, kPatience, std::move(respond));
-  }
-  if (what == "placement") {
-    return AnswerWith(node.placement_service(), &PlacementService::GetPlacement, {}, kPatience, std::move(respond));
-  }
-  if (what == "nodes") {
-    cluster::v1::DescribeNodesRequest describe;
-    uint32_t seconds = 0;
-    if (request.query.contains("history_seconds") && !absl::SimpleAtoi(request.Query("history_seconds"), &seconds)) {
-      return RespondWith(respond,
-                         JsonFailure(absl::InvalidArgumentError("history_seconds must be a number, such as 3600")));
-    }
-    describe.set_history_seconds(seconds);
-    return AnswerWith(cluster, &ClusterService::DescribeNodes, describe, kPatience, std::move(respond));
-  }
-  if (what == "events") {
-    cluster::v1::ListEventsRequest list;
-    list.set_node(request.Query("node"));
-    list.set_page_size(PageSize(request));
-    list.set_page_token(request.Query("page_token"));
-    return AnswerWith(cluster, &ClusterService::ListEvents, list, kPatience, std::move(respond));
-  }
-  if (what == "config") return AnswerConfig(cluster, std::move(respond));
-  if (what == "tree") return AnswerTree(node.actor_service(), request, std::move(respond));
-  if (what == "actors") {
-    return AnswerWith(node.actor_service(), &ActorService::ListActors, ActorsRequest(request), kPatience,
-                      std::move(respond));
-  }
-  if (absl::StartsWith(what, "actors/")) {
-    return AnswerAboutActor(node.actor_service(), Unescaped(std::string_view(what).substr(7)), std::move(respond));
-  }
-  respond([what] {
-    return JsonFailure(absl::NotFoundError(
-        absl::StrCat("there is no ", what,
-                     "; there are: status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
-                     "config, keys, folders, leases, locks, traces, virtual/types, stream, whoami")));
-  });
 }
 
 }  // namespace troupe

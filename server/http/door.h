@@ -4,7 +4,7 @@
 // TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
 // Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, actor_call_api.h, watch_api.h,
-// virtual_api.h, metrics.h, live.h, login.h, websocket_handshake.h.
+// rpc_route.h, metrics.h, live.h, login.h, websocket_handshake.h.
 #ifndef TROUPE_SERVER_HTTP_DOOR_H_
 #define TROUPE_SERVER_HTTP_DOOR_H_
 
@@ -17,13 +17,9 @@
 
 #include "absl/status/statusor.h"
 #include "server/access/access_control.h"
-#include "server/http/actor_call_api.h"
 #include "server/http/http_server.h"
-#include "server/http/live.h"
 #include "server/http/node_parts.h"
-#include "server/http/readiness.h"
 #include "server/http/routes.h"
-#include "server/http/watch_api.h"
 
 namespace troupe {
 
@@ -64,17 +60,10 @@ class Door {
   std::optional<HttpAnswer> ScreenBody(const HttpRequest& request);
   void Answer(const HttpRequest& request, const HttpServer::Respond& respond);
   void Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond);
-  bool MaySeeCluster(const HttpRequest& request);
 
-  AccessControl& access_;
-  const std::vector<std::string> websocket_origins_;
   // Only the loop's thread touches these.
-  std::optional<NodeParts> parts_;
-  std::shared_ptr<Live> live_;
-  std::shared_ptr<WatchApi> watches_;
-  ActorCallApi actor_calls_;
-  size_t running_requests_ = 0;  // without probes and actor calls
-  Readiness readiness_;
+  HttpBackend backend_;
+  size_t running_requests_ = 0;               // without probes and actor calls
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };
 

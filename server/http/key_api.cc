@@ -16,6 +16,7 @@
 #include "server/http/preconditions.h"
 #include "server/http/request_options.h"
 #include "server/http/request_trace.h"
+#include "server/http/rpc_route.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -159,8 +160,19 @@ std::string KeyIn(const HttpRequest& request) {
   return key.empty() ? request.Query("key") : key;
 }
 
-bool RevealsKey(const HttpRequest& request) {
-  return request.Reads() || request.headers.contains("if-match") || request.headers.contains("if-none-match");
+absl::Status AuthorizeKey(const FilterContext& context, const HttpRequest& request) {
+  if (request.Reads()) {
+    kv::v1::GetRequest get;
+    get.set_key(KeyIn(request));
+    return AuthorizeAs("/troupe.kv.v1.KvService/Get", context, get);
+  }
+  const auto authorize = [&](const char* path, auto write) {
+    write.set_key(KeyIn(request));
+    if (request.headers.contains("if-match") || request.headers.contains("if-none-match")) write.mutable_condition();
+    return AuthorizeAs(path, context, write);
+  };
+  return request.method == "PUT" ? authorize("/troupe.kv.v1.KvService/Set", kv::v1::SetRequest())
+                                 : authorize("/troupe.kv.v1.KvService/Delete", kv::v1::DeleteRequest());
 }
 
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {

@@ -15,6 +15,7 @@
 #include <string>
 
 #include "kvstore/service/kv_service.h"
+#include "server/api/api.h"
 #include "server/http/http_server.h"
 
 namespace troupe {
@@ -23,8 +24,7 @@ inline constexpr char kKeyPath[] = "/v1/kv/";
 
 // The key that a request names; empty if it names none.
 std::string KeyIn(const HttpRequest& request);
-// Whether the answer depends on the key's value or version, so that the caller needs permission to read it.
-bool RevealsKey(const HttpRequest& request);
+absl::Status AuthorizeKey(const FilterContext& context, const HttpRequest& request);
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond);
 
 }  // namespace troupe

@@ -4,7 +4,6 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "server/http/cluster_api.h"
 
 namespace troupe {
 namespace {
@@ -58,7 +57,7 @@ void Live::Look() {
 
 void Live::Ask(Topic& topic) {
   topic.asking = true;
-  HttpRequest request{.method = "GET", .path = absl::StrCat(kApiPath, topic.name)};
+  HttpRequest request{.method = "GET", .path = absl::StrCat("/api/v1/", topic.name)};
   if (!topic.token.empty()) request.query["page_token"] = topic.token;
   ask_(std::move(request), [weak = weak_from_this(), &topic](std::function<HttpAnswer()> make) {
     const std::shared_ptr<Live> self = weak.lock();

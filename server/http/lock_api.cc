@@ -24,7 +24,6 @@
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/store/fan_in.h"
 #include "server/http/answers.h"
-#include "server/http/lease_api.h"
 #include "server/http/request_options.h"
 #include "server/node/node.h"
 #include "support/text.h"
@@ -54,7 +53,7 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
 
   void Start(const std::string& token) {
     kv::v1::ListLeasesRequest list;
-    list.set_owner(VisibleLeaseOwner(principal_));
+    list.set_owner(principal_.visible_lease_owner());
     list.set_page_token(token);
     node_.leases().List(list, kDefaultTimeout, Then<kv::v1::ListLeasesResponse>(NewRound(), &LockListing::TakeLeases));
   }
@@ -126,7 +125,7 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
       kv::v1::DescribeLeaseRequest describe;
       describe.set_lease(last_visited_);
       describe.set_keys(true);
-      describe.set_owner(VisibleLeaseOwner(principal_));
+      describe.set_owner(principal_.visible_lease_owner());
       node_.leases().Describe(describe, std::min(TimeLeft(), kDefaultTimeout),
                               Then<kv::v1::DescribeLeaseResponse>(round, &LockListing::TakeKeys));
     }

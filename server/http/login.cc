@@ -4,10 +4,8 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
-#include "server/access/describe_principal.h"
 #include "server/http/answers.h"
 #include "server/http/browser_rules.h"
-#include "server/http/routes.h"
 
 namespace troupe {
 

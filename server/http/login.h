@@ -10,6 +10,8 @@
 
 namespace troupe {
 
+inline constexpr GuardedOperation kWhoAmIOperation{"GET /api/v1/whoami", allow::kUser};
+
 // The JSON of troupe.auth.v1.WhoAmIResponse.
 HttpAnswer WhoAmIAnswer(const Principal& principal, TlsMode mode);
 // The request's body is the token. Sets the cookie, and answers as WhoAmIAnswer does.

@@ -11,8 +11,6 @@
 #include "cluster/tls/tls_context.h"
 #include "cluster/tracing/tracer.h"
 #include "server/access/audit_log.h"
-#include "server/http/metrics_actors.h"
-#include "server/http/metrics_store.h"
 #include "server/http/metrics_text.h"
 #include "server/http/process_stats.h"
 #include "server/otlp/otlp_stats.h"

@@ -6,6 +6,10 @@
 #ifndef TROUPE_SERVER_HTTP_METRICS_H_
 #define TROUPE_SERVER_HTTP_METRICS_H_
 
+#include <optional>
+#include <vector>
+
+#include "kvstore/replica/commands/requests.h"
 #include "server/http/http_server.h"
 #include "server/http/node_parts.h"
 
@@ -15,6 +19,14 @@ namespace troupe {
 inline constexpr size_t kMaxActorNames = 500;
 
 void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond);
+
+class MetricsText;
+
+// Actors, their executor, worker pools and pub/sub.
+void AddActorMetrics(const NodeParts& parts, MetricsText& page);
+// Requests, coordination, Raft, placement and the disk.
+// `states` has an entry for each shard, with a value if this node leads it.
+void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<ShardState>>& states, MetricsText& page);
 
 }  // namespace troupe
 

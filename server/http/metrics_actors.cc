@@ -1,5 +1,3 @@
-#include "server/http/metrics_actors.h"
-
 #include <map>
 #include <string>
 #include <utility>
@@ -14,6 +12,7 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 #include "server/http/metrics.h"
+#include "server/http/metrics_text.h"
 
 namespace troupe {
 namespace {

@@ -1,5 +1,3 @@
-#include "server/http/metrics_store.h"
-
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -16,6 +14,8 @@
 #include "kvstore/storage/layout_conversion.h"
 #include "kvstore/txn/txn_service.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/http/metrics.h"
+#include "server/http/metrics_text.h"
 
 namespace troupe {
 namespace {

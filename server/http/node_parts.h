@@ -12,10 +12,9 @@
 namespace troupe {
 
 class AuditLog;
-class ReconnectRounds;
 class TlsContext;
-class TraceService;
 class WebSocketServer;
+struct ApiBackend;
 struct OtlpStats;
 
 struct NodeParts {
@@ -28,8 +27,7 @@ struct NodeParts {
   const AuditLog& audit;
   WebSocketServer& websocket;
   const OtlpStats& otlp;
-  const TraceService& traces;
-  const ReconnectRounds& reconnect_rounds;
+  const ApiBackend& api;
 };
 
 }  // namespace troupe

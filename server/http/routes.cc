@@ -1,58 +1,206 @@
 #include "server/http/routes.h"
 
-#include <set>
+#include <glog/logging.h>
+
+#include "absl/strings/str_cat.h"
+#include "server/console/files.h"
+#include "server/http/browser_rules.h"
+#include "server/http/cluster_api.h"
+#include "server/http/folder_api.h"
+#include "server/http/key_api.h"
+#include "server/http/lock_api.h"
+#include "server/http/login.h"
+#include "server/http/metrics.h"
+#include "server/http/request_options.h"
+#include "server/http/rpc_route.h"
+#include "server/http/start_page.h"
+#include "server/http/websocket_handshake.h"
+#include "server/rpc/reconnect_rounds.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
 
-using Handler = HttpRoute::Handler;
+// What the * of the route's pattern has matched.
+std::string RestOfPath(const RouteCall& call) {
+  const std::string_view pattern = call.route.pattern;
+  return call.request.path.substr(pattern.find('*') - pattern.find('/'));
+}
 
-// The first match counts.
-constexpr HttpRoute kRoutes[] = {
-    {"GET", "/livez", "GET /livez", Handler::kLive},
-    {"GET", "/readyz", "GET /readyz", Handler::kReady},
-    {"GET", "/console/*", "GET /console/*", Handler::kConsoleFile},
-    {"GET", "/login", "GET /login", Handler::kLoginPage},
-    {"POST", "/login", "POST /login", Handler::kLogin},
-    {"POST", "/logout", "POST /logout", Handler::kLogout},
-    {"GET", "/", "GET /", Handler::kStartPage},
-    {"GET", "/metrics", "GET /metrics", Handler::kMetrics},
-    {"GET", "/api/v1/whoami", kWhoAmIOperation, Handler::kWhoAmI},
-    // These two show keys and values, so they need a grant on the keys rather than the monitor permission.
-    {"GET", "/api/v1/keys", "GET /v1/kv/*", Handler::kListKeys},
-    {"GET", "/api/v1/watch", "GET /v1/kv/*", Handler::kWatch},
-    {"GET", "/api/v1/virtual/types", "GET /api/v1/*", Handler::kActorTypes},
-    {"GET", "/api/v1/virtual/actors", "GET /api/v1/virtual/*", Handler::kListVirtualActors},
-    {"GET", "/api/v1/virtual/*", "GET /api/v1/virtual/*", Handler::kVirtualActor},
-    {"POST", "/api/v1/virtual/replay", "POST /api/v1/virtual/replay", Handler::kChangeVirtualActors},
-    {"POST", "/api/v1/virtual/delete", "POST /api/v1/virtual/delete", Handler::kChangeVirtualActors},
-    {"POST", "/api/v1/virtual/forget", "POST /api/v1/virtual/forget", Handler::kChangeVirtualActors},
-    {"GET", "/api/v1/folders", "GET /api/v1/folders", Handler::kFolders},
-    {"GET", "/api/v1/leases", "GET /api/v1/leases", Handler::kLeases},
-    {"GET", "/api/v1/lease", "GET /api/v1/leases", Handler::kLeases},
-    {"GET", "/api/v1/locks", "GET /api/v1/locks", Handler::kLocks},
-    {"GET", "/api/v1/trace", "GET /api/v1/trace", Handler::kTraces},
-    {"GET", "/api/v1/traces", "GET /api/v1/traces", Handler::kTraces},
-    {"GET", "/api/v1/messaging/*", "GET /api/v1/*", Handler::kMessaging},
-    {"GET", "/api/v1/stream", "GET /api/v1/*", Handler::kStream},
-    {"GET", "/api/v1/*", "GET /api/v1/*", Handler::kCluster},
-    {"GET", "/v1/kv/*", "GET /v1/kv/*", Handler::kKey},
-    {"PUT", "/v1/kv/*", "PUT /v1/kv/*", Handler::kKey},
-    {"DELETE", "/v1/kv/*", "DELETE /v1/kv/*", Handler::kKey},
-    {"POST", "/v1/actors/*", "POST /v1/actors/*", Handler::kActorCall},
-    {"GET", "/v1/rpc", "GET /v1/rpc", Handler::kWebSocket},
-};
+HttpAnswer FileAnswer(const std::string& name) {
+  for (const ConsoleFile& file : ConsoleFiles()) {
+    if (file.name == name) return {200, std::string(file.text), {{"Content-Type", std::string(file.type)}}};
+  }
+  return TextAnswer(404, "there is no such file");
+}
 
-bool Matches(std::string_view pattern, std::string_view path) {
-  return pattern.ends_with('*') ? path.starts_with(pattern.substr(0, pattern.size() - 1)) : path == pattern;
+bool MaySeeCluster(AccessControl& access, const HttpRequest& request) {
+  if (access.mode() != TlsMode::kRequired) return true;
+  const std::string token = TokenOf(request);
+  // An anonymous probe must not leave a denial in the audit log.
+  if (token.empty() && !request.peer.certificate.has_value()) return false;
+  const absl::StatusOr<Principal> principal = access.Admit(kWhoAmIOperation, request.peer, token);
+  return principal.ok() && principal->user->permissions.CanMonitor();
+}
+
+void ServeLiveness(const RouteCall& call) { call.Answer(call.backend.readiness.AnswerLiveness()); }
+void ServeConsoleFile(const RouteCall& call) { call.Answer(FileAnswer(RestOfPath(call))); }
+void ServeLoginPage(const RouteCall& call) { call.Answer(FileAnswer("login.html")); }
+void ServeLogin(const RouteCall& call) { call.Answer(LoginAnswer(call.backend.access, call.request)); }
+void ServeLogout(const RouteCall& call) { call.Answer(LogoutAnswer()); }
+void ServeWhoAmI(const RouteCall& call) { call.Answer(WhoAmIAnswer(call.principal, call.backend.access.mode())); }
+void ServeStartPage(const RouteCall& call) { AnswerStartPage(call.node().cluster_service(), call.respond); }
+void ServeMetrics(const RouteCall& call) { AnswerMetrics(*call.backend.parts, call.respond); }
+void ServeConfig(const RouteCall& call) { AnswerConfig(call.node().cluster_service(), call.respond); }
+void ServeTree(const RouteCall& call) { AnswerTree(call.node().actor_service(), call.request, call.respond); }
+void ServeKey(const RouteCall& call) { AnswerAboutKey(call.node().kv(), call.request, call.respond); }
+void ServeFolders(const RouteCall& call) { AnswerFolders(call.node().kv(), call.request, call.respond); }
+void ServeLocks(const RouteCall& call) { AnswerLocks(call.node(), call.principal, call.request, call.respond); }
+
+void ServeReadiness(const RouteCall& call) {
+  call.Answer(call.backend.readiness.Answer(call.request, MaySeeCluster(call.backend.access, call.request)));
+}
+
+void ServeNamedActor(const RouteCall& call) {
+  AnswerAboutActor(call.node().actor_service(), Unescaped(RestOfPath(call)), call.respond);
+}
+
+void ServeActorCall(const RouteCall& call) {
+  const FilterContext context{call.backend.access, call.principal, call.route.operation().name};
+  call.backend.actor_calls.Answer(call.node(), context, call.request, call.respond);
+}
+
+void ServeWebSocket(const RouteCall& call) {
+  call.Answer(AnswerWebSocketHandshake(call.request, call.backend.websocket_origins, call.backend.parts->websocket));
+}
+
+// For a stream, which must end when its caller loses access.
+auto Readmission(const RouteCall& call) {
+  HttpRequest head{.query = call.request.query, .headers = call.request.headers, .peer = call.request.peer};
+  return [&access = call.backend.access, &route = call.route, head = std::move(head)] {
+    return route.Admit(access, head).status();
+  };
+}
+
+void ServeLiveUpdates(const RouteCall& call) {
+  call.respond([&live = call.backend.live, admit = Readmission(call)] {
+    return live == nullptr ? TextAnswer(503, "the node is stopping") : live->Join([admit] { return admit().ok(); });
+  });
+}
+
+void ServeWatch(const RouteCall& call) {
+  const ReconnectRounds& rounds = call.backend.parts->api.reconnect_rounds;
+  const auto check = [admit = Readmission(call), &rounds, opened_in = rounds.current()] {
+    return rounds.lasting() && rounds.DueSince(opened_in) ? CutOffError() : admit();
+  };
+  call.backend.watches->Answer(call.request, check, call.respond);
+}
+
+HttpAnswer NoSuchPath(const std::string& name, const char* others) {
+  return JsonFailure(absl::NotFoundError(absl::StrCat("there is no ", name, "; there are: ", others)));
+}
+
+void ServeUnknownVirtual(const RouteCall& call) {
+  const std::string name = RestOfPath(call);
+  if (FindHttpRoute("POST", call.request.path) != nullptr) {
+    return call.Answer(
+        MethodNotAllowed("POST", name == "replay" ? "dead letters are replayed by POST" : "this needs POST"));
+  }
+  call.Answer(NoSuchPath(Quoted(name, kMaxQuotedParameterBytes),
+                         "types, actors, describe, events, dead_letters, replay, delete, forget"));
+}
+
+void ServeUnknownMessaging(const RouteCall& call) {
+  call.Answer(NoSuchPath(Quoted(RestOfPath(call), kMaxQuotedParameterBytes),
+                         "subscriptions, topics, worker_pools, state_pools"));
+}
+
+void ServeUnknown(const RouteCall& call) {
+  call.Answer(NoSuchPath(RestOfPath(call),
+                         "status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
+                         "config, keys, folders, leases, locks, traces, virtual/types, stream, whoami"));
+}
+
+HttpAnswer DenyStartPage(const HttpRequest& request, const absl::Status& denial) {
+  return RedirectDeniedBrowser(request, denial).value_or(DenialAnswer(request, denial));
+}
+
+// The first match counts, after the routes of the RPCs.
+std::vector<HttpRoute> OwnRoutes() {
+  const RouteOptions probe{.needs_node = false, .allows_plaintext = true, .counted = false};
+  const RouteOptions without_node{.needs_node = false};
+  const RouteOptions monitoring{.audited_as = kMonitoringRoutes};
+  const RouteOptions calling{.authorize = AuthorizeActorCall, .deny = CallDenialAnswer, .counted = false};
+  const RouteOptions inspecting{.rpc = ApiMethods().at("/troupe.actor.v1.VirtualActorService/ListDeadLetters")};
+  return {
+      {"GET /v1/kv/*", ServeKey, allow::kGranted, {.authorize = AuthorizeKey}},
+      {"PUT /v1/kv/*", ServeKey, allow::kGranted, {.authorize = AuthorizeKey}},
+      {"DELETE /v1/kv/*", ServeKey, allow::kGranted, {.authorize = AuthorizeKey}},
+      {"POST /v1/actors/*", ServeActorCall, allow::kGranted, calling},
+      {kWebSocketHello.name, ServeWebSocket, kWebSocketHello.rule},
+      {"GET /livez", ServeLiveness, allow::kAnyone, probe},
+      {"GET /readyz", ServeReadiness, allow::kAnyone, probe},
+      {"GET /console/*", ServeConsoleFile, allow::kAnyone, without_node},
+      {"GET /login", ServeLoginPage, allow::kAnyone, without_node},
+      {"POST /login", ServeLogin, allow::kAnyone, without_node},
+      {"POST /logout", ServeLogout, allow::kAnyone, without_node},
+      {kWhoAmIOperation.name, ServeWhoAmI, kWhoAmIOperation.rule, without_node},
+      {"GET /", ServeStartPage, allow::kMonitor, {.deny = DenyStartPage}},
+      {"GET /metrics", ServeMetrics, allow::kMonitor},
+      {"GET /api/v1/watch", ServeWatch, allow::kGranted, {.audited_as = kKeyReadRoutes, .authorize = AuthorizeWatch}},
+      {"GET /api/v1/folders", ServeFolders, allow::kGranted, {.rpc = ApiMethods().at("/troupe.kv.v1.KvService/List")}},
+      {"GET /api/v1/locks", ServeLocks, allow::kOwner, {.rpc = ApiMethods().at("/troupe.kv.v1.LeaseService/List")}},
+      {"GET /api/v1/stream", ServeLiveUpdates, allow::kMonitor, monitoring},
+      {"GET /api/v1/config", ServeConfig, allow::kMonitor, monitoring},
+      {"GET /api/v1/tree", ServeTree, allow::kMonitor, monitoring},
+      {"GET /api/v1/actors/*", ServeNamedActor, allow::kMonitor, monitoring},
+      {"GET /api/v1/virtual/*", ServeUnknownVirtual, allow::kGranted, inspecting},
+      {"GET /api/v1/messaging/*", ServeUnknownMessaging, allow::kMonitor, monitoring},
+      {"GET /api/v1/*", ServeUnknown, allow::kMonitor},
+  };
+}
+
+std::vector<HttpRoute> AllRoutes() {
+  std::vector<HttpRoute> routes;
+  for (const auto& [path, rpc] : ApiMethods()) {
+    if (rpc->http.pattern.empty()) continue;
+    CHECK(rpc->handler.serve_parsed != nullptr && rpc->options.kind == RpcMethod::Kind::kUnary) << path;
+    routes.push_back({rpc->http.pattern, AnswerWithRpc, rpc->rule, {.audited_as = rpc->http.audited_as, .rpc = rpc}});
+  }
+  for (const HttpRoute& route : OwnRoutes()) {
+    const bool filtered = route.options.rpc != nullptr || route.options.authorize != nullptr;
+    CHECK_EQ(filtered, route.rule.who == AccessRule::Who::kGranted) << "the filter of " << route.pattern;
+    routes.push_back(route);
+  }
+  return routes;
+}
+
+bool MatchesPattern(std::string_view pattern, std::string_view target) {
+  return pattern.ends_with('*') ? target.starts_with(pattern.substr(0, pattern.size() - 1)) : target == pattern;
 }
 
 }  // namespace
 
+absl::StatusOr<Principal> HttpRoute::Admit(AccessControl& access, const HttpRequest& request) const {
+  absl::StatusOr<Principal> principal = access.Admit(operation(), request.peer, TokenOf(request));
+  if (!principal.ok() || principal->unrestricted() || rule.who != AccessRule::Who::kGranted) return principal;
+  const FilterContext context{access, *principal, operation().name};
+  absl::Status allowed =
+      options.rpc != nullptr ? AuthorizeQuery(*options.rpc, context, request) : options.authorize(context, request);
+  if (!allowed.ok()) return allowed;
+  return principal;
+}
+
+const std::vector<HttpRoute>& HttpRoutes() {
+  static const auto* const routes = new std::vector<HttpRoute>(AllRoutes());
+  return *routes;
+}
+
 const HttpRoute* FindHttpRoute(std::string_view method, std::string_view path) {
-  if (method == "HEAD") method = "GET";
-  for (const HttpRoute& route : kRoutes) {
-    if (route.method == method && Matches(route.path, path)) return &route;
+  std::string target(method == "HEAD" ? "GET" : method);
+  target.append(" ").append(path);
+  for (const HttpRoute& route : HttpRoutes()) {
+    if (MatchesPattern(route.pattern, target)) return &route;
   }
   return nullptr;
 }
@@ -63,12 +211,6 @@ std::string AllowedHttpMethods(std::string_view path) {
     if (FindHttpRoute(method, path) != nullptr) allowed.append(allowed.empty() ? "" : ", ").append(method);
   }
   return allowed;
-}
-
-std::vector<std::string> HttpOperations() {
-  std::set<std::string> operations;
-  for (const HttpRoute& route : kRoutes) operations.emplace(route.operation);
-  return {operations.begin(), operations.end()};
 }
 
 }  // namespace troupe

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "server/http/answers.h"
+#include "server/http/rpc_route.h"
 #include "server/http/watch_stream.h"
 #include "support/text.h"
 #include "troupe/kv/v1/coordination.pb.h"
@@ -26,6 +27,13 @@ absl::Status CheckWatchParameter(const std::string& name, const std::string& val
   return absl::InvalidArgumentError(absl::StrCat(name, " must be true or false"));
 }
 
+kv::v1::WatchRequest WatchedKeys(const HttpRequest& request) {
+  kv::v1::WatchRequest watch;
+  watch.set_prefix(request.query.contains("prefix"));
+  watch.set_key(request.Query(watch.prefix() ? "prefix" : "key"));
+  return watch;
+}
+
 absl::StatusOr<kv::v1::WatchRequest> WatchRequestIn(const HttpRequest& request) {
   for (const auto& [name, value] : request.query) {
     if (absl::Status valid = CheckWatchParameter(name, value); !valid.ok()) return valid;
@@ -33,10 +41,7 @@ absl::StatusOr<kv::v1::WatchRequest> WatchRequestIn(const HttpRequest& request) 
   if (request.query.contains("key") == request.query.contains("prefix") || !request.repeated_parameters.empty()) {
     return absl::InvalidArgumentError("give either key or prefix, and each parameter once; ?prefix= watches all keys");
   }
-  const Access watched = AccessForWatch(request);
-  kv::v1::WatchRequest watch;
-  watch.set_key(std::string(watched.target));
-  watch.set_prefix(watched.kind == AccessKind::kList);
+  kv::v1::WatchRequest watch = WatchedKeys(request);
   watch.set_initial_state(request.Query("initial_state") == "true");
   watch.set_keys_only(request.Query("keys_only") == "true");
   // A browser reconnects to the same URL, and adds the newer cursor as a header.
@@ -47,9 +52,9 @@ absl::StatusOr<kv::v1::WatchRequest> WatchRequestIn(const HttpRequest& request) 
 
 }  // namespace
 
-Access AccessForWatch(const HttpRequest& request) {
-  if (request.query.contains("prefix")) return {AccessKind::kList, request.query.at("prefix")};
-  return {AccessKind::kRead, request.query.contains("key") ? request.query.at("key") : std::string_view()};
+absl::Status AuthorizeWatch(const FilterContext& context, const HttpRequest& request) {
+  kv::v1::WatchRequest watch = WatchedKeys(request);
+  return AuthorizeAs("/troupe.kv.v1.WatchService/Watch", context, watch);
 }
 
 void WatchApi::Answer(const HttpRequest& request, std::function<absl::Status()> check_access,

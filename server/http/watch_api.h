@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "cluster/transport/event_loop.h"
-#include "server/access/access_control.h"
+#include "server/api/api.h"
 #include "server/http/http_server.h"
 
 namespace troupe {
@@ -23,8 +23,7 @@ namespace troupe {
 class HttpWatchStream;
 class WatchService;
 
-// The permission that the request needs. It refers to `request`.
-Access AccessForWatch(const HttpRequest& request);
+absl::Status AuthorizeWatch(const FilterContext& context, const HttpRequest& request);
 
 // The watches of one server. Only the loop's thread may use it. Destroying it cancels them.
 class WatchApi : public std::enable_shared_from_this<WatchApi> {

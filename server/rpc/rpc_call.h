@@ -84,9 +84,11 @@ struct RpcMethod {
   Kind kind = Kind::kUnary;
   // Those who look after the node are served from a budget of their own.
   bool for_operators = false;
-  // The service fails with UNAVAILABLE or RESOURCE_EXHAUSTED only if the call has had no effect. Unary (unary_method.h)
+  // The service fails with UNAVAILABLE or RESOURCE_EXHAUSTED only if the call has had no effect. The unary adapter
   // then adds NotApplied.
   bool atomic = false;
+  // Errors carry a CallError. They may be the application's, so the unary adapter adds no retry hint.
+  bool calls_actor = false;
   // Only 64 such calls of a connection are with their handlers at once, and none begins while there is no room for a
   // large answer; the others wait. So little work is done for a caller who asks for much and takes nothing.
   bool answers_may_be_large = false;

@@ -18,15 +18,8 @@
 #include "absl/time/clock.h"
 #include "cluster/app/app_host.h"
 #include "kvstore/placement/placement.h"
+#include "kvstore/service/kv_session.h"
 #include "kvstore/watch/watch_service.h"
-#include "server/grpc/actor_methods.h"
-#include "server/grpc/auth_methods.h"
-#include "server/grpc/coordination_methods.h"
-#include "server/grpc/durable_messaging_methods.h"
-#include "server/grpc/host_methods.h"
-#include "server/grpc/inspection_methods.h"
-#include "server/grpc/pubsub_methods.h"
-#include "server/grpc/worker_pool_methods.h"
 #include "server/node/await_join.h"
 #include "server/peer/grpc_links.h"
 #include "server/runtime/derived_settings.h"
@@ -129,13 +122,10 @@ absl::Status NodeRuntime::Listen() {
   DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
   std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
   bootstrap_.AddTo(peer_methods);
-  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(options_.config.listen, transport_,
-                                                                        {.access = access_,
-                                                                         .limits = budgets_.rpc,
-                                                                         .sessions = budgets_.sessions,
-                                                                         .loops = threads_.rpc_loops,
-                                                                         .hold_connections = true},
-                                                                        std::move(peer_methods));
+  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(
+      options_.config.listen, transport_,
+      {.access = access_, .limits = budgets_.rpc, .loops = threads_.rpc_loops, .hold_connections = true},
+      std::move(peer_methods));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
   return absl::OkStatus();
@@ -260,15 +250,9 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .gossip = GossipOf(config)});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
-  grpc_->AddMethods(DurableMessagingMethods(node_->durable_topics(), node_->state_pools()));
-  grpc_->AddMethods(ActorMethods(node_->app_host().router()));
-  grpc_->AddMethods(AuthMethods(node_->auth().service()));
-  grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
-  grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
-  grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
-  grpc_->AddMethods(PubSubMethods(node_->pubsub(), executor_));
-  grpc_->AddMethods(WorkerPoolMethods(node_->worker_pools(), executor_));
-  grpc_->AddMethods(tracing_.Attach(node_->cluster()));
+  tracing_.Attach(node_->cluster());
+  api_.emplace(ApiBackend{*node_, tracing_.service(), access_, *grpc_->client_methods().reconnect_rounds,
+                          std::make_shared<SessionBudget>(budgets_.sessions)});
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());
 }
@@ -288,7 +272,7 @@ absl::Status NodeRuntime::AwaitReady() {
   const auto report = [&](const absl::Status& reason) {
     waiting = reason;
     ReportNotReady(std::string(reason.message()));
-    grpc_->RejectWhileJoining(*node_, reason);
+    grpc_->RejectWhileJoining(*api_, reason);
   };
   const auto abort = [&] { return rejection().ok() ? CheckJoinTimeout(waiting) : rejection(); };
   return AwaitJoin(*node_, facts_, report, abort);
@@ -310,19 +294,10 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   tracing_.StartExport(node_->cluster());
-  grpc_->Serve(*node_);
+  grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  const NodeParts parts{*node_,
-                        transport_,
-                        executor_,
-                        files_.disk->disk(),
-                        files_.directory->path(),
-                        tls_.get(),
-                        access_.audit(),
-                        *websocket_,
-                        tracing_.stats(),
-                        tracing_.service(),
-                        *grpc_->client_methods().reconnect_rounds};
+  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), files_.directory->path(),
+                        tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

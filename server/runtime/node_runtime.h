@@ -120,6 +120,7 @@ class NodeRuntime {
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
   NodeTracing tracing_;
+  std::optional<ApiBackend> api_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
 };
 

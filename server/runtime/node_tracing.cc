@@ -1,9 +1,6 @@
 #include "server/runtime/node_tracing.h"
 
-#include <functional>
 #include <utility>
-
-#include "server/grpc/unary_method.h"
 
 namespace troupe {
 
@@ -16,15 +13,9 @@ absl::Status NodeTracing::Configure(const NodeConfig& config) {
   return absl::OkStatus();
 }
 
-std::map<std::string, RpcMethod> NodeTracing::Attach(Cluster& cluster) {
+void NodeTracing::Attach(Cluster& cluster) {
   cluster.tracer().SetSampleRatio(sample_ratio_);
   service_.emplace(cluster);
-  return {{"/troupe.tracing.v1.TraceService/GetTrace",
-           Unary<tracing::v1::GetTraceRequest, tracing::v1::GetTraceResponse>(
-               std::bind_front(&TraceService::GetTrace, *service_), {.for_operators = true})},
-          {"/troupe.tracing.v1.TraceService/ListTraces",
-           Unary<tracing::v1::ListTracesRequest, tracing::v1::ListTracesResponse>(
-               std::bind_front(&TraceService::ListTraces, *service_), {.for_operators = true})}};
 }
 
 void NodeTracing::StartExport(Cluster& cluster) {

@@ -2,16 +2,13 @@
 #ifndef TROUPE_SERVER_RUNTIME_NODE_TRACING_H_
 #define TROUPE_SERVER_RUNTIME_NODE_TRACING_H_
 
-#include <map>
 #include <optional>
-#include <string>
 
 #include "absl/status/status.h"
 #include "cluster/cluster.h"
 #include "cluster/operators/trace_service.h"
 #include "server/config/node_config.h"
 #include "server/otlp/otlp_exporter.h"
-#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 
@@ -20,8 +17,7 @@ class NodeTracing {
  public:
   // Fails if a file for the collector is unusable.
   absl::Status Configure(const NodeConfig& config);
-  // Returns the methods of TraceService.
-  std::map<std::string, RpcMethod> Attach(Cluster& cluster);
+  void Attach(Cluster& cluster);
   // Call this once the node is in its cluster, whose ID the spans carry.
   void StartExport(Cluster& cluster);
   void StopExport(Duration timeout);

@@ -120,9 +120,7 @@ TEST_F(TlsRoundTripsTest, Authentication) {
   cluster_.simulator().RunFor(absl::Seconds(5));
   AccessControl access(TlsMode::kRequired);
   access.SetPolicySource(entry().auth().policy());
-  const auto who_am_i = [&] {
-    return access.Admit("/troupe.auth.v1.AuthService/WhoAmI", {.tls = true}, created.secret()).ok();
-  };
+  const auto who_am_i = [&] { return access.Admit({"WhoAmI", allow::kUser}, {.tls = true}, created.secret()).ok(); };
   EXPECT_EQ(RoundTripsUntil(who_am_i), 0);
 }
 

@@ -61,7 +61,7 @@ _HEADERS = [
         "node",
         base = "kvstore",
         libraries = ["//durable/actors", "//durable/actors:api", "//durable/messaging", "//server/node", "//server/rpc"],
-        users = ["server/grpc", "server/http", "server/runtime", "server/testing"],
+        users = ["server/api", "server/grpc", "server/http", "server/runtime", "server/testing"],
         tests = ["tests"],
     ),
 ]

@@ -1,0 +1,118 @@
+// The access rules of all RPCs and HTTP routes, in one list for review.
+#include "server/access/rules.h"
+
+#include <google/protobuf/descriptor.h>
+#include <google/protobuf/message.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "server/api/api.h"
+#include "server/http/routes.h"
+
+namespace troupe {
+namespace {
+
+struct ReviewedRule {
+  const char* prefix;
+  AccessRule rule;
+  const char* names;
+};
+
+constexpr ReviewedRule kReviewedRules[] = {
+    {"/grpc.health.v1.Health/", allow::kAnyone, "Check Watch"},
+    {"/grpc.reflection.v1.ServerReflection/", allow::kUser, "ServerReflectionInfo"},
+    {"/grpc.reflection.v1alpha.ServerReflection/", allow::kUser, "ServerReflectionInfo"},
+    {"/troupe.kv.v1.KvService/", allow::kGranted,
+     "Get Set Delete List Increment BatchGet BatchWrite Scan SetTtl Txn DeleteRange Session"},
+    {"/troupe.kv.v1.KvService/", allow::kUser, "GetLimits"},
+    {"/troupe.kv.v1.WatchService/", allow::kGranted, "Watch"},
+    {"/troupe.kv.v1.LeaseService/", allow::kOwner, "Grant KeepAlive Revoke Describe List"},
+    {"/troupe.kv.v1.LockService/", allow::kGranted, "Acquire Release Observe"},
+    {"/troupe.kv.v1.BackupService/", allow::kAdmin,
+     "VerifyShard VerifyFiles ReadBucket ReadShard HashShard ReadSystemRows ResumeDelivery"},
+    {"/troupe.kv.v1.BackupService/", allow::kAdminDataTransfer,
+     "HoldShard OpenSnapshot RestoreKeys RaiseRevisions RestoreActorRows TrackActorRestore"},
+    {"/troupe.kv.v1.BackupService/", allow::kAdminOpaqueAction, "RestoreSystemRows"},
+    {"/troupe.kv.v1.BackupService/", allow::kAdminAction, "PauseDelivery"},
+    {"/troupe.tracing.v1.TraceService/", allow::kMonitor, "GetTrace"},
+    {"/troupe.tracing.v1.TraceService/", allow::kAdmin, "ListTraces"},
+    {"/troupe.actor.v1.ActorService/", allow::kMonitor, "ListActors"},
+    {"/troupe.actor.v1.ActorService/", allow::kGranted, "Lookup Ask Tell Connect"},
+    {"/troupe.actor.v1.HostService/", allow::kGranted, "Host"},
+    {"/troupe.actor.v1.VirtualActorService/", allow::kMonitor, "ListTypes"},
+    {"/troupe.actor.v1.VirtualActorService/", allow::kGranted,
+     "ListVirtualActors DescribeActor ReadEvents ListDeadLetters"},
+    {"/troupe.actor.v1.VirtualActorService/", allow::kAdminAction, "ReplayDeadLetters DeleteActor ForgetType"},
+    {"/troupe.messaging.v1.PubSubService/", allow::kGranted, "Publish PublishAcked Subscribe"},
+    {"/troupe.messaging.v1.PubSubService/", allow::kMonitor, "ListSubscriptions"},
+    {"/troupe.messaging.v1.WorkerPoolService/", allow::kGranted, "Submit Work"},
+    {"/troupe.messaging.v1.WorkerPoolService/", allow::kMonitor, "ListWorkerPools"},
+    {"/troupe.cluster.v1.ClusterService/", allow::kMonitor,
+     "GetStatus ListMembers GetShardMap DescribeNodes ListEvents"},
+    {"/troupe.cluster.v1.ClusterService/", allow::kAdminAction, "ForgetMember"},
+    {"/troupe.messaging.v1.DurableTopicService/", allow::kGranted,
+     "CreateTopic UpdateTopic DeleteTopic DescribeTopic Append Fetch CommitCursor DeleteConsumer"},
+    {"/troupe.messaging.v1.DurableTopicService/", allow::kMonitor, "ListTopics"},
+    {"/troupe.messaging.v1.StatePoolService/", allow::kGranted,
+     "CreateStatePool SetStatePoolQuota DeleteStatePool GetState UpdateState WatchState"},
+    {"/troupe.messaging.v1.StatePoolService/", allow::kMonitor, "ListStatePools"},
+    {"/troupe.cluster.v1.PlacementService/", allow::kMonitor, "GetPlacement GetUpgrade"},
+    {"/troupe.cluster.v1.PlacementService/", allow::kAdminAction,
+     "DrainNode DecommissionNode ConfigurePlacement FinalizeUpgrade"},
+    {"/troupe.auth.v1.AuthService/", allow::kUser, "WhoAmI"},
+    {"/troupe.auth.v1.AuthService/", allow::kAdmin, "ListRoles ListUsers"},
+    {"/troupe.auth.v1.AuthService/", allow::kAdminAction,
+     "UpdateRole DeleteRole UpdateUser DeleteUser CreateToken RevokeToken"},
+    {"/troupe.internal.v1.PeerService/", allow::kMonitor, "Identify"},
+    {"/troupe.internal.v1.BootstrapService/", allow::kNode, "Poll"},
+    {"/troupe.internal.v1.LinkService/", allow::kNode, "Control Raft Actors Bulk Beats"},
+
+    {"GET /", allow::kAnyone, "livez readyz console/* login"},
+    {"POST /", allow::kAnyone, "login logout"},
+    {"GET /", allow::kUser, "api/v1/whoami v1/rpc"},
+    {"GET ", allow::kMonitor, "/ /metrics"},
+    {"GET /api/v1/", allow::kMonitor,
+     "status members shards placement nodes events config tree actors actors/* stream trace virtual/types *"},
+    {"GET /api/v1/messaging/", allow::kMonitor, "subscriptions topics worker_pools state_pools *"},
+    {"GET /api/v1/", allow::kGranted, "keys folders watch"},
+    {"GET /api/v1/", allow::kOwner, "leases lease locks"},
+    {"GET /api/v1/", allow::kAdmin, "traces"},
+    {"GET /api/v1/virtual/", allow::kGranted, "actors describe events dead_letters *"},
+    {"POST /api/v1/virtual/", allow::kAdminAction, "replay delete forget"},
+    {"GET /v1/", allow::kGranted, "kv/*"},
+    {"PUT /v1/", allow::kGranted, "kv/*"},
+    {"DELETE /v1/", allow::kGranted, "kv/*"},
+    {"POST /v1/", allow::kGranted, "actors/*"},
+};
+
+TEST(AccessRulesTest, EveryRpcAndRouteHasItsReviewedRule) {
+  std::map<std::string, AccessRule> served;
+  for (const auto& [path, method] : ApiMethods()) served.emplace(path, method->rule);
+  for (const HttpRoute& route : HttpRoutes())
+    EXPECT_TRUE(served.emplace(route.pattern, route.rule).second) << route.pattern;
+  for (const auto& [prefix, rule, names] : kReviewedRules) {
+    for (const absl::string_view name : absl::StrSplit(names, ' ')) {
+      const auto found = served.extract(absl::StrCat(prefix, name));
+      EXPECT_TRUE(found && found.mapped() == rule) << prefix << name;
+    }
+  }
+  for (const auto& [name, rule] : served) ADD_FAILURE() << name << " is not in kReviewedRules";
+}
+
+TEST(AccessRulesTest, EveryRowTakesTheRequestThatItsProtoDeclares) {
+  for (const auto& [path, method] : ApiMethods()) {
+    if (method->handler.request == nullptr) continue;
+    const std::string name = absl::StrReplaceAll(path.substr(1), {{"/", "."}});
+    const auto* declared = google::protobuf::DescriptorPool::generated_pool()->FindMethodByName(name);
+    ASSERT_NE(declared, nullptr) << path;
+    EXPECT_EQ(declared->input_type(), method->handler.request->GetDescriptor()) << path;
+  }
+}
+
+}  // namespace
+}  // namespace troupe

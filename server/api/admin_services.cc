@@ -1,0 +1,175 @@
+// The services for operators and for other nodes: their handlers, and then their tables.
+#include <unistd.h>
+
+#include <string>
+#include <vector>
+
+#include "cluster/operators/trace_service.h"
+#include "durable/actors/delivery_pause.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/auth/auth_service.h"
+#include "server/api/handlers.h"
+#include "server/api/query_message.h"
+#include "server/node/node.h"
+#include "troupe/internal/v1/peer.pb.h"
+
+namespace troupe {
+
+static ClusterService& ServiceOf(const ApiBackend& api, ServiceTag<ClusterService>) {
+  return api.node.cluster_service();
+}
+static PlacementService& ServiceOf(const ApiBackend& api, ServiceTag<PlacementService>) {
+  return api.node.placement_service();
+}
+static BackupService& ServiceOf(const ApiBackend& api, ServiceTag<BackupService>) { return api.node.backup(); }
+static durable::DeliveryPause ServiceOf(const ApiBackend& api, ServiceTag<durable::DeliveryPause>) {
+  return {api.node.kv().router(), api.node.virtual_actors().router()};
+}
+static AuthService& ServiceOf(const ApiBackend& api, ServiceTag<AuthService>) { return api.node.auth().service(); }
+static const TraceService& ServiceOf(const ApiBackend& api, ServiceTag<TraceService>) { return api.traces; }
+
+namespace {
+
+// The one method that needs to know its caller.
+void ServeWhoAmI(const ApiCall& call, const std::string&) {
+  AccessControl& access = call.backend.access;
+  const absl::StatusOr<Principal> principal = access.Admit(OperationOfRpc("/troupe.auth.v1.AuthService/WhoAmI"),
+                                                           call.rpc->peer(), BearerToken(call.rpc->authorization()));
+  if (!principal.ok()) return call.rpc->Finish(principal.status());
+  const auth::v1::WhoAmIResponse response = DescribePrincipal(*principal, access.mode());
+  call.rpc->Finish(absl::OkStatus(), &response);
+}
+
+void ServeIdentify(const ApiCall& call, const internal::v1::IdentifyRequest&) {
+  const NodeIdentity identity = call.backend.node.identity();
+  internal::v1::IdentifyResponse response;
+  response.set_cluster_id(identity.cluster_id);
+  response.set_node_name(identity.name);
+  response.set_node_id(identity.id);
+  response.set_generation(identity.generation);
+  response.set_pid(static_cast<uint32_t>(getpid()));
+  call.rpc->Finish(absl::OkStatus(), &response);
+}
+
+absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& request) {
+  if (ReadQuery(query, request).ok()) return absl::OkStatus();
+  return absl::InvalidArgumentError("history_seconds must be a number, such as 3600");
+}
+
+ApiService ClusterRpcs() {
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      {"GetStatus", Unary<&ClusterService::GetStatus>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/status", kMonitoringRoutes, ReadLeniently}},
+      {"ListMembers", Unary<&ClusterService::ListMembers>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/members", kMonitoringRoutes, ReadLeniently}},
+      {"GetShardMap", Unary<&ClusterService::GetShardMap>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/shards", kMonitoringRoutes, ReadLeniently}},
+      {"DescribeNodes", Unary<&ClusterService::DescribeNodes>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/nodes", kMonitoringRoutes, ReadNodesQuery}},
+      {"ListEvents", Unary<&ClusterService::ListEvents>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/events", kMonitoringRoutes, ReadLeniently}},
+      {"ForgetMember", Unary<&ClusterService::ForgetMember>(), allow::kAdminAction, operating},
+  };
+  return {"troupe.cluster.v1.ClusterService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService PlacementRpcs() {
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      {"GetPlacement", Unary<&PlacementService::GetPlacement>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/placement", kMonitoringRoutes, ReadLeniently}},
+      {"DrainNode", Unary<&PlacementService::DrainNode>(), allow::kAdminAction, operating},
+      {"DecommissionNode", Unary<&PlacementService::DecommissionNode>(), allow::kAdminAction, operating},
+      {"ConfigurePlacement", Unary<&PlacementService::ConfigurePlacement>(), allow::kAdminAction, operating},
+      {"GetUpgrade", Unary<&PlacementService::GetUpgrade>(), allow::kMonitor, operating},
+      {"FinalizeUpgrade", Unary<&PlacementService::FinalizeUpgrade>(), allow::kAdminAction, operating},
+  };
+  return {"troupe.cluster.v1.PlacementService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService BackupRpcs() {
+  const RpcMethod reading{.answers_may_be_large = true};
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      {"VerifyShard", Unary<&BackupService::VerifyShard>(), allow::kAdmin},
+      {"VerifyFiles", Unary<&BackupService::VerifyFiles>(), allow::kAdmin},
+      // Every read of a backup names the moment that one of these two calls gives.
+      {"HoldShard", Unary<&BackupService::HoldShard>(), allow::kAdminDataTransfer},
+      {"OpenSnapshot", Unary<&BackupService::OpenSnapshot>(), allow::kAdminDataTransfer},
+      {"ReadBucket", Unary<&BackupService::ReadBucket>(), allow::kAdmin, reading},
+      {"ReadShard", Unary<&BackupService::ReadShard>(), allow::kAdmin, reading},
+      {"ReadSystemRows", Unary<&BackupService::ReadSystemRows>(), allow::kAdmin, reading},
+      {"HashShard", Unary<&BackupService::HashShard>(), allow::kAdmin},
+      {"PauseDelivery", Unary<&durable::DeliveryPause::PauseDelivery>(), allow::kAdminAction, operating},
+      {"ResumeDelivery", Unary<&durable::DeliveryPause::ResumeDelivery>(), allow::kAdmin, operating},
+      {"RestoreKeys", Unary<&BackupService::RestoreKeys>(), allow::kAdminDataTransfer},
+      {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
+      {"RaiseRevisions", Unary<&BackupService::RaiseRevisions>(), allow::kAdminDataTransfer},
+      {"RestoreActorRows", Unary<&BackupService::RestoreActorRows>(), allow::kAdminDataTransfer},
+      {"TrackActorRestore", Unary<&BackupService::TrackActorRestore>(), allow::kAdminDataTransfer},
+  };
+  return {"troupe.kv.v1.BackupService", ServiceHealth::kWithStore, rows};
+}
+
+ApiService AuthRpcs() {
+  // The operators' budget lets a token be revoked while its holder overloads the node.
+  const RpcMethod managing{.for_operators = true,
+                           .atomic = true,
+                           .reply_dropped = absl::UnknownError(
+                               "the reply was dropped, because this connection has too many unread replies")};
+  const std::vector<ApiMethod> rows = {
+      {"WhoAmI", {.serve = ServeWhoAmI}, allow::kUser},
+      {"ListRoles", Unary<&AuthService::ListRoles>(), allow::kAdmin, managing},
+      {"UpdateRole", Unary<&AuthService::UpdateRole>(), allow::kAdminAction, managing},
+      {"DeleteRole", Unary<&AuthService::DeleteRole>(), allow::kAdminAction, managing},
+      {"ListUsers", Unary<&AuthService::ListUsers>(), allow::kAdmin, managing},
+      {"UpdateUser", Unary<&AuthService::UpdateUser>(), allow::kAdminAction, managing},
+      {"DeleteUser", Unary<&AuthService::DeleteUser>(), allow::kAdminAction, managing},
+      {"CreateToken", Unary<&AuthService::CreateToken>(), allow::kAdminAction, managing},
+      {"RevokeToken", Unary<&AuthService::RevokeToken>(), allow::kAdminAction, managing},
+  };
+  return {"troupe.auth.v1.AuthService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService TraceRpcs() {
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      // Spans name actors and topics, but only to a caller who knows the trace's random ID.
+      {"GetTrace", Unary<&TraceService::GetTrace>(), allow::kMonitor, operating, HttpBinding{"GET /api/v1/trace"}},
+      {"ListTraces", Unary<&TraceService::ListTraces>(), allow::kAdmin, operating, HttpBinding{"GET /api/v1/traces"}},
+  };
+  return {"troupe.tracing.v1.TraceService", ServiceHealth::kWithNode, rows};
+}
+
+ApiService PeerRpcs() {
+  const std::vector<ApiMethod> rows = {
+      {"Identify", Unary<ServeIdentify>(), allow::kMonitor, {.for_operators = true}},
+  };
+  return {"troupe.internal.v1.PeerService", ServiceHealth::kUnlisted, rows};
+}
+
+// For a service that needs no node. Its owner gives the handlers to the gRPC server.
+ApiService RulesOnly(const char* service, AccessRule rule, std::initializer_list<const char*> methods) {
+  ApiService table{service, ServiceHealth::kUnlisted, {}};
+  for (const char* method : methods) table.methods.push_back({method, {}, rule});
+  return table;
+}
+
+}  // namespace
+
+std::vector<ApiService> AdminServices() {
+  return {ClusterRpcs(),
+          PlacementRpcs(),
+          BackupRpcs(),
+          AuthRpcs(),
+          TraceRpcs(),
+          PeerRpcs(),
+          RulesOnly("grpc.health.v1.Health", allow::kAnyone, {"Check", "Watch"}),
+          RulesOnly("grpc.reflection.v1.ServerReflection", allow::kUser, {"ServerReflectionInfo"}),
+          RulesOnly("grpc.reflection.v1alpha.ServerReflection", allow::kUser, {"ServerReflectionInfo"}),
+          RulesOnly("troupe.internal.v1.BootstrapService", allow::kNode, {"Poll"}),
+          RulesOnly("troupe.internal.v1.LinkService", allow::kNode, {"Control", "Raft", "Actors", "Bulk", "Beats"})};
+}
+
+}  // namespace troupe

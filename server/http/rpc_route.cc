@@ -1,0 +1,102 @@
+#include "server/http/rpc_route.h"
+
+#include <glog/logging.h>
+#include <google/protobuf/message.h>
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kvstore/keyspace/limits.h"
+#include "server/api/query_message.h"
+#include "server/http/request_options.h"
+#include "server/rpc/observed_call.h"
+
+namespace troupe {
+namespace {
+
+// A unary call whose response becomes JSON.
+class JsonCall final : public RpcCall {
+ public:
+  JsonCall(const HttpRequest& request, HttpServer::Respond respond)
+      : timeout_(request.Reads() ? kDefaultTimeout : kMaxHttpTimeout),
+        peer_(request.peer),
+        authorization_(request.Header("authorization")),
+        respond_(std::move(respond)) {}
+
+  Duration timeout() const override { return timeout_; }
+  bool gone() const override { return false; }
+  const RemotePeer& peer() const override { return peer_; }
+  const std::string& authorization() const override { return authorization_; }
+
+  void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override {
+    if (!status.ok()) return RespondWith(respond_, JsonFailure(status));
+    // Printing is slow, so the server's thread does it, from a copy.
+    const auto& response = static_cast<const google::protobuf::Message&>(*message);
+    const std::shared_ptr<google::protobuf::Message> copy(response.New());
+    copy->CopyFrom(response);
+    respond_([copy] { return JsonAnswer(ToJson(*copy)); });
+  }
+
+  // Only streams and long polls use these, and they have no route.
+  void Send(const google::protobuf::MessageLite&) override {}
+  void SendBytes(std::string_view) override {}
+  size_t untaken() const override { return 0; }
+  void WhenTaken(std::function<void()>) override {}
+  void KeepUntilOver(std::shared_ptr<void>) override {}
+
+ private:
+  const Duration timeout_;
+  const RemotePeer peer_;
+  const std::string authorization_;
+  const HttpServer::Respond respond_;
+};
+
+// It is strict by default, since a misspelled `discard` would replay what should be deleted.
+absl::Status ReadRequest(const HttpBinding& binding, const HttpRequest& request, google::protobuf::Message& message) {
+  if (binding.read_query != nullptr) return binding.read_query(request.query, message);
+  absl::Status known = CheckParameterNames(request, ParameterNames(message));
+  return known.ok() ? ReadQuery(request.query, message) : known;
+}
+
+absl::Status ApplyFilter(const ApiMethod& rpc, const FilterContext& context, google::protobuf::Message& request) {
+  if (rpc.handler.filter == nullptr || (context.principal.unrestricted() && !rpc.rule.sets_owner))
+    return absl::OkStatus();
+  CHECK(request.GetDescriptor() == rpc.handler.request->GetDescriptor()) << rpc.name;
+  return rpc.handler.filter(context, request);
+}
+
+}  // namespace
+
+absl::Status AuthorizeAs(const char* path, const FilterContext& context, google::protobuf::Message& request) {
+  return ApplyFilter(*ApiMethods().at(path), context, request);
+}
+
+absl::Status AuthorizeQuery(const ApiMethod& rpc, const FilterContext& context, const HttpRequest& request) {
+  const std::unique_ptr<google::protobuf::Message> message(rpc.handler.request->New());
+  ReadLeniently(request.query, *message).IgnoreError();
+  return ApplyFilter(rpc, context, *message);
+}
+
+void AnswerWithRpc(const RouteCall& call) {
+  const ApiMethod& rpc = *call.route.options.rpc;
+  const GuardedOperation operation = call.route.operation();
+  AccessControl& access = call.backend.access;
+  const std::unique_ptr<google::protobuf::Message> request(rpc.handler.request->New());
+  absl::Status status = ReadRequest(rpc.http, call.request, *request);
+  // The service gets the very message that the filter has checked and completed.
+  if (status.ok()) status = ApplyFilter(rpc, {access, call.principal, operation.name}, *request);
+
+  std::shared_ptr<RpcCall> reply = std::make_shared<JsonCall>(call.request, call.respond);
+  if (rpc.rule.audit != AccessRule::Audit::kDenials) {
+    auto record = [&access, operation, principal = call.principal, summary = request->ShortDebugString()](
+                      const absl::Status& outcome) { access.RecordCall(principal, operation, summary, outcome); };
+    reply = std::make_shared<ObservedCall>(reply, std::move(record));
+  }
+  if (!status.ok()) return reply->Finish(status);
+  rpc.handler.serve_parsed({call.backend.parts->api, rpc.options, reply}, *request);
+}
+
+}  // namespace troupe

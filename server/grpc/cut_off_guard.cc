@@ -131,7 +131,7 @@ void CutOffGuard::Update(QuorumContact contact) {
       return now == 0 || now - each.second.last > kIntervalsRemembered;
     });
     new_round = rounds_.Update(intervals_);
-    if (new_round) renewals_.MoveTo(streams);
+    if (rounds_.cut_off()) renewals_.MoveTo(streams);
     if (new_round && rounds_.lasting()) watches_.MoveTo(streams);
     if (intervals_ == kIntervalsUntilCutOff) {
       streams_.MoveTo(streams);

@@ -3,8 +3,9 @@
 // In each round (server/rpc/reconnect_rounds.h), gRPC connections get a GOAWAY, so new calls use a new connection.
 // Calls in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
 //
-//   KeepAlive: at once, so that the client can renew its lease elsewhere in time.
-//   Session:   at its next request (session_stream.h). So does a WebSocket (server/websocket/call_multiplexer.h).
+//   KeepAlive: also between the rounds, so that the client can renew its lease elsewhere in time.
+//   Ask, Tell: likewise, if they have a request ID. VirtualRouter does that, since it knows what was delivered.
+//   Session:   at its next request (session_stream.h). For WebSockets, see server/websocket/call_multiplexer.h.
 //   Connect:   likewise, but only from 5 s on, and after its calls in flight.
 //   Watches:   from 5 s on.
 //

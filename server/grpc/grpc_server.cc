@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/transport/event_loop.h"
 #include "durable/actors/delivery_pause.h"
+#include "durable/actors/owner/virtual_router.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_session.h"
@@ -342,6 +343,9 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
   cut_off_guard_.Update(node_->health().workers().hung() ? QuorumContact::kNone : node_->quorum_contact());
+  const bool cut_off = client_methods_.reconnect_rounds->cut_off();
+  server_->SetCutOff(cut_off);
+  node_->virtual_actors().router().SetCutOff(cut_off);
   options_.access.audit().Flush();
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;

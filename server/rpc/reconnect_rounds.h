@@ -1,7 +1,8 @@
 // When a node that is cut off from its cluster makes its clients reconnect.
 //
 // A load balancer sends only new connections to healthy nodes. It needs time to notice this node's state, so one round
-// is not enough. But the other nodes may be no better off, so the rounds soon become rare.
+// is not enough. But the other nodes may be no better off, so the rounds soon become rare. A balancer without health
+// checks keeps sending clients here. They reconnect between the rounds, whenever the node fails one of their calls.
 //
 // Read next: server/grpc/cut_off_guard.h, which says what a round does.
 #ifndef TROUPE_SERVER_RPC_RECONNECT_ROUNDS_H_
@@ -19,6 +20,11 @@ namespace troupe {
 inline absl::Status CutOffError() {
   return absl::UnavailableError(
       "this node is cut off: it reaches no quorum; connect to another node, or check `troupe status`");
+}
+
+// Whether a call's status, at a node that is cut off, is a reason to try another node.
+inline bool MaySucceedElsewhere(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) || absl::IsUnknown(status);
 }
 
 // One thread calls Update. Any thread may ask.
@@ -43,6 +49,7 @@ class ReconnectRounds {
   uint64_t current() const { return current_; }
   // Whether to end a connection or stream that began when current() was `round`.
   bool DueSince(uint64_t round) const { return current_ > round; }
+  bool cut_off() const { return current_ != 0; }
   bool lasting() const { return lasting_; }
 
  private:

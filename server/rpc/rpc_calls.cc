@@ -345,6 +345,7 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
   if (end) {
     call.ended = true;
     call.status = *end;
+    connection.ReconnectIfCutOff(call);
   }
   // Each answer must be taken in time, whatever is sent after it.
   if (end || (call.take_by == Instant::Never() && !call.from_node)) {

@@ -12,6 +12,7 @@
 
 #include "cluster/tls/tls_stream.h"
 #include "proto/rpc_status.h"
+#include "server/rpc/reconnect_rounds.h"
 #include "server/rpc/rpc_calls.h"
 
 namespace troupe {
@@ -31,6 +32,8 @@ constexpr Duration kLookAgain = absl::Milliseconds(200);
 // For a connection with many waiting calls, since each look visits them all.
 constexpr Duration kLookAgainAtManyWaits = absl::Seconds(1);
 constexpr Duration kProgressInterval = absl::Milliseconds(100);
+// Limits the handshakes of a client whose calls fail at once.
+constexpr Duration kMinAgeForReconnect = absl::Milliseconds(100);
 constexpr size_t kExtraStreamsStep = 64;
 // A graceful stop does not wait for a subscriber whose socket has taken nothing for this long.
 constexpr Duration kSubscriberStall = absl::Milliseconds(500);
@@ -349,6 +352,13 @@ void RpcConnection::AskToReconnect(Duration timeout) {
   if (goaway_deferred_) return;
   // A connection without any call so far may be a peer's, or that of an idle client that has just reconnected.
   if (nghttp2_session_get_last_proc_stream_id(session_) > 0) BeginGoaway(timeout);
+}
+
+void RpcConnection::ReconnectIfCutOff(const Call& call) {
+  if (!server_.cut_off_ || peer_stream_ != nullptr || !MaySucceedElsewhere(call.status)) return;
+  // A worker that is refused must not disturb those on its connection that were admitted.
+  if (call.method != nullptr && call.method->kind == RpcMethod::Kind::kStream) return;
+  if (EventLoop::Now() - opened_ >= kMinAgeForReconnect) goaway_.Begin(session_);
 }
 
 void RpcConnection::Drain(Duration timeout) {

@@ -94,6 +94,8 @@ class RpcConnection final : public EventLoop::Watcher,
   void RaiseStreamLimit() TROUPE_REQUIRES(mutex_);
   // Whether there are calls, and all are the streams of workers.
   bool HasOnlyWorkers() const TROUPE_REQUIRES(mutex_);
+  // Queues a GOAWAY ahead of the call's status, if the retry should not come to this node again.
+  void ReconnectIfCutOff(const Call& call) TROUPE_REQUIRES(mutex_);
   void BeginGoaway(Duration timeout) TROUPE_REQUIRES(mutex_);
   // Queues the final GOAWAY. After Drain, it also tells the streams to drain.
   void FinishGoaway() TROUPE_REQUIRES(mutex_);
@@ -114,6 +116,7 @@ class RpcConnection final : public EventLoop::Watcher,
   const int fd_;
   const std::shared_ptr<TlsStream> tls_;
   const RemotePeer peer_;
+  const Instant opened_ = EventLoop::Now();
   RpcServer& server_;
   // Changed under mutex_ by the loop's own thread, which therefore may read it without the lock.
   std::shared_ptr<EventLoop> loop_;

@@ -91,6 +91,8 @@ class RpcServer {
 
   // Tells clients to make their next calls on new connections. Their calls and streams in flight go on.
   void AskToReconnect();
+  // While this is set, a client is also told so when one of its calls fails (reconnect_rounds.h).
+  void SetCutOff(bool cut_off) { cut_off_ = cut_off; }
 
   // Stops gracefully: takes no new connections, and tells clients to go elsewhere (goaway_sequence.h). The calls that
   // they have already sent are served, and streams are drained (RpcStream::Drain). Returns when no client call is left,
@@ -128,6 +130,7 @@ class RpcServer {
   const std::shared_ptr<CallBudget> waits_;  // counts subscriptions as watches, and long polls as calls
   std::atomic<size_t> peer_streams_{0};
   std::atomic<bool> refusing_{false};
+  std::atomic<bool> cut_off_{false};
   std::atomic<uint64_t> refused_as_too_much_{0};
 
   Mutex mutex_;

@@ -1,6 +1,7 @@
 #include "server/websocket/call_multiplexer.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "proto/rpc_status.h"
@@ -17,6 +18,16 @@ constexpr Duration kSlowRead = absl::Milliseconds(200);
 constexpr size_t kUnchargedRefusalBytes = 64 << 10;
 // A graceful stop does not wait for a slow subscriber, which resumes elsewhere.
 constexpr Duration kStreamStallWhileDraining = absl::Milliseconds(500);
+// The service then says whether the call had an effect, which closing the connection would leave unknown.
+constexpr Duration kTimeoutWhileCutOff = absl::Seconds(1);
+
+bool IsCallToShards(const WebSocketMethods::Method& method) {
+  constexpr std::array kServices = {"/troupe.kv.v1.KvService/", "/troupe.kv.v1.LeaseService/",
+                                    "/troupe.kv.v1.LockService/", "/troupe.messaging.v1.DurableTopicService/",
+                                    "/troupe.messaging.v1.StatePoolService/"};
+  return (method.rpc.kind == RpcMethod::Kind::kUnary || method.rpc.kind == RpcMethod::Kind::kLongPoll) &&
+         std::ranges::any_of(kServices, [&](const char* service) { return method.path.starts_with(service); });
+}
 
 absl::Status NodeIsStopping() { return absl::UnavailableError("this node is stopping; nothing was done"); }
 
@@ -47,27 +58,30 @@ absl::Status CallMultiplexer::Receive(JsonFrame frame, Instant now) {
   return ChargeRefusals();
 }
 
-bool CallMultiplexer::SendsAway(const WebSocketMethods::Method& method) const {
-  const ReconnectRounds& rounds = methods_.reconnect_rounds();
-  if (!rounds.DueSince(opened_in_round_)) return false;
-  if (method.rpc.for_operators || method.path.starts_with("/grpc.health.")) return false;
-  if (rounds.lasting() || method.path.ends_with(".LeaseService/KeepAlive")) return true;
-  // A short outage is not worth a write's outcome or a worker's tasks.
-  return std::ranges::all_of(calls_, [](const auto& entry) {
+void CallMultiplexer::SendAwayFor(const WebSocketMethods::Method& method, bool at_any_cost) {
+  if (draining_ || method.rpc.for_operators || method.path.starts_with("/grpc.health.")) return;
+  // A short outage is not worth a worker's tasks, or the result of a call that will get one.
+  const auto loses_little = [](const auto& entry) {
     const RpcMethod& open = entry.second.method->rpc;
-    return open.kind == RpcMethod::Kind::kSubscription ||
+    return entry.second.awaits_quorum || open.kind == RpcMethod::Kind::kSubscription ||
            (open.kind == RpcMethod::Kind::kUnary && open.answers_may_be_large);
-  });
+  };
+  must_reconnect_ =
+      at_any_cost || method.path.ends_with(".LeaseService/KeepAlive") || std::ranges::all_of(calls_, loses_little);
+  if (must_reconnect_) CutOff();
 }
 
 absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
   const absl::StatusOr<const WebSocketMethods::Method*> method =
       methods_.Admit(frame.method.value_or(""), caller_->peer(), caller_->authorization());
-  if (!method.ok()) return method.status();
-  if (!draining_ && SendsAway(**method)) {
+  const ReconnectRounds& rounds = methods_.reconnect_rounds();
+  // A node that cannot confirm its users admits no call.
+  if (!draining_ && rounds.cut_off() && absl::IsUnavailable(method.status())) {
     must_reconnect_ = true;
     CutOff();
   }
+  if (!method.ok()) return method.status();
+  if (rounds.DueSince(opened_in_round_)) SendAwayFor(**method, rounds.lasting());
   if (draining_) return must_reconnect_ ? CutOffError() : NodeIsStopping();
   if (calls_.size() >= kMaxCalls) return TooManyCalls();
   const RpcMethod& rpc = (*method)->rpc;
@@ -102,8 +116,13 @@ absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
   return absl::OkStatus();
 }
 
-void CallMultiplexer::Begin(OpenCall& open, const std::string& request, Instant now) {
+void CallMultiplexer::Begin(OpenCall& open, const std::string& request, Instant now) const {
   const RpcMethod& rpc = open.method->rpc;
+  open.awaits_quorum = IsCallToShards(*open.method);
+  if (open.awaits_quorum && rpc.kind == RpcMethod::Kind::kUnary && methods_.reconnect_rounds().cut_off()) {
+    open.awaits_quorum = false;
+    open.deadline = std::min(open.deadline, now + kTimeoutWhileCutOff);
+  }
   open.call->Begin(open.deadline == Instant::Never() ? absl::InfiniteDuration() : open.deadline - now);
   // A unary handler keeps to the deadline by itself, and its error says more.
   if (rpc.kind == RpcMethod::Kind::kUnary) open.deadline = Instant::Never();
@@ -212,7 +231,10 @@ std::string CallMultiplexer::NextFrame(Calls::iterator entry, Instant now) {
   }
   if (output->status.has_value()) {
     std::string frame = ReplyFrame(entry->first, message, &*output->status);
+    const WebSocketMethods::Method& method = *open.method;
     Remove(entry);
+    const bool failed = method.rpc.kind == RpcMethod::Kind::kUnary && MaySucceedElsewhere(*output->status);
+    if (failed && methods_.reconnect_rounds().cut_off()) SendAwayFor(method, /*at_any_cost=*/false);
     return frame;
   }
   Enqueue(entry);
@@ -226,6 +248,11 @@ std::string CallMultiplexer::NextFrame(Calls::iterator entry, Instant now) {
 }
 
 void CallMultiplexer::CheckDeadlines(Instant now) {
+  if (const ReconnectRounds& rounds = methods_.reconnect_rounds(); rounds.DueSince(opened_in_round_)) {
+    const auto waiting = std::ranges::find_if(
+        calls_, [](const auto& entry) { return entry.second.awaits_quorum && !entry.second.call->ended(); });
+    if (waiting != calls_.end()) SendAwayFor(*waiting->second.method, rounds.lasting());
+  }
   const Duration stall = draining_ ? kStreamStallWhileDraining : kStreamStall;
   for (auto next = calls_.begin(); next != calls_.end();) {
     const auto entry = next++;

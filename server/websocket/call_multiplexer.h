@@ -1,5 +1,8 @@
 // The calls of one authenticated WebSocket: turns the client's frames into calls, and their responses into frames. It
 // has no socket and no clock.
+//
+// A WebSocket has no GOAWAY, so a node that is cut off (server/rpc/reconnect_rounds.h) closes it: after a round, if a
+// call starts or waits for a quorum, and whenever a call has failed.
 #ifndef TROUPE_SERVER_WEBSOCKET_CALL_MULTIPLEXER_H_
 #define TROUPE_SERVER_WEBSOCKET_CALL_MULTIPLEXER_H_
 
@@ -46,7 +49,7 @@ class CallMultiplexer {
   void Drain();
   // Gives every call a status now.
   void CutOff();
-  // Whether the connection should close, because the client has started a call after a round of reconnect_rounds.h.
+  // Whether the connection should close, because the node is cut off.
   bool must_reconnect() const { return must_reconnect_; }
   bool idle() const { return calls_.empty() && refusals_.empty(); }
 
@@ -59,6 +62,7 @@ class CallMultiplexer {
     std::unique_ptr<RpcStream> stream;
     Instant deadline = Instant::Never();
     bool client_ended = false;
+    bool awaits_quorum = false;          // without one, it would stay until its deadline
     bool queued = false;                 // it is in ready_
     std::optional<Instant> read_since;   // set while it counts in reads_
     uint64_t taken = 0;                  // as the client has reported
@@ -72,11 +76,12 @@ class CallMultiplexer {
   using Calls = std::map<uint64_t, OpenCall>;
 
   absl::Status Start(JsonFrame frame, Instant now);
-  // Whether a new call of this method should end the connection, because the node is cut off.
-  bool SendsAway(const WebSocketMethods::Method& method) const;
+  // Ends all calls and the connection, for the sake of a call of this method. With `at_any_cost`, even workers'
+  // streams.
+  void SendAwayFor(const WebSocketMethods::Method& method, bool at_any_cost);
   absl::Status Continue(Calls::iterator entry, const JsonFrame& frame, Instant now);
   absl::Status Acknowledge(Calls::iterator entry, uint64_t taken, Instant now);
-  static void Begin(OpenCall& open, const std::string& request, Instant now);
+  void Begin(OpenCall& open, const std::string& request, Instant now) const;
   bool MayBeginRead() const;
   void BeginReads(Instant now);
   void Enqueue(Calls::iterator entry);

@@ -32,6 +32,7 @@ constexpr size_t kMaxRoutedCalls = 65536;
 constexpr Duration kOwnerRetryPause = absl::Milliseconds(20);
 constexpr Duration kLongestOwnerRetryPause = absl::Milliseconds(250);
 constexpr Duration kRetriesWhileStopping = absl::Seconds(1);
+constexpr Duration kWaitWhileCutOff = absl::Milliseconds(500);
 constexpr Duration kLeaderCheckInterval = absl::Milliseconds(100);
 
 bool IsForShard(const pb::OwnerCall& call) {
@@ -169,7 +170,12 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     const int last = attempts_;
     if (finished_) return false;
     const Routes::Leader leader = router_.router_.routes().LeaderWithTerm(shard());
-    if (last != kNoMoreAttempts && leader.replica != raft::kNobody && leader.term.value() > term_) Attempt(last);
+    if (last != kNoMoreAttempts && leader.replica != raft::kNobody && leader.term.value() > term_) {
+      Attempt(last);
+    } else if (last != kNoMoreAttempts && ShouldReturnToClient() && !router_.router_.routes().IsLed(shard())) {
+      Fail(last, Undelivered(CallError::HOST_UNAVAILABLE,
+                             router_.router_.routes().Describe(shard()) + " (this node is cut off)"));
+    }
     return true;
   }
 
@@ -178,6 +184,11 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
 
   Executor& executor() const { return router_.router_.executor(); }
   ShardId shard() const { return static_cast<ShardId>(call_.shard()); }
+
+  bool ShouldReturnToClient() const {
+    const bool client_retries = call_.sender().empty() && call_.call().has_request_id() && !own_id_.given();
+    return router_.cut_off_ && IsUserMessage(call_) && client_retries && executor().Now() - began_ >= kWaitWhileCutOff;
+  }
 
   Future<actor::v1::Reply> Send(const Routes::Target& target) {
     const Duration left = deadline_ - executor().Now();
@@ -221,7 +232,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     const Instant now = executor().Now();
     const Duration pause = std::clamp((now - began_) / 32, kOwnerRetryPause, kLongestOwnerRetryPause);
     // An attempt that is cut short would have an unknown outcome.
-    if (now + 3 * pause >= deadline_) return Fail(attempt, error);
+    if (now + 3 * pause >= deadline_ || ShouldReturnToClient()) return Fail(attempt, error);
     if (router_.stopping_) {
       // The hand-over makes calls of any age retry, and they need a moment to find the new owner.
       int64_t since = 0;
@@ -233,8 +244,9 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
 
   void Fail(int attempt, const absl::Status& error) {
     if (!attempts_.compare_exchange_strong(attempt, kNoMoreAttempts)) return;
+    // In this order, because an attempt that ends meanwhile sets maybe_delivered_ before it counts as answered.
     const bool unknown =
-        (maybe_delivered_ || unanswered_ > 0) && ErrorOfCall(error).delivery() == CallError::NOT_DELIVERED;
+        (unanswered_ > 0 || maybe_delivered_) && ErrorOfCall(error).delivery() == CallError::NOT_DELIVERED;
     Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
   }
 

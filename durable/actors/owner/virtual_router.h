@@ -53,6 +53,9 @@ class VirtualRouter final : public VirtualCalls {
 
   // The node is stopping. From now on a call is retried only for as long as a change of leader takes.
   void BeginStop() { stopping_ = true; }
+  // While the node is cut off, a client's call with a request ID waits only briefly for an owner. The client can retry
+  // it at another node.
+  void SetCutOff(bool cut_off) { cut_off_ = cut_off; }
 
   ShardId ShardOf(const std::string& actor) const;
   // The node that leads the actor's shard, as far as this node knows; empty if it knows none.
@@ -80,6 +83,7 @@ class VirtualRouter final : public VirtualCalls {
   std::atomic<size_t> calls_ = 0;
   std::atomic<uint64_t> next_ask_;
   std::atomic<bool> stopping_ = false;
+  std::atomic<bool> cut_off_ = false;
 
   Mutex mutex_;
   Random random_ TROUPE_GUARDED_BY(mutex_);

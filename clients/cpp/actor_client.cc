@@ -69,6 +69,10 @@ struct PendingActorCall {
   RpcAttempt::Tag timer_tag{nullptr};
 };
 
+absl::Duration HealthCheckTimeout(const PendingActorCall& call, absl::Time now) {
+  return std::min(kHealthCheckTimeout, (call.failover->deadline() - now) / 8);
+}
+
 absl::Status CheckActorCall(const actor::v1::Call& call) {
   if (call.json().size() + call.protobuf().size() > kMaxActorPayloadBytes) {
     return NotDeliveredError(absl::OutOfRangeError("the payload exceeds the limit of 1 MiB"), CallError::TOO_LARGE);
@@ -201,7 +205,7 @@ class ActorClient::Dispatcher {
     ActorAttempt& check = call.attempts.emplace_back();
     check.is_health_check = true;
     check.channel = channel;
-    check.rpc = MajorityCheck(now + std::min(kHealthCheckTimeout, (call.failover->deadline() - now) / 8));
+    check.rpc = MajorityCheck(now + HealthCheckTimeout(call, now));
     owners_.emplace(&check.attempt.emplace(check.rpc, channel, check.rpc.deadline, queue_), &call);
   }
 
@@ -250,7 +254,11 @@ class ActorClient::Dispatcher {
     if (!ended) return false;
     const absl::Status status = attempt.status();
     if (running->is_health_check) {
-      call.may_hedge = !status.ok() || !SaysServing(running->rpc);
+      // On a slow link, the check waits behind a large request or reply.
+      const bool transfers =
+          absl::IsDeadlineExceeded(status) &&
+          channel_factory_.watchdog().HasReceived(running->channel, 2 * HealthCheckTimeout(call, absl::Now()));
+      call.may_hedge = !transfers && (!status.ok() || !SaysServing(running->rpc));
       call.attempts.erase(running);
       if (!call.may_hedge && !call.attempts.empty()) call.failover->PostponeHedge(absl::Now());
       return true;

@@ -88,7 +88,10 @@ absl::StatusOr<uint64_t> MessagingClient::Append(const messaging::v1::AppendRequ
 absl::StatusOr<messaging::v1::FetchResponse> MessagingClient::Fetch(const messaging::v1::FetchRequest& request,
                                                                     absl::Duration timeout) {
   return calls_->Call(&DurableTopicStub::Fetch, request,
-                      {.timeout = timeout, .rule = RetryIfTransient, .hold = absl::Milliseconds(request.wait_ms())});
+                      {.timeout = timeout,
+                       .rule = RetryIfTransient,
+                       .hold = absl::Milliseconds(request.wait_ms()),
+                       .large_reply = true});
 }
 
 absl::StatusOr<messaging::v1::CommitCursorResponse> MessagingClient::CommitCursor(

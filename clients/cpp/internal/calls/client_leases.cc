@@ -61,8 +61,7 @@ absl::StatusOr<LeaseApi::Lease> ClientLeases::KeepAlive(uint64_t lease, absl::Du
     sent = TimeSinceBoot();
     return LeaseStub(connection.channel).KeepAlive(context, request, &response);
   };
-  absl::Status status =
-      calls_.Run(renew, {.timeout = timeout, .first_share = 0.25, .always_share = true}, scope.token());
+  absl::Status status = calls_.Run(renew, {.timeout = timeout, .first_share = 0.25, .urgent = true}, scope.token());
   if (!status.ok()) return status;
   return LeaseSentAt(sent, lease, response.ttl_ms());
 }
@@ -80,7 +79,7 @@ absl::StatusOr<LeaseApi::Info> ClientLeases::Describe(uint64_t lease, bool with_
   kv::v1::DescribeLeaseRequest request;
   request.set_lease(lease);
   request.set_keys(with_keys);
-  const auto response = calls_.Call(&LeaseStub::Describe, request, {timeout});
+  const auto response = calls_.Call(&LeaseStub::Describe, request, {.timeout = timeout, .large_reply = with_keys});
   if (!response.ok()) return response.status();
   Info info = LeaseInfoFromWire(response->info());
   info.keys.assign(response->keys().begin(), response->keys().end());

@@ -85,6 +85,8 @@ bool ClientStream::Await(Step& step, absl::Time deadline, bool keep_alive) {
     if (queue_.AsyncNext(&tag, &ok, absl::ToChronoTime(until)) == grpc::CompletionQueue::GOT_EVENT) {
       *static_cast<Step*>(tag) = ok;
       if (tag == &step) return ok;
+    } else if (until == deadline && options_.progresses != nullptr && options_.progresses()) {
+      deadline = absl::Now() + kDownloadCheck;
     } else if (until == deadline) {
       timed_out_ = true;
       context_.TryCancel();

@@ -8,6 +8,7 @@
 #include <grpcpp/impl/codegen/proto_utils.h>
 #include <grpcpp/support/async_stream.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -31,6 +32,8 @@ class ClientStream {
     std::stop_token drain = {};
     // No other call shares the connection, so it is replaced after a break. A load balancer may then pick another node.
     bool own_connection = false;
+    // While this is true, a wait goes on beyond its deadline. Any thread may call it.
+    std::function<bool()> progresses = nullptr;
   };
 
   // Sends the request by the deadline of `context`, and then lifts that deadline. `context` must outlive this object.

@@ -104,7 +104,7 @@ absl::Time FailoverPolicy::Begin(size_t nodes, absl::Time now) {
   ++attempts_;
   ++running_;
   next_time_ = absl::InfiniteFuture();
-  const bool shares = (nodes_ > 1 || options_.always_share) &&
+  const bool shares = (nodes_ > 1 || options_.urgent) &&
                       options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
   attempt_begin_ = now;
   attempt_end_ = shares ? std::min(deadline_, std::max(now, held_until_) + share_) : deadline_;

@@ -100,8 +100,10 @@ struct FailoverOptions {
   bool hedge = false;
   // No retry starts with less time left.
   absl::Duration min_time_left = kLastTry;
-  // Shares the timeout even if there is one address, which may be a load balancer's. For small, urgent calls.
-  bool always_share = false;
+  // For small calls. One address may be a load balancer's, so they share the timeout even then, and race handshakes.
+  bool urgent = false;
+  // An attempt outlasts its share while its reply is arriving. Only for unary calls.
+  bool large_reply = false;
 };
 
 // Not thread-safe.

@@ -1,6 +1,7 @@
 // Reads a long-lived stream, such as a watch or a subscription, and opens a new one at the next node when it breaks.
 //
-// The first stream must open within a timeout. After that, the reader reconnects for as long as it takes.
+// The first stream must open within a timeout. After that, the reader reconnects for as long as it takes. A stream
+// does not count as silent while a large message is arriving.
 #ifndef TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RESUMING_READER_H_
 #define TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RESUMING_READER_H_
 
@@ -39,7 +40,14 @@ class ResumingReader {
 
   // Returns OK once a hook has returned false, and otherwise the last error. `opening` applies until MarkOpen.
   absl::Status Follow(RetryingCalls& calls, FailoverOptions opening, const std::stop_token& cancel) {
-    const Connection::Rpc read = std::bind_front(&ResumingReader::ReadOneStream, this);
+    const absl::Time establish_by = absl::Now() + opening.timeout;
+    const Connection::Rpc read = [&](const Connection& connection, grpc::ClientContext* context) {
+      ClientStream::Options options = options_;
+      options.progresses = [&] {
+        return (established_ || absl::Now() < establish_by) && calls.IsDownloading(connection);
+      };
+      return ReadOneStream(connection, context, std::move(options));
+    };
     opening.rule = [this, rule = opening.rule](const absl::Status& error) {
       return established_ ? LeaveNode(error) : rule(error);
     };
@@ -59,7 +67,7 @@ class ResumingReader {
   // The response shows that the node has accepted the stream. Returns whether it had accepted one before.
   bool MarkOpen() {
     open_ = true;
-    return std::exchange(established_, true);
+    return established_.exchange(true);
   }
   // Whether the current stream is marked as open. Any thread may ask.
   bool is_open() const { return open_; }
@@ -79,9 +87,10 @@ class ResumingReader {
     return {.next_node = !EndsStream(error), .disconnect = options_.own_connection || absl::IsDeadlineExceeded(error)};
   }
 
-  grpc::Status ReadOneStream(const Connection& connection, grpc::ClientContext* context) {
+  grpc::Status ReadOneStream(const Connection& connection, grpc::ClientContext* context,
+                             ClientStream::Options options) {
     const absl::Time open_by = absl::FromChrono(context->deadline());
-    ClientStream stream(connection.channel, *context, request_, options_);
+    ClientStream stream(connection.channel, *context, request_, std::move(options));
     Response response;
     bool wanted = true;
     while (wanted && stream.Read(response, open_ ? absl::Now() + options_.max_silence : open_by)) {
@@ -96,7 +105,7 @@ class ResumingReader {
 
   const ClientStream::Options options_;
   const Messages messages_;
-  bool established_ = false;  // some stream has opened
+  std::atomic<bool> established_ = false;  // some stream has opened
   std::atomic<bool> open_ = false;
 };
 

@@ -1,5 +1,7 @@
 #include "clients/cpp/internal/calls/retrying_calls.h"
 
+#include <thread>
+
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 
@@ -25,15 +27,17 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
   if (!cancel.has_value()) cancel = CancelToken();
   if (options.rule == nullptr) options.rule = rule_;
   absl::Time now = absl::Now();
-  for (FailoverPolicy policy(std::move(options), now);; now = absl::Now()) {
+  for (FailoverPolicy policy(options, now);; now = absl::Now()) {
     RefreshNodes();
     const absl::Time end = policy.Begin(connections_.known().addresses().size(), now);
     Connection used;  // stays empty if no node is reached
     const auto send = [&](const Connection& connection, grpc::ClientContext* context) {
       used = connection;
-      return rpc(connection, context);
+      if (!options.large_reply || end == policy.deadline()) return rpc(connection, context);
+      return RunWhileDownloading(rpc, connection, *context, policy.deadline());
     };
-    absl::Status status = connections_.Send(send, absl::Ceil(end - now, absl::Milliseconds(1)), *cancel);
+    absl::Status status =
+        connections_.Send(send, absl::Ceil(end - now, absl::Milliseconds(1)), *cancel, options.urgent);
     // A refusal for overload is no result yet, so a cancelled call ends in the pause below.
     if (status.ok() || (cancel->stop_requested() && !absl::IsResourceExhausted(status))) return status;
 
@@ -46,6 +50,23 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
     }
     if (!PauseUnlessCancelled(next - absl::Now(), *cancel)) return absl::CancelledError("cancelled");
   }
+}
+
+grpc::Status RetryingCalls::RunWhileDownloading(const Connection::Rpc& rpc, const Connection& connection,
+                                                grpc::ClientContext& context, absl::Time limit) const {
+  const absl::Time due = absl::FromChrono(context.deadline());
+  context.set_deadline(absl::ToChronoTime(limit));
+  bool gave_up = false;
+  std::jthread timer([&](const std::stop_token& done) {
+    for (absl::Duration pause = due - absl::Now(); !gave_up && PauseUnlessCancelled(pause, done);
+         pause = kDownloadCheck) {
+      gave_up = !IsDownloading(connection);
+    }
+    if (gave_up) context.TryCancel();
+  });
+  const grpc::Status status = rpc(connection, &context);
+  timer = {};  // joins it
+  return gave_up && !status.ok() ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded") : status;
 }
 
 void RetryingCalls::CancelCalls() {

@@ -20,6 +20,9 @@
 
 namespace troupe {
 
+// How often an overdue wait checks whether its message is still arriving.
+inline constexpr absl::Duration kDownloadCheck = absl::Milliseconds(250);
+
 class RetryingCalls {
  public:
   // Makes the error that replaces a node's UNIMPLEMENTED.
@@ -54,8 +57,13 @@ class RetryingCalls {
   std::stop_token CancelToken();
 
   void RefreshNodes() const { connections_.known().refresh(); }
+  bool IsDownloading(const Connection& connection) const { return connections_.IsDownloading(connection); }
 
  private:
+  // Extends the deadline of `context` to `limit`, but gives up after the original one as soon as nothing is arriving.
+  grpc::Status RunWhileDownloading(const Connection::Rpc& rpc, const Connection& connection,
+                                   grpc::ClientContext& context, absl::Time limit) const;
+
   const FailoverRule rule_;
   const TooOld too_old_;
   NodeConnections connections_;

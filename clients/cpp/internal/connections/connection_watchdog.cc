@@ -1,6 +1,7 @@
 #include "clients/cpp/internal/connections/connection_watchdog.h"
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <cstdint>
 #include <optional>
@@ -26,6 +27,7 @@ constexpr int64_t kMaxProbeTicks = 40;
 constexpr int64_t kOpeningTicks = 4;
 constexpr uint64_t kMinBytesPerTick = 16 << 10;
 constexpr uint64_t kMaxUploadTicks = 120;
+constexpr uint64_t kMinDownloadPerTick = 1024;
 // gRPC connects only while some thread polls.
 constexpr std::chrono::milliseconds kProbePoll(10);
 
@@ -73,6 +75,7 @@ class SilenceDetector {
     if (!now.has_value()) return false;
     const ChannelSocket::Traffic before = std::exchange(traffic_, *now);
     if (++age_ <= kOpeningTicks) upload_ticks_ = std::min(now->acknowledged / kMinBytesPerTick, kMaxUploadTicks);
+    if (now->received - before.received >= kMinDownloadPerTick) downloads_until_ = age_ + kTicksUntilSilent;
     // The kernel of a frozen node acknowledges small requests too.
     if (now->unread || now->received > before.received || (now->unsent && now->acknowledged > before.acknowledged)) {
       silence_ = {};
@@ -85,6 +88,13 @@ class SilenceDetector {
     const int64_t allowed = now->received == 0 ? kTicksUntilFirstByte : kTicksUntilSilent;
     if (silence_.ticks >= allowed && silence_.break_at == 0 && std::cmp_greater(age_, upload_ticks_)) Probe(dial);
     return true;
+  }
+
+  bool downloading() const { return age_ < downloads_until_; }
+
+  // For a channel that is gone. See ~AddressProbe.
+  void BreakIfUnanswered() const {
+    if (const auto now = socket_.Measure(); now.has_value() && now->received == 0) socket_.Break();
   }
 
  private:
@@ -114,6 +124,7 @@ class SilenceDetector {
   ChannelSocket::Traffic traffic_;
   Silence silence_;
   int64_t age_ = 0;
+  int64_t downloads_until_ = 0;  // a value of age_
   uint64_t upload_ticks_ = 0;
 };
 
@@ -123,6 +134,11 @@ class SilenceDetector {
 class ConnectionWatchdog::WatchedChannel {
  public:
   explicit WatchedChannel(Dial dial) : dial_(std::move(dial)) {}
+
+  ~WatchedChannel() {
+    connections_.splice(connections_.end(), added_);
+    if (channel.expired()) std::ranges::for_each(connections_, &SilenceDetector::BreakIfUnanswered);
+  }
 
   void Add(ChannelSocket socket) {
     const MutexLock lock(mutex_);
@@ -142,9 +158,11 @@ class ConnectionWatchdog::WatchedChannel {
       connections_.splice(connections_.end(), added_);
     }
     connections_.remove_if([this](SilenceDetector& connection) { return !connection.Tick(dial_); });
+    downloading = std::ranges::any_of(connections_, &SilenceDetector::downloading);
   }
 
   std::weak_ptr<grpc::Channel> channel;  // constant once the watchdog has this object
+  std::atomic<bool> downloading = false;
 
  private:
   const Dial dial_;
@@ -182,10 +200,22 @@ std::shared_ptr<grpc::Channel> ConnectionWatchdog::Connect(const Dial& dial) {
 }
 
 bool ConnectionWatchdog::HasReceived(const std::shared_ptr<grpc::Channel>& channel, absl::Duration time) {
+  const std::shared_ptr<WatchedChannel> watched = Find(channel);
+  return watched != nullptr && watched->HasReceived(time);
+}
+
+bool ConnectionWatchdog::IsDownloading(const std::shared_ptr<grpc::Channel>& channel) {
+  const std::shared_ptr<WatchedChannel> watched = Find(channel);
+  return watched != nullptr && watched->downloading;
+}
+
+std::shared_ptr<ConnectionWatchdog::WatchedChannel> ConnectionWatchdog::Find(
+    const std::shared_ptr<grpc::Channel>& channel) {
   const MutexLock lock(mutex_);
-  return std::ranges::any_of(channels_, [&](const std::shared_ptr<WatchedChannel>& each) {
-    return !each->channel.owner_before(channel) && !channel.owner_before(each->channel) && each->HasReceived(time);
+  const auto found = std::ranges::find_if(channels_, [&](const std::shared_ptr<WatchedChannel>& each) {
+    return !each->channel.owner_before(channel) && !channel.owner_before(each->channel);
   });
+  return found == channels_.end() ? nullptr : *found;
 }
 
 void ConnectionWatchdog::Run() {

@@ -32,10 +32,14 @@ class ConnectionWatchdog {
   std::shared_ptr<grpc::Channel> Connect(const Dial& dial);
   // Whether bytes have arrived on the channel within `time`.
   bool HasReceived(const std::shared_ptr<grpc::Channel>& channel, absl::Duration time);
+  // Whether more than pings and heartbeats has arrived of late, so that a large message may be on its way.
+  bool IsDownloading(const std::shared_ptr<grpc::Channel>& channel);
 
  private:
   class WatchedChannel;
 
+  // Null for a channel that Connect has not made.
+  std::shared_ptr<WatchedChannel> Find(const std::shared_ptr<grpc::Channel>& channel);
   void Run();
 
   Mutex mutex_;

@@ -23,6 +23,9 @@ constexpr absl::Duration kBreakShows = absl::Milliseconds(20);
 constexpr absl::Duration kHeadStartOfEndpoint = absl::Seconds(1);
 // For all discovered nodes together.
 constexpr absl::Duration kHeadStartOfDiscovered = absl::Milliseconds(150);
+constexpr absl::Duration kHeadStartOfHandshake = absl::Milliseconds(200);
+// gRPC connects only while some thread polls.
+constexpr absl::Duration kRivalPoll = absl::Milliseconds(5);
 
 std::string NoAnswerIn(absl::Duration time) {
   return absl::StrCat("no answer in ", absl::FormatDuration(absl::Trunc(time, absl::Milliseconds(1))));
@@ -81,7 +84,8 @@ absl::Status SendOn(const Connection& connection, const Connection::Rpc& rpc, ab
 
 }  // namespace
 
-absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration timeout, const std::stop_token& cancel) {
+absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration timeout, const std::stop_token& cancel,
+                                   bool urgent) {
   if (absl::Status usable = channels_->Check(); !usable.ok()) return usable;
   const Outgoing request{rpc, timeout, absl::Now() + timeout, cancel};
   std::vector<ConnectFailure> failures;
@@ -99,6 +103,7 @@ absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration ti
     if (connection.channel == nullptr) connection = ConnectionTo(node);
     std::string failure;
     const absl::Time ready_by = std::min(share_ends, now + HeadStart(node, failures.size()));
+    if (urgent) RaceHandshakes(connection, ready_by, cancel);
     if (auto result = SendTo(connection, request, ready_by, share_ends, failure)) return *std::move(result);
     if (!failure.empty()) failures[index].cause = failure;
     if (absl::Now() >= request.deadline) break;
@@ -140,6 +145,24 @@ std::optional<absl::Status> NodeConnections::SendTo(Connection& connection, cons
   }
   failure = kUnconfirmedNode;
   return std::nullopt;
+}
+
+void NodeConnections::RaceHandshakes(Connection& connection, absl::Time deadline, const std::stop_token& cancel) {
+  std::vector<Connection> rivals;
+  absl::Time next_rival = absl::Now() + kHeadStartOfHandshake;
+  while (AwaitReady(connection, std::min(deadline, absl::Now() + kCancelCheck), cancel) == "") {
+    for (const Connection& rival : rivals) {
+      if (!rival.channel->WaitForConnected(absl::ToChronoTime(absl::Now() + kRivalPoll))) continue;
+      const MutexLock lock(mutex_);
+      connections_[rival.address] = connection = rival;
+      return;
+    }
+    if (absl::Now() >= deadline || cancel.stop_requested()) return;
+    if (absl::Now() < next_rival) continue;
+    next_rival += kHeadStartOfHandshake;
+    rivals.push_back({connection.address, channels_->Connect(connection.address)});
+    rivals.back().channel->GetState(/*try_to_connect=*/true);
+  }
 }
 
 absl::Duration NodeConnections::HeadStart(const std::string& node, size_t nodes) const {

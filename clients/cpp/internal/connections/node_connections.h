@@ -47,13 +47,16 @@ class NodeConnections {
   NodeConnections(KnownNodes known, std::shared_ptr<ChannelFactory> channels)
       : known_(std::move(known)), channels_(std::move(channels)) {}
 
-  // Runs `rpc` on the first node that can be reached.
-  absl::Status Send(const Connection::Rpc& rpc, absl::Duration timeout, const std::stop_token& cancel);
+  // Runs `rpc` on the first node that can be reached. If it is `urgent`, it does not wait for one slow handshake.
+  absl::Status Send(const Connection::Rpc& rpc, absl::Duration timeout, const std::stop_token& cancel, bool urgent);
   // Makes later requests start at the next node, unless another call has moved on from this one already.
   void PassOver(const std::string& node);
   // Makes later requests to the node use a new connection instead of this one, which a partition may have left dead.
   void Disconnect(const Connection& connection);
 
+  bool IsDownloading(const Connection& connection) const {
+    return channels_->watchdog().IsDownloading(connection.channel);
+  }
   const KnownNodes& known() const { return known_; }
 
  private:
@@ -67,6 +70,9 @@ class NodeConnections {
   // Returns the result of the request. Otherwise nothing was sent, and `failure` is empty if it is still connecting.
   std::optional<absl::Status> SendTo(Connection& connection, const Outgoing& request, absl::Time ready_by,
                                      absl::Time confirm_by, std::string& failure);
+  // While `connection` is connecting, opens more to its address, and replaces it if one of them is ready first. A load
+  // balancer without health checks keeps leading connections to a frozen node.
+  void RaceHandshakes(Connection& connection, absl::Time deadline, const std::stop_token& cancel);
   // How long a request waits for a connection before it turns to the next of so many nodes.
   absl::Duration HeadStart(const std::string& node, size_t nodes) const;
   // The nodes to try, the one that was reached last before all others.

@@ -1,8 +1,11 @@
 """Clients with one address, that of a load balancer: nodes that are cut off, hang or stop, and slow links."""
 
+import concurrent.futures
 import contextlib
 import functools
 import http.client
+import itertools
+import json
 import os
 import pathlib
 import queue
@@ -17,6 +20,7 @@ import node
 from cli_jobs import Background
 from cut_off_test import UNAVAILABLE, host, in_majority
 from tcp_balancer import TcpBalancer
+from troupe.actor.v1 import actor_pb2, actor_pb2_grpc
 from troupe.cluster.v1 import cluster_pb2, cluster_pb2_grpc
 from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2, kv_pb2_grpc
@@ -143,7 +147,7 @@ class ConnectionTest(BalancerCase):
         node.wait_until("the ask is refused", lambda: "was not delivered" in self.cli(*ask).stderr)
 
 
-class FailoverTest(BalancerCase):
+class ClusterCase(BalancerCase):
     def start_three(self):
         """The balancer prefers n1 while that is ready. Each node advertises a relay, so that its links can be cut."""
         self.relays = []
@@ -162,6 +166,8 @@ class FailoverTest(BalancerCase):
         for relay in self.relays[1:]:
             relay.drops = functools.cache(functools.partial(owns_port, self.n1.pid))
 
+
+class FailoverTest(ClusterCase):
     def assert_clients_survive(self, fault):
         run = self.script()
         self.assertEqual(run("incr a"), "1")
@@ -288,6 +294,123 @@ class FailoverTest(BalancerCase):
         time.sleep(2)
         self.balancer.close_next = 100
         self.assertEqual(run("incr a"), "3")
+
+
+class UncheckedBalancerTest(ClusterCase):
+    """The balancer has no health checks, so it leads clients back to the node that has failed."""
+
+    def lead_to_n1(self, times):
+        targets = itertools.chain([self.n1] * times, itertools.repeat(self.n2))
+        self.balancer.choose = lambda: next(targets).address
+
+    def test_a_lock_survives_reconnecting_to_a_frozen_node(self):
+        self.start_three()
+        holder = self.background("lock", "job", "--", "sh", "-c", f"echo held; sleep {DEFAULT_TTL + 1}").await_lines(1)
+        time.sleep(DEFAULT_TTL / 4)
+        self.lead_to_n1(16)
+        self.n1.pause()
+        self.assertEqual(holder.wait(), 0, holder.errors())
+
+    def test_renewals_leave_a_node_that_has_long_been_cut_off(self):
+        self.start_three()
+        self.cut_off_n1()
+        time.sleep(15)  # From now on, the node's rounds of GOAWAY are up to 10 s apart.
+        grant = coordination_pb2.GrantLeaseRequest(ttl_ms=1000 * DEFAULT_TTL)
+        lease = coordination_pb2_grpc.LeaseServiceStub(self.n2.channel).Grant(grant, timeout=node.DEADLINE).lease
+        self.lead_to_n1(3)
+        renew = coordination_pb2_grpc.LeaseServiceStub(self.plain_channel()).KeepAlive
+        request = coordination_pb2.KeepLeaseAliveRequest(lease=lease)
+        node.wait_until("the lease is renewed", lambda: renew.future(request, timeout=3).exception() is None)
+
+        socket = WebSocket(self, self.n1.http_address).hello()
+        self.assertNotEqual(socket.call("/troupe.kv.v1.LeaseService/KeepAlive", {"lease": lease})["status"]["code"], 0)
+        self.assertEqual(socket.await_close().code, 1001)
+
+    def test_waiting_asks_leave_a_node_that_is_cut_off_and_take_effect_once(self):
+        self.start_three()
+        actors = [f"counter:{i}" for i in range(8)]  # with owners on n1 and elsewhere
+        scripts = {actor: self.script() for actor in actors}
+
+        def add(actor):
+            return scripts[actor](f"""ask {actor} Add '{{"n": 1}}'""")
+
+        for actor in actors:
+            self.assertRegex(add(actor), r'^{"value": ?"?1"?}$')
+        self.lead_to_n1(2 * len(actors))
+        self.cut_off_n1()
+        with concurrent.futures.ThreadPoolExecutor(len(actors)) as threads:
+            for reply in threads.map(add, actors):
+                self.assertRegex(reply, r'^{"value": ?"?2"?}$')
+
+    def test_a_lone_websocket_call_is_sent_away_with_an_unknown_outcome(self):
+        self.start_three()
+        socket = WebSocket(self, self.n1.http_address).hello()
+        self.cut_off_n1()
+        status = socket.call(KV + "Set", {"key": b64(b"a")}, timeout_ms=25_000)["status"]
+        self.assertIn("cut off", status["message"])
+        self.assertNotIn("NotApplied", json.dumps(status))
+        self.assertEqual(socket.await_close().code, 1001)
+
+    def test_calls_that_were_never_forwarded_are_sent_away_with_a_known_outcome(self):
+        self.start_three()
+        self.ok("ask", "counter:a", "Get")
+        self.n2.kill()
+        self.n3.kill()
+        node.wait_until("n1 leads no shard", lambda: self.n1.http("/readyz")[0] != 200)
+
+        def ask(**fields):
+            request_id = {"client": os.urandom(16), "sequence": 1, "first_unacked": 1}
+            call = actor_pb2.Call(actor="counter:a", message="Add", json="{}", request_id=request_id, **fields)
+            return actor_pb2_grpc.ActorServiceStub(self.n1.channel).Ask.future(call, timeout=30).exception(20).details()
+
+        node.wait_until("an ask is refused", lambda: "was not delivered" in ask())
+        self.assertIn("may have been delivered", ask(retry=True))
+        socket = WebSocket(self, self.n1.http_address).hello()
+        self.assertIn("NotApplied", json.dumps(socket.call(KV + "Set", {"key": b64(b"a")})))
+        self.assertEqual(socket.await_close().code, 1001)
+
+
+class SlowLinkTest(BalancerCase):
+    """The client has two endpoints, and must not turn to the second."""
+
+    VALUE = "x" * 200_000
+
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node("--shards=1")
+        self.balance(lambda: self.n1.address)
+        self.second = TcpBalancer(self, lambda: self.n1.address)
+        self.environment["TROUPE_ENDPOINT"] += "," + self.second.address
+        self.environment["TROUPE_TIMEOUT"] = "30s"
+
+    @contextlib.contextmanager
+    def carries_the_value_once(self):
+        links = (self.balancer, self.second)
+        for link in links:
+            link.relayed_bytes, link.bytes_per_second = 0, len(self.VALUE) / 14
+        yield
+        self.assertLess(sum(link.relayed_bytes for link in links), 1.2 * len(self.VALUE))
+
+    def test_watch(self):
+        watch = self.background("watch", "-o", "json", "big").await_note("established")
+        with self.carries_the_value_once():
+            self.n1.kv.Set(kv_pb2.SetRequest(key=b"big", value=self.VALUE.encode()), timeout=node.DEADLINE)
+            self.assertIn(self.VALUE, watch.await_lines(1).lines()[0])
+
+    def test_subscription(self):
+        subscriber = self.background("subscribe", "news").await_note("ubscribed")
+        with self.carries_the_value_once():
+            self.ok("--endpoint=" + self.n1.address, stdin=f"publish news {self.VALUE}")
+            self.assertIn(self.VALUE, subscriber.await_lines(1).lines()[0])
+
+    def test_fetch(self):
+        self.ok(stdin=f"topic create news\ntopic append news {self.VALUE}")
+        with self.carries_the_value_once():
+            self.assertIn(self.VALUE, self.ok("topic", "read", "news"))
+
+    def test_ask(self):
+        with self.carries_the_value_once():
+            self.ok(stdin=f"""ask counter:a Add '{{{" " * len(self.VALUE)}}}'""")
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@ import claims
 import node
 import routed_network
 import tls_cluster
+from cli_jobs import Background
 from websocket_client import KV, WebSocket, b64
 
 sys.path.append(os.path.abspath("clients/conformance"))
@@ -124,12 +125,27 @@ class ProxyTest(tls_cluster.TlsTest):
         waits = [client.send("held", name=name, wait=True, timeout_ms=12_000) for name, client in clients.items()]
         self.assertEqual([each.result()["held"] for each in waits], [True] * len(HOSTS))
 
-    def test_nginx_hides_a_rolling_restart(self) -> None:
+    def start_nginx(self) -> None:
         config = self.shipped("nginx.conf", {"0.0.0.0:7101": BALANCER, "/run": self.directory, "/usr": ROOT + "/usr"})
         # A worker process would change to a user that this namespace lacks.
         self.start_program(7101, "/usr/sbin/nginx", "-c", config, "-e", "stderr",
                            "-g", "daemon off; master_process off; error_log stderr;")
+
+    def test_nginx_hides_a_rolling_restart(self) -> None:
+        self.start_nginx()
         self.assert_balances()
+
+    def test_locks_of_the_cli_survive_a_frozen_node_behind_nginx(self) -> None:
+        self.start_nginx()
+        cli = [node.CLI, "--endpoint=" + BALANCER, "--endpoints-only", *self.tls_flags("admin")]
+        holders = []
+        for name in "abcdef":
+            words = [*cli, "lock", name, "--", "sh", "-c", "echo held; sleep 15"]
+            holders.append(Background(words, pathlib.Path(self.directory, name)).await_lines(1))
+            self.addCleanup(holders[-1].stop)
+        self.nodes[0].pause()
+        for holder in holders:
+            self.assertEqual(holder.wait(), 0, holder.errors())
 
     def start_acme_server(self) -> ssl.SSLContext:
         """Returns a context that trusts only the certificates which it issues."""

@@ -17,6 +17,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/transport/event_loop.h"
+#include "durable/actors/owner/virtual_router.h"
+#include "durable/actors/virtual_runtime.h"
 #include "server/grpc/cut_off_guard.h"
 #include "server/grpc/grpc_guard.h"
 #include "server/grpc/health_service.h"
@@ -209,6 +211,9 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
   cut_off_guard_.Update(node_->health().workers().hung() ? QuorumContact::kNone : node_->quorum_contact());
+  const bool cut_off = client_methods_.reconnect_rounds->cut_off();
+  server_->SetCutOff(cut_off);
+  node_->virtual_actors().router().SetCutOff(cut_off);
   options_.access.audit().Flush();
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;

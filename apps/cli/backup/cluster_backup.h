@@ -22,7 +22,7 @@
 #include "apps/cli/backup/backup_writer.h"
 #include "apps/cli/backup/shard_backup.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 
 namespace troupe {

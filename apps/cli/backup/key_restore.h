@@ -9,7 +9,7 @@
 #include "absl/status/status.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_reader.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "clients/cpp/backup_api.h"
 

@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_format.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/backup_api.h"
 #include "clients/cpp/kv_api.h"
 

@@ -21,7 +21,7 @@
 #include "apps/cli/backup/restore_recorder.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_leased_keys.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"

@@ -12,7 +12,7 @@
 #include "apps/cli/backup/etcd_json.h"
 #include "apps/cli/backup/import_record.h"
 #include "apps/cli/commands/local_path.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/limits.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/virtual_actor_api.h"
 
 namespace troupe {

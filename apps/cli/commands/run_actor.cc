@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/actor_output.h"
 #include "apps/cli/commands/actor_types.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/run_actor_changes.h"
 #include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/actor_types.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/encoding.h"
 #include "support/text.h"

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 
 namespace troupe {
 

@@ -10,7 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "apps/cli/commands/auth_output.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/auth_api.h"
 #include "kvstore/auth/token.h"
 #include "kvstore/keyspace/validation.h"

@@ -8,7 +8,7 @@
 #include "absl/time/clock.h"
 #include "apps/certs/certs.h"
 #include "apps/cli/commands/local_path.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -8,7 +8,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/cli/commands/placement_output.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/internal/calls/wire.h"
 #include "kvstore/keyspace/slots.h"

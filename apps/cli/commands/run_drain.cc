@@ -10,7 +10,7 @@
 #include "absl/time/clock.h"
 #include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/placement_wait.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "support/text.h"
 
 namespace troupe {

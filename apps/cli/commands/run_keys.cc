@@ -7,7 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/lease_flag.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/internal/calls/error_text.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/coordination_api.h"
 #include "clients/cpp/lease_keeper.h"
 #include "kvstore/keyspace/limits.h"

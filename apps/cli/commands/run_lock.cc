@@ -11,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/guarded_command.h"
 #include "apps/cli/commands/held_lock.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/signal_trap.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/boot_clock.h"

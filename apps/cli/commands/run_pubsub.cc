@@ -7,7 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/signal_trap.h"
 #include "clients/cpp/pubsub_api.h"
 #include "support/text.h"

@@ -10,7 +10,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "clients/cpp/messaging_api.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"

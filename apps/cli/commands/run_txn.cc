@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/local_path.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/txn_input.h"
 #include "clients/cpp/coordination_api.h"
 #include "support/text.h"

@@ -3,7 +3,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/placement_output.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "support/text.h"
 
 namespace troupe {

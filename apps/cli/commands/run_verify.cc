@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "support/text.h"
 

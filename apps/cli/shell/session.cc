@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/shell/command_tracer.h"
 #include "apps/cli/shell/etcd_hints.h"
 #include "apps/cli/shell/help.h"

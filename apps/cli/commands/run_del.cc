@@ -3,7 +3,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/coordination_api.h"
 #include "support/text.h"

@@ -1,6 +1,6 @@
 // The commands themselves: calls to the cluster, and their answers as text. Nothing here knows how a command was given.
-#ifndef TROUPE_APPS_CLI_COMMANDS_RUN_H_
-#define TROUPE_APPS_CLI_COMMANDS_RUN_H_
+#ifndef TROUPE_APPS_CLI_COMMANDS_COMMAND_CALL_H_
+#define TROUPE_APPS_CLI_COMMANDS_COMMAND_CALL_H_
 
 #include <functional>
 #include <string>
@@ -75,7 +75,7 @@ ExitCode RunScan(CommandCall call);
 ExitCode RunExport(CommandCall call);
 ExitCode RunImport(CommandCall call);
 
-// run_key_watch.cc, run_txn.cc, run_del_prefix.cc, run_lease.cc and run_lock.cc
+// run_key_watch.cc, run_txn.cc, run_del.cc, run_lease.cc and run_lock.cc
 ExitCode RunKeyWatch(CommandCall call);
 ExitCode RunTxn(CommandCall call);
 ExitCode RunDelPrefix(CommandCall call);
@@ -145,4 +145,4 @@ ExitCode RunNodeControl(CommandCall call);
 
 }  // namespace troupe
 
-#endif  // TROUPE_APPS_CLI_COMMANDS_RUN_H_
+#endif  // TROUPE_APPS_CLI_COMMANDS_COMMAND_CALL_H_

@@ -50,16 +50,8 @@ MessagingClient::MessagingClient(std::vector<std::string> endpoints, ClientOptio
 
 MessagingClient::~MessagingClient() = default;
 
-absl::StatusOr<bool> MessagingClient::CreateTopic(const std::string& topic, uint64_t max_messages,
+absl::StatusOr<bool> MessagingClient::CreateTopic(const messaging::v1::CreateTopicRequest& request,
                                                   absl::Duration timeout) {
-  messaging::v1::CreateTopicRequest request;
-  request.set_topic(topic);
-  request.set_max_messages(max_messages);
-  return CreateTopicWithRetention(request, timeout);
-}
-
-absl::StatusOr<bool> MessagingClient::CreateTopicWithRetention(const messaging::v1::CreateTopicRequest& request,
-                                                               absl::Duration timeout) {
   const absl::Time deadline = absl::Now() + timeout;
   if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
     // Release 0.3 would ignore these limits.

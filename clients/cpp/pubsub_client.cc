@@ -16,7 +16,7 @@ constexpr absl::Duration kMaxSubscriptionSilence = absl::Seconds(10);
 
 Recovery RetryIfNotDelivered(const absl::Status& error) {
   const bool refused = absl::IsUnavailable(error) || absl::IsResourceExhausted(error) || absl::IsUnimplemented(error);
-  if (!refused || NoNodeAnswered(error) || PubSubApi::MayHaveBeenDelivered(error)) {
+  if (!refused || NoNodeAnswered(error) || PubSubClient::MayHaveBeenDelivered(error)) {
     // A frozen node keeps its connection, so only a timeout reveals it.
     return {.next_node = absl::IsDeadlineExceeded(error)};
   }

@@ -19,8 +19,8 @@ namespace troupe {
 class AuthApi;
 class CommandTracer;
 class CoordinationApi;
-class MessagingApi;
-class PubSubApi;
+class MessagingClient;
+class PubSubClient;
 class VirtualActorApi;
 
 // Tables and messages cut a key or value to this length.
@@ -36,9 +36,9 @@ struct CommandCall {
   AuthApi* auth = nullptr;
   CoordinationApi* coordination = nullptr;
   VirtualActorApi* virtual_actors = nullptr;
-  PubSubApi* pubsub = nullptr;
+  PubSubClient* pubsub = nullptr;
   CommandTracer* tracer = nullptr;
-  MessagingApi* messaging = nullptr;
+  MessagingClient* messaging = nullptr;
 };
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.

@@ -7,9 +7,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/command_call.h"
-#include "clients/cpp/messaging_api.h"
+#include "apps/cli/commands/messaging_input.h"
+#include "clients/cpp/messaging_client.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -8,10 +8,10 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
-#include "apps/cli/commands/command_call.h"
-#include "clients/cpp/messaging_api.h"
+#include "clients/cpp/messaging_client.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
@@ -166,7 +166,7 @@ ExitCode SetTopicRetention(CommandCall call, const std::string& name, bool creat
     request.set_max_messages(limits->max_messages());
     request.set_max_age_ms(limits->max_age_ms());
     request.set_max_bytes(limits->max_bytes());
-    const absl::StatusOr<bool> created = call.messaging->CreateTopicWithRetention(request, timeout);
+    const absl::StatusOr<bool> created = call.messaging->CreateTopic(request, timeout);
     return PrintTopicChange(call.print, name, created, "created", "exists already");
   }
   if (limits->ByteSizeLong() == 0) return UsageError(call, "update needs --max-messages, --max-age or --max-bytes");

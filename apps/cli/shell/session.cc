@@ -147,8 +147,8 @@ ExitCode UsageError(CommandCall call, absl::string_view text) {
 }
 
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubApi* pubsub,
-                 CommandTracer* tracer, MessagingApi* messaging)
+                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubClient* pubsub,
+                 CommandTracer* tracer, MessagingClient* messaging)
     : api_(api),
       actors_(actors),
       placement_(placement),

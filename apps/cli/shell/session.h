@@ -18,8 +18,8 @@ namespace troupe {
 class AuthApi;
 class CommandTracer;
 class CoordinationApi;
-class MessagingApi;
-class PubSubApi;
+class MessagingClient;
+class PubSubClient;
 class VirtualActorApi;
 
 class Session {
@@ -30,7 +30,7 @@ class Session {
   // need `messaging`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
           AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr,
-          PubSubApi* pubsub = nullptr, CommandTracer* tracer = nullptr, MessagingApi* messaging = nullptr);
+          PubSubClient* pubsub = nullptr, CommandTracer* tracer = nullptr, MessagingClient* messaging = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -60,9 +60,9 @@ class Session {
   AuthApi* const auth_;
   CoordinationApi* const coordination_;
   VirtualActorApi* const virtual_actors_;
-  PubSubApi* const pubsub_;
+  PubSubClient* const pubsub_;
   CommandTracer* const tracer_;
-  MessagingApi* const messaging_;
+  MessagingClient* const messaging_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

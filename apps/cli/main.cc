@@ -59,6 +59,10 @@ struct CliClients {
     messaging.CancelCalls();
   }
 
+  CommandClients With(CommandTracer* tracer) {
+    return {keys, actors, placement, &auth, &keys, &virtual_actors, &pubsub, tracer, &messaging};
+  }
+
   Client keys;
   ActorClient actors;
   PlacementClient placement;
@@ -74,7 +78,7 @@ class SessionClients final : public CommandTracer {
   SessionClients(const std::vector<std::string>& endpoints, const ClientOptions& options)
       : endpoints_(endpoints), options_(options), usual_(endpoints, options), traces_(endpoints, options) {}
 
-  CliClients& usual() { return usual_; }
+  CommandClients usual() { return usual_.With(this); }
 
   ExitCode WithTraceparent(const std::string& traceparent, CommandCall call,
                            const std::function<ExitCode(CommandCall)>& run) override {
@@ -82,8 +86,7 @@ class SessionClients final : public CommandTracer {
     options.traceparent = traceparent;
     CliClients traced(endpoints_, options);
     SetTraced(&traced);
-    const ExitCode code = run({traced.keys, traced.actors, traced.placement, call.invocation, call.print, &traced.auth,
-                               &traced.keys, &traced.virtual_actors, &traced.pubsub, this, &traced.messaging});
+    const ExitCode code = run({traced.With(this), call.invocation, call.print});
     SetTraced(nullptr);
     return code;
   }
@@ -157,13 +160,10 @@ ExitCode Prompt(Session& session, SessionClients& clients, Interrupts& interrupt
   return ExitCode::kDone;
 }
 
-// Commands that need no cluster work whatever the TLS variables say, since their files may not exist yet.
 bool NeedsCluster(const Invocation& invocation) {
   if (invocation.settings.help) return false;
   if (invocation.command == nullptr) return true;
-  const CommandId id = invocation.command->id;
-  if (id == CommandId::kBackup) return invocation.arguments.size() < 2;
-  return id != CommandId::kCerts && id != CommandId::kHelp && id != CommandId::kCompletion;
+  return invocation.subcommand ? invocation.subcommand->needs_cluster : invocation.command->needs_cluster;
 }
 
 ExitCode Main(const Statement& words, std::vector<std::string> environment) {
@@ -198,9 +198,7 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   options->endpoints_only = chosen.endpoints_only;
   options->ordered_endpoints = true;
   SessionClients clients(chosen.endpoints, *options);
-  CliClients& usual = clients.usual();
-  Session session(usual.keys, usual.actors, usual.placement, console, chosen, &usual.auth, &usual.keys,
-                  &usual.virtual_actors, &usual.pubsub, &clients, &usual.messaging);
+  Session session(clients.usual(), console, chosen);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

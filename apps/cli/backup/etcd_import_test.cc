@@ -48,7 +48,7 @@ class EtcdImportTest : public testing::Test {
     std::istringstream in(input);
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .values = &in};
-    Session session(api_, actors_, placement_, console, Settings());
+    Session session({api_, actors_, placement_}, console, Settings());
     const int code = static_cast<int>(session.ExecuteText("import - " + flags));
     return absl::StrCat(out.str(), "|", err.str(), "|", code);
   }

@@ -19,9 +19,9 @@
 #include "apps/cli/backup/cluster_backup.h"
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/restore_recorder.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
@@ -137,7 +137,8 @@ absl::Status VerifyBucketFile(CommandCall call, const BackupReader& backup, cons
   });
 }
 
-ExitCode VerifyBackup(CommandCall call, const std::string& source) {
+ExitCode VerifyBackup(CommandCall call) {
+  const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
   const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
   if (!backup.ok()) return FilesFailed(call, backup.status());
@@ -333,17 +334,31 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
 
 }  // namespace
 
-ExitCode RunBackup(CommandCall call) {
+static ExitCode RunBackup(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
-  const bool verifies = arguments[0].text == "verify";
-  if (verifies && arguments.size() == 2) return VerifyBackup(call, arguments[1].text);
-  if (verifies || arguments.size() != 1) {
-    return call.print.Error("wanted: backup DIR, or backup verify DIR", ExitCode::kUsage);
-  }
   return arguments[0].text == "-" ? BackUpToStandardOutput(call) : BackUpToDirectory(call, arguments[0].text);
 }
 
-ExitCode RunRestore(CommandCall call) {
+Command DefineBackup() {
+  return {.name = "backup",
+          .run = RunBackup,
+          .usage = "DIR, or: backup verify DIR",
+          .arguments = {{.name = "DIR"}},
+          .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
+          .summary = "back up keys and actors; backup verify DIR checks a backup",
+          .details =
+              "A backup keeps values, versions, TTLs, users and durable actors, all from one point in time.\n"
+              "Below cluster version 11, each shard's keys are from a time of their own; the summary says so.\n"
+              "Leases and the keys that are attached to them, such as locks, are not backed up.\n"
+              "DIR is a directory on this machine. If it holds an earlier backup, only changed keys and keys\n"
+              "with TTLs are copied, and an interrupted backup leaves the previous one intact.\n"
+              "With - as DIR, backup writes a tar archive to standard output, and backup verify reads one.\n"
+              "The command fails after --timeout (default 30s) without progress; a pipe may stall for 10m.\n"
+              "backup verify exits with 6 if the backup is corrupt.",
+          .examples = "backup /srv/backup\nbackup verify /srv/backup"};
+}
+
+static ExitCode RunRestore(CommandCall call) {
   const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
   // An archive may take hours to arrive, so this is also checked first.
@@ -361,6 +376,30 @@ ExitCode RunRestore(CommandCall call) {
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
   if (call.invocation.Has("--skip-users")) system_rows->clear();
   return RestoreBackup(call, *backup, *system_rows);
+}
+
+Command DefineRestore() {
+  return {
+      .name = "restore",
+      .run = RunRestore,
+      .arguments = {{.name = "DIR"}},
+      .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},
+                {"--mix", "", "like --again, even if another backup was restored into the cluster"},
+                {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
+                {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
+                {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
+                 Argument::Kind::kNumber}},
+      .summary = "restore a backup into an empty cluster",
+      .details =
+          "The whole backup is verified before anything is written. The cluster may have a different number\n"
+          "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.\n"
+          "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
+          "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
+          "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
+          "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
+          "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
+          "actors, actor_bytes and queued_messages.",
+      .examples = "restore /srv/backup"};
 }
 
 }  // namespace troupe

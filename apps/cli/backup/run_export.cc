@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/run_keys.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
@@ -91,11 +92,26 @@ class Exporter {
 
 }  // namespace
 
-ExitCode RunExport(CommandCall call) {
+static ExitCode RunExport(CommandCall call) {
   if (call.invocation.Has("--snapshot") && call.invocation.Has("--after")) {
     return UsageError(call, "--snapshot and --after exclude each other, because a snapshot cannot resume");
   }
   return Exporter(call).Run();
+}
+
+Command DefineExport() {
+  return {.name = "export",
+          .run = RunExport,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {{"--after", "TOKEN", "resume a failed export"}, kSnapshotFlag},
+          .summary = "print keys and values as JSON Lines for import",
+          .details =
+              "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
+              "not UTF-8 are written as key_base64 or value_base64.\n"
+              "Keys that are attached to a lease are skipped.\n"
+              "Without --snapshot, an export may include some concurrent writes and miss others. With it, an\n"
+              "export needs cluster version 11, and cannot resume.",
+          .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"};
 }
 
 }  // namespace troupe

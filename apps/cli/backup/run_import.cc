@@ -11,8 +11,8 @@
 #include "apps/cli/backup/consul_json.h"
 #include "apps/cli/backup/etcd_json.h"
 #include "apps/cli/backup/import_record.h"
-#include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/local_path.h"
 #include "apps/cli/output/progress_line.h"
 #include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/limits.h"
@@ -226,7 +226,7 @@ class ForeignImporter {
 
 }  // namespace
 
-ExitCode RunImport(CommandCall call) {
+static ExitCode RunImport(CommandCall call) {
   const std::string format = call.invocation.Has("--format") ? call.invocation.ValuesOf("--format").back() : "jsonl";
   const bool etcd = format == "etcd";
   if (!etcd && format != "consul" && format != "jsonl") {
@@ -254,6 +254,25 @@ ExitCode RunImport(CommandCall call) {
   if (file) return run(file);
   const char* const cause = std::strerror(errno);
   return call.print.Error(absl::StrCat("cannot read the file ", Quoted(name), ": ", cause), ExitCode::kUsage);
+}
+
+Command DefineImport() {
+  return {.name = "import",
+          .run = RunImport,
+          .arguments = {{.name = "FILE"}},
+          .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
+                    {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
+                    {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
+          .summary = "write the keys from an export, from etcd or from Consul",
+          .details =
+              "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
+              "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
+              "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
+              "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
+              "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
+              "--format=consul reads the output of: consul kv export PREFIX\n"
+              "Both name and skip the keys with a lease, and those beyond a limit, which gives exit code 5.",
+          .examples = "import keys.jsonl\nimport --format=etcd etcd.json\nimport --format=consul consul.json"};
 }
 
 }  // namespace troupe

@@ -14,7 +14,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t kMaxShownJsonBytes = 200;
+constexpr size_t kMaxActorJsonBytes = 200;
 
 std::string ActorTimeText(int64_t unix_ms) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(unix_ms), absl::UTCTimeZone());
@@ -25,8 +25,8 @@ std::string PayloadText(const actor::v1::StoredPayload& payload, Format format) 
   const std::string& json = payload.json();
   if (json.empty() && payload.size_bytes() == 0) return "(empty)";
   if (json.empty()) return absl::StrCat("(", SizeText(payload.size_bytes()), ", not decoded)");
-  if (format != Format::kTable || json.size() <= kMaxShownJsonBytes) return json;
-  size_t size = kMaxShownJsonBytes;
+  if (format != Format::kTable || json.size() <= kMaxActorJsonBytes) return json;
+  size_t size = kMaxActorJsonBytes;
   while (size > 0 && (json[size] & 0xc0) == 0x80) --size;
   return absl::StrCat(json.substr(0, size), "… (", Grouped(json.size()), " bytes)");
 }

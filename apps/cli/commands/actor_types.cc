@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "apps/cli/commands/run_cluster.h"
 #include "support/nearest.h"
 #include "support/text.h"
 

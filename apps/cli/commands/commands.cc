@@ -1,116 +1,95 @@
 #include "apps/cli/commands/commands.h"
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/command_groups.h"
+#include "absl/strings/str_split.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
 
-using Kind = Argument::Kind;
-
-Command CertsCommand() {
-  return {.id = CommandId::kCerts,
-          .name = "certs",
-          .alias = "",
-          .group = "Security",
-          .arguments = {{.name = "DIR"}, {.name = "NAME", .optional = true, .repeated = true}},
-          .flags = {{"--host", "NAME", "a DNS name or IP address of the nodes; {name} stands for each node's name"},
-                    {"--user", "NAME", "also write a client certificate for this user"},
-                    {"--days", "N", "days of validity, at most 3650 (default 365)", Kind::kNumber},
-                    {"--renew", "", "replace the named certificates; keys change only if the CA has"}},
-          .summary = "create a CA, and certificates for nodes and users",
-          .details =
-              "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
-              "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
-              "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
-              "It writes nothing if a named certificate, or admin's, has expired or lacks a --host. --renew\n"
-              "keeps a certificate's hosts and adds new ones. To drop a host or change a key, delete both files\n"
-              "and run the command again; the old certificate stays valid until it expires.\n"
-              "The command needs no cluster, and can be repeated if it is interrupted. All errors exit with 2.",
-          .examples =
-              "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
-              "certs tls n1 n2 n3 --user=admin --renew"};
-}
-
-std::vector<Command> NodeCommands() {
-  const std::vector<Argument> node = {{.name = "NODE", .kind = Kind::kNode}};
-  return {
-      {.id = CommandId::kKill,
-       .name = "kill",
-       .alias = "",
-       .group = "Nodes",
-       .arguments = node,
-       .flags = {},
-       .summary = "kill a node without a graceful shutdown",
-       .details = "Acknowledged writes survive. Use start to restart the node.",
-       .examples = "kill n2"},
-      {.id = CommandId::kStart,
-       .name = "start",
-       .alias = "",
-       .group = "Nodes",
-       .arguments = node,
-       .flags = {},
-       .summary = "restart a killed node",
-       .details = "Returns when the node is serving.",
-       .examples = "start n2"},
-  };
-}
-
-std::vector<Command> OtherCommands() {
-  return {
-      {.id = CommandId::kHelp,
-       .name = "help",
-       .alias = "",
-       .group = "Shell",
-       .arguments = {{.name = "TOPIC", .kind = Kind::kTopic, .optional = true}},
-       .flags = {{"--man", "", "print the manual page troupe(1), in roff"}},
-       .summary = "show help for a command or topic",
-       .details = "",
-       .examples = "help set\nhelp exit-codes"},
-      {.id = CommandId::kCompletion,
-       .name = "completion",
-       .alias = "",
-       .group = "Shell",
-       .arguments = {{.name = "SHELL", .kind = Kind::kShell}},
-       .flags = {},
-       .summary = "print a completion script for bash, zsh or fish",
-       .details = "The script completes commands, flags, keys, and the names of nodes and actors.",
-       .examples = "completion bash >~/.local/share/bash-completion/completions/troupe\n"
-                   "completion fish >~/.config/fish/completions/troupe.fish"},
-      {.id = CommandId::kQuit,
-       .name = "quit",
-       .alias = "exit",
-       .group = "Shell",
-       .arguments = {},
-       .flags = {},
-       .summary = "leave the interactive shell (or press Ctrl-D)",
-       .details = "",
-       .examples = "quit"},
-  };
+std::string UsageLine(std::string usage, const std::vector<Argument>& arguments, const std::vector<Flag>& flags) {
+  for (const Argument& argument : arguments) {
+    const std::string name = absl::StrCat(Absl(argument.name), argument.repeated ? "..." : "");
+    absl::StrAppend(&usage, argument.optional ? absl::StrCat(" [", name, "]") : absl::StrCat(" ", name));
+  }
+  for (const Flag& flag : flags) {
+    const std::string value = flag.value.empty() ? "" : absl::StrCat("=", Absl(flag.value));
+    absl::StrAppend(&usage, " [", Absl(flag.name), flag.value_optional ? absl::StrCat("[", value, "]") : value, "]");
+  }
+  return usage;
 }
 
 }  // namespace
 
+// Also declares the function `define`, so that a command needs no header.
+#define TROUPE_COMMAND(heading, define) \
+  extern Command define();              \
+  all.emplace_back(define()).group = (heading)
+
+// In the order of help.
+static std::vector<Command> ListCommands(NodeControl control) {
+  std::vector<Command> all;
+  TROUPE_COMMAND("Keys", DefineGet);
+  TROUPE_COMMAND("Keys", DefineSet);
+  TROUPE_COMMAND("Keys", DefineDel);
+  TROUPE_COMMAND("Keys", DefineCas);
+  TROUPE_COMMAND("Keys", DefineIncr);
+  TROUPE_COMMAND("Keys", DefineTtl);
+  TROUPE_COMMAND("Keys", DefineList);
+  TROUPE_COMMAND("Keys", DefineCount);
+  TROUPE_COMMAND("Keys", DefineMset);
+  TROUPE_COMMAND("Keys", DefineScan);
+  TROUPE_COMMAND("Keys", DefineExport);
+  TROUPE_COMMAND("Keys", DefineImport);
+  TROUPE_COMMAND("Coordination", DefineWatch);
+  TROUPE_COMMAND("Coordination", DefineTxn);
+  TROUPE_COMMAND("Coordination", DefineLease);
+  TROUPE_COMMAND("Coordination", DefineLock);
+  TROUPE_COMMAND("Coordination", DefineElect);
+  TROUPE_COMMAND("Cluster", DefineMembers);
+  TROUPE_COMMAND("Cluster", DefineShards);
+  TROUPE_COMMAND("Cluster", DefineWhere);
+  TROUPE_COMMAND("Cluster", DefineForget);
+  TROUPE_COMMAND("Cluster", DefineActors);
+  TROUPE_COMMAND("Cluster", DefineStatus);
+  TROUPE_COMMAND("Cluster", DefineTree);
+  TROUPE_COMMAND("Cluster", DefineEvents);
+  TROUPE_COMMAND("Cluster", DefineTrace);
+  TROUPE_COMMAND("Cluster", DefineTop);
+  TROUPE_COMMAND("Cluster", DefineVerify);
+  TROUPE_COMMAND("Cluster", DefineBackup);
+  TROUPE_COMMAND("Cluster", DefineRestore);
+  TROUPE_COMMAND("Placement", DefineRebalance);
+  TROUPE_COMMAND("Placement", DefineDrain);
+  TROUPE_COMMAND("Placement", DefineDecommission);
+  TROUPE_COMMAND("Placement", DefineUpgrade);
+  TROUPE_COMMAND("Actors", DefineAsk);
+  TROUPE_COMMAND("Actors", DefineTell);
+  TROUPE_COMMAND("Actors", DefineActor);
+  TROUPE_COMMAND("Pub/sub", DefinePublish);
+  TROUPE_COMMAND("Pub/sub", DefineSubscribe);
+  TROUPE_COMMAND("Pub/sub", DefineSubscriptions);
+  TROUPE_COMMAND("Pub/sub", DefineTopic);
+  TROUPE_COMMAND("Pub/sub", DefinePool);
+  TROUPE_COMMAND("Security", DefineAuth);
+  TROUPE_COMMAND("Security", DefineCerts);
+  if (control == NodeControl::kGiven) {
+    TROUPE_COMMAND("Nodes", DefineKill);
+    TROUPE_COMMAND("Nodes", DefineStart);
+  }
+  TROUPE_COMMAND("Shell", DefineHelp);
+  TROUPE_COMMAND("Shell", DefineCompletion);
+  TROUPE_COMMAND("Shell", DefineQuit);
+  return all;
+}
+
+#undef TROUPE_COMMAND
+
 const std::vector<Command>& Commands(NodeControl control) {
-  const auto table = [](bool with_nodes) {
-    auto* const all = new std::vector<Command>(KeyCommands());
-    for (Command& command : CoordinationCommands()) all->push_back(std::move(command));
-    for (Command& command : ClusterCommands()) all->push_back(std::move(command));
-    for (Command& command : PlacementCommands()) all->push_back(std::move(command));
-    for (Command& command : ActorCommands()) all->push_back(std::move(command));
-    for (Command& command : PubSubCommands()) all->push_back(std::move(command));
-    for (Command& command : MessagingCommands()) all->push_back(std::move(command));
-    for (Command& command : AuthCommands()) all->push_back(std::move(command));
-    all->push_back(CertsCommand());
-    if (with_nodes) {
-      for (Command& command : NodeCommands()) all->push_back(std::move(command));
-    }
-    for (Command& command : OtherCommands()) all->push_back(std::move(command));
-    return all;
-  };
-  static const std::vector<Command>* const usual = table(false);
-  static const std::vector<Command>* const with_nodes = table(true);
+  static const auto* const usual = new std::vector<Command>(ListCommands(NodeControl::kNone));
+  static const auto* const with_nodes = new std::vector<Command>(ListCommands(NodeControl::kGiven));
   return control == NodeControl::kGiven ? *with_nodes : *usual;
 }
 
@@ -157,18 +136,40 @@ const Command* FindCommand(std::string_view name, NodeControl control) {
   return nullptr;
 }
 
+SubcommandMatch MatchSubcommand(const Command& command, const std::vector<Word>& arguments) {
+  SubcommandMatch match;
+  for (const Subcommand& subcommand : command.subcommands) {
+    const std::vector<std::string> name = absl::StrSplit(Absl(subcommand.name), ' ');
+    size_t words = 0;
+    while (words < name.size() && words < arguments.size() && name[words] == arguments[words].text) ++words;
+    if (words < match.words) continue;
+    if (words > match.words) match = {words, {}, {}};
+    match.candidates.push_back(&subcommand);
+    if (words < name.size() && std::ranges::count(match.next_words, name[words]) == 0) {
+      match.next_words.push_back(name[words]);
+    }
+  }
+  return match;
+}
+
+std::vector<Flag> SubcommandFlags(const Command& command, const std::vector<const Subcommand*>& subcommands) {
+  std::vector<Flag> flags;
+  for (const Flag& flag : command.flags) {
+    const auto takes_it = [&](const Subcommand* each) { return std::ranges::count(each->flags, flag.name) > 0; };
+    if (std::ranges::any_of(subcommands, takes_it)) flags.push_back(flag);
+  }
+  return flags;
+}
+
 std::string UsageOf(const Command& command) {
   std::string usage(command.name);
   if (!command.usage.empty()) return absl::StrCat(usage, " ", Absl(command.usage));
-  for (const Argument& argument : command.arguments) {
-    const std::string name = absl::StrCat(Absl(argument.name), argument.repeated ? "..." : "");
-    absl::StrAppend(&usage, argument.optional ? absl::StrCat(" [", name, "]") : absl::StrCat(" ", name));
-  }
-  for (const Flag& flag : command.flags) {
-    const std::string value = flag.value.empty() ? "" : absl::StrCat("=", Absl(flag.value));
-    absl::StrAppend(&usage, " [", Absl(flag.name), flag.value_optional ? absl::StrCat("[", value, "]") : value, "]");
-  }
-  return usage;
+  return UsageLine(usage, command.arguments, command.flags);
+}
+
+std::string UsageOf(const Command& command, const Subcommand& subcommand) {
+  return UsageLine(absl::StrCat(Absl(command.name), " ", Absl(subcommand.name)), subcommand.arguments,
+                   SubcommandFlags(command, {&subcommand}));
 }
 
 }  // namespace troupe

@@ -1,64 +1,25 @@
-// The one table of commands and flags. Parsing, completion and help read it; a command that is not here does not exist.
+// The one table of commands and flags. Parsing, completion and help read it.
+//
+// To add a command, write its function in a file of this folder, and beside it a function that returns its Command, as
+// run_verify.cc does. Then list the latter in commands.cc.
 #ifndef TROUPE_APPS_CLI_COMMANDS_COMMANDS_H_
 #define TROUPE_APPS_CLI_COMMANDS_COMMANDS_H_
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "apps/cli/output/exit_code.h"
+#include "apps/cli/shell/tokens.h"
+
 namespace troupe {
 
-enum class CommandId {
-  kGet,
-  kSet,
-  kDel,
-  kCas,
-  kIncr,
-  kTtl,
-  kList,
-  kCount,
-  kMset,
-  kScan,
-  kExport,
-  kImport,
-  kWatch,
-  kTxn,
-  kLease,
-  kLock,
-  kElect,
-  kMembers,
-  kShards,
-  kWhere,
-  kForget,
-  kActors,
-  kStatus,
-  kTree,
-  kEvents,
-  kTop,
-  kTrace,
-  kVerify,
-  kBackup,
-  kRestore,
-  kRebalance,
-  kDrain,
-  kDecommission,
-  kUpgrade,
-  kAsk,
-  kTell,
-  kActor,
-  kPublish,
-  kSubscribe,
-  kSubscriptions,
-  kTopic,
-  kPool,
-  kAuth,
-  kCerts,
-  kKill,
-  kStart,
-  kCompletion,
-  kHelp,
-  kQuit
-};
+struct CommandCall;
+struct Invocation;
+
+using CommandFunction = ExitCode (*)(CommandCall);
 
 // Whether there are commands that end and start nodes: only when --node-control names the program that does it.
 enum class NodeControl { kNone, kGiven };
@@ -88,16 +49,6 @@ struct Argument {
     kTopic,
     // A shell that can complete our commands.
     kShell,
-    // The subcommands of actor, lease, topic, pool, rebalance and upgrade.
-    kActorAction,
-    kLeaseAction,
-    kTopicAction,
-    kPoolAction,
-    kRebalanceAction,
-    kUpgradeAction,
-    // The two words of a subcommand of auth.
-    kAuthSubject,
-    kAuthAction,
   };
   std::string_view name;
   Kind kind = Kind::kText;
@@ -122,22 +73,57 @@ struct Flag {
   std::string_view short_name = {};
 };
 
-struct Command {
-  CommandId id = CommandId::kHelp;
+// Every command that lists something understands this one.
+inline constexpr Flag kWatchFlag = {.name = "--watch",
+                                    .value = "2s",
+                                    .summary = "repeat the command at this interval (default 2s)",
+                                    .value_optional = true};
+inline constexpr Argument kNodeArgument = {.name = "NODE", .kind = Argument::Kind::kNode};
+
+// Several may have the same name. The parser then chooses the first that takes as many arguments as were given.
+struct Subcommand {
+  // One word or more, as in "role add".
   std::string_view name;
+  CommandFunction run = nullptr;
+  std::string_view summary;
+  std::vector<Argument> arguments = {};
+  // Which of its command's flags it takes.
+  std::vector<std::string_view> flags = {};
+  bool needs_cluster = true;
+};
+
+struct Command {
+  std::string_view name;
+  // Null if a subcommand must be given.
+  CommandFunction run = nullptr;
+  // Checks what `arguments` and `flags` cannot express, and may rewrite the arguments. The parser calls it last.
+  absl::Status (*check)(Invocation&) = nullptr;
   // What follows the name in the usage line; empty when that is made of the arguments and flags.
   std::string_view usage = {};
   // Another name of the command; empty when there is none.
-  std::string_view alias;
-  std::string_view group;
-  std::vector<Argument> arguments;
-  std::vector<Flag> flags;
+  std::string_view alias = {};
+  std::vector<Argument> arguments = {};
+  // Those of its subcommands too, since a flag may stand before the subcommand.
+  std::vector<Flag> flags = {};
+  std::vector<Subcommand> subcommands = {};
+  // Help lists the subcommands with their summaries in this column. 0 if `details` describes them instead.
+  size_t summary_column = 0;
   // One line, for the list of commands.
   std::string_view summary;
   // Further help, in lines.
-  std::string_view details;
+  std::string_view details = {};
   // Examples, a line each.
   std::string_view examples;
+  // For a write of any number of keys: how many arguments each takes.
+  size_t words_per_key = 0;
+  // If not, it works whatever the TLS variables say, since their files may not exist yet.
+  bool needs_cluster = true;
+  // If not, it ignores --trace.
+  bool traceable = true;
+  // Whether its exit code may be that of a program that it runs.
+  bool passes_exit_code = false;
+  // Its heading in help. The list in commands.cc sets it.
+  std::string_view group = {};
 };
 
 const std::vector<Command>& Commands(NodeControl control);
@@ -148,8 +134,21 @@ const std::vector<Flag>& StartFlags();
 // Finds a command by its name or alias; returns null when there is none.
 const Command* FindCommand(std::string_view name, NodeControl control);
 
+// How far the first of a command's arguments name a subcommand.
+struct SubcommandMatch {
+  size_t words = 0;
+  // The subcommands whose names start with these words.
+  std::vector<const Subcommand*> candidates;
+  // The words that can continue the name; none if it is complete.
+  std::vector<std::string> next_words;
+};
+SubcommandMatch MatchSubcommand(const Command& command, const std::vector<Word>& arguments);
+// The command's flags that any of `subcommands` takes.
+std::vector<Flag> SubcommandFlags(const Command& command, const std::vector<const Subcommand*>& subcommands);
+
 // Returns "set KEY VALUE [--if-absent] ...", on one line.
 std::string UsageOf(const Command& command);
+std::string UsageOf(const Command& command, const Subcommand& subcommand);
 
 }  // namespace troupe
 

@@ -19,6 +19,9 @@ inline absl::StatusOr<uint64_t> LeaseFlagOf(const Invocation& set) {
   return absl::InvalidArgumentError(absl::StrCat("--lease: ", lease.status().message()));
 }
 
+// Parses a lease's TTL, from 1 s to 30 days.
+absl::StatusOr<absl::Duration> ParseLeaseTtl(std::string_view text);
+
 }  // namespace troupe
 
 #endif  // TROUPE_APPS_CLI_COMMANDS_LEASE_FLAG_H_

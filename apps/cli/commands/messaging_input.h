@@ -35,6 +35,10 @@ inline ExitCode MessagingFailed(Printer& print, const absl::Status& error, const
   return code;
 }
 
+// In run_topic_messages.cc.
+ExitCode RunTopicAppend(CommandCall call);
+ExitCode RunTopicRead(CommandCall call);
+
 }  // namespace troupe
 
 #endif  // TROUPE_APPS_CLI_COMMANDS_MESSAGING_INPUT_H_

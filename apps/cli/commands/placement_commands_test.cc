@@ -41,7 +41,7 @@ class PlacementCommandsTest : public testing::Test {
   std::string Run(std::string_view commands) {
     out_.str("");
     err_.str("");
-    const ExitCode code = Session(api_, actors_, placement_, console_, Settings()).ExecuteText(commands);
+    const ExitCode code = Session({api_, actors_, placement_}, console_, Settings()).ExecuteText(commands);
     return absl::StrCat(out_.str(), "|", err_.str(), "|", static_cast<int>(code));
   }
 

@@ -80,7 +80,7 @@ template <typename Request, typename Response>
 ExitCode PrintActorPages(CommandCall call,
                          absl::StatusOr<Response> (VirtualActorApi::*read)(const Request&, absl::Duration),
                          Request request, Table table, std::string_view if_empty) {
-  const std::string& name = call.invocation.arguments[1].text;
+  const std::string& name = call.invocation.arguments[0].text;
   const uint64_t limit = call.invocation.NumberOf("--limit", kDefaultActorItems);
   uint64_t shown = 0;
   for (std::string previous;;) {
@@ -129,7 +129,8 @@ ExitCode ListActorTypes(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode ListActorsOfType(CommandCall call, const std::string& word) {
+ExitCode ListActorsOfType(CommandCall call) {
+  const std::string& word = call.invocation.arguments[0].text;
   actor::v1::ListVirtualActorsRequest request;
   request.set_type(TypePartOf(word));
   request.set_page_token(AfterFlag(call));
@@ -143,7 +144,8 @@ ExitCode ListActorsOfType(CommandCall call, const std::string& word) {
                          "no actor of this type has stored anything");
 }
 
-ExitCode DescribeVirtualActor(CommandCall call, const std::string& name) {
+ExitCode DescribeVirtualActor(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   actor::v1::DescribeActorRequest request;
   request.set_actor(name);
   const auto described = call.virtual_actors->DescribeActor(request, call.invocation.settings.timeout);
@@ -153,7 +155,8 @@ ExitCode DescribeVirtualActor(CommandCall call, const std::string& name) {
 }
 
 template <typename Request>
-Request NumberedPageRequest(CommandCall call, const std::string& name) {
+Request NumberedPageRequest(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   Request request;
   request.set_actor(name);
   request.set_from(call.invocation.NumberOf("--from", 0));
@@ -167,60 +170,81 @@ ExitCode ListDeadLettersOfType(CommandCall call, const std::string& word) {
   return PrintActorPages(call, &VirtualActorApi::ListDeadLetters, request, DeadLetterOfTypeTable(), "no dead letters");
 }
 
-// Empty if the arguments and flags suit the subcommand.
-std::string ActorUsageProblem(const Invocation& invocation) {
-  const std::vector<Word>& words = invocation.arguments;
-  const std::string& action = words[0].text;
-  const std::string name = words.size() > 1 ? words[1].text : "";
-  const bool takes_actor = action == "describe" || action == "events" || action == "skip" || action == "delete";
-  const bool takes_either = action == "dead-letters" || action == "replay";
-  if (action != "list" && action != "forget" && !takes_actor && !takes_either) {
-    return Quoted(action, kMaxShownValueBytes) +
-           " is not list, describe, events, dead-letters, replay, skip, delete or forget";
+ExitCode ListActorDeadLetters(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
+  if (NamesType(name)) return ListDeadLettersOfType(call, name);
+  return PrintActorPages(call, &VirtualActorApi::ListDeadLetters,
+                         NumberedPageRequest<actor::v1::ListDeadLettersRequest>(call), DeadLetterTable(),
+                         "no dead letters");
+}
+
+ExitCode ListActorEvents(CommandCall call) {
+  return PrintActorPages(call, &VirtualActorApi::ReadEvents, NumberedPageRequest<actor::v1::ReadEventsRequest>(call),
+                         ActorEventTable(), "no events");
+}
+
+// Checks what depends on whether the first argument names a type or an actor.
+absl::Status CheckTypeOrActor(Invocation& invocation) {
+  if (invocation.arguments.empty()) return absl::OkStatus();
+  const auto wrong = [](const char* text) { return absl::InvalidArgumentError(text); };
+  const std::string& name = invocation.arguments[0].text;
+  const std::string_view wanted = invocation.subcommand->arguments[0].name;
+  if (wanted == "TYPE:ID" && !ActorApi::IsVirtual(name)) return wrong("needs TYPE:ID, such as counter:a");
+  if (wanted == "TYPE" && !NamesType(name)) return wrong("takes a TYPE without an ID, such as counter");
+  if (name.empty()) return wrong("needs TYPE or TYPE:ID, such as counter or counter:a");
+  if (invocation.arguments.size() > 1 && !ActorApi::IsVirtual(name)) {
+    return wrong("a NUMBER needs TYPE:ID, since each actor has its own numbers");
   }
-  const bool lists_actors = action == "list" && words.size() > 1;
-  const bool lists_type = lists_actors || (action == "dead-letters" && NamesType(name));
-  const bool numbered = action == "events" || (action == "dead-letters" && !lists_type);
-  if (takes_actor && !ActorApi::IsVirtual(name)) return action + " needs TYPE:ID, such as counter:a";
-  if (takes_either && name.empty()) return action + " needs TYPE or TYPE:ID, such as counter or counter:a";
-  if ((lists_actors || action == "forget") && !NamesType(name)) {
-    return action + " takes a TYPE without an ID, such as counter";
-  }
-  if (action != "replay" && action != "skip" && words.size() > 2) return "only replay and skip take a NUMBER";
-  if (words.size() > 2 && !ActorApi::IsVirtual(name))
-    return "a NUMBER needs TYPE:ID, since each actor has its own numbers";
-  if (invocation.Has("--discard") && action != "replay") return "--discard is only for replay";
-  if (invocation.Has("--attention") && !lists_actors) return "--attention is only for list TYPE";
-  if (invocation.Has("--from") && !numbered) return "--from is only for events and dead-letters of TYPE:ID";
-  if (invocation.Has("--after") && !lists_type) return "--after is only for list TYPE and dead-letters TYPE";
-  if (invocation.Has("--limit") && !numbered && !lists_type)
-    return "--limit is only for list TYPE, events and dead-letters";
-  return "";
+  if (wanted != "TYPE:ID" && invocation.Has("--from") && NamesType(name)) return wrong("--from is only for TYPE:ID");
+  if (invocation.Has("--after") && !NamesType(name)) return wrong("--after is only for a TYPE");
+  return absl::OkStatus();
 }
 
 }  // namespace
 
-ExitCode RunActor(CommandCall call) {
-  if (const std::string problem = ActorUsageProblem(call.invocation); !problem.empty())
-    return UsageError(call, problem);
-  const std::vector<Word>& words = call.invocation.arguments;
-  if (words.size() == 1) return ListActorTypes(call);
-  const std::string &action = words[0].text, &name = words[1].text;
-  if (action == "list") return ListActorsOfType(call, name);
-  if (action == "describe") return DescribeVirtualActor(call, name);
-  if (action == "replay") return RunActorReplay(call, name);
-  if (action == "skip") return RunActorSkip(call, name);
-  if (action == "delete") return RunActorDelete(call, name);
-  if (action == "forget") return RunActorForget(call, TypePartOf(name));
-  if (action == "dead-letters" && NamesType(name)) return ListDeadLettersOfType(call, name);
-  if (action == "events") {
-    return PrintActorPages(call, &VirtualActorApi::ReadEvents,
-                           NumberedPageRequest<actor::v1::ReadEventsRequest>(call, name), ActorEventTable(),
-                           "no events");
-  }
-  return PrintActorPages(call, &VirtualActorApi::ListDeadLetters,
-                         NumberedPageRequest<actor::v1::ListDeadLettersRequest>(call, name), DeadLetterTable(),
-                         "no dead letters");
+Command DefineActor() {
+  const Argument type = {"TYPE", Argument::Kind::kVirtualActor};
+  const Argument one = {"TYPE:ID", Argument::Kind::kVirtualActor};
+  const Argument either = {"TYPE[:ID]", Argument::Kind::kVirtualActor};
+  const Argument number = {.name = "NUMBER", .kind = Argument::Kind::kNumber, .optional = true};
+  const std::vector<std::string_view> listing = {"--limit", "--after", "--attention", "--watch"};
+  const std::vector<std::string_view> paging = {"--limit", "--after", "--from", "--watch"};
+  const std::vector<Subcommand> subcommands = {
+      {"list", ListActorTypes, "print the types, with their workers, backlog and dead letters", {}, {"--watch"}},
+      {"list", ListActorsOfType, "print the type's durable actors that have stored data", {type}, listing},
+      {"describe",
+       DescribeVirtualActor,
+       "print an actor's owner, host, state, queues and reminders",
+       {one},
+       {"--watch"}},
+      {"events",
+       ListActorEvents,
+       "print the journal of an event-sourced actor",
+       {one},
+       {"--limit", "--from", "--watch"}},
+      {"dead-letters", ListActorDeadLetters, "print the failed messages of a type, or of one actor", {either}, paging},
+      {"replay", RunActorReplay, "move them all, or one, to the end of their inboxes", {either, number}, {"--discard"}},
+      {"skip", RunActorSkip, "make a dead letter of the message that holds up its inbox", {one, number}},
+      {"delete", RunActorDelete, "remove its state, journal, reminders, inbox and dead letters", {one}},
+      {"forget", RunActorForget, "remove a type that has no host and no actors from the list", {type}},
+  };
+  return {.name = "actor",
+          .check = CheckTypeOrActor,
+          .usage = "SUBCOMMAND [--FLAG...]",
+          .flags = {{"--limit", "N", "print at most N actors, events or dead letters; 0 for all (default 100)",
+                     Argument::Kind::kNumber},
+                    {"--after", "TOKEN", "list, dead-letters: continue an earlier list of the same TYPE"},
+                    {"--attention", "", "list TYPE: only actors with queued messages, dead letters or errors"},
+                    {"--from", "N", "events, dead-letters: start at this number", Argument::Kind::kNumber},
+                    {"--discard", "", "replay: delete the dead letters instead"},
+                    kWatchFlag},
+          .subcommands = subcommands,
+          .summary_column = 33,
+          .summary = "inspect and delete virtual actors, and replay dead letters",
+          .details =
+              "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist.\n"
+              "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
+          .examples = "actor replay counter:a 3 --discard"};
 }
 
 }  // namespace troupe

@@ -126,9 +126,19 @@ ExitCode CallActor(CommandCall call, Send send) {
   return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);
 }
 
+constexpr Flag kCallNodeFlag = {"--node", "NAME", "call a named actor's instance on this node", Argument::Kind::kNode};
+constexpr Flag kIdempotencyKeyFlag = {"--idempotency-key", "KEY",
+                                      "for a durable actor: repeating the command with KEY has no effect"};
+
+std::vector<Argument> ActorCallArguments() {
+  return {{.name = "ACTOR", .kind = Argument::Kind::kActor},
+          {.name = "MESSAGE", .kind = Argument::Kind::kMessage},
+          {.name = "JSON", .kind = Argument::Kind::kValue, .optional = true}};
+}
+
 }  // namespace
 
-ExitCode RunAsk(CommandCall call) {
+static ExitCode RunAsk(CommandCall call) {
   return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
     const auto reply = call.actors.AskJson(name, message, std::move(json), options).Wait();
     if (reply.ok()) call.print.Line(reply->json().empty() ? "{}" : HarmlessJson(reply->json()));
@@ -136,7 +146,26 @@ ExitCode RunAsk(CommandCall call) {
   });
 }
 
-ExitCode RunTell(CommandCall call) {
+Command DefineAsk() {
+  return {.name = "ask",
+          .run = RunAsk,
+          .arguments = ActorCallArguments(),
+          .flags = {kCallNodeFlag, kIdempotencyKeyFlag},
+          .summary = "send a message to an actor and print its reply as JSON",
+          .details =
+              "ACTOR is a name from the command actors, or TYPE:ID with a type from actor list. Both also list\n"
+              "the messages. JSON holds the message's fields, or the argument of a method in an SDK's worker.\n"
+              "It may be @FILE, or - for stdin. Without it, {} is sent, so a method's own default does not apply.\n"
+              "A message takes effect at most once, and an error says whether it may have been delivered.\n"
+              "A call to a durable actor is retried until --timeout, for at most a minute. The actor remembers\n"
+              "an idempotency key for 24 hours, and answers a repeated command with the first result.\n"
+              "Exits with 1 if the actor does not exist or replies with an error.",
+          .examples =
+              "ask calculator Add '{\"n\":5}'\nask calculator GetValue --node=n2\n"
+              "ask counter:a Add '{\"n\":1}' --idempotency-key=order-17"};
+}
+
+static ExitCode RunTell(CommandCall call) {
   return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
     const auto accepted = call.actors.TellJson(name, message, std::move(json), options).Wait();
     if (accepted.ok() && call.print.format() == Format::kJson) {
@@ -146,6 +175,19 @@ ExitCode RunTell(CommandCall call) {
     }
     return accepted.status();
   });
+}
+
+Command DefineTell() {
+  return {.name = "tell",
+          .run = RunTell,
+          .arguments = ActorCallArguments(),
+          .flags = {kCallNodeFlag, kIdempotencyKeyFlag},
+          .summary = "send a message to an actor without waiting for a reply",
+          .details =
+              "OK means that the message is in the actor's mailbox, not that it was handled. A durable actor's\n"
+              "mailbox is replicated, and a message that fails 5 times becomes a dead letter. The arguments and\n"
+              "errors are those of ask.",
+          .examples = "tell calculator Add '{\"n\":5}'\ntell calculator Add @message.json"};
 }
 
 }  // namespace troupe

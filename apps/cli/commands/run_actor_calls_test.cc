@@ -38,7 +38,8 @@ class ActorCommandsTest : public testing::Test {
     std::ostringstream out, err;
     std::istringstream in(input);
     Console console{.out = out, .err = err, .values = &in};
-    Session session(api_, actors_, placement_, console, Settings(), nullptr, nullptr, &virtual_);
+    Session session({.api = api_, .actors = actors_, .placement = placement_, .virtual_actors = &virtual_}, console,
+                    Settings());
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
@@ -170,31 +171,31 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
   const std::pair<const char*, const char*> cases[] = {
       {"ask counter:a Add --node=n1", "--node is only for named actors"},
       {"tell counter:a Add --idempotency-key=", "--idempotency-key is empty"},
-      {"actor show counter:a", "\"show\" is not list, describe"},
-      {"actor describe", "describe needs TYPE:ID"},
-      {"actor events counter", "events needs TYPE:ID"},
-      {"actor list counter:a", "list takes a TYPE without an ID"},
-      {"actor list ''", "list takes a TYPE without an ID"},
-      {"actor events counter:a 3", "only replay and skip take a NUMBER"},
-      {"actor skip counter", "skip needs TYPE:ID"},
+      {"actor show counter:a", "actor: needs one of list, describe"},
+      {"actor describe", "actor describe: TYPE:ID is missing"},
+      {"actor events counter", "events: needs TYPE:ID"},
+      {"actor list counter:a", "list: takes a TYPE without an ID"},
+      {"actor list ''", "list: takes a TYPE without an ID"},
+      {"actor events counter:a 3", "actor events: one argument too many"},
+      {"actor skip counter", "skip: needs TYPE:ID"},
       {"actor skip counter:a 0", "numbered from 1"},
-      {"actor skip counter:a --discard", "--discard is only for replay"},
-      {"actor skip counter:a --watch", "--watch cannot repeat a removal"},
+      {"actor skip counter:a --discard", "--discard: not a flag of actor skip"},
+      {"actor skip counter:a --watch", "--watch: not a flag of actor skip"},
       {"actor replay counter:a 0", "numbered from 1"},
       {"actor replay counter:a x", "is not a whole number"},
-      {"actor replay counter:a --watch", "--watch cannot repeat a replay"},
-      {"actor replay counter:a --from=3", "--from is only for"},
-      {"actor replay counter:a --limit=3", "--limit is only for"},
-      {"actor dead-letters counter:a --discard", "--discard is only for replay"},
-      {"actor delete counter", "delete needs TYPE:ID"},
-      {"actor delete counter:a --watch", "--watch cannot repeat a removal"},
-      {"actor forget counter:a", "forget takes a TYPE without an ID"},
-      {"actor forget", "forget takes a TYPE without an ID"},
-      {"actor replay", "replay needs TYPE or TYPE:ID"},
+      {"actor replay counter:a --watch", "--watch: not a flag of actor replay"},
+      {"actor replay counter:a --from=3", "--from: not a flag of actor replay"},
+      {"actor replay counter:a --limit=3", "--limit: not a flag of actor replay"},
+      {"actor dead-letters counter:a --discard", "--discard: not a flag of actor dead-letters"},
+      {"actor delete counter", "delete: needs TYPE:ID"},
+      {"actor delete counter:a --watch", "--watch: not a flag of actor delete"},
+      {"actor forget counter:a", "forget: takes a TYPE without an ID"},
+      {"actor forget", "actor forget: TYPE is missing"},
+      {"actor replay", "actor replay: TYPE[:ID] is missing"},
       {"actor replay counter 3", "a NUMBER needs TYPE:ID"},
       {"actor dead-letters counter --from=3", "--from is only for"},
-      {"actor list --attention", "--attention is only for list TYPE"},
-      {"actor list --after=t", "--after is only for list TYPE"}};
+      {"actor list --attention", "--attention: not a flag of actor list"},
+      {"actor list --after=t", "usage: actor list TYPE [--limit=N] [--after=TOKEN]"}};
   for (const auto& [command, error] : cases) EXPECT_THAT(Do(command), testing::AllOf(HasSubstr(error), EndsWith("|2")));
   EXPECT_THAT(virtual_.requests, IsEmpty());
   EXPECT_EQ(actors_.asks.size() + actors_.tells.size(), 0u);

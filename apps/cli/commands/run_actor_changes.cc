@@ -16,7 +16,7 @@ namespace {
 ExitCode ReplayActorDeadLetters(CommandCall call, const std::string& name) {
   const std::vector<Word>& words = call.invocation.arguments;
   uint64_t number = 0;
-  if (words.size() > 2 && (!absl::SimpleAtoi(words[2].text, &number) || number == 0)) {
+  if (words.size() > 1 && (!absl::SimpleAtoi(words[1].text, &number) || number == 0)) {
     return UsageError(call, "dead letters are numbered from 1; omit NUMBER for all of them");
   }
   actor::v1::ReplayDeadLettersRequest request;
@@ -111,15 +111,17 @@ ExitCode PrintActorRemoval(CommandCall call, const char* key, const std::string&
 
 }  // namespace
 
-ExitCode RunActorReplay(CommandCall call, const std::string& name) {
+ExitCode RunActorReplay(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   return ActorApi::IsVirtual(name) ? ReplayActorDeadLetters(call, name) : ReplayTypeDeadLetters(call, name);
 }
 
 // The request names the message, so that a retry cannot skip the next one.
-ExitCode RunActorSkip(CommandCall call, const std::string& name) {
+ExitCode RunActorSkip(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   const std::vector<Word>& words = call.invocation.arguments;
   uint64_t number = 0;
-  if (words.size() <= 2) {
+  if (words.size() <= 1) {
     actor::v1::DescribeActorRequest describe;
     describe.set_actor(name);
     const auto described = call.virtual_actors->DescribeActor(describe, call.invocation.settings.timeout);
@@ -132,7 +134,7 @@ ExitCode RunActorSkip(CommandCall call, const std::string& name) {
       return call.print.Error("the inbox has just been emptied, or the node runs release 0.3 and needs an upgrade",
                               ExitCode::kRefused);
     }
-  } else if (!absl::SimpleAtoi(words[2].text, &number) || number == 0) {
+  } else if (!absl::SimpleAtoi(words[1].text, &number) || number == 0) {
     return UsageError(call, "messages are numbered from 1; omit NUMBER for the first in the inbox");
   }
   actor::v1::ReplayDeadLettersRequest request;
@@ -157,7 +159,8 @@ ExitCode RunActorSkip(CommandCall call, const std::string& name) {
   return ExitCode::kDone;
 }
 
-ExitCode RunActorDelete(CommandCall call, const std::string& name) {
+ExitCode RunActorDelete(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   actor::v1::DeleteActorRequest request;
   request.set_actor(name);
   const auto response = call.virtual_actors->DeleteActor(request, call.invocation.settings.timeout);
@@ -168,7 +171,8 @@ ExitCode RunActorDelete(CommandCall call, const std::string& name) {
   return code;
 }
 
-ExitCode RunActorForget(CommandCall call, const std::string& type) {
+ExitCode RunActorForget(CommandCall call) {
+  const std::string type = TypePartOf(call.invocation.arguments[0].text);
   actor::v1::ForgetTypeRequest request;
   request.set_type(type);
   const auto response = call.virtual_actors->ForgetType(request, call.invocation.settings.timeout);

@@ -1,8 +1,4 @@
 // auth: manages users, roles and tokens.
-#include <glog/logging.h>
-
-#include <algorithm>
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,20 +15,16 @@
 namespace troupe {
 namespace {
 
-// One subcommand being run. `name` is its argument, if it has one.
-struct AuthCall {
-  AuthApi& api;
-  const Invocation& invocation;
-  Printer& print;
-  std::string action, name;
-  absl::Duration timeout;
-};
+// The subcommand's argument; empty if it has none.
+std::string AuthName(const Invocation& invocation) {
+  return invocation.arguments.empty() ? "" : invocation.arguments[0].text;
+}
 
 // Makes a change by calling `change`, which prints its result. `subject` is user, role or token.
 template <typename Change>
-ExitCode ChangeAuth(const AuthCall& call, const char* subject, Change change) {
+ExitCode ChangeAuth(CommandCall call, const char* subject, Change change) {
   // This also replaces a connection that has broken since the last command, which would leave the outcome unknown.
-  const auto identity = call.api.WhoAmI(call.timeout);
+  const auto identity = call.auth->WhoAmI(call.invocation.settings.timeout);
   if (!identity.ok()) return call.print.Failed(identity.status(), Effect::kReads);
   const absl::Status status = change();
   if (status.ok()) {
@@ -49,27 +41,27 @@ ExitCode ChangeAuth(const AuthCall& call, const char* subject, Change change) {
   return code;
 }
 
-void PrintRemoved(const AuthCall& call, const char* json_name, const std::string& name, const std::string& text) {
+void PrintRemoved(CommandCall call, const char* json_name, const std::string& name, const std::string& text) {
   if (call.print.format() != Format::kJson) return call.print.Ok(text);
   call.print.Line(JsonObject().Text(json_name, name).Bool("removed", true).ToString());
 }
 
-ExitCode AuthWhoAmI(const AuthCall& call) {
-  const auto identity = call.api.WhoAmI(call.timeout);
+ExitCode AuthWhoAmI(CommandCall call) {
+  const auto identity = call.auth->WhoAmI(call.invocation.settings.timeout);
   if (!identity.ok()) return call.print.Failed(identity.status(), Effect::kReads);
   PrintIdentity(call.print, *identity);
   return ExitCode::kDone;
 }
 
-ExitCode AuthListRoles(const AuthCall& call) {
-  const auto roles = call.api.ListRoles(call.timeout);
+ExitCode AuthListRoles(CommandCall call) {
+  const auto roles = call.auth->ListRoles(call.invocation.settings.timeout);
   if (!roles.ok()) return call.print.Failed(roles.status(), Effect::kReads);
   PrintRoles(call.print, *roles);
   return ExitCode::kDone;
 }
 
 // An unset shell variable or a habit from other systems makes a prefix match more or less than was meant.
-void NoteSurprisingPrefixes(const AuthCall& call) {
+void NoteSurprisingPrefixes(CommandCall call) {
   for (const char* flag : {"--read", "--write", "--call", "--publish", "--subscribe", "--pool", "--host"}) {
     for (const std::string& prefix : call.invocation.ValuesOf(flag)) {
       if (prefix.empty()) call.print.Note(absl::StrCat("note: the empty prefix of ", flag, " matches everything"));
@@ -80,11 +72,13 @@ void NoteSurprisingPrefixes(const AuthCall& call) {
   }
 }
 
-ExitCode AuthUpdateRole(const AuthCall& call) {
+ExitCode AuthUpdateRole(CommandCall call) {
   auth::v1::UpdateRoleRequest request;
-  request.set_name(call.name);
-  request.set_create(call.action == "add");
-  auth::v1::Permissions& permissions = call.action == "revoke" ? *request.mutable_revoke() : *request.mutable_grant();
+  request.set_name(AuthName(call.invocation));
+  const std::string_view action = call.invocation.subcommand->name;
+  request.set_create(action.ends_with("add"));
+  auth::v1::Permissions& permissions =
+      action.ends_with("revoke") ? *request.mutable_revoke() : *request.mutable_grant();
   for (const std::string& prefix : call.invocation.ValuesOf("--read")) permissions.add_read(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--write")) permissions.add_write(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--call")) permissions.add_call(prefix);
@@ -95,64 +89,69 @@ ExitCode AuthUpdateRole(const AuthCall& call) {
   permissions.set_monitor(call.invocation.Has("--monitor"));
   permissions.set_admin(call.invocation.Has("--admin"));
   return ChangeAuth(call, "role", [&] {
-    const auto role = call.api.UpdateRole(request, call.timeout);
+    const auto role = call.auth->UpdateRole(request, call.invocation.settings.timeout);
     if (role.ok()) PrintChangedRole(call.print, *role);
     if (role.ok() && request.has_grant()) NoteSurprisingPrefixes(call);
     return role.status();
   });
 }
 
-ExitCode AuthRemoveRole(const AuthCall& call) {
+ExitCode AuthRemoveRole(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
   return ChangeAuth(call, "role", [&] {
-    absl::Status status = call.api.DeleteRole(call.name, call.timeout);
-    if (status.ok()) PrintRemoved(call, "name", call.name, "removed role " + Escaped(call.name));
+    absl::Status status = call.auth->DeleteRole(name, call.invocation.settings.timeout);
+    if (status.ok()) PrintRemoved(call, "name", name, "removed role " + Escaped(name));
     return status;
   });
 }
 
-ExitCode AuthListUsers(const AuthCall& call) {
-  const auto users = call.api.ListUsers(call.timeout);
+ExitCode AuthListUsers(CommandCall call) {
+  const auto users = call.auth->ListUsers(call.invocation.settings.timeout);
   if (!users.ok()) return call.print.Failed(users.status(), Effect::kReads);
   PrintUsers(call.print, *users);
   return ExitCode::kDone;
 }
 
-ExitCode AuthUpdateUser(const AuthCall& call) {
+ExitCode AuthUpdateUser(CommandCall call) {
   auth::v1::UpdateUserRequest request;
-  request.set_name(call.name);
-  request.set_create(call.action == "add");
-  auto& roles = call.action == "revoke" ? *request.mutable_revoke_roles() : *request.mutable_grant_roles();
+  request.set_name(AuthName(call.invocation));
+  const std::string_view action = call.invocation.subcommand->name;
+  request.set_create(action.ends_with("add"));
+  auto& roles = action.ends_with("revoke") ? *request.mutable_revoke_roles() : *request.mutable_grant_roles();
   for (const std::string& list : call.invocation.ValuesOf("--role")) {
     for (const absl::string_view role : absl::StrSplit(list, ',')) roles.Add(std::string(role));
   }
   return ChangeAuth(call, "user", [&] {
-    const auto user = call.api.UpdateUser(request, call.timeout);
+    const auto user = call.auth->UpdateUser(request, call.invocation.settings.timeout);
     if (user.ok()) PrintChangedUser(call.print, *user);
     return user.status();
   });
 }
 
-ExitCode AuthRemoveUser(const AuthCall& call) {
+ExitCode AuthRemoveUser(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
   return ChangeAuth(call, "user", [&] {
-    absl::Status status = call.api.DeleteUser(call.name, call.timeout);
-    if (status.ok()) PrintRemoved(call, "name", call.name, "removed user " + Escaped(call.name) + " and its tokens");
+    absl::Status status = call.auth->DeleteUser(name, call.invocation.settings.timeout);
+    if (status.ok()) PrintRemoved(call, "name", name, "removed user " + Escaped(name) + " and its tokens");
     return status;
   });
 }
 
-ExitCode AuthListTokens(const AuthCall& call) {
-  const auto all = call.api.ListUsers(call.timeout);
+ExitCode AuthListTokens(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
+  const auto all = call.auth->ListUsers(call.invocation.settings.timeout);
   if (!all.ok()) return call.print.Failed(all.status(), Effect::kReads);
   std::vector<auth::v1::User> users(all->users().begin(), all->users().end());
-  if (!call.name.empty()) std::erase_if(users, [&](const auth::v1::User& user) { return user.name() != call.name; });
+  if (!name.empty()) std::erase_if(users, [&](const auth::v1::User& user) { return user.name() != name; });
   if (users.empty()) return call.print.Error("there is no such user; see `troupe auth user list`", ExitCode::kRefused);
   PrintTokens(call.print, users);
   return ExitCode::kDone;
 }
 
-ExitCode AuthCreateToken(const AuthCall& call) {
+ExitCode AuthCreateToken(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
   auth::v1::CreateTokenRequest request;
-  request.set_user(call.name);
+  request.set_user(name);
   if (call.invocation.Has("--ttl")) {
     const absl::StatusOr<absl::Duration> ttl = ParseTtl(call.invocation.ValuesOf("--ttl").back());
     if (!ttl.ok()) return call.print.Error(absl::StrCat("--ttl: ", ttl.status().message()), ExitCode::kUsage);
@@ -161,94 +160,80 @@ ExitCode AuthCreateToken(const AuthCall& call) {
     request.mutable_ttl()->set_nanos(static_cast<int32_t>(absl::ToInt64Nanoseconds(fraction)));
   }
   return ChangeAuth(call, "token", [&] {
-    const auto created = call.api.CreateToken(request, call.timeout);
-    if (created.ok()) PrintNewToken(call.print, call.name, *created);
+    const auto created = call.auth->CreateToken(request, call.invocation.settings.timeout);
+    if (created.ok()) PrintNewToken(call.print, name, *created);
     return created.status();
   });
 }
 
-ExitCode AuthRevokeToken(const AuthCall& call) {
+ExitCode AuthRevokeToken(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
   // Whoever has found a leaked token will paste all of it. Only its ID is sent.
-  const std::string id(TokenIdOf(call.name).value_or(call.name));
+  const std::string id(TokenIdOf(name).value_or(name));
   if (!IsTokenId(id)) {
     return call.print.Error("a token's ID has 16 hexadecimal digits; see `troupe auth token list`", ExitCode::kUsage);
   }
   return ChangeAuth(call, "token", [&] {
-    absl::Status status = call.api.RevokeToken(id, call.timeout);
+    absl::Status status = call.auth->RevokeToken(id, call.invocation.settings.timeout);
     if (status.ok()) PrintRemoved(call, "id", id, "revoked token " + Escaped(id));
     return status;
   });
 }
 
-struct AuthSubcommand {
-  std::string subject, action;
-  ExitCode (*run)(const AuthCall&);
-  std::string argument = {};  // empty if it takes none, and in brackets if it is optional
-  std::vector<std::string> flags = {};
-  bool needs_flag = false;
-};
-
-std::vector<AuthSubcommand> AuthSubcommands() {
-  const std::vector<std::string> permissions = {"--read", "--write", "--call",    "--publish", "--subscribe",
-                                                "--pool", "--host",  "--monitor", "--admin"};
-  return {{"whoami", "", AuthWhoAmI},
-          {"role", "list", AuthListRoles},
-          {"role", "add", AuthUpdateRole, "NAME", permissions},
-          {"role", "grant", AuthUpdateRole, "NAME", permissions, /*needs_flag=*/true},
-          {"role", "revoke", AuthUpdateRole, "NAME", permissions, /*needs_flag=*/true},
-          {"role", "remove", AuthRemoveRole, "NAME"},
-          {"user", "list", AuthListUsers},
-          {"user", "add", AuthUpdateUser, "NAME", {"--role"}},
-          {"user", "grant", AuthUpdateUser, "NAME", {"--role"}, /*needs_flag=*/true},
-          {"user", "revoke", AuthUpdateUser, "NAME", {"--role"}, /*needs_flag=*/true},
-          {"user", "remove", AuthRemoveUser, "NAME"},
-          {"token", "list", AuthListTokens, "[USER]"},
-          {"token", "create", AuthCreateToken, "USER", {"--ttl"}},
-          {"token", "revoke", AuthRevokeToken, "ID"}};
-}
-
-// Says what is wrong with the argument or the flags; nothing if they suit the subcommand.
-std::optional<std::string> AuthUsageError(const AuthSubcommand& subcommand, const Invocation& invocation) {
-  const size_t words = subcommand.action.empty() ? 1 : 2;
-  const bool has_argument = invocation.arguments.size() > words;
-  if (has_argument && subcommand.argument.empty()) return "takes no argument";
-  if (!has_argument && !subcommand.argument.empty() && !subcommand.argument.starts_with('[')) {
-    return "needs " + subcommand.argument;
-  }
-  if (has_argument && subcommand.argument != "ID" && TokenIdOf(invocation.arguments[words].text).has_value()) {
-    return "takes a name, not a token";
-  }
-  for (const auto& [flag, value] : invocation.flags) {
-    if (std::ranges::find(subcommand.flags, flag) == subcommand.flags.end()) return "does not take " + flag;
-  }
-  if (subcommand.needs_flag && invocation.flags.empty()) return "needs " + absl::StrJoin(subcommand.flags, " or ");
-  return std::nullopt;
+absl::Status CheckAuthInvocation(Invocation& invocation) {
+  const Subcommand& subcommand = *invocation.subcommand;
+  if (subcommand.run == AuthRevokeToken) return absl::OkStatus();
+  if (TokenIdOf(AuthName(invocation)).has_value()) return absl::InvalidArgumentError("takes a name, not a token");
+  const bool needs_flag = subcommand.name.ends_with("grant") || subcommand.name.ends_with("revoke");
+  if (!needs_flag || !invocation.flags.empty()) return absl::OkStatus();
+  return absl::InvalidArgumentError("needs " + absl::StrJoin(subcommand.flags, " or ", absl::StreamFormatter()));
 }
 
 }  // namespace
 
-ExitCode RunAuth(CommandCall call) {
-  CHECK(call.auth != nullptr) << "this session has no AuthApi";
-  const std::vector<Word>& arguments = call.invocation.arguments;
-  const auto word = [&](size_t index) { return index < arguments.size() ? arguments[index].text : ""; };
-  const auto usage_error = [&](const std::string& text) {
-    return call.print.Error(text + "; see `troupe help auth`", ExitCode::kUsage);
+Command DefineAuth() {
+  const std::vector<std::string_view> permissions = {"--read", "--write", "--call",    "--publish", "--subscribe",
+                                                     "--pool", "--host",  "--monitor", "--admin"};
+  const std::vector<Subcommand> subcommands = {
+      {"whoami", AuthWhoAmI, "show the caller and its permissions"},
+      {"role list", AuthListRoles, "list the roles"},
+      {"role add", AuthUpdateRole, "create a role", {{"NAME"}}, permissions},
+      {"role grant", AuthUpdateRole, "add permissions to a role", {{"NAME"}}, permissions},
+      {"role revoke", AuthUpdateRole, "take permissions from a role", {{"NAME"}}, permissions},
+      {"role remove", AuthRemoveRole, "delete a role", {{"NAME"}}},
+      {"user list", AuthListUsers, "list the users"},
+      {"user add", AuthUpdateUser, "create a user", {{"NAME"}}, {"--role"}},
+      {"user grant", AuthUpdateUser, "give roles to a user", {{"NAME"}}, {"--role"}},
+      {"user revoke", AuthUpdateUser, "take roles from a user", {{"NAME"}}, {"--role"}},
+      {"user remove", AuthRemoveUser, "delete a user, and revoke its tokens", {{"NAME"}}},
+      {"token list", AuthListTokens, "list all tokens, or those of a user", {{.name = "USER", .optional = true}}},
+      {"token create", AuthCreateToken, "print a new token; it is shown only once", {{"USER"}}, {"--ttl"}},
+      {"token revoke", AuthRevokeToken, "delete a token", {{"ID"}}},
   };
-  std::vector<std::string> actions;
-  for (const AuthSubcommand& subcommand : AuthSubcommands()) {
-    if (subcommand.subject != word(0)) continue;
-    actions.push_back(subcommand.action);
-    if (!subcommand.action.empty() && subcommand.action != word(1)) continue;
-    if (const std::optional<std::string> error = AuthUsageError(subcommand, call.invocation)) {
-      return usage_error(absl::StrCat("auth ", subcommand.subject, subcommand.action.empty() ? "" : " ",
-                                      subcommand.action, " ", *error));
-    }
-    return subcommand.run(
-        {*call.auth, call.invocation, call.print, word(1), word(2), call.invocation.settings.timeout});
-  }
-  // The wrong word is not shown, since it may be a token.
-  if (actions.empty()) return usage_error("auth needs one of whoami, role, user, token");
-  return usage_error(absl::StrCat("auth ", word(0), " needs one of ", absl::StrJoin(actions, ", ")));
+  return {.name = "auth",
+          .check = CheckAuthInvocation,
+          .usage = "SUBCOMMAND [--FLAG...]",
+          .flags = {{"--read", "PREFIX", "role: read and list the keys with this prefix", Argument::Kind::kValue},
+                    {"--write", "PREFIX", "role: set and delete the keys with this prefix", Argument::Kind::kValue},
+                    {"--call", "PREFIX", "role: call the actors whose names have this prefix"},
+                    {"--publish", "PREFIX", "role: publish to the topics with this prefix"},
+                    {"--subscribe", "PREFIX", "role: subscribe to and consume the topics with this prefix"},
+                    {"--pool", "PREFIX", "role: use the worker pools and state pools with this prefix"},
+                    {"--host", "PREFIX", "role: host the actor types with this prefix"},
+                    {"--monitor", "", "role: read the status, members, shards, events and metrics"},
+                    {"--admin", "", "role: do everything"},
+                    {"--role", "ROLE", "user: a role to grant or revoke"},
+                    {"--ttl", "TIME", "token: expire after this time, such as 24h or 30d (default: never)"}},
+          .subcommands = subcommands,
+          .summary = "manage users, roles and tokens",
+          .details =
+              "auth role add|grant|revoke NAME [PERMISSION...]    create a role, or change its permissions\n"
+              "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
+              "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
+              "auth role|user remove NAME, auth token revoke ID   delete one; a user's tokens are revoked too\n"
+              "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller\n"
+              "A PERMISSION is a \"role\" flag, repeatable; an empty prefix matches all. Roles apply only with TLS.",
+          .examples = "auth role add app --read=app/ --write=app/ --call=calculator"};
 }
 
 }  // namespace troupe

@@ -7,8 +7,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/certs/certs.h"
-#include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/local_path.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -57,7 +57,7 @@ void PrintNextSteps(Printer& print, const std::vector<certs::Entry>& entries) {
 
 }  // namespace
 
-ExitCode RunCerts(CommandCall call) {
+static ExitCode RunCerts(CommandCall call) {
   const Invocation& invocation = call.invocation;
   certs::Request request;
   request.directory = invocation.arguments[0].text;
@@ -90,6 +90,30 @@ ExitCode RunCerts(CommandCall call) {
   table.Print(call.print);
   if (call.print.format() != Format::kJson) PrintNextSteps(call.print, *entries);
   return ExitCode::kDone;
+}
+
+Command DefineCerts() {
+  return {.name = "certs",
+          .run = RunCerts,
+          .arguments = {{.name = "DIR"}, {.name = "NAME", .optional = true, .repeated = true}},
+          .flags = {{"--host", "NAME", "a DNS name or IP address of the nodes; {name} stands for each node's name"},
+                    {"--user", "NAME", "also write a client certificate for this user"},
+                    {"--days", "N", "days of validity, at most 3650 (default 365)", Argument::Kind::kNumber},
+                    {"--renew", "", "replace the named certificates; keys change only if the CA has"}},
+          .summary = "create a CA, and certificates for nodes and users",
+          .details =
+              "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
+              "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
+              "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
+              "It writes nothing if a named certificate, or admin's, has expired or lacks a --host. --renew\n"
+              "keeps a certificate's hosts and adds new ones. To drop a host or change a key, delete both files\n"
+              "and run the command again; the old certificate stays valid until it expires.\n"
+              "The command needs no cluster, and can be repeated if it is interrupted. All errors exit with 2.",
+          .examples =
+              "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
+              "certs tls n1 n2 n3 --user=admin --renew",
+          .needs_cluster = false,
+          .traceable = false};
 }
 
 }  // namespace troupe

@@ -1,3 +1,5 @@
+#include "apps/cli/commands/run_cluster.h"
+
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -7,8 +9,8 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/placement_output.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/internal/calls/wire.h"
 #include "kvstore/keyspace/slots.h"
@@ -270,7 +272,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
 
 }  // namespace
 
-ExitCode RunMembers(CommandCall call) {
+static ExitCode RunMembers(CommandCall call) {
   const auto list = call.api.ListMembers(call.invocation.settings.timeout);
   if (!list.ok()) return call.print.Failed(list.status(), Printer::Effect::kReads);
   Table table({{"NAME"}, {"STATE"}, {"ADDRESS"}, {"GENERATION", true}, {"SINCE", true}});
@@ -288,7 +290,19 @@ ExitCode RunMembers(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode RunShards(CommandCall call) {
+Command DefineMembers() {
+  return {.name = "members",
+          .run = RunMembers,
+          .flags = {kWatchFlag},
+          .summary = "list the nodes and their states",
+          .details =
+              "STATE is alive, suspect (not responding, about to be declared dead), dead or left (no longer\n"
+              "a member), as seen by the node that answers. SINCE is the time in that state. GENERATION is\n"
+              "the number of times the node has started.",
+          .examples = "members\nmembers -o json"};
+}
+
+static ExitCode RunShards(CommandCall call) {
   const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
   if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
   // The largest number stands for all shards, since no shard has it.
@@ -315,7 +329,19 @@ ExitCode RunShards(CommandCall call) {
   return ExitCode::kNo;
 }
 
-ExitCode RunForget(CommandCall call) {
+Command DefineShards() {
+  return {.name = "shards",
+          .run = RunShards,
+          .arguments = {{.name = "N", .kind = Argument::Kind::kNumber, .optional = true}},
+          .flags = {kWatchFlag},
+          .summary = "list the shards with their leaders and replicas",
+          .details =
+              "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
+              "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.",
+          .examples = "shards\nshards 11"};
+}
+
+static ExitCode RunForget(CommandCall call) {
   const std::string& node = call.invocation.arguments[0].text;
   const absl::Status done = call.api.ForgetMember(node, call.invocation.settings.timeout);
   if (!done.ok()) return call.print.Failed(done, Printer::Effect::kWrites);
@@ -323,7 +349,19 @@ ExitCode RunForget(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode RunWhere(CommandCall call) {
+Command DefineForget() {
+  return {.name = "forget",
+          .run = RunForget,
+          .arguments = {kNodeArgument},
+          .summary = "remove a dead node from the member list",
+          .details =
+              "Every node marks it as left, and status stops reporting it. Its replicas count as missing until\n"
+              "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.\n"
+              "To remove a node that holds replicas, dead or alive, use decommission.",
+          .examples = "forget n3"};
+}
+
+static ExitCode RunWhere(CommandCall call) {
   const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
   if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
   const uint16_t slot = SlotOf(call.invocation.arguments[0].text);
@@ -339,6 +377,16 @@ ExitCode RunWhere(CommandCall call) {
     return shard.serving ? ExitCode::kDone : ExitCode::kUnhealthy;
   }
   return call.print.Error("the server's map has no shard for this key", ExitCode::kRefused);
+}
+
+Command DefineWhere() {
+  return {.name = "where",
+          .run = RunWhere,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey}},
+          .flags = {kWatchFlag},
+          .summary = "print the shard, leader and replicas of a key",
+          .details = "The key does not have to exist. Exits with 6 if the shard is unavailable.",
+          .examples = "where user:1"};
 }
 
 ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
@@ -365,7 +413,7 @@ ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
   return ExitCode::kDone;
 }
 
-ExitCode RunActors(CommandCall call) {
+static ExitCode RunActors(CommandCall call) {
   KvApi::ActorQuery query;
   if (!call.invocation.arguments.empty()) query.name_prefix = call.invocation.arguments[0].text;
   if (call.invocation.Has("--node")) query.node = call.invocation.flags.find("--node")->second.text;
@@ -383,7 +431,21 @@ ExitCode RunActors(CommandCall call) {
   });
 }
 
-ExitCode RunStatus(CommandCall call) {
+Command DefineActors() {
+  return {.name = "actors",
+          .run = RunActors,
+          .arguments = {{.name = "NAME-PREFIX", .kind = Argument::Kind::kText, .optional = true}},
+          .flags = {{"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
+          .summary = "list the actors on all nodes",
+          .details =
+              "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
+              "Actors that ask and tell can call are listed with their messages; -o json adds the fields.\n"
+              "In the plain format, the messages are the tenth column, after the last failure.\n"
+              "For virtual actors (TYPE:ID), use actor list.",
+          .examples = "actors\nactors shard/ --node=n2"};
+}
+
+static ExitCode RunStatus(CommandCall call) {
   const auto wait = call.invocation.flags.find("--wait");
   const bool waits = wait != call.invocation.flags.end();
   const bool for_balance = waits && wait->second.text == "balanced";
@@ -412,6 +474,21 @@ ExitCode RunStatus(CommandCall call) {
     }
   }
   return (for_balance ? status->balanced : status->healthy) ? ExitCode::kDone : ExitCode::kUnhealthy;
+}
+
+Command DefineStatus() {
+  return {.name = "status",
+          .run = RunStatus,
+          .flags = {{"--wait", "STATE", "wait until the cluster is healthy or balanced, for at most --timeout",
+                     Argument::Kind::kText},
+                    kWatchFlag},
+          .summary = "print the health and balance of the cluster",
+          .details =
+              "Exits with 6 if the cluster is not healthy. With --wait=balanced it exits with 6 if the cluster\n"
+              "is not balanced instead, and --timeout defaults to 30s.\n"
+              "The key count is exact up to 2,048 keys per shard. Above that it is sampled, with a standard\n"
+              "error of at most 5%, or more just after a restart or a mass deletion.",
+          .examples = "status\nstatus --wait=healthy --timeout=60s\nstatus --wait=balanced --timeout=30m"};
 }
 
 }  // namespace troupe

@@ -1,14 +1,36 @@
-// del --prefix and del --all.
+// del: deletes keys, or all keys with a prefix.
 #include <cstdint>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/coordination_api.h"
+#include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
 namespace troupe {
+namespace {
+
+// Leaves the prefix of `del --prefix` as its only argument, whether it was given as one or as the flag's value.
+absl::Status CheckDel(Invocation& del) {
+  const auto wrong = [&](const char* text) {
+    return absl::InvalidArgumentError(absl::StrCat(text, "\n  usage: ", UsageOf(*del.command)));
+  };
+  if (!del.Has("--prefix") && !del.Has("--all")) {
+    if (del.Has("--dry-run")) return wrong("--dry-run needs --prefix or --all");
+    return del.arguments.empty() ? wrong("KEY is missing") : absl::OkStatus();
+  }
+  if (!del.Has("--prefix") && !del.arguments.empty()) return wrong("--all takes no KEY");
+  for (std::string& prefix : del.ValuesOf("--prefix")) {
+    if (!prefix.empty()) del.arguments.push_back({std::move(prefix), /*literal=*/true});
+  }
+  if (del.arguments.size() > 1) return wrong("--prefix takes one PREFIX and no KEY");
+  if (del.Has("--all") || (!del.arguments.empty() && !del.arguments[0].text.empty())) return absl::OkStatus();
+  return absl::InvalidArgumentError("an empty prefix matches every key; add --all if you mean that");
+}
 
 ExitCode RunDelPrefix(CommandCall call) {
   const Invocation& invocation = call.invocation;
@@ -46,6 +68,66 @@ ExitCode RunDelPrefix(CommandCall call) {
     call.print.Ok(Counted(*count, "key", "keys") + (dry_run ? " would be removed" : " removed"));
   }
   return ExitCode::kDone;
+}
+
+}  // namespace
+
+static ExitCode RunDel(CommandCall call) {
+  if (call.invocation.Has("--prefix") || call.invocation.Has("--all")) return RunDelPrefix(call);
+  const std::vector<Word>& keys = call.invocation.arguments;
+  const bool several = keys.size() > 1;
+  // One invalid key must not leave the command half done.
+  for (const Word& word : keys) {
+    const absl::Status valid = ValidateDelete(word.text);
+    if (!valid.ok()) return call.print.Failed(valid, Printer::Effect::kWrites);
+  }
+  std::vector<std::string> missing;
+  for (const Word& word : keys) {
+    const auto deleted = call.api.Delete(word.text, {}, call.invocation.settings.timeout).Wait();
+    if (!deleted.ok()) return call.print.Failed(deleted.status(), Printer::Effect::kWrites, several ? word.text : "");
+    if (!deleted->existed) missing.push_back(Quoted(word.text, kMaxShownValueBytes));
+    if (call.print.format() == Format::kJson) {
+      JsonObject json;
+      json.Bytes("key", word.text).Bool("deleted", deleted->existed);
+      call.print.Line(json.Number("shard", deleted->shard).Id("revision", deleted->revision).ToString());
+    }
+  }
+  if (call.print.format() != Format::kJson) {
+    const size_t removed = keys.size() - missing.size();
+    if (missing.empty()) {
+      call.print.Ok(several ? absl::StrCat(Grouped(removed), " removed") : "removed");
+    } else if (several) {
+      call.print.No(absl::StrCat(Grouped(removed), " of ", Grouped(keys.size()), " removed; ", missing[0],
+                                 missing.size() > 1 ? " and others do not exist" : " does not exist"));
+    } else {
+      call.print.No("the key does not exist");
+    }
+  }
+  return missing.empty() ? ExitCode::kDone : ExitCode::kNo;
+}
+
+Command DefineDel() {
+  return {.name = "del",
+          .run = RunDel,
+          .check = CheckDel,
+          .usage = "KEY..., or: del --prefix PREFIX [--dry-run], or: del --all [--dry-run]",
+          .alias = "delete",
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey, .optional = true, .repeated = true}},
+          .flags = {{.name = "--prefix",
+                     .value = "PREFIX",
+                     .summary = "delete all keys that start with PREFIX",
+                     .kind = Argument::Kind::kKey,
+                     .value_optional = true},
+                    {"--all", "", "allow an empty prefix, and so delete every key"},
+                    {"--dry-run", "", "with --prefix or --all, only count the keys"}},
+          .summary = "delete keys, or all keys with a prefix",
+          .details =
+              "Exits with 1 if any KEY did not exist. The other keys are still deleted.\n"
+              "Deleting a prefix is not atomic, and spares keys that are written after it has started. If it\n"
+              "is interrupted, run it again. It fails after --timeout (default 30s) without progress.\n"
+              "It deletes up to 1,000 keys at a time, and exits with 0 even if no key matched.",
+          .examples = "del user:1\ndel user:1 user:2\ndel --prefix session: --dry-run",
+          .words_per_key = 1};
 }
 
 }  // namespace troupe

@@ -8,9 +8,9 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/placement_wait.h"
-#include "apps/cli/commands/command_call.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -185,9 +185,11 @@ ExitCode AwaitRemoval(CommandCall call, const std::string& node_id) {
   }
 }
 
+constexpr Flag kNoWaitFlag = {"--no-wait", "", "return once the change is committed"};
+
 }  // namespace
 
-ExitCode RunDrain(CommandCall call) {
+static ExitCode RunDrain(CommandCall call) {
   cluster::v1::DrainNodeRequest request;
   request.set_name(call.invocation.arguments[0].text);
   request.set_undo(call.invocation.Has("--undo"));
@@ -198,7 +200,20 @@ ExitCode RunDrain(CommandCall call) {
   return AwaitDrain(call, request.name());
 }
 
-ExitCode RunDecommission(CommandCall call) {
+Command DefineDrain() {
+  return {.name = "drain",
+          .run = RunDrain,
+          .arguments = {kNodeArgument},
+          .flags = {{"--undo", "", "let the node lead shards again"}, kNoWaitFlag},
+          .summary = "move all leaders off a node before maintenance",
+          .details =
+              "The node keeps its replicas, and stays drained across restarts until --undo. Waits until it leads\n"
+              "nothing. Exits with 6 if no replica can take over, or after --timeout (default 30s) without\n"
+              "progress.",
+          .examples = "drain n2\ndrain n2 --undo"};
+}
+
+static ExitCode RunDecommission(CommandCall call) {
   cluster::v1::DecommissionNodeRequest request;
   request.set_name(call.invocation.arguments[0].text);
   request.set_cancel(call.invocation.Has("--cancel"));
@@ -207,6 +222,20 @@ ExitCode RunDecommission(CommandCall call) {
   if (request.cancel()) return PrintNodeResult(call, "active", "stays in the cluster");
   if (call.invocation.Has("--no-wait")) return PrintNodeResult(call, "decommissioning", "is being decommissioned");
   return AwaitRemoval(call, response->node_id());
+}
+
+Command DefineDecommission() {
+  return {.name = "decommission",
+          .run = RunDecommission,
+          .arguments = {kNodeArgument},
+          .flags = {{"--cancel", "", "stop an unfinished decommission and keep the node"}, kNoWaitFlag},
+          .summary = "move all replicas off a node and remove it permanently",
+          .details =
+              "The node may be dead or alive; a live one exits at the end. The command is refused if the other\n"
+              "nodes cannot keep the replication factor. It waits however long the moves take. After Ctrl-C\n"
+              "the decommission continues, and the same command resumes the wait.\n"
+              "If the command is sent to the leaving node, later commands need another --endpoint.",
+          .examples = "decommission n4\ndecommission n4 --cancel"};
 }
 
 }  // namespace troupe

@@ -113,7 +113,7 @@ ExitCode WatchFailed(Printer& print, const absl::Status& status) {
 
 }  // namespace
 
-ExitCode RunKeyWatch(CommandCall call) {
+static ExitCode RunKeyWatch(CommandCall call) {
   const Invocation& invocation = call.invocation;
   const std::string key = invocation.arguments.empty() ? "" : invocation.arguments[0].text;
   const WatchOptions options = {.prefix = !invocation.Has("--exact"),
@@ -144,6 +144,26 @@ ExitCode RunKeyWatch(CommandCall call) {
   }
   changes.PrintCursor();
   return ExitCode::kDone;
+}
+
+Command DefineWatch() {
+  return {.name = "watch",
+          .run = RunKeyWatch,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {{"--exact", "", "watch one key instead of a prefix"},
+                    {"--initial", "", "print the existing keys first"},
+                    {"--cursor", "C", "resume an earlier watch of the same PREFIX"},
+                    {"--keys-only", "", "omit the values"},
+                    {"--limit", "N", "exit after N events", Argument::Kind::kNumber}},
+          .summary = "print each change of the keys that start with PREFIX",
+          .details =
+              "An event is put, delete or expire. Events are in order within a shard, and so for one key or\n"
+              "{tag}. After a node fails, the watch resumes with no gap or duplicate. When it ends, it prints\n"
+              "its cursor on stderr. With -o json, the last event of each batch has the cursor too.\n"
+              "If --limit cuts a batch, the cursor lies before it, and a note says how many events will repeat.\n"
+              "A cursor overrides --initial, and may be empty with it, so that a script can always pass both.\n"
+              "To repeat a listing instead, use its flag --watch.",
+          .examples = "watch config/ --initial -o json\nwatch config/mode --exact --limit=1"};
 }
 
 }  // namespace troupe

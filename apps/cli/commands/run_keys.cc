@@ -1,13 +1,12 @@
+#include "apps/cli/commands/run_keys.h"
+
 #include <algorithm>
-#include <cerrno>
-#include <cstring>
-#include <fstream>
 #include <utility>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/lease_flag.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/lease_flag.h"
 #include "clients/cpp/internal/calls/error_text.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
@@ -18,14 +17,6 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t kDefaultLimit = 100;
-
-// Reads at most one byte more than a value may have, so that /dev/zero has an end.
-std::string ReadBytes(std::istream& in) {
-  std::string bytes(kMaxValueBytes + 1, '\0');
-  in.read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-  bytes.resize(static_cast<size_t>(in.gcount()));
-  return bytes;
-}
 
 bool IsText(Format format) { return format != Format::kJson; }
 
@@ -117,42 +108,6 @@ absl::StatusOr<std::vector<Future<KvApi::KeyValue>>> ReadTogether(CommandCall ca
 
 }  // namespace
 
-absl::StatusOr<std::string> BytesOf(const Word& word, Console& console) {
-  if (word.literal || word.text.empty()) return word.text;
-  if (word.text == "-") {
-    if (console.values == nullptr) {
-      return absl::InvalidArgumentError("-: no value can be read from standard input here; for a dash write \"-\"");
-    }
-    std::istream& in = *std::exchange(console.values, nullptr);
-    std::string bytes = ReadBytes(in);
-    if (in.bad()) return absl::InvalidArgumentError(absl::StrCat("cannot read standard input: ", std::strerror(errno)));
-    return bytes;
-  }
-  if (word.text[0] != '@' || word.text.size() == 1) return word.text;
-  std::ifstream file(word.text.substr(1), std::ios::binary);
-  std::string bytes;
-  if (file) bytes = ReadBytes(file);
-  // A directory can be opened, but not read.
-  if (file || file.eof()) return bytes;
-  return absl::InvalidArgumentError(absl::StrCat("cannot read the file ", Quoted(word.text.substr(1)), ": ",
-                                                 std::strerror(errno),
-                                                 "; for a value with @ put it in quotes or after --"));
-}
-
-std::pair<std::string, ExitCode> ValueOf(CommandCall call, const Word& word) {
-  absl::StatusOr<std::string> value = BytesOf(word, call.print.console());
-  if (!value.ok()) {
-    const absl::string_view why = value.status().message();
-    return {"", call.print.Error({why.data(), why.size()}, ExitCode::kUsage)};
-  }
-  if (value->size() > kMaxValueBytes) {
-    const std::string why =
-        absl::StrCat("a value has at most ", Grouped(kMaxValueBytes), " bytes, and this one has more");
-    return {"", call.print.Error(why, ExitCode::kRefused)};
-  }
-  return {*std::move(value), ExitCode::kDone};
-}
-
 std::string EntryJson(const KvApi::KeyValue& entry, bool with_value) {
   JsonObject json;
   json.Bytes("key", entry.key);
@@ -175,7 +130,8 @@ KvApi::KeyRange RangeOfFlags(CommandCall call) {
   return range;
 }
 
-ExitCode RunGet(CommandCall call) {
+// Only `get` prints something else in -o raw than in plain: the bytes of the values, and nothing between them.
+static ExitCode RunGet(CommandCall call) {
   const std::vector<Word>& keys = call.invocation.arguments;
   const bool several = keys.size() > 1;
   const Format format = call.print.format();
@@ -219,7 +175,23 @@ ExitCode RunGet(CommandCall call) {
   return code;
 }
 
-ExitCode RunSet(CommandCall call) {
+Command DefineGet() {
+  return {.name = "get",
+          .run = RunGet,
+          .alias = "mget",
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey, .repeated = true}},
+          .flags = {{"--max-age", "TIME", "allow a stale read from any replica, at most TIME old; any for no limit",
+                     Argument::Kind::kText},
+                    {"--together", "", "read all keys at one point in time; at most 1,000 keys and 2 MiB"}},
+          .summary = "print the values of keys",
+          .details =
+              "Reads are linearizable unless --max-age is given. --together needs cluster version 11.\n"
+              "A missing key prints (not found) on stderr, or a null value in JSON, and exits with 1.\n"
+              "-o raw prints only the bytes of the value, without a trailing newline.",
+          .examples = "get user:1\nget user:1 user:2 --together -o json"};
+}
+
+static ExitCode RunSet(CommandCall call) {
   const auto [value, code] = ValueOf(call, call.invocation.arguments[1]);
   if (code != ExitCode::kDone) return code;
   Condition condition;
@@ -242,7 +214,26 @@ ExitCode RunSet(CommandCall call) {
   return Write(call, value, {.condition = condition, .ttl = *ttl});
 }
 
-ExitCode RunTtl(CommandCall call) {
+Command DefineSet() {
+  return {
+      .name = "set",
+      .run = RunSet,
+      .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey}, {.name = "VALUE", .kind = Argument::Kind::kValue}},
+      .flags = {{"--if-absent", "", "write only if the key does not exist"},
+                {"--if-present", "", "write only if the key exists"},
+                {"--if-version", "N", "write only if the key has this version; 0 if it must not exist",
+                 Argument::Kind::kNumber},
+                {"--if-value", "V", "write only if the key has exactly this value", Argument::Kind::kValue},
+                {"--ttl", "TIME", "expire the key after this time, such as 90s, 24h or 30d", Argument::Kind::kText},
+                {"--lease", "ID", "delete the key when this lease expires or is revoked; see help lease"}},
+      .summary = "write a key",
+      .details =
+          "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
+          "written and the exit code is 1. VALUE may be @FILE, or - for stdin; see help values.",
+      .examples = "set user:1 \"Ada Lovelace\"\nset lock:a me --if-absent\nset logo @logo.png"};
+}
+
+static ExitCode RunTtl(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
   const std::string& key = arguments[0].text;
   const bool text = IsText(call.print.format());
@@ -283,7 +274,19 @@ ExitCode RunTtl(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode RunCas(CommandCall call) {
+Command DefineTtl() {
+  return {.name = "ttl",
+          .run = RunTtl,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey}, {.name = "TIME", .optional = true}},
+          .summary = "print the remaining TTL of a key, or set it to TIME",
+          .details =
+              "TIME is a duration such as 90s, 24h or 30d, or none to remove the TTL. A key never expires\n"
+              "early. While its shard is available, it expires at most a second late.\n"
+              "set without --ttl, mset and cas remove the TTL; incr keeps it.",
+          .examples = "ttl session:7\nttl session:7 30m\nttl session:7 none"};
+}
+
+static ExitCode RunCas(CommandCall call) {
   const auto [before, before_code] = ValueOf(call, call.invocation.arguments[1]);
   if (before_code != ExitCode::kDone) return before_code;
   const auto [after, after_code] = ValueOf(call, call.invocation.arguments[2]);
@@ -291,7 +294,18 @@ ExitCode RunCas(CommandCall call) {
   return Write(call, after, {.condition = Condition::IfValue(before)});
 }
 
-ExitCode RunIncr(CommandCall call) {
+Command DefineCas() {
+  return {.name = "cas",
+          .run = RunCas,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey},
+                        {.name = "OLD", .kind = Argument::Kind::kValue},
+                        {.name = "NEW", .kind = Argument::Kind::kValue}},
+          .summary = "compare and swap: write NEW if the value is OLD",
+          .details = "If the value is not OLD, prints the current value, writes nothing and exits with 1.",
+          .examples = "cas color blue green"};
+}
+
+static ExitCode RunIncr(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
   int64_t by = 1;
   if (arguments.size() > 1) (void)absl::SimpleAtoi(arguments[1].text, &by);
@@ -324,40 +338,21 @@ ExitCode RunIncr(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode RunDel(CommandCall call) {
-  const std::vector<Word>& keys = call.invocation.arguments;
-  const bool several = keys.size() > 1;
-  // One invalid key must not leave the command half done.
-  for (const Word& word : keys) {
-    const absl::Status valid = ValidateDelete(word.text);
-    if (!valid.ok()) return call.print.Failed(valid, Printer::Effect::kWrites);
-  }
-  std::vector<std::string> missing;
-  for (const Word& word : keys) {
-    const auto deleted = call.api.Delete(word.text, {}, call.invocation.settings.timeout).Wait();
-    if (!deleted.ok()) return call.print.Failed(deleted.status(), Printer::Effect::kWrites, several ? word.text : "");
-    if (!deleted->existed) missing.push_back(Quoted(word.text, kMaxShownValueBytes));
-    if (call.print.format() == Format::kJson) {
-      JsonObject json;
-      json.Bytes("key", word.text).Bool("deleted", deleted->existed);
-      call.print.Line(json.Number("shard", deleted->shard).Id("revision", deleted->revision).ToString());
-    }
-  }
-  if (IsText(call.print.format())) {
-    const size_t removed = keys.size() - missing.size();
-    if (missing.empty()) {
-      call.print.Ok(several ? absl::StrCat(Grouped(removed), " removed") : "removed");
-    } else if (several) {
-      call.print.No(absl::StrCat(Grouped(removed), " of ", Grouped(keys.size()), " removed; ", missing[0],
-                                 missing.size() > 1 ? " and others do not exist" : " does not exist"));
-    } else {
-      call.print.No("the key does not exist");
-    }
-  }
-  return missing.empty() ? ExitCode::kDone : ExitCode::kNo;
+Command DefineIncr() {
+  return {.name = "incr",
+          .run = RunIncr,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey},
+                        {.name = "BY", .kind = Argument::Kind::kInteger, .optional = true}},
+          .flags = {{"--ttl", "TIME", "if this creates the key, expire it after this time, such as 90s or 24h"}},
+          .summary = "add BY (default 1) to an integer and print the result",
+          .details =
+              "A missing key counts as 0. BY may be negative. If the value is not an integer, or the result\n"
+              "overflows 64 bits, nothing is written and the exit code is 1.\n"
+              "An existing key keeps its TTL. --ttl needs cluster version 6; see help upgrade.",
+          .examples = "incr visits\nincr stock:7 -2\nincr requests:ada --ttl=1m"};
 }
 
-ExitCode RunList(CommandCall call) {
+static ExitCode RunList(CommandCall call) {
   const Invocation& invocation = call.invocation;
   const uint64_t limit = invocation.NumberOf("--limit", kDefaultLimit);
   KvApi::ListQuery query;
@@ -396,6 +391,26 @@ ExitCode RunList(CommandCall call) {
     }
     query.page_token = page->next_page_token;
   }
+}
+
+Command DefineList() {
+  return {.name = "list",
+          .run = RunList,
+          .usage = "[PREFIX] [--FLAG...]",
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {kFromFlag,
+                    kToFlag,
+                    kReverseFlag,
+                    {"--limit", "N", "print at most N keys; 0 for all (default 100)", Argument::Kind::kNumber},
+                    {"--keys-only", "", "omit the values"},
+                    {"--after", "TOKEN", "continue an earlier list with the same PREFIX and range"},
+                    kWatchFlag},
+          .summary = "list the keys that start with PREFIX, in byte order",
+          .details =
+              "A listing is not a snapshot: it may show writes that are made while it runs.\n"
+              "If more keys remain, stderr has the --after token of the next page.\n"
+              "--from, --to and --reverse need cluster version 11.",
+          .examples = "list user: --limit=10\nlist --keys-only --limit=0\nlist log/ --to=log/2026 --reverse --limit=1"};
 }
 
 }  // namespace troupe

@@ -18,7 +18,7 @@ class KeyCommandsTest : public testing::Test {
   std::string Do(std::string_view commands) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err};
-    Session session(api_, actors_, placement_, console, Settings());
+    Session session({api_, actors_, placement_}, console, Settings());
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/lease_flag.h"
 #include "clients/cpp/coordination_api.h"
 #include "clients/cpp/lease_keeper.h"
 #include "kvstore/keyspace/limits.h"
@@ -51,7 +52,8 @@ ExitCode LeaseCallFailed(Printer& print, const absl::Status& status) {
   return print.Failed(status, Effect::kReads);
 }
 
-ExitCode GrantLease(CommandCall call, const std::string& text) {
+ExitCode GrantLease(CommandCall call) {
+  const std::string& text = call.invocation.arguments[0].text;
   const absl::StatusOr<absl::Duration> ttl = ParseLeaseTtl(text);
   if (!ttl.ok()) return UsageError(call, ttl.status().message());
   const auto lease = call.coordination->leases().Grant(*ttl, call.invocation.settings.timeout);
@@ -128,6 +130,12 @@ ExitCode ListLeases(CommandCall call) {
   return ExitCode::kDone;
 }
 
+template <ExitCode (*run)(CommandCall, uint64_t)>
+ExitCode WithLeaseId(CommandCall call) {
+  const absl::StatusOr<uint64_t> id = ParseLeaseId(call.invocation.arguments[0].text);
+  return id.ok() ? run(call, *id) : UsageError(call, id.status().message());
+}
+
 }  // namespace
 
 absl::StatusOr<absl::Duration> ParseLeaseTtl(std::string_view text) {
@@ -137,22 +145,29 @@ absl::StatusOr<absl::Duration> ParseLeaseTtl(std::string_view text) {
       absl::StrCat(Quoted(text, kMaxShownValueBytes), " is not a time from 1s to 30d, as in 10s or 5m"));
 }
 
-ExitCode RunLease(CommandCall call) {
-  const std::vector<Word>& words = call.invocation.arguments;
-  const std::string& action = words[0].text;
-  if (call.invocation.Has("--once") && action != "keepalive") return UsageError(call, "--once is only for keepalive");
-  if (action == "list") return words.size() == 1 ? ListLeases(call) : UsageError(call, "list takes no argument");
-  if (action == "grant") {
-    return words.size() == 2 ? GrantLease(call, words[1].text) : UsageError(call, "grant needs a TTL, such as 30s");
-  }
-  if (action != "keepalive" && action != "revoke" && action != "show") {
-    return UsageError(call, Quoted(action, kMaxShownValueBytes) + " is not grant, keepalive, revoke, show or list");
-  }
-  if (words.size() == 1) return UsageError(call, action + " needs a lease ID");
-  const absl::StatusOr<uint64_t> id = ParseLeaseId(words[1].text);
-  if (!id.ok()) return UsageError(call, id.status().message());
-  if (action == "keepalive") return KeepLeaseAlive(call, *id);
-  return action == "revoke" ? RevokeLease(call, *id) : ShowLease(call, *id);
+Command DefineLease() {
+  const std::vector<Subcommand> subcommands = {
+      {"grant", GrantLease, "create a lease with a TTL from 1s to 30d, and print its ID", {{"TTL"}}},
+      {"keepalive",
+       WithLeaseId<KeepLeaseAlive>,
+       "renew it after each third of its TTL until Ctrl-C",
+       {{"ID"}},
+       {"--once"}},
+      {"revoke", WithLeaseId<RevokeLease>, "delete it, and return once its keys are deleted", {{"ID"}}},
+      {"show", WithLeaseId<ShowLease>, "print its remaining time and up to 1,000 keys", {{"ID"}}},
+      {"list", ListLeases, "print all leases"},
+  };
+  return {.name = "lease",
+          .usage = "SUBCOMMAND [--once]",
+          .flags = {{"--once", "", "keepalive: renew once and exit"}},
+          .subcommands = subcommands,
+          .summary_column = 22,
+          .summary = "grant, renew, revoke and list leases",
+          .details =
+              "set --lease=ID attaches a key, which is deleted when the lease expires or is revoked.\n"
+              "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it.\n"
+              "A later set without --lease detaches the key. In the plain format, times are in milliseconds.",
+          .examples = "lease grant 30s\nlease keepalive 3f2a9c0d5e7b1846"};
 }
 
 }  // namespace troupe

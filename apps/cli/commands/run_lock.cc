@@ -9,9 +9,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/guarded_command.h"
 #include "apps/cli/commands/held_lock.h"
-#include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/lease_flag.h"
 #include "apps/cli/commands/signal_trap.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/boot_clock.h"
@@ -268,15 +269,41 @@ ExitCode ObserveElection(CommandCall call) {
   return ExitCode::kDone;
 }
 
+constexpr Argument kLockNameArgument = {.name = "NAME", .kind = Argument::Kind::kBytes};
+constexpr Argument kLockCommandArgument = {
+    .name = "COMMAND", .kind = Argument::Kind::kBytes, .optional = true, .repeated = true};
+constexpr Flag kLockTtlFlag = {"--ttl", "TIME",
+                               "the lease's TTL: how long a crashed holder blocks the others (default 10s)"};
+constexpr Flag kLockWaitFlag = {"--wait", "TIME",
+                                "give up after this time and exit with 124; 0 to try once (default: no limit)"};
+
 }  // namespace
 
-ExitCode RunLock(CommandCall call) {
+static ExitCode RunLock(CommandCall call) {
   absl::StatusOr<LockClaim> claim = ParseLockClaim(call.invocation, 1);
   if (!claim.ok()) return UsageError(call, claim.status().message());
   return LockRun(call, *std::move(claim)).Run();
 }
 
-ExitCode RunElect(CommandCall call) {
+Command DefineLock() {
+  return {.name = "lock",
+          .run = RunLock,
+          .usage = "NAME [--ttl=TIME] [--wait=TIME] [-- COMMAND...]",
+          .arguments = {kLockNameArgument, kLockCommandArgument},
+          .flags = {kLockTtlFlag, kLockWaitFlag},
+          .summary = "run a command under a lock, or hold the lock until Ctrl-C",
+          .details =
+              "Waiters get the lock in the order of their arrival. COMMAND runs without a shell. It finds the\n"
+              "fencing token in TROUPE_LOCK_TOKEN, and also gets TROUPE_LOCK_KEY, TROUPE_LOCK_LEASE and\n"
+              "TROUPE_LOCK_NAME. Signals and its exit code are passed on, and processes that it leaves\n"
+              "running are stopped before the lock is released.\n"
+              "If the lock is lost, or its lease is not renewed in time, the command and its children get\n"
+              "SIGTERM and then SIGKILL, and the exit code is 125.",
+          .examples = "lock backup -- ./backup.sh --full\nlock cron/report --wait=0 -- make report",
+          .passes_exit_code = true};
+}
+
+static ExitCode RunElect(CommandCall call) {
   if (call.invocation.Has("--observe")) return ObserveElection(call);
   if (call.invocation.Has("--limit")) return UsageError(call, "--limit needs --observe");
   absl::StatusOr<LockClaim> claim = ParseLockClaim(call.invocation, 2);
@@ -285,6 +312,25 @@ ExitCode RunElect(CommandCall call) {
   if (code != ExitCode::kDone) return code;
   claim->value = std::move(value);
   return LockRun(call, *std::move(claim)).Run();
+}
+
+Command DefineElect() {
+  return {.name = "elect",
+          .run = RunElect,
+          .usage = "NAME [VALUE] [--FLAG...] [-- COMMAND...]",
+          .arguments = {kLockNameArgument,
+                        {.name = "VALUE", .kind = Argument::Kind::kValue, .optional = true},
+                        kLockCommandArgument},
+          .flags = {kLockTtlFlag,
+                    kLockWaitFlag,
+                    {"--observe", "", "print the leader and each later one, instead of campaigning"},
+                    {"--limit", "N", "with --observe, exit after N leaders", Argument::Kind::kNumber}},
+          .summary = "campaign for leadership with VALUE, or observe the leader",
+          .details =
+              "An election is a lock whose holder publishes VALUE, such as its address. The leader stays until\n"
+              "Ctrl-C, or until COMMAND exits. Signals, variables and exit codes are those of lock.",
+          .examples = "elect scheduler host1:8080 -- ./scheduler\nelect scheduler --observe",
+          .passes_exit_code = true};
 }
 
 }  // namespace troupe

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/run_keys.h"
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
@@ -21,7 +22,7 @@ KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
 
 }  // namespace
 
-ExitCode RunCount(CommandCall call) {
+static ExitCode RunCount(CommandCall call) {
   ProgressLine progress(call.print.console(), "counted");
   const absl::Status status = call.api.Scan(
       QueryOf(call, /*keys_only=*/true),
@@ -40,7 +41,17 @@ ExitCode RunCount(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode RunScan(CommandCall call) {
+Command DefineCount() {
+  return {.name = "count",
+          .run = RunCount,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {kWatchFlag},
+          .summary = "count the keys that start with PREFIX",
+          .details = "The count is exact and scans every matching key. For a quick estimate, use status.",
+          .examples = "count\ncount user:"};
+}
+
+static ExitCode RunScan(CommandCall call) {
   const bool keys_only = call.invocation.Has("--keys-only");
   const absl::Status status = call.api.Scan(
       QueryOf(call, keys_only),
@@ -62,7 +73,21 @@ ExitCode RunScan(CommandCall call) {
   return status.ok() ? ExitCode::kDone : call.print.Failed(status, Printer::Effect::kReads);
 }
 
-ExitCode RunMset(CommandCall call) {
+Command DefineScan() {
+  return {.name = "scan",
+          .run = RunScan,
+          .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
+          .flags = {kFromFlag, kToFlag, kReverseFlag, {"--keys-only", "", "omit the values"}, kSnapshotFlag},
+          .summary = "stream all keys that start with PREFIX",
+          .details =
+              "Like list --limit=0, but faster for many keys. Without --snapshot, each shard is read at its\n"
+              "own point in time, provided that the scan takes under a minute and the shard keeps its leader.\n"
+              "With it, the scan cannot resume, so it fails if a node that serves it stops.\n"
+              "--from, --to, --reverse and --snapshot need cluster version 11.",
+          .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n --snapshot"};
+}
+
+static ExitCode RunMset(CommandCall call) {
   const std::vector<Word>& words = call.invocation.arguments;
   if (words.size() % 2 != 0) {
     return call.print.Error(absl::StrCat("mset: ", Quoted(words.back().text, kMaxShownValueBytes), " has no value"),
@@ -98,6 +123,20 @@ ExitCode RunMset(CommandCall call) {
     call.print.Ok(absl::StrCat(Counted(count, "key", "keys"), " written"));
   }
   return ExitCode::kDone;
+}
+
+Command DefineMset() {
+  return {.name = "mset",
+          .run = RunMset,
+          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey},
+                        {.name = "VALUE", .kind = Argument::Kind::kValue, .repeated = true}},
+          .flags = {{"--together", "", "write all keys or none"}},
+          .summary = "write several keys, given as KEY VALUE pairs",
+          .details =
+              "Without --together, each key is written independently, and the keys that fail are reported.\n"
+              "With it, and below cluster version 11, all keys must have the same {tag}.",
+          .examples = "mset a 1 b 2\nmset cart:7:total 12 cart:7:items 3 --together",
+          .words_per_key = 2};
 }
 
 }  // namespace troupe

@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
-#include "apps/cli/commands/program.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/program.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -69,7 +69,9 @@ std::string_view Reason(std::string_view err) {
 
 }  // namespace
 
-ExitCode RunNodeControl(CommandCall call) {
+// The commands kill and start. The program of --node-control does the work, for at most 15 s, and its output is passed
+// on. Ctrl-C does not end the program. After a kill, tells when other nodes lead the shards of the killed one.
+static ExitCode RunNodeControl(CommandCall call) {
   const std::string verb(call.invocation.command->name);
   const std::string& node = call.invocation.arguments[0].text;
   const std::string& program = call.invocation.settings.node_control;
@@ -92,6 +94,26 @@ ExitCode RunNodeControl(CommandCall call) {
   const std::string silent =
       absl::StrCat(Escaped(program), " ", verb, " ", Escaped(node), " ended with ", result->exit_code);
   return call.print.Error(words.empty() ? silent : words, ExitCode::kRefused);
+}
+
+Command DefineKill() {
+  return {.name = "kill",
+          .run = RunNodeControl,
+          .arguments = {kNodeArgument},
+          .summary = "kill a node without a graceful shutdown",
+          .details = "Acknowledged writes survive. Use start to restart the node.",
+          .examples = "kill n2",
+          .traceable = false};
+}
+
+Command DefineStart() {
+  return {.name = "start",
+          .run = RunNodeControl,
+          .arguments = {kNodeArgument},
+          .summary = "restart a killed node",
+          .details = "Returns when the node is serving.",
+          .examples = "start n2",
+          .traceable = false};
 }
 
 }  // namespace troupe

@@ -81,8 +81,8 @@ ExitCode PrintStatePools(CommandCall call) {
 ExitCode PrintPoolState(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
   messaging::v1::GetStateRequest request;
-  request.set_pool(arguments[1].text);
-  for (size_t i = 2; i < arguments.size(); ++i) request.add_path(arguments[i].text);
+  request.set_pool(arguments[0].text);
+  for (size_t i = 1; i < arguments.size(); ++i) request.add_path(arguments[i].text);
   const auto value = call.messaging->GetState(request, call.invocation.settings.timeout);
   if (!value.ok()) return MessagingFailed(call.print, value.status());
   const bool found = !value->json().empty();
@@ -101,9 +101,8 @@ ExitCode PrintPoolState(CommandCall call) {
 
 ExitCode SetPoolQuota(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
-  if (arguments.size() != 3) return UsageError(call, "quota needs POOL and SIZE");
-  const std::string& pool = arguments[1].text;
-  const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(arguments[2].text);
+  const std::string& pool = arguments[0].text;
+  const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(arguments[1].text);
   if (!bytes.ok()) return UsageError(call, bytes.status().message());
   const absl::Status set = call.messaging->SetStatePoolQuota(pool, *bytes, call.invocation.settings.timeout);
   if (!set.ok()) return MessagingFailed(call.print, set, "pool states");
@@ -117,14 +116,22 @@ ExitCode SetPoolQuota(CommandCall call) {
 
 }  // namespace
 
-ExitCode RunPool(CommandCall call) {
-  const std::string& action = call.invocation.arguments[0].text;
-  const bool has_name = call.invocation.arguments.size() > 1;
-  if (action == "get") return has_name ? PrintPoolState(call) : UsageError(call, "get needs POOL");
-  if (action == "quota") return SetPoolQuota(call);
-  if (action != "workers" && action != "states") return UsageError(call, "needs one of workers, states, get, quota");
-  if (has_name) return UsageError(call, action + " takes no argument");
-  return action == "workers" ? PrintWorkerPools(call) : PrintStatePools(call);
+Command DefinePool() {
+  const Argument keys = {.name = "KEY", .optional = true, .repeated = true};
+  const std::vector<Subcommand> subcommands = {
+      {"workers", PrintWorkerPools, "print the worker pools, with their workers and tasks"},
+      {"states", PrintStatePools, "print the state pools, with their versions and sizes"},
+      {"get", PrintPoolState, "print a state pool's JSON document, or the value at a path of keys", {{"POOL"}, keys}},
+      {"quota", SetPoolQuota, "change the largest size of a state pool's document, up to 64MiB", {{"POOL"}, {"SIZE"}}},
+  };
+  return {
+      .name = "pool",
+      .usage = "SUBCOMMAND [POOL [KEY...]]",
+      .subcommands = subcommands,
+      .summary_column = 25,
+      .summary = "list pools, read a state pool or set its quota",
+      .details = "get exits with 1 if there is no such pool or value. With -o json, it adds the version.",
+      .examples = "pool workers\npool states -o json\npool get game.lobby players ada\npool quota game.lobby 16MiB"};
 }
 
 }  // namespace troupe

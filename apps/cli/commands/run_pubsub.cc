@@ -138,7 +138,7 @@ void PrintSubscription(Printer& print, Table& table,
 
 }  // namespace
 
-ExitCode RunPublish(CommandCall call) {
+static ExitCode RunPublish(CommandCall call) {
   const Invocation& invocation = call.invocation;
   if (HasEmptyName(invocation, "--to")) return UsageError(call, "--to is empty");
   if (invocation.Has("--attempts") && !invocation.Has("--ack")) return UsageError(call, "--attempts needs --ack");
@@ -155,7 +155,27 @@ ExitCode RunPublish(CommandCall call) {
   return PublishWithoutAck(call, std::move(message));
 }
 
-ExitCode RunSubscribe(CommandCall call) {
+Command DefinePublish() {
+  return {.name = "publish",
+          .run = RunPublish,
+          .arguments = {{.name = "TOPIC"}, {.name = "MESSAGE", .kind = Argument::Kind::kValue}},
+          .flags = {{"--to", "CLIENT", "deliver only to the subscriptions with this --client name"},
+                    {"--ack", "", "wait until the subscribers have acknowledged the message"},
+                    {"--attempts", "N", "with --ack, try N times, up to 100 (default 5)", Argument::Kind::kNumber}},
+          .summary = "send a message to the current subscribers of a topic",
+          .details =
+              "TOPIC is words joined by dots. MESSAGE has at most 1 MiB, and may be @FILE, or - for stdin.\n"
+              "Nothing is stored. Without --ack, delivery is at most once, and OK does not mean that anybody\n"
+              "was subscribed. With --ack, the node retries with backoff, so a subscriber may get duplicates.\n"
+              "Exits with 1 if the attempts are used up.\n"
+              "The attempts end after --timeout, and after 30s at most. The command moves to the next endpoint\n"
+              "only if nothing was delivered; otherwise its error warns that a retry may deliver twice.",
+          .examples =
+              "publish orders.eu.created '{\"id\":17}'\npublish jobs.resize @job.json --ack\n"
+              "publish chat.private hello --to=alice"};
+}
+
+static ExitCode RunSubscribe(CommandCall call) {
   const Invocation& invocation = call.invocation;
   if (HasEmptyName(invocation, "--group")) return UsageError(call, "--group is empty");
   if (HasEmptyName(invocation, "--client")) return UsageError(call, "--client is empty");
@@ -175,7 +195,25 @@ ExitCode RunSubscribe(CommandCall call) {
   return status.ok() ? ExitCode::kDone : call.print.Failed(status, Effect::kReads);
 }
 
-ExitCode RunSubscriptions(CommandCall call) {
+Command DefineSubscribe() {
+  return {.name = "subscribe",
+          .run = RunSubscribe,
+          .arguments = {{.name = "PATTERN"}},
+          .flags = {{"--group", "NAME", "join a queue group, of which one member gets each message"},
+                    {"--client", "NAME", "also receive the messages that are published with --to=NAME"},
+                    {"--count", "N", "exit after N messages", Argument::Kind::kNumber}},
+          .summary = "print the messages whose topics match PATTERN",
+          .details =
+              "In PATTERN, * matches one word and # any number; put it in quotes. A message that was published\n"
+              "with --ack is acknowledged once it is printed. If the node fails, the command subscribes again\n"
+              "through the next endpoint. Lost messages are reported on stderr, in a line that starts with gap.\n"
+              "A node that is silent for 10s counts as failed. Only the nodes in --endpoint are tried.\n"
+              "Messages that were received but not printed are lost after --count or a closed pipe, even in\n"
+              "a group, unless they were published with --ack. On SIGTERM they are printed first.",
+          .examples = "subscribe 'orders.#' -o json\nsubscribe 'jobs.*' --group=workers --count=1"};
+}
+
+static ExitCode RunSubscriptions(CommandCall call) {
   const auto listed = call.pubsub->ListSubscriptions(call.invocation.settings.timeout);
   if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
   Table table({{"NODE"}, {"PATTERN"}, {"GROUP"}, {"CLIENT"}, {"DELIVERED", true}, {"DROPPED", true}, {"QUEUED", true}});
@@ -191,6 +229,15 @@ ExitCode RunSubscriptions(CommandCall call) {
     call.print.Note("no subscriptions");
   }
   return ExitCode::kDone;
+}
+
+Command DefineSubscriptions() {
+  return {.name = "subscriptions",
+          .run = RunSubscriptions,
+          .flags = {kWatchFlag},
+          .summary = "list the subscriptions on all live nodes",
+          .details = "Prints up to 1,000 for each node, with their delivered and dropped messages and queued bytes.",
+          .examples = "subscriptions\nsubscriptions --watch"};
 }
 
 }  // namespace troupe

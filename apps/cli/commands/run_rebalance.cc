@@ -8,8 +8,8 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/strip.h"
-#include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/placement_output.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -104,19 +104,16 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
   return ExitCode::kDone;
 }
 
+absl::Status CheckRebalance(Invocation& invocation) {
+  if (!invocation.Has("--replicas") || !invocation.Has("--watch")) return absl::OkStatus();
+  return absl::InvalidArgumentError("--watch cannot repeat a change");
+}
+
 }  // namespace
 
-ExitCode RunRebalance(CommandCall call) {
+static ExitCode RunRebalance(CommandCall call) {
   cluster::v1::ConfigurePlacementRequest request;
-  if (!call.invocation.arguments.empty()) {
-    const std::string& action = call.invocation.arguments[0].text;
-    if (action != "pause" && action != "resume") {
-      return call.print.Error(
-          absl::StrCat("rebalance: ", Quoted(action, kMaxShownValueBytes), " is not pause or resume"),
-          ExitCode::kUsage);
-    }
-    request.set_paused(action == "pause");
-  }
+  if (call.invocation.subcommand != nullptr) request.set_paused(call.invocation.subcommand->name == "pause");
   if (call.invocation.Has("--replicas")) {
     const uint64_t replicas = call.invocation.NumberOf("--replicas", 0);
     if (replicas != 1 && replicas != 3 && replicas != 5) {
@@ -126,6 +123,22 @@ ExitCode RunRebalance(CommandCall call) {
   }
   if (!request.has_paused() && !request.has_replication_factor()) return ShowPlacement(call);
   return ChangePlacementSettings(call, request);
+}
+
+Command DefineRebalance() {
+  return {
+      .name = "rebalance",
+      .run = RunRebalance,
+      .check = CheckRebalance,
+      .usage = "[pause|resume] [--replicas=N] [--watch[=2s]]",
+      .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber}, kWatchFlag},
+      .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
+                      {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
+      .summary = "show replica placement and moves, or pause and resume rebalancing",
+      .details =
+          "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
+          "all moves. Repairs and decommissions continue during a pause.",
+      .examples = "rebalance\nrebalance pause\nrebalance --replicas=5"};
 }
 
 }  // namespace troupe

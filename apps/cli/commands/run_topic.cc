@@ -86,7 +86,8 @@ ExitCode ListDurableTopics(CommandCall call) {
   return ExitCode::kDone;
 }
 
-ExitCode DescribeDurableTopic(CommandCall call, const std::string& name) {
+ExitCode DescribeDurableTopic(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   Printer& print = call.print;
   const auto topic = call.messaging->DescribeTopic(name, call.invocation.settings.timeout);
   if (!topic.ok()) return MessagingFailed(print, topic.status());
@@ -156,11 +157,12 @@ absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocat
   return limits;
 }
 
-ExitCode SetTopicRetention(CommandCall call, const std::string& name, bool create) {
+ExitCode SetTopicRetention(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
   absl::StatusOr<messaging::v1::UpdateTopicRequest> limits = RetentionOfFlags(call.invocation);
   if (!limits.ok()) return UsageError(call, limits.status().message());
   const absl::Duration timeout = call.invocation.settings.timeout;
-  if (create) {
+  if (call.invocation.subcommand->name == "create") {
     messaging::v1::CreateTopicRequest request;
     request.set_topic(name);
     request.set_max_messages(limits->max_messages());
@@ -181,43 +183,59 @@ ExitCode SetTopicRetention(CommandCall call, const std::string& name, bool creat
   return ExitCode::kDone;
 }
 
-// Empty if all flags fit the subcommand.
-std::string MisplacedTopicFlag(const Invocation& invocation, const std::string& action) {
+ExitCode DeleteDurableTopic(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
+  const absl::StatusOr<bool> deleted = call.messaging->DeleteTopic(name, call.invocation.settings.timeout);
+  return PrintTopicChange(call.print, name, deleted, "deleted", "does not exist");
+}
+
+// An unset shell variable must not change what is read or written.
+absl::Status CheckNoFlagIsEmpty(Invocation& invocation) {
   for (const Flag& flag : invocation.command->flags) {
-    if (!invocation.Has(flag.name)) continue;
-    const std::string name(flag.name);
-    const bool is_limit = name.starts_with("--max-");
-    const std::string owner = is_limit ? "create and update" : name == "--subject" ? "append" : "read";
-    if (is_limit ? action != "create" && action != "update" : action != owner)
-      return absl::StrCat(name, " is for ", owner);
-    // An unset shell variable must not change what is read or written.
-    if (!flag.value.empty() && invocation.ValuesOf(name).back().empty()) return name + " is empty";
+    if (flag.value.empty() || !invocation.Has(flag.name) || !invocation.ValuesOf(flag.name).back().empty()) continue;
+    return absl::InvalidArgumentError(absl::StrCat(Absl(flag.name), " is empty"));
   }
-  return "";
+  return absl::OkStatus();
 }
 
 }  // namespace
 
-ExitCode RunTopic(CommandCall call) {
-  const Invocation& invocation = call.invocation;
-  const std::string& action = invocation.arguments[0].text;
-  constexpr std::string_view kActions[] = {"list", "describe", "create", "delete", "update", "append", "read"};
-  if (std::ranges::count(kActions, action) == 0) {
-    return UsageError(call, "needs one of list, describe, create, delete, update, append, read");
-  }
-  if (const std::string fault = MisplacedTopicFlag(invocation, action); !fault.empty()) return UsageError(call, fault);
-  const bool has_name = invocation.arguments.size() > 1;
-  if (action == "list") return has_name ? UsageError(call, "list takes no TOPIC") : ListDurableTopics(call);
-  if (!has_name) return UsageError(call, action + " needs TOPIC");
-  if (action == "append") return RunTopicAppend(call);
-  if (invocation.arguments.size() > 2) return UsageError(call, action + " takes one TOPIC");
-
-  const std::string& name = invocation.arguments[1].text;
-  if (action == "read") return RunTopicRead(call);
-  if (action == "describe") return DescribeDurableTopic(call, name);
-  if (action != "delete") return SetTopicRetention(call, name, /*create=*/action == "create");
-  const absl::StatusOr<bool> deleted = call.messaging->DeleteTopic(name, invocation.settings.timeout);
-  return PrintTopicChange(call.print, name, deleted, "deleted", "does not exist");
+Command DefineTopic() {
+  const Argument topic = {"TOPIC"};
+  const Argument messages = {.name = "MESSAGE", .kind = Argument::Kind::kValue, .optional = true, .repeated = true};
+  const std::vector<std::string_view> limits = {"--max-messages", "--max-age", "--max-bytes"};
+  const std::vector<std::string_view> reading = {"--from", "--consumer", "--filter", "--limit", "--follow"};
+  const std::vector<Subcommand> subcommands = {
+      {"list", ListDurableTopics, "print all topics, with the largest lag of their consumers"},
+      {"describe", DescribeDurableTopic, "print a topic's size and limits, and its consumers' cursors", {topic}},
+      {"create", SetTopicRetention, "create a topic; if it exists, leave it and exit with 1", {topic}, limits},
+      {"update", SetTopicRetention, "change the given limits, and delete the messages beyond them", {topic}, limits},
+      {"delete", DeleteDurableTopic, "delete a topic with its messages and consumers", {topic}},
+      {"append",
+       RunTopicAppend,
+       "append up to 100 messages, or else each line of stdin",
+       {topic, messages},
+       {"--subject"}},
+      {"read", RunTopicRead, "print the messages: sequence number, time, subject and data", {topic}, reading},
+  };
+  return {
+      .name = "topic",
+      .check = CheckNoFlagIsEmpty,
+      .usage = "SUBCOMMAND [TOPIC] [--FLAG...]",
+      .flags = {{"--max-messages", "N", "create, update: keep the newest N messages (default 1,000,000)"},
+                {"--max-age", "TIME", "create, update: delete messages after TIME, as in 90s or 7d; or none"},
+                {"--max-bytes", "SIZE", "create, update: keep at most SIZE, as in 512MiB; or none"},
+                {"--subject", "SUBJECT", "append: the messages' subject, such as eu.created"},
+                {"--from", "N", "read: start at this sequence number (default the oldest)", Argument::Kind::kNumber},
+                {"--consumer", "NAME", "read: start at this consumer's cursor, and move it past what is printed"},
+                {"--filter", "PATTERN", "read: only messages whose subjects match, such as 'eu.*'"},
+                {"--limit", "N", "read: exit after N messages", Argument::Kind::kNumber},
+                {"--follow", "", "read: keep printing new messages until Ctrl-C"}},
+      .subcommands = subcommands,
+      .summary_column = 34,
+      .summary = "manage durable topics, append messages and read them",
+      .details = "Exits with 1 if there is no such topic. With --consumer, use --limit instead of a pipe to head.",
+      .examples = "topic read orders --consumer=billing --follow -o json"};
 }
 
 }  // namespace troupe

@@ -33,13 +33,13 @@ std::string LastValueOf(const Invocation& invocation, std::string_view flag) {
 class TopicAppender {
  public:
   explicit TopicAppender(CommandCall call) : call_(call), subject_(LastValueOf(call.invocation, "--subject")) {
-    request_.set_topic(call.invocation.arguments[1].text);
+    request_.set_topic(call.invocation.arguments[0].text);
   }
 
   // All or none.
   ExitCode AppendArguments() {
     const std::vector<Word>& arguments = call_.invocation.arguments;
-    for (size_t i = 2; i < arguments.size(); ++i) {
+    for (size_t i = 1; i < arguments.size(); ++i) {
       auto [data, code] = ValueOf(call_, arguments[i]);
       if (code != ExitCode::kDone) return code;
       Add(std::move(data));
@@ -174,7 +174,7 @@ absl::Status CommitBatch(CommandCall call, const messaging::v1::FetchResponse& b
 
 ExitCode RunTopicAppend(CommandCall call) {
   TopicAppender appender(call);
-  if (call.invocation.arguments.size() > 2) return appender.AppendArguments();
+  if (call.invocation.arguments.size() > 1) return appender.AppendArguments();
   std::istream* const in = std::exchange(call.print.console().values, nullptr);
   if (in == nullptr) return UsageError(call, "append needs MESSAGE here, since standard input cannot be read");
   return appender.AppendLines(*in);
@@ -187,7 +187,7 @@ ExitCode RunTopicRead(CommandCall call) {
     return UsageError(call, "--from and --consumer exclude each other");
   }
   messaging::v1::FetchRequest fetch;
-  fetch.set_topic(invocation.arguments[1].text);
+  fetch.set_topic(invocation.arguments[0].text);
   fetch.set_from(invocation.NumberOf("--from", 0));
   fetch.set_consumer(LastValueOf(invocation, "--consumer"));
   fetch.set_filter(LastValueOf(invocation, "--filter"));

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/run_cluster.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -66,7 +67,7 @@ void PrintTree(CommandCall call, const ActorsBySupervisor& children, const std::
 
 }  // namespace
 
-ExitCode RunTree(CommandCall call) {
+static ExitCode RunTree(CommandCall call) {
   KvApi::ActorQuery query;
   if (call.invocation.Has("--node")) query.node = call.invocation.flags.find("--node")->second.text;
   ActorsBySupervisor children;
@@ -82,6 +83,15 @@ ExitCode RunTree(CommandCall call) {
     PrintTree(call, children, node);
   }
   return code;
+}
+
+Command DefineTree() {
+  return {.name = "tree",
+          .run = RunTree,
+          .flags = {{"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
+          .summary = "print the supervision tree of each node",
+          .details = "Shows the handled and queued messages of each actor, and its last failure if it was restarted.",
+          .examples = "tree\ntree --node=n2"};
 }
 
 }  // namespace troupe

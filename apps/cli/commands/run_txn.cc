@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/txn_input.h"
 #include "clients/cpp/coordination_api.h"
 #include "support/text.h"
@@ -100,7 +100,7 @@ void PrintTxnResult(Printer& print, const std::vector<Txn::Operation>& branch, c
 
 }  // namespace
 
-ExitCode RunTxn(CommandCall call) {
+static ExitCode RunTxn(CommandCall call) {
   const absl::StatusOr<Txn> txn = ReadTxn(call.invocation, call.print.console());
   if (!txn.ok()) return UsageError(call, txn.status().message());
   if (txn->compares().empty() && txn->success().empty() && txn->failure().empty()) {
@@ -116,6 +116,27 @@ ExitCode RunTxn(CommandCall call) {
   }
   PrintTxnResult(call.print, branch, *result);
   return result->succeeded ? ExitCode::kDone : ExitCode::kNo;
+}
+
+Command DefineTxn() {
+  return {.name = "txn",
+          .run = RunTxn,
+          .arguments = {{.name = "FILE", .optional = true}},
+          .flags = {{"--if", "TEST", "a comparison; all of them must hold", Argument::Kind::kBytes},
+                    {"--then", "OP", "an operation to run if they hold", Argument::Kind::kBytes},
+                    {"--else", "OP", "an operation to run otherwise", Argument::Kind::kBytes}},
+          .summary = "compare, read and write keys atomically",
+          .details =
+              "TEST  value KEY = VALUE, version KEY = N (also != < >), exists KEY, missing KEY\n"
+              "OP    get KEY, set KEY VALUE [--ttl=TIME|--lease=ID], del [--prefix] KEY, incr KEY [BY]\n"
+              "Each flag may be repeated, and its words are quoted as in help values. Values compare as bytes.\n"
+              "All keys need the same {tag} if an operation is del --prefix, or below cluster version 11.\n"
+              "Exits with 1 if a comparison does not hold. Instead of flags, FILE (- for stdin) may hold JSON:\n"
+              "  {\"if\": [{\"key\": \"k\", \"version\": 3}], \"else\": [{\"op\": \"get\", \"key\": \"k\"}],\n"
+              "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}]}",
+          .examples =
+              "txn --if 'version a = 3' --then 'incr a -30' --then 'incr b 30'\n"
+              "txn transfer.json -o json"};
 }
 
 }  // namespace troupe

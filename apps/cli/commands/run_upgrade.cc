@@ -2,8 +2,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/placement_output.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -35,21 +35,28 @@ ExitCode ShowUpgrade(CommandCall call) {
   return ExitCode::kDone;
 }
 
-}  // namespace
-
-ExitCode RunUpgrade(CommandCall call) {
-  if (call.invocation.arguments.empty()) return ShowUpgrade(call);
-  const std::string& action = call.invocation.arguments[0].text;
-  if (action != "finalize") {
-    return call.print.Error(absl::StrCat("upgrade: ", Quoted(action, kMaxShownValueBytes), " is not finalize"),
-                            ExitCode::kUsage);
-  }
+ExitCode FinalizeUpgrade(CommandCall call) {
   const auto upgrade = call.placement.FinalizeUpgrade(call.invocation.settings.timeout);
   if (!upgrade.ok()) return ChangeFailed(call.print, upgrade.status());
   if (call.print.format() == Format::kJson) return PrintProtoJson(call.print, *upgrade);
   call.print.Ok(absl::StrCat("the cluster version is ", upgrade->cluster_version(),
                              "; a rollback to an older release is no longer possible"));
   return ExitCode::kDone;
+}
+
+}  // namespace
+
+Command DefineUpgrade() {
+  return {.name = "upgrade",
+          .run = ShowUpgrade,
+          .usage = "[finalize]",
+          .subcommands = {{"finalize", FinalizeUpgrade, "raise the cluster version, which rules out a rollback"}},
+          .summary = "show the cluster version, or finalize a rolling upgrade",
+          .details =
+              "SUPPORTS is the newest cluster version that a node can run, and FORMAT is that of its data\n"
+              "directory. Once every node runs the new release, finalize raises the cluster version and enables\n"
+              "the new features. A rollback is impossible afterwards. The command is safe to repeat.",
+          .examples = "upgrade\nupgrade finalize"};
 }
 
 }  // namespace troupe

@@ -9,8 +9,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "apps/cli/backup/backup_parallel.h"
-#include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
 #include "support/text.h"
 
@@ -154,7 +154,7 @@ absl::StatusOr<bool> VerifyAllFiles(CommandCall call, const KvApi::MemberList& m
 
 }  // namespace
 
-ExitCode RunVerify(CommandCall call) {
+static ExitCode RunVerify(CommandCall call) {
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   const auto members = call.api.ListMembers(call.invocation.settings.timeout);
@@ -192,6 +192,18 @@ ExitCode RunVerify(CommandCall call) {
                                SizeText(comparison.bytes())));
   }
   return well ? ExitCode::kDone : ExitCode::kUnhealthy;
+}
+
+Command DefineVerify() {
+  return {.name = "verify",
+          .run = RunVerify,
+          .flags = {{"--full", "", "also verify the checksums of the data files on every live node"}},
+          .summary = "check that all replicas hold the same data",
+          .details =
+              "The replicas of each shard hash their data at the same log index. Replicas that differ or cannot\n"
+              "be compared are reported, and the exit code is 6. Waits up to --timeout (default 30s) for a\n"
+              "replica.",
+          .examples = "verify\nverify --full"};
 }
 
 }  // namespace troupe

@@ -42,8 +42,7 @@ ExitCode Repeat(CommandCall call, absl::Duration pace, const std::function<ExitC
       std::ostringstream text;
       Console picture{.out = text, .err = text, .color_out = console.color_out, .color_err = console.color_err};
       Printer print(picture, call.invocation.settings, "");
-      run({call.api, call.actors, call.placement, call.invocation, print, call.auth, call.coordination,
-           call.virtual_actors});
+      run({call, call.invocation, print});
       screen.Show(text.str());
     } while (screen.Wait(pace, console.interrupted));
     return console.interrupted ? ExitCode::kInterrupted : ExitCode::kDone;
@@ -136,7 +135,7 @@ std::string EventJson(const KvApi::EventView& event) {
 
 }  // namespace
 
-ExitCode Watch(CommandCall call, ExitCode (*run)(CommandCall)) {
+ExitCode Watch(CommandCall call, CommandFunction run) {
   absl::Duration pace = kWatchPace;
   const std::string& given = call.invocation.flags.find("--watch")->second.text;
   if (!given.empty() && (!absl::ParseDuration(given, &pace) || pace < absl::Milliseconds(100))) {
@@ -146,7 +145,7 @@ ExitCode Watch(CommandCall call, ExitCode (*run)(CommandCall)) {
   return Repeat(call, pace, run);
 }
 
-ExitCode RunTop(CommandCall call) {
+static ExitCode RunTop(CommandCall call) {
   if (call.print.format() == Format::kTable) return Repeat(call, kTopPace, PrintTop);
   if (call.print.format() != Format::kJson) {
     call.print.Line("time\treads/s\tp50 ms\tp99 ms\twrites/s\tp50 ms\tp99 ms\tfailed/s\tnodes");
@@ -169,7 +168,20 @@ ExitCode RunTop(CommandCall call) {
   });
 }
 
-ExitCode RunEvents(CommandCall call) {
+Command DefineTop() {
+  return {.name = "top",
+          .run = RunTop,
+          .summary = "show request rates and latencies, updated every second",
+          .details =
+              "On a terminal, top fills the screen; press q to quit. Otherwise it prints every second.\n"
+              "Reads and writes are client requests, with their median (P50) and 99th percentile latency.\n"
+              "The row all has the latency of the slowest node. Lists and scans do not count as reads, and a\n"
+              "missing key, a false condition or an invalid request is not a failure.\n"
+              "With -o json, top prints one object per node and second.",
+          .examples = "top\ntop -o json"};
+}
+
+static ExitCode RunEvents(CommandCall call) {
   KvApi::EventQuery query;
   if (call.invocation.Has("--node")) query.node = call.invocation.flags.find("--node")->second.text;
   const uint64_t limit = call.invocation.NumberOf("--limit", kFirstEvents);
@@ -204,6 +216,18 @@ ExitCode RunEvents(CommandCall call) {
     query.page_size = kEventsInPage;
   } while (follow && Pause(call, kEventsPace));
   return call.print.interrupted() ? call.print.Interrupted() : ExitCode::kDone;
+}
+
+Command DefineEvents() {
+  return {
+      .name = "events",
+      .run = RunEvents,
+      .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
+                {"--node", "NAME", "show only the events recorded by this node", Argument::Kind::kNode},
+                {"--limit", "N", "start with the last N events, at most 1000 (default 20)", Argument::Kind::kNumber}},
+      .summary = "print recent events, such as elections, moves and failures",
+      .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
+      .examples = "events\nevents --follow --node=n2"};
 }
 
 }  // namespace troupe

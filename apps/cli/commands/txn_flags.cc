@@ -57,13 +57,13 @@ absl::StatusOr<Txn::Operation> PutFromCommand(const Invocation& set, const TxnVa
 }
 
 // Rejects flags that a transaction would ignore, such as --if-absent and --dry-run.
-absl::Status CheckOperationFlags(const Statement& words, CommandId id) {
+absl::Status CheckOperationFlags(const Statement& words, std::string_view verb) {
   for (const Word& word : words) {
     if (word.text == "--" && !word.literal) break;
     if (!IsFlag(word)) continue;
     const std::string name = word.text.substr(0, word.text.find('='));
-    if (id == CommandId::kSet && (name == "--ttl" || name == "--lease")) continue;
-    if (id == CommandId::kDel && name == "--prefix") continue;
+    if (verb == "set" && (name == "--ttl" || name == "--lease")) continue;
+    if (verb == "del" && name == "--prefix") continue;
     return absl::InvalidArgumentError(Quoted(name, kMaxShownFlagBytes) + " is not available in a transaction");
   }
   return absl::OkStatus();
@@ -71,24 +71,24 @@ absl::Status CheckOperationFlags(const Statement& words, CommandId id) {
 
 absl::StatusOr<Txn::Operation> OperationFromWords(const Statement& words, const TxnValueReader& read_value) {
   const Command* const known = FindCommand(words[0].text, NodeControl::kNone);
-  const CommandId id = known == nullptr ? CommandId::kHelp : known->id;
-  if (id != CommandId::kGet && id != CommandId::kSet && id != CommandId::kDel && id != CommandId::kIncr) {
+  const std::string_view verb = known == nullptr ? "" : known->name;
+  if (verb != "get" && verb != "set" && verb != "del" && verb != "incr") {
     return absl::InvalidArgumentError("an operation starts with get, set, del or incr");
   }
-  if (absl::Status flags = CheckOperationFlags(words, id); !flags.ok()) return flags;
+  if (absl::Status flags = CheckOperationFlags(words, verb); !flags.ok()) return flags;
   const absl::StatusOr<Invocation> command = ParseArguments(words, Settings(), Source::kLine);
   if (!command.ok()) {
     // The usage line that may follow has flags that are not available here.
     const absl::string_view message = command.status().message();
     return absl::InvalidArgumentError(message.substr(0, message.find('\n')));
   }
-  if (id == CommandId::kSet) return PutFromCommand(*command, read_value);
+  if (verb == "set") return PutFromCommand(*command, read_value);
   const std::vector<Word>& arguments = command->arguments;
-  if (id == CommandId::kIncr) {
+  if (verb == "incr") {
     return Txn::Increment(arguments[0].text, arguments.size() > 1 ? *ParseTxnNumber<int64_t>(arguments[1].text) : 1);
   }
   if (arguments.size() > 1) return absl::InvalidArgumentError("an operation has one key; repeat the flag for each");
-  if (id == CommandId::kGet) return Txn::Get(arguments[0].text);
+  if (verb == "get") return Txn::Get(arguments[0].text);
   return command->Has("--prefix") ? Txn::DeletePrefix(arguments[0].text) : Txn::Delete(arguments[0].text);
 }
 

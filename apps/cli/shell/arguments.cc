@@ -7,6 +7,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "support/nearest.h"
 #include "support/text.h"
@@ -149,8 +150,8 @@ std::string LongName(std::string_view name) {
 // del and mset take any number of keys, so they would swallow what was meant as a comment or a second command, as in
 // `del old #replaced by config`. Other writes refuse the extra arguments.
 absl::Status CheckKeyList(const Command& command, const std::vector<Word>& arguments) {
-  if (command.id != CommandId::kDel && command.id != CommandId::kMset) return absl::OkStatus();
-  const size_t step = command.id == CommandId::kMset ? 2 : 1;
+  const size_t step = command.words_per_key;
+  if (step == 0) return absl::OkStatus();
   for (const std::string_view marker : {"#", "//"}) {
     // `del #general #random` is a list of keys.
     bool all_marked = true;
@@ -177,22 +178,6 @@ absl::Status CheckKeyList(const Command& command, const std::vector<Word>& argum
   return absl::OkStatus();
 }
 
-// Leaves the prefix of `del --prefix` as its only argument, whether it was given as one or as the flag's value.
-absl::Status CheckDel(Invocation& del) {
-  const auto wrong = [&](const char* text) { return Wrong("del: ", text, "\n  usage: ", UsageOf(*del.command)); };
-  if (!del.Has("--prefix") && !del.Has("--all")) {
-    if (del.Has("--dry-run")) return wrong("--dry-run needs --prefix or --all");
-    return del.arguments.empty() ? wrong("KEY is missing") : absl::OkStatus();
-  }
-  if (!del.Has("--prefix") && !del.arguments.empty()) return wrong("--all takes no KEY");
-  for (std::string& prefix : del.ValuesOf("--prefix")) {
-    if (!prefix.empty()) del.arguments.push_back({std::move(prefix), /*literal=*/true});
-  }
-  if (del.arguments.size() > 1) return wrong("--prefix takes one PREFIX and no KEY");
-  if (del.Has("--all") || (!del.arguments.empty() && !del.arguments[0].text.empty())) return absl::OkStatus();
-  return Wrong("del: an empty prefix matches every key; add --all if you mean that");
-}
-
 class Parser {
  public:
   Parser(const Statement& words, const Settings& settings, Source source) : words_(words), source_(source) {
@@ -210,11 +195,7 @@ class Parser {
       }
     }
     if (status.ok()) status = CheckCommand();
-    if (status.ok() && !invocation_.settings.help && !invocation_.settings.version) {
-      status = CheckArguments();
-      const bool is_del = invocation_.command != nullptr && invocation_.command->id == CommandId::kDel;
-      if (status.ok() && is_del) status = CheckDel(invocation_);
-    }
+    if (status.ok() && !invocation_.settings.help && !invocation_.settings.version) status = CheckInvocation();
     if (!status.ok()) return status;
     return std::move(invocation_);
   }
@@ -316,10 +297,10 @@ class Parser {
 
   absl::Status NotAFlagOfThis(const std::string& name) const {
     if (invocation_.command == nullptr) return Wrong(name, ": no command that it could belong to");
-    return Wrong(name, ": not a flag of ", Absl(invocation_.command->name), Usage());
+    return Wrong(name, ": not a flag of ", Name(), Usage());
   }
 
-  absl::Status CheckArguments() const {
+  absl::Status CheckInvocation() {
     if (invocation_.command == nullptr) {
       if (!invocation_.arguments.empty()) return Wrong("-- needs a command before it");
       return absl::OkStatus();
@@ -328,34 +309,54 @@ class Parser {
     if (source_ == Source::kShell && invocation_.settings.commands.has_value()) {
       return Wrong("-c takes no command beside it: ", Absl(command.name));
     }
+    absl::Status status = TakeSubcommand();
+    status.Update(CheckArguments(invocation_.subcommand ? invocation_.subcommand->arguments : command.arguments));
+    status.Update(CheckConditions());
+    if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
+    if (!status.ok() || command.check == nullptr) return status;
+    status = command.check(invocation_);
+    return status.ok() ? status : Wrong(Name(), ": ", status.message());
+  }
+
+  absl::Status TakeSubcommand() {
+    std::vector<Word>& arguments = invocation_.arguments;
+    const SubcommandMatch match = MatchSubcommand(*invocation_.command, arguments);
+    if (match.words == 0 && invocation_.command->run != nullptr) return absl::OkStatus();
+    if (!match.next_words.empty()) {
+      std::string name = Name();
+      for (size_t i = 0; i < match.words; ++i) absl::StrAppend(&name, " ", arguments[i].text);
+      // The wrong word is not shown, since it may be a token.
+      return Wrong(name, ": needs one of ", absl::StrJoin(match.next_words, ", "), "\n  see: troupe help ", Name());
+    }
+    arguments.erase(arguments.begin(), arguments.begin() + static_cast<ptrdiff_t>(match.words));
+    for (const Subcommand* form : match.candidates) {
+      invocation_.subcommand = form;
+      if (arguments.size() <= form->arguments.size()) break;
+    }
+    for (const auto& [name, value] : invocation_.flags) {
+      if (std::ranges::count(invocation_.subcommand->flags, name) == 0) return NotAFlagOfThis(name);
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status CheckArguments(const std::vector<Argument>& arguments) const {
     size_t taken = 0;
-    for (const Argument& argument : command.arguments) {
+    for (const Argument& argument : arguments) {
       const size_t left = invocation_.arguments.size() - taken;
       if (left == 0 && !argument.optional) {
-        return Wrong(Absl(command.name), ": ", Absl(argument.name), " is missing", Usage());
+        return Wrong(Name(), ": ", Absl(argument.name), " is missing", Usage());
       }
       const size_t takes = argument.repeated ? left : std::min<size_t>(left, 1);
       for (const size_t end = taken + takes; taken < end; ++taken) {
         const absl::Status status = CheckKind(argument.kind, argument.name, invocation_.arguments[taken].text);
-        if (!status.ok()) return Wrong(Absl(command.name), ": ", status.message());
+        if (!status.ok()) return Wrong(Name(), ": ", status.message());
       }
     }
     if (taken < invocation_.arguments.size()) {
       const std::string extra = Quoted(invocation_.arguments[taken].text, kMaxShownBytes);
-      return Wrong(Absl(command.name), ": one argument too many: ", extra, Usage());
+      return Wrong(Name(), ": one argument too many: ", extra, Usage());
     }
-    const bool changes_placement = command.id == CommandId::kRebalance && (taken > 0 || invocation_.Has("--replicas"));
-    if (changes_placement && invocation_.Has("--watch")) return Wrong("rebalance: --watch cannot repeat a change");
-    if (command.id == CommandId::kActor && invocation_.Has("--watch")) {
-      const std::string& action = invocation_.arguments[0].text;
-      if (action == "replay") return Wrong("actor: --watch cannot repeat a replay");
-      if (action == "skip" || action == "delete" || action == "forget") {
-        return Wrong("actor: --watch cannot repeat a removal");
-      }
-    }
-    absl::Status status = CheckConditions();
-    if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
-    return status;
+    return absl::OkStatus();
   }
 
   absl::Status CheckConditions() const {
@@ -368,7 +369,21 @@ class Parser {
     return absl::OkStatus();
   }
 
-  std::string Usage() const { return absl::StrCat("\n  usage: ", UsageOf(*invocation_.command)); }
+  std::string Name() const {
+    const std::string name(invocation_.command->name);
+    return invocation_.subcommand ? absl::StrCat(name, " ", Absl(invocation_.subcommand->name)) : name;
+  }
+
+  // A flag may belong to another form of the subcommand, so all are shown.
+  std::string Usage() const {
+    const Command& command = *invocation_.command;
+    if (invocation_.subcommand == nullptr) return "\n  usage: " + UsageOf(command);
+    std::string usage;
+    for (const Subcommand& form : command.subcommands) {
+      if (form.name == invocation_.subcommand->name) usage += "\n  usage: " + UsageOf(command, form);
+    }
+    return usage;
+  }
 
   const Statement& words_;
   const Source source_;

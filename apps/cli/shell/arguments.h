@@ -51,8 +51,10 @@ struct Invocation {
   Settings settings;
   // Null when the words name no command.
   const Command* command = nullptr;
+  // Null when they name no subcommand, and with --help. Otherwise, `arguments` are those after its name.
+  const Subcommand* subcommand = nullptr;
   std::vector<Word> arguments;
-  // How many of them stand before --, if that was given.
+  // How many words after the command's name stand before --, if that was given. Flags do not count.
   std::optional<size_t> arguments_before_dashes;
   // The flags that were given, by name. A flag that takes no value has an empty one.
   std::map<std::string, Word, std::less<>> flags;

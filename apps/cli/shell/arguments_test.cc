@@ -58,6 +58,8 @@ TEST(ArgumentsTest, ReadsCommandsWithFlagsAnywhere) {
       {"del --prefix --dry-run a", "del(a) --dry-run= --prefix="},
       {"del --all", "del() --all="},
       {"lock a --wait 1s -- ls --wait -- -l", "lock(a,ls,--wait,--,-l) --wait=1s"},
+      {"--limit 3 topic --follow read t", "topic(t) --follow= --limit=3"},
+      {"auth role --admin add add", "auth(add) --admin="},
       {"shards 11", "shards(11)"},
       {"get --help", "get()"},
       {"members", "members()"},

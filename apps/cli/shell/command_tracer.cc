@@ -20,14 +20,8 @@ using tracing::v1::GetTraceResponse;
 constexpr int kTraceFetches = 3;
 constexpr absl::Duration kTraceFetchPause = absl::Milliseconds(50);
 
-bool IsTraceable(CommandId id) {
-  return id != CommandId::kHelp && id != CommandId::kQuit && id != CommandId::kCompletion && id != CommandId::kCerts &&
-         id != CommandId::kTrace && id != CommandId::kKill && id != CommandId::kStart;
-}
-
-bool ReachedNoNode(CommandId id, ExitCode code) {
-  if (id == CommandId::kLock || id == CommandId::kElect) return false;  // the code may be that of their program
-  return code == ExitCode::kUsage || code == ExitCode::kNoConnection;
+bool ReachedNoNode(const Command& command, ExitCode code) {
+  return !command.passes_exit_code && (code == ExitCode::kUsage || code == ExitCode::kNoConnection);
 }
 
 // A span is recorded when it ends, which may be just after the reply, and after its children.
@@ -71,8 +65,8 @@ void PrintTraceToStderr(CommandCall call, const std::string& id, const GetTraceR
 
 }  // namespace
 
-ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall)) {
-  if (!IsTraceable(call.invocation.command->id)) return run(call);
+ExitCode RunWithTrace(CommandCall call, CommandFunction run) {
+  if (!call.invocation.command->traceable) return run(call);
   const TraceContext context = TraceContext::NewTrace();
   tracing::v1::Span root;
   root.set_span_id(context.SpanId());
@@ -86,7 +80,7 @@ ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall)) {
     root.set_duration_nanos(std::chrono::nanoseconds(std::chrono::steady_clock::now() - started).count());
     return result;
   });
-  if (ReachedNoNode(call.invocation.command->id, code)) return code;
+  if (ReachedNoNode(*call.invocation.command, code)) return code;
   const std::string id = context.TraceId();
   absl::StatusOr<GetTraceResponse> trace =
       call.print.interrupted() ? absl::CancelledError("interrupted") : FetchSettledTrace(call, context);
@@ -103,7 +97,7 @@ ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall)) {
   return code;
 }
 
-ExitCode RunTrace(CommandCall call) {
+static ExitCode RunTrace(CommandCall call) {
   std::string id = absl::AsciiStrToLower(call.invocation.arguments[0].text);
   if (const auto context = TraceContext::Parse(id)) id = context->TraceId();
   if (id.size() != 32 || !std::ranges::all_of(id, absl::ascii_isxdigit)) {
@@ -116,6 +110,20 @@ ExitCode RunTrace(CommandCall call) {
   if (!trace->spans().empty()) return ExitCode::kDone;
   call.print.Note("no spans: the trace was not sampled, or is too old; nodes keep only their latest spans, in memory");
   return ExitCode::kNo;
+}
+
+Command DefineTrace() {
+  return {.name = "trace",
+          .run = RunTrace,
+          .arguments = {{.name = "ID"}},
+          .summary = "print the spans of a recent trace, from all nodes",
+          .details =
+              "ID is what --trace printed, or the trace ID or traceparent of any sampled request. This also\n"
+              "shows spans that ended after the reply, such as those of an actor's outbox. Each node keeps\n"
+              "its last 8,192 spans in memory. Exits with 1 if there are none. Needs the monitor permission.\n"
+              "The plain columns are node, offset and duration in milliseconds, depth, name and details.",
+          .examples = "trace 4bf92f3577b34da6a3ce929d0e0e4736\ntrace 4bf92f3577b34da6a3ce929d0e0e4736 -o json",
+          .traceable = false};
 }
 
 }  // namespace troupe

@@ -24,7 +24,7 @@ class CommandTracer {
 };
 
 // Returns the exit code of `run`, whatever happens to the trace.
-ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall));
+ExitCode RunWithTrace(CommandCall call, CommandFunction run);
 
 }  // namespace troupe
 

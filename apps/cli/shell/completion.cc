@@ -1,4 +1,5 @@
 // Scripts by which a shell completes our commands. They are made from the one table of commands.
+#include <algorithm>
 #include <set>
 #include <string>
 
@@ -36,12 +37,10 @@ std::vector<Flag> FlagsOf(const Command& command) {
   return flags;
 }
 
-// Whether some argument of the command is of this kind.
+// Whether some argument of the command or its subcommands is of this kind.
 bool Takes(const Command& command, Argument::Kind kind) {
-  for (const Argument& argument : command.arguments) {
-    if (argument.kind == kind) return true;
-  }
-  return false;
+  const auto takes = [kind](const auto& each) { return std::ranges::count(each.arguments, kind, &Argument::kind) > 0; };
+  return takes(command) || std::ranges::any_of(command.subcommands, takes);
 }
 
 bool TakesVirtualActor(const Command& command) {
@@ -51,6 +50,15 @@ bool TakesVirtualActor(const Command& command) {
 // All that the command's arguments can be, as far as that is known beforehand.
 std::string ChoicesFor(const Command& command) {
   std::vector<std::string> all;
+  // Beside an argument, as in backup DIR, a subcommand would keep the shell from completing files.
+  if (command.arguments.empty()) {
+    std::set<std::string> first, second;
+    for (const std::string& word : MatchSubcommand(command, {}).next_words) {
+      first.insert(word);
+      for (const std::string& next : MatchSubcommand(command, {Word{word}}).next_words) second.insert(next);
+    }
+    for (const auto* words : {&first, &second}) all.insert(all.end(), words->begin(), words->end());
+  }
   for (const Argument& argument : command.arguments) {
     const std::vector<std::string> choices = Choices(argument.kind, NodeControl::kNone);
     all.insert(all.end(), choices.begin(), choices.end());
@@ -198,7 +206,7 @@ std::string ForFish() {
 
 }  // namespace
 
-ExitCode RunCompletion(CommandCall call) {
+static ExitCode RunCompletion(CommandCall call) {
   const std::string& shell = call.invocation.arguments[0].text;
   if (shell == "bash") {
     call.print.Bytes(ForBash());
@@ -211,6 +219,19 @@ ExitCode RunCompletion(CommandCall call) {
                             ExitCode::kUsage);
   }
   return ExitCode::kDone;
+}
+
+Command DefineCompletion() {
+  return {.name = "completion",
+          .run = RunCompletion,
+          .arguments = {{.name = "SHELL", .kind = Argument::Kind::kShell}},
+          .summary = "print a completion script for bash, zsh or fish",
+          .details = "The script completes commands, flags, keys, and the names of nodes and actors.",
+          .examples =
+              "completion bash >~/.local/share/bash-completion/completions/troupe\n"
+              "completion fish >~/.config/fish/completions/troupe.fish",
+          .needs_cluster = false,
+          .traceable = false};
 }
 
 }  // namespace troupe

@@ -70,7 +70,7 @@ class RefusalTest : public testing::Test {
   std::string Do(std::string_view commands, const Credentials& credentials = {}) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err};
-    Session session(api_, actors_, placement_, console, Settings{.credentials = credentials});
+    Session session({api_, actors_, placement_}, console, Settings{.credentials = credentials});
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }

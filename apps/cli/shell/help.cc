@@ -5,6 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "apps/cli/commands/command_call.h"
+#include "apps/cli/shell/man_page.h"
 #include "support/nearest.h"
 #include "support/text.h"
 
@@ -82,10 +84,25 @@ std::string Indented(std::string_view lines) {
   return text;
 }
 
-// The usage line up to its flags or its second form.
-std::string Synopsis(const Command& command) {
-  const std::string usage = UsageOf(command);
+// A usage line up to its flags or its second form.
+std::string Synopsis(const std::string& usage) {
   return usage.substr(0, std::min(usage.find(" [--"), usage.find(',')));
+}
+
+std::string FlagSection(const std::vector<Flag>& flags) {
+  HelpRows rows;
+  for (const Flag& flag : flags) rows.push_back(FlagRow(flag));
+  return rows.empty() ? "" : "\nFlags\n" + Columns(rows);
+}
+
+std::string SubcommandHelp(const Command& command, const std::vector<const Subcommand*>& subcommands) {
+  std::string text;
+  for (const Subcommand* each : subcommands) {
+    absl::StrAppend(&text, Synopsis(UsageOf(command, *each)), each->flags.empty() ? "\n" : " [--FLAG...]\n",
+                    Indented(each->summary));
+  }
+  return absl::StrCat(text, FlagSection(SubcommandFlags(command, subcommands)),
+                      "\nFor details and examples: troupe help ", Absl(command.name), "\n");
 }
 
 // Every command under the heading of its group, then the help topics, with all summaries aligned.
@@ -94,7 +111,7 @@ std::string CommandsAndTopics(NodeControl control) {
   size_t width = 0;
   for (const Command& command : Commands(control)) {
     if (groups.empty() || groups.back().first != command.group) groups.emplace_back(command.group, HelpRows());
-    const auto& row = groups.back().second.emplace_back(Synopsis(command), command.summary);
+    const auto& row = groups.back().second.emplace_back(Synopsis(UsageOf(command)), command.summary);
     width = std::max(width, row.first.size());
   }
   groups.emplace_back("Help topics", HelpRows());
@@ -141,14 +158,25 @@ std::string HelpOverview(NodeControl control) {
                       "\nEnvironment\n", Columns(EnvironmentRows()));
 }
 
-std::string HelpFor(const Command& command) {
+std::string HelpDetails(const Command& command) {
+  if (command.summary_column == 0) return std::string(command.details);
+  std::string text;
+  for (const Subcommand& subcommand : command.subcommands) {
+    std::string synopsis = Synopsis(UsageOf(command, subcommand));
+    synopsis.resize(std::max(synopsis.size() + 2, command.summary_column), ' ');
+    absl::StrAppend(&text, synopsis, Absl(subcommand.summary), "\n");
+  }
+  return absl::StrCat(text, Absl(command.details));
+}
+
+std::string HelpFor(const Command& command, const std::vector<Word>& arguments) {
+  const SubcommandMatch match = MatchSubcommand(command, arguments);
+  if (match.words > 0) return SubcommandHelp(command, match.candidates);
   std::string text = absl::StrCat(UsageOf(command), "\n", Indented(command.summary));
   if (!command.alias.empty()) absl::StrAppend(&text, "  alias: ", Absl(command.alias), "\n");
-  if (!command.details.empty()) absl::StrAppend(&text, "\n", Indented(command.details));
-  HelpRows rows;
-  for (const Flag& flag : command.flags) rows.push_back(FlagRow(flag));
-  if (!rows.empty()) absl::StrAppend(&text, "\nFlags\n", Columns(rows));
-  return absl::StrCat(text, "\nExamples\n", Indented(command.examples));
+  const std::string details = HelpDetails(command);
+  if (!details.empty()) absl::StrAppend(&text, "\n", Indented(details));
+  return absl::StrCat(text, FlagSection(command.flags), "\nExamples\n", Indented(command.examples));
 }
 
 absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control) {
@@ -171,16 +199,34 @@ std::vector<std::string> HelpTopics(NodeControl control) {
 std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kTopic) return HelpTopics(control);
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
-  if (kind == Argument::Kind::kActorAction)
-    return {"dead-letters", "delete", "describe", "events", "forget", "list", "replay", "skip"};
-  if (kind == Argument::Kind::kLeaseAction) return {"grant", "keepalive", "list", "revoke", "show"};
-  if (kind == Argument::Kind::kTopicAction) return {"append", "create", "delete", "describe", "list", "read", "update"};
-  if (kind == Argument::Kind::kPoolAction) return {"get", "quota", "states", "workers"};
-  if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
-  if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
-  if (kind == Argument::Kind::kAuthSubject) return {"role", "token", "user", "whoami"};
-  if (kind == Argument::Kind::kAuthAction) return {"add", "create", "grant", "list", "remove", "revoke"};
   return {};
+}
+
+static ExitCode RunHelp(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  const NodeControl control = invocation.settings.control();
+  if (invocation.Has("--man") && !invocation.arguments.empty()) {
+    return call.print.Error("help: --man takes no topic", ExitCode::kUsage);
+  }
+  if (invocation.arguments.empty()) {
+    call.print.Bytes(invocation.Has("--man") ? ManPage() : HelpOverview(control));
+    return ExitCode::kDone;
+  }
+  const absl::StatusOr<std::string> text = HelpTopic(invocation.arguments[0].text, control);
+  if (!text.ok()) return call.print.Error(std::string(text.status().message()), ExitCode::kUsage);
+  call.print.Bytes(*text);
+  return ExitCode::kDone;
+}
+
+Command DefineHelp() {
+  return {.name = "help",
+          .run = RunHelp,
+          .arguments = {{.name = "TOPIC", .kind = Argument::Kind::kTopic, .optional = true}},
+          .flags = {{"--man", "", "print the manual page troupe(1), in roff"}},
+          .summary = "show help for a command or topic",
+          .examples = "help set\nhelp exit-codes",
+          .needs_cluster = false,
+          .traceable = false};
 }
 
 }  // namespace troupe

@@ -18,7 +18,10 @@ HelpRows EnvironmentRows();
 
 // The text that `troupe --help` and `help` print, in lines that each have their end.
 std::string HelpOverview(NodeControl control);
-std::string HelpFor(const Command& command);
+// If `arguments` start with a subcommand, the help is only about that.
+std::string HelpFor(const Command& command, const std::vector<Word>& arguments = {});
+// The command's details, after the list of its subcommands.
+std::string HelpDetails(const Command& command);
 // Returns the help of a command or of another topic; INVALID_ARGUMENT when there is none of that name.
 absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control);
 

@@ -50,9 +50,10 @@ std::string RoffCommand(const Command& command) {
   summary[0] = absl::ascii_toupper(summary[0]);
   absl::StrAppend(&summary, ".", command.alias.empty() ? "" : absl::StrCat(" Alias: ", Absl(command.alias), "."));
   std::string text = RoffItem(UsageOf(command), summary);
+  const std::string details = HelpDetails(command);
   // Details with columns are laid out by hand.
-  const bool laid_out = command.details.find("  ") != std::string_view::npos;
-  if (!command.details.empty()) text += ".IP\n" + (laid_out ? RoffVerbatim(command.details) : Roff(command.details));
+  const bool laid_out = details.find("  ") != std::string_view::npos;
+  if (!details.empty()) text += ".IP\n" + (laid_out ? RoffVerbatim(details) : Roff(details));
   if (!command.flags.empty()) text += ".RS\n" + RoffFlags(command.flags) + ".RE\n";
   return text + ".IP\n" + RoffVerbatim(command.examples);
 }

@@ -1,6 +1,7 @@
 #include "apps/cli/shell/repl.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/run_cluster.h"
 #include "apps/cli/shell/help.h"
 #include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"
@@ -29,9 +31,9 @@ std::vector<std::string> Beginning(std::string_view start, const std::vector<std
   return words;
 }
 
-std::vector<std::string> Flags(const Command& command) {
+std::vector<std::string> Flags(const std::vector<Flag>& own) {
   std::vector<std::string> flags;
-  for (const std::vector<Flag>* some : {&command.flags, &CommonFlags()}) {
+  for (const std::vector<Flag>* some : {&own, &CommonFlags()}) {
     for (const Flag& flag : *some) flags.emplace_back(flag.name);
   }
   return flags;
@@ -115,10 +117,10 @@ std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorAp
 }
 
 // The argument that word number `index` after the command would be; null when the command takes no more.
-const Argument* ArgumentAt(const Command& command, size_t index) {
-  if (command.arguments.empty()) return nullptr;
-  if (index < command.arguments.size()) return &command.arguments[index];
-  return command.arguments.back().repeated ? &command.arguments.back() : nullptr;
+const Argument* ArgumentAt(const std::vector<Argument>& arguments, size_t index) {
+  if (arguments.empty()) return nullptr;
+  if (index < arguments.size()) return &arguments[index];
+  return arguments.back().repeated ? &arguments.back() : nullptr;
 }
 
 void CompleteCommand(Completion& completion, const std::string& word, NodeControl control) {
@@ -142,13 +144,21 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
   const Command* const command = FindCommand(typing.before[0].text, control);
   if (command == nullptr) return completion;
   const auto is_argument = [](const Word& word) { return word.literal || !absl::StartsWith(word.text, "-"); };
+  std::vector<Word> given;
+  std::copy_if(typing.before.begin() + 1, typing.before.end(), std::back_inserter(given), is_argument);
+  const SubcommandMatch match = MatchSubcommand(*command, given);
   if (!is_argument(typing.word)) {
-    completion.words = Beginning(typing.word.text, Flags(*command));
+    const std::vector<Flag> own = match.words > 0 ? SubcommandFlags(*command, match.candidates) : command->flags;
+    completion.words = Beginning(typing.word.text, Flags(own));
     return completion;
   }
-  const auto first = typing.before.begin() + 1;
-  const auto index = static_cast<size_t>(std::count_if(first, typing.before.end(), is_argument));
-  const Argument* const argument = ArgumentAt(*command, index);
+  if (given.size() == match.words && command->arguments.empty()) {
+    completion.words = Beginning(typing.word.text, match.next_words);
+    std::sort(completion.words.begin(), completion.words.end());
+  }
+  const bool has_subcommand = match.words > 0 && match.next_words.empty();
+  const Argument* const argument =
+      ArgumentAt(has_subcommand ? match.candidates.back()->arguments : command->arguments, given.size() - match.words);
   if (argument == nullptr) return completion;
   if (argument->kind == Argument::Kind::kKey) CompleteKey(completion, typing.word.text, api);
   if (argument->kind == Argument::Kind::kNode) completion.words = Beginning(typing.word.text, NodeNames(api));
@@ -161,7 +171,7 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
       argument->kind == Argument::Kind::kActor || argument->kind == Argument::Kind::kVirtualActor;
   if (takes_virtual && virtual_actors != nullptr) CompleteVirtualActor(completion, typing.word.text, *virtual_actors);
   if (argument->kind == Argument::Kind::kMessage) {
-    const std::string& name = std::find_if(first, typing.before.end(), is_argument)->text;
+    const std::string& name = given[match.words].text;
     const bool is_virtual = virtual_actors != nullptr && ActorApi::IsVirtual(name);
     completion.words = Beginning(typing.word.text,
                                  is_virtual ? VirtualMessages(name, *virtual_actors) : ExposedActors(name, api)[name]);
@@ -178,7 +188,8 @@ void RunRepl(Session& session, LineEditor& editor) {
   std::string before_cursor_lines;
   editor.set_completer([&](std::string_view before_cursor) {
     const std::string text = before_cursor_lines + std::string(before_cursor);
-    Completion completion = Complete(text, session.api(), session.settings().control(), session.virtual_actors());
+    Completion completion =
+        Complete(text, session.clients().api, session.settings().control(), session.clients().virtual_actors);
     // A word that began on an earlier line cannot be replaced.
     if (completion.begin < before_cursor_lines.size()) completion = {};
     completion.begin -= std::min(completion.begin, before_cursor_lines.size());

@@ -50,7 +50,7 @@ class ReplTest : public testing::Test {
  protected:
   void Type(FakeEditor& editor) {
     Console console{.out = out_, .err = err_};
-    Session session(api_, actors_, placement_, console, Settings());
+    Session session({api_, actors_, placement_}, console, Settings());
     RunRepl(session, editor);
   }
 
@@ -137,6 +137,8 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
       {"status --l", {}, 7},
       {"help ex", {"exit-codes", "export"}, 5},
       {"rebalance ", {"pause", "resume"}, 10},
+      {"auth token ", {"create", "list", "revoke"}, 11},
+      {"topic append a --f", {}, 15},
       {"lease k", {"keepalive"}, 6},
       {"del --prefix us", {"user:1", "user:2"}, 13},
       {"upgrade f", {"finalize"}, 8},

@@ -5,32 +5,18 @@
 #include <istream>
 #include <string_view>
 
+#include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/console.h"
 #include "apps/cli/output/exit_code.h"
 #include "apps/cli/shell/arguments.h"
 #include "apps/cli/shell/tokens.h"
-#include "clients/cpp/actor_api.h"
-#include "clients/cpp/kv_api.h"
-#include "clients/cpp/placement_api.h"
 
 namespace troupe {
 
-class AuthApi;
-class CommandTracer;
-class CoordinationApi;
-class MessagingClient;
-class PubSubClient;
-class VirtualActorApi;
-
 class Session {
  public:
-  // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
-  // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`, and
-  // publish, subscribe and subscriptions need `pubsub`. The command trace and --trace need `tracer`, and topic and pool
-  // need `messaging`.
-  Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr,
-          PubSubClient* pubsub = nullptr, CommandTracer* tracer = nullptr, MessagingClient* messaging = nullptr);
+  // `settings` hold where a command's own flags say nothing else.
+  Session(const CommandClients& clients, Console& console, Settings settings);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -44,8 +30,7 @@ class Session {
 
   // Whether a command asked to leave.
   bool quit() const { return quit_; }
-  KvApi& api() { return api_; }
-  VirtualActorApi* virtual_actors() { return virtual_actors_; }
+  const CommandClients& clients() const { return clients_; }
   Console& console() { return console_; }
   const Settings& settings() const { return settings_; }
 
@@ -54,15 +39,7 @@ class Session {
   // Whether `code` keeps the next command from being run.
   bool Stops(ExitCode code) const;
 
-  KvApi& api_;
-  ActorApi& actors_;
-  PlacementApi& placement_;
-  AuthApi* const auth_;
-  CoordinationApi* const coordination_;
-  VirtualActorApi* const virtual_actors_;
-  PubSubClient* const pubsub_;
-  CommandTracer* const tracer_;
-  MessagingClient* const messaging_;
+  const CommandClients clients_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -5,6 +5,8 @@
 
 #include <filesystem>
 #include <fstream>
+#include <map>
+#include <set>
 #include <sstream>
 
 #include "absl/strings/str_cat.h"
@@ -47,7 +49,7 @@ class SessionTest : public testing::Test {
   Seen Run(std::istream* values, Body body) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .values = values};
-    Session session(api_, actors_, placement_, console, settings_);
+    Session session({api_, actors_, placement_}, console, settings_);
     const ExitCode code = body(session);
     return {out.str(), err.str(), static_cast<int>(code)};
   }
@@ -581,6 +583,27 @@ TEST_F(SessionTest, HelpKnowsEveryCommandAndTopic) {
   EXPECT_NE(Do("help exit-codes").out.find("  130  interrupted"), std::string::npos);
 }
 
+TEST_F(SessionTest, HelpOfASubcommandShowsOnlyItsOwnFlags) {
+  EXPECT_EQ(Do("topic read --help").out.find("--max-age"), std::string::npos);
+  for (const Command& command : Commands(NodeControl::kNone)) {
+    std::map<std::string, std::set<std::string>> flags_by_name;
+    for (const Subcommand& form : command.subcommands) {
+      auto& flags = flags_by_name[std::string(command.name) + " " + std::string(form.name)];
+      for (const std::string_view flag : form.flags) flags.emplace(flag);
+    }
+    for (const auto& [name, flags] : flags_by_name) {
+      std::istringstream help(Do(name + " --help").out);
+      EXPECT_TRUE(help.str().starts_with(name)) << help.str();
+      std::set<std::string> shown;
+      for (std::string line; std::getline(help, line);) {
+        EXPECT_LE(line.size(), 100u) << line;
+        if (line.starts_with("  --")) shown.insert(line.substr(2, line.find_first_of("= ", 2) - 2));
+      }
+      EXPECT_EQ(shown, flags) << name;
+    }
+  }
+}
+
 TEST_F(SessionTest, CommandsWaitAsLongAsTheySay) {
   Do("get a");
   EXPECT_EQ(api_.last_timeout, absl::Seconds(5));
@@ -604,7 +627,7 @@ TEST_F(SessionTest, OutputThatCannotBeWrittenIsAnError) {
   std::ofstream full("/dev/full");
   std::ostringstream err;
   Console console{.out = full, .err = err};
-  Session session(api_, actors_, placement_, console, settings_);
+  Session session({api_, actors_, placement_}, console, settings_);
   EXPECT_EQ(session.ExecuteText("help"), ExitCode::kUsage);
   EXPECT_EQ(err.str(), "error: the output cannot be written\n");
 }

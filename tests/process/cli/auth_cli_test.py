@@ -80,8 +80,8 @@ class AuthCliTest(tls_cluster.TlsTest):
         for command, code, says in [
             ("users", USAGE, "one of whoami, role, user, token"),
             ("token add bob", USAGE, "one of list, create, revoke"),
-            ("user add", USAGE, "needs NAME"),
-            ("user add eve --admin", USAGE, "does not take --admin"),
+            ("user add", USAGE, "user add: NAME is missing"),
+            ("user add eve --admin", USAGE, "--admin: not a flag of auth user add"),
             ("user grant bob", USAGE, "needs --role"),
             ("token create bob --ttl=soon", USAGE, "is not a time"),
             ("token list eve", REFUSED, "no such user"),

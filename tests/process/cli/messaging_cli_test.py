@@ -127,23 +127,23 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
 
     def test_mistakes_are_explained(self):
         for words, says in (
-            ("topic make a", "needs one of list, describe, create, delete"),
-            ("topic delete", "delete needs TOPIC"),
-            ("topic list a", "list takes no TOPIC"),
-            ("topic delete a --max-messages=1", "--max-messages is for create"),
+            ("topic make a", "needs one of list, describe, create, update, delete"),
+            ("topic delete", "topic delete: TOPIC is missing"),
+            ("topic list a", "topic list: one argument too many"),
+            ("topic delete a --max-messages=1", "--max-messages: not a flag of topic delete"),
             ("topic create a --max-messages=0", "at least 1"),
             ("topic create a --max-age=5", "from 1s to 100 years"),
             ("topic create a --max-bytes=0", "for no limit, write none"),
             ("topic update a --max-messages=none", "every topic has this limit"),
             ("topic update a", "update needs --max-messages"),
-            ("topic read a b", "read takes one TOPIC"),
+            ("topic read a b", "topic read: one argument too many"),
             ("topic read a --from=1 --consumer=c", "exclude each other"),
             ("topic read a --consumer=", "--consumer is empty"),
-            ("topic append a b --follow", "--follow is for read"),
-            ("pool quota a", "quota needs POOL and SIZE"),
+            ("topic append a b --follow", "--follow: not a flag of topic append"),
+            ("pool quota a", "pool quota: SIZE is missing"),
             ("pool list", "needs one of workers, states, get"),
-            ("pool get", "get needs POOL"),
-            ("pool states a", "takes no argument"),
+            ("pool get", "pool get: POOL is missing"),
+            ("pool states a", "pool states: one argument too many"),
         ):
             self.cli(*words.split(), code=USAGE, says=says)
         self.cli("topic", "create", "a.*", code=REFUSED, says="for patterns")

@@ -343,13 +343,16 @@ class CompletionTest(ReplTest):
 
 
 class ScreenTest(node.NodeTest):
-    def watch(self, n1):
-        screen = Terminal(node.CLI, ["--endpoint=" + n1.address, "shards", "--watch=10m"],
+    def watch(self, n1, command="shards"):
+        screen = Terminal(node.CLI, ["--endpoint=" + n1.address, command, "--watch=10m"],
                           env=node.clean_environment(TERM="xterm"), timeout=node.DEADLINE, encoding="utf-8",
                           dimensions=(24, 120))
         self.addCleanup(screen.close, force=True)
         screen.expect("q leaves")
         return screen
+
+    def test_subscriptions_can_be_watched(self):
+        self.assertIn("no subscriptions", self.watch(self.start_node(), "subscriptions").before)
 
     def test_keys_move_through_what_has_no_room(self):
         screen = self.watch(self.start_node())

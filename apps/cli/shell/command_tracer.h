@@ -7,7 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/command_call.h"
 #include "troupe/tracing/v1/tracing.pb.h"
 
 namespace troupe {
@@ -24,7 +24,7 @@ class CommandTracer {
 };
 
 // Returns the exit code of `run`, whatever happens to the trace.
-ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall));
+ExitCode RunWithTrace(CommandCall call, CommandFunction run);
 
 }  // namespace troupe
 

@@ -45,6 +45,7 @@ objection() {
   local file=$1 included=$2 layer=${1%%/*} target=${2%%/*} old
   case $included in
     ./*|../*) reject 'is relative: write the path from the root of the tree' ;;
+    tests/mutants/*) [[ $file != *_test.cc ]] || return 0 ;;
     troupe/*.pb.h) target=proto ;;
     troupe/*) target=include ;;
   esac

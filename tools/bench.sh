@@ -50,6 +50,7 @@ bench() {
   fi
   [[ ! " $* " =~ \ (actors|remote|virtual)\  || " $* " == *' --quick '* || " $* " == *' --peers'* ]] || with_peers=yes
   [[ $with_peers == no ]] || steps=3
+  [[ " $* " != *' raft '* ]] || for_peers+=(git)  # it patches the sources of check-raft
   packages "${for_build[@]}" "${for_peers[@]}"
   if [[ $with_peers == yes ]]; then
     build //apps:troupe-bench

@@ -40,6 +40,8 @@ CHECKS = Step("checks", packages="test quick", background=True, run=checks("laye
     "version-tool": "tools/version_test.py",
     "release": "tools/release_test.py",
     "symbol-versions": "deploy/packaging/symbol_versions_test.py",
+    "mutants": "tools/mutants.py",
+    "mutants-tool": "tools/mutants_test.py",
     "run": "tools/run_test.sh",
     "runner": "tools/runner_test.py",
     "cache": "tools/build_cache_test.sh",
@@ -126,7 +128,7 @@ SECONDS = "--test_arg=--seconds={seconds}"
 # These slices fail if too little has happened in them.
 LEAST_SEEDS = {"seeds": 1000, "timed": 1000}
 LONG = [
-    Step("raft", actions.raft, "", flags="--seeds=1000000 or --minutes=N",
+    Step("raft", actions.raft, flags="--seeds=1000000 or --minutes=N",
          about="Raft cores under every order of events"),
     tagged("seeds", "--seeds=200000", SEEDS, "supervision and the other features of actors, in every order of turns"),
     tagged("sim", "--seeds=10000", SEEDS, "whole nodes: crashes, partitions, breaking connections"),

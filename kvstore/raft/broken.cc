@@ -4,8 +4,6 @@
 #include <cstdlib>
 #include <utility>
 
-#include "kvstore/raft/mutants.h"
-
 namespace troupe::raft {
 namespace {
 
@@ -17,10 +15,6 @@ void PrintAndAbort(const char* reason) {
 BrokenHandler handler = PrintAndAbort;
 
 }  // namespace
-
-#ifdef TROUPE_RAFT_MUTANTS
-Mutant planted_mutant = Mutant::kNone;
-#endif
 
 BrokenHandler SetBrokenHandler(BrokenHandler replacement) { return std::exchange(handler, replacement); }
 

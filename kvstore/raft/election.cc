@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "kvstore/raft/broken.h"
-#include "kvstore/raft/mutants.h"
 #include "kvstore/raft/quorum.h"
 #include "kvstore/raft/raft.h"
 
@@ -39,13 +38,11 @@ void Raft::StartPreVote() {
 void Raft::StartVote(bool transfer) {
   // Every election has its own term, even that of a sole voter: two replicas that were each the sole voter once must
   // not lead in one term.
-  const bool keep = Planted(Mutant::kSoleVoterKeepsTerm) && configuration().voters.size() == 1;
-  ResetForTerm(keep ? term_ : term_ + 1);
+  ResetForTerm(term_ + 1);
   role_ = Role::kCandidate;
   vote_ = options_.id;
   AskForVotes(MessageKind::kVote, term_, transfer);
   // The replica's own vote counts once it is on disk: Persisted sees to that. A new term is always written.
-  if (keep) CountVote(options_.id, true);
 }
 
 // A request for a vote promises that the candidate votes for itself in this term, so it waits for the disk. A pre-vote
@@ -72,7 +69,7 @@ void Raft::CountVote(ReplicaId voter, bool granted) {
   size_t granted_count = 0;
   size_t refused_count = 0;
   for (const auto& [id, vote] : votes_) {
-    if (!configuration().IsVoter(id) && !Planted(Mutant::kNonVoterVoteCounted)) continue;
+    if (!configuration().IsVoter(id)) continue;
     ++(vote ? granted_count : refused_count);
   }
   const size_t voters = configuration().voters.size();
@@ -102,7 +99,6 @@ bool Raft::Sticky(const Message& message) const {
 void Raft::LeaderGone(ReplicaId leader) {
   if (role_ != Role::kFollower || leader == kNobody || leader_ != leader) return;
   contact_elapsed_ = options_.election_ticks;
-  if (Planted(Mutant::kGoneLeaderFreesVote)) vote_ = kNobody;
   // The others hear of it at the same time, so chance decides who campaigns first.
   const uint64_t soon = static_cast<uint64_t>(std::max(1, options_.election_ticks / 5));
   election_elapsed_ = std::max(election_elapsed_, election_timeout_ - 1 - static_cast<int>(random_.Below(soon)));
@@ -110,11 +106,9 @@ void Raft::LeaderGone(ReplicaId leader) {
 
 void Raft::OnVoteRequest(const Message& m) {
   const bool pre = m.kind == MessageKind::kPreVote;
-  bool up_to_date = log_.IsUpToDate(m.index, m.log_term);
-  if (Planted(Mutant::kVoteIgnoresLog)) up_to_date = true;
-  if (Planted(Mutant::kVoteIgnoresLogLength)) up_to_date = m.log_term >= log_.last_term();
+  const bool up_to_date = log_.IsUpToDate(m.index, m.log_term);
   const bool free = vote_ == m.from || (vote_ == kNobody && leader_ == kNobody);
-  const bool granted = up_to_date && (pre ? m.term > term_ : free || Planted(Mutant::kTwoVotesInATerm));
+  const bool granted = up_to_date && (pre ? m.term > term_ : free);
   if (granted && !pre) {
     // Vote and term go to disk before the reply leaves: a replica that forgets its vote in a crash could vote twice in
     // one term, and two leaders would follow (Raft 5.2).

@@ -1,7 +1,6 @@
 #include "kvstore/raft/log.h"
 
 #include "kvstore/raft/broken.h"
-#include "kvstore/raft/mutants.h"
 
 namespace troupe::raft {
 
@@ -44,7 +43,6 @@ void Log::Append(EntryPtr entry) {
 void Log::TruncateFrom(LogIndex first) {
   Require(first > start_.index, "truncates what is compacted");
   while (last_index() >= first) entries_.pop_back();
-  if (Planted(Mutant::kConfigurationKeptAfterTruncation)) return;
   while (configurations_.size() > 1 && configurations_.back().first >= first) configurations_.pop_back();
 }
 
@@ -69,7 +67,6 @@ void Log::CompactTo(LogIndex index) {
 
 void Log::Restore(LogPoint start) {
   entries_.clear();
-  if (Planted(Mutant::kSnapshotWithoutConfiguration)) start.configuration = configuration();
   start_ = std::move(start);
   configurations_.clear();
   configurations_.emplace_back(start_.index, start_.configuration);

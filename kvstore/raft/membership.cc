@@ -2,7 +2,6 @@
 // new one (thesis 4.1).
 #include <algorithm>
 
-#include "kvstore/raft/mutants.h"
 #include "kvstore/raft/raft.h"
 
 namespace troupe::raft {
@@ -41,10 +40,10 @@ std::optional<Configuration> Raft::After(const Change& change) const {
 Proposed Raft::ProposeChange(const Change& change) {
   if (role_ != Role::kLeader || !IsVoter()) return {.refusal = Refusal::kNotLeader};
   if (transferee_ != kNobody) return {.refusal = Refusal::kTransferring};
-  if (ChangePending() && !Planted(Mutant::kTwoChangesUnderWay)) return {.refusal = Refusal::kChangePending};
+  if (ChangePending()) return {.refusal = Refusal::kChangePending};
   // A change that an earlier leader left uncommitted must not stand beside this one. Once an entry of this leader's own
   // term is committed, that earlier change is either committed or gone (Ongaro's correction of 2015).
-  if (!HasOwnTermCommit() && !Planted(Mutant::kChangeBeforeOwnTermCommit)) return {.refusal = Refusal::kNotReady};
+  if (!HasOwnTermCommit()) return {.refusal = Refusal::kNotReady};
   std::optional<Configuration> after = After(change);
   if (!after.has_value()) return {.refusal = Refusal::kNoSuchChange};
   AppendOwn(EntryKind::kConfiguration, "", *std::move(after));

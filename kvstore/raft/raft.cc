@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kvstore/raft/broken.h"
-#include "kvstore/raft/mutants.h"
 #include "kvstore/raft/quorum.h"
 #include "kvstore/raft/well_formed.h"
 
@@ -25,10 +24,6 @@ Raft::Raft(const Options& options, const Restored& restored)
   Require(options_.id != kNobody, "a replica needs an id");
   Require(restored.applied >= log_.start().index, "the state is older than the log's beginning");
   Require(commit_ <= log_.last_index(), "committed or applied past the end of the log on disk");
-  if (Planted(Mutant::kTermRegressesOnRestart) && term_ > log_.last_term()) {
-    term_ = term_ - 1;
-    vote_ = kNobody;
-  }
   BecomeFollower(term_, kNobody);
   CheckInvariants();
 }
@@ -140,7 +135,6 @@ bool Raft::SettleTerm(const Message& m) {
       // A reply counts only when it answers the pre-vote that is being asked now.
       return m.kind == MessageKind::kPreVote || m.term == term_ + 1;
     }
-    if (Planted(Mutant::kStepDownKeepsLeading) && role_ == Role::kLeader) return false;
     // A candidate that gets no vote must not put off a better one, so this replica's wait goes on (Raft, figure 2: only
     // a leader's message and a granted vote start it anew).
     const int waited = role_ == Role::kLeader || from_leader ? 0 : election_elapsed_;
@@ -204,7 +198,7 @@ void Raft::BecomeLeader() {
   contact_elapsed_ = 0;
   SyncProgress();
   // The no-op commits what earlier terms left: those entries must not be committed by counting (Raft 5.4.2).
-  if (!Planted(Mutant::kNoNoOp)) AppendOwn(EntryKind::kNoOp, "", {});
+  AppendOwn(EntryKind::kNoOp, "", {});
   SendAppends();
 }
 
@@ -244,19 +238,15 @@ Refusal Raft::ReadIndex(uint64_t id) {
   if (role_ != Role::kLeader) return Refusal::kNotLeader;
   // Before an entry of its term is committed, a leader's commit index may be older than what earlier leaders
   // acknowledged (thesis 6.4).
-  if (!HasOwnTermCommit() && !Planted(Mutant::kReadWithoutOwnTermCommit)) return Refusal::kNotReady;
+  if (!HasOwnTermCommit()) return Refusal::kNotReady;
   if (reads_waiting_.size() >= options_.max_reads) return Refusal::kTooMuch;
   // Reads that come before the round's heartbeats leave share the round. Later ones need a new round, since an answer
   // that is already on its way was sent before they came.
-  if (!read_round_open_ && !Planted(Mutant::kReadRoundReused)) {
+  if (!read_round_open_) {
     ++read_round_;
     read_round_open_ = true;
   }
   reads_waiting_.push_back({id, commit_, read_round_});
-  if (Planted(Mutant::kReadWithoutQuorum)) {
-    reads_done_.emplace_back(id, commit_);
-    reads_waiting_.pop_back();
-  }
   ConfirmReads();
   return Refusal::kNone;
 }
@@ -276,15 +266,13 @@ void Raft::SendNow(Message message) {
 
 void Raft::SendAfter(Message message) {
   Stamp(message);
-  const bool early = (Planted(Mutant::kAckBeforeDurable) && message.kind == MessageKind::kAppendReply) ||
-                     (Planted(Mutant::kVoteBeforeDurable) && message.kind == MessageKind::kVoteReply);
-  (early ? send_now_ : send_after_).push_back(std::move(message));
+  send_after_.push_back(std::move(message));
 }
 
-HardState Raft::CurrentHardState() const { return {term_, Planted(Mutant::kVoteForgotten) ? kNobody : vote_, commit_}; }
+HardState Raft::CurrentHardState() const { return {term_, vote_, commit_}; }
 
 bool Raft::HasReady() const {
-  const LogIndex may_apply = Planted(Mutant::kAppliesBeforeDurable) ? commit_ : std::min(commit_, durable_);
+  const LogIndex may_apply = std::min(commit_, durable_);
   return !send_now_.empty() || !send_after_.empty() || !reads_done_.empty() || !reads_failed_.empty() ||
          !snapshots_wanted_.empty() || read_round_open_ || install_ != nullptr || handed_ < log_.last_index() ||
          !(CurrentHardState() == handed_hard_state_) || applied_handed_ < may_apply;
@@ -312,7 +300,7 @@ Ready Raft::TakeReady() {
   handed_ = log_.last_index();
   // An entry that is committed but not on this disk must not be applied: after a crash the state would be ahead of the
   // log.
-  const LogIndex may_apply = Planted(Mutant::kAppliesBeforeDurable) ? commit_ : std::min(commit_, durable_);
+  const LogIndex may_apply = std::min(commit_, durable_);
   if (applied_handed_ < may_apply) {
     ready.apply = log_.From(applied_handed_ + 1, may_apply - applied_handed_, options_.max_apply_bytes);
     applied_handed_ = ready.apply.back()->index;
@@ -323,7 +311,7 @@ Ready Raft::TakeReady() {
 void Raft::Persisted(const PersistAck& ack) {
   // An ack from another term says nothing about the present log: entry (5, t) may have been replaced and have come
   // back, while the disk still holds its replacement. A new term always writes, so an ack of its own follows.
-  if (ack.term != term_ && !Planted(Mutant::kPersistAckOfAnotherTerm)) return;
+  if (ack.term != term_) return;
   if (log_.Matches(ack.last_index, ack.last_term)) durable_ = std::max(durable_, ack.last_index);
   if (role_ == Role::kCandidate && vote_ == options_.id) CountVote(options_.id, true);
   if (role_ == Role::kLeader) MaybeCommit();
@@ -353,8 +341,7 @@ void Raft::CheckInvariants() const {
   Require(role_ != Role::kLeader || vote_ == options_.id, "a leader that did not vote for itself");
   Require(role_ != Role::kCandidate || vote_ == options_.id, "a candidate that did not vote for itself");
   Require(!configuration().voters.empty(), "a configuration without voters");
-  Require(log_.configuration_index() <= log_.last_index() || Planted(Mutant::kConfigurationKeptAfterTruncation),
-          "a configuration that is not in the log");
+  Require(log_.configuration_index() <= log_.last_index(), "a configuration that is not in the log");
 }
 
 }  // namespace troupe::raft

@@ -2,7 +2,6 @@
 #include <algorithm>
 
 #include "kvstore/raft/broken.h"
-#include "kvstore/raft/mutants.h"
 #include "kvstore/raft/quorum.h"
 #include "kvstore/raft/raft.h"
 
@@ -17,8 +16,7 @@ void Raft::OnAppend(const Message& m) {
   // Committed entries are equal in every later leader's log, so there is nothing to compare; and they may be compacted
   // away here.
   if (proved <= commit_) return ReplyToAppend(m.from, commit_);
-  const bool matches = m.index <= commit_ || log_.Matches(m.index, m.log_term) ||
-                       (Planted(Mutant::kMatchOnIndexOnly) && m.index <= log_.last_index());
+  const bool matches = m.index <= commit_ || log_.Matches(m.index, m.log_term);
   if (!matches) {
     const LogIndex hint = log_.LastAtMost(m.index, m.log_term);
     return SendAfter({.kind = MessageKind::kAppendReply,
@@ -27,11 +25,6 @@ void Raft::OnAppend(const Message& m) {
                       .ok = false,
                       .hint_index = hint,
                       .hint_term = log_.TermAt(hint).value_or(Term())});
-  }
-  if (Planted(Mutant::kTruncatesOnEveryAppend) && m.index >= commit_ && m.index < log_.last_index()) {
-    log_.TruncateFrom(m.index + 1);
-    durable_ = std::min(durable_, m.index);
-    handed_ = std::min(handed_, m.index);
   }
   for (const EntryPtr& entry : m.entries) {
     if (entry->index < log_.start().index || log_.Matches(entry->index, entry->term)) continue;
@@ -44,8 +37,8 @@ void Raft::OnAppend(const Message& m) {
     log_.Append(entry);
   }
   // The message proves this log equal to the leader's up to `proved` only; what lies beyond may be another leader's.
-  CommitTo(std::min(m.commit, Planted(Mutant::kCommitNotCappedToMessage) ? log_.last_index() : proved));
-  ReplyToAppend(m.from, Planted(Mutant::kAckOwnLastIndex) ? log_.last_index() : proved);
+  CommitTo(std::min(m.commit, proved));
+  ReplyToAppend(m.from, proved);
 }
 
 // The reply waits for the disk, since the leader counts it as a copy of the log up to `match`.
@@ -94,10 +87,6 @@ void Raft::AppendOwn(EntryKind kind, std::string data, Configuration configurati
   entry->configuration = std::move(configuration);
   uncommitted_bytes_ += entry->bytes();
   log_.Append(std::move(entry));
-  if (Planted(Mutant::kLeaderCountsUnsyncedSelf)) {
-    durable_ = log_.last_index();
-    MaybeCommit();
-  }
 }
 
 bool Raft::MaySend(const Progress& progress) const {
@@ -163,8 +152,6 @@ bool Raft::OfferSnapshot(ReplicaId to, LogIndex index, std::string reference) {
   if (found == progress_.end() || found->second.state != Progress::State::kSnapshot) return false;
   if (index < log_.start().index) return false;
   LogPoint at = log_.PointAt(index);
-  if (Planted(Mutant::kSnapshotUnderLogStart)) at = log_.start();
-  if (Planted(Mutant::kSnapshotWithConfigurationOfNow)) at.configuration = configuration();
   found->second.snapshot_ticks = 0;
   SendNow({.kind = MessageKind::kSnapshot, .to = to, .snapshot = {std::move(at), std::move(reference)}});
   return true;
@@ -190,11 +177,11 @@ void Raft::OnAppendReply(const Message& m) {
     SendAppend(m.from, progress);
     return;
   }
-  if (m.index > log_.last_index() && !Planted(Mutant::kAckOwnLastIndex)) {
+  if (m.index > log_.last_index()) {
     ++junk_;  // the reply acknowledges what was never sent
     return;
   }
-  const LogIndex match = std::min(m.index, log_.last_index());
+  const LogIndex match = m.index;
   const bool news = match > progress.match;
   if (news) progress.match = match;
   progress.next = std::max(progress.next, progress.match + 1);
@@ -222,17 +209,10 @@ void Raft::MaybeCommit() {
     auto found = progress_.find(voter);
     matches.push_back(voter == options_.id ? durable_ : found != progress_.end() ? found->second.match : LogIndex());
   }
-  if (Planted(Mutant::kNonVoterAckCounted)) {
-    matches.clear();
-    matches.push_back(durable_);
-    for (const auto& [id, progress] : progress_) matches.push_back(progress.match);
-    std::sort(matches.begin(), matches.end(), std::greater<>());
-    matches.resize(std::min(matches.size(), configuration().voters.size()));
-  }
   const LogIndex reached = ReachedByMajority(std::move(matches));
   if (reached <= commit_) return;
   // Copies are counted only for entries of this leader's own term; such an entry commits all before it (Raft 5.4.2).
-  if (log_.TermAt(reached) != term_ && !Planted(Mutant::kCommitOldTermByCounting)) return;
+  if (log_.TermAt(reached) != term_) return;
   CommitTo(reached);
   LeaveIfRemoved();
 }
@@ -273,12 +253,6 @@ void Raft::ConfirmReads() {
   for (ReplicaId voter : configuration().voters) {
     auto found = progress_.find(voter);
     rounds.push_back(voter == options_.id ? read_round_ : found != progress_.end() ? found->second.read_round : 0);
-  }
-  if (Planted(Mutant::kNonVoterReadAckCounted)) {
-    rounds.assign(1, read_round_);
-    for (const auto& [id, progress] : progress_) rounds.push_back(progress.read_round);
-    std::sort(rounds.begin(), rounds.end(), std::greater<>());
-    rounds.resize(std::min(rounds.size(), configuration().voters.size()));
   }
   const uint64_t confirmed = ReachedByMajority(std::move(rounds));
   auto done = std::stable_partition(reads_waiting_.begin(), reads_waiting_.end(),

@@ -287,7 +287,7 @@ TEST_F(ReplicaPartsTest, AConversionStepDoesNotWriteToAStateThatWasReplacedMeanw
   RunConversionStep(states_, state_, context, step.reply());
   const FetchedState snapshot{.state = StateId(2), .applied = {.point = At(9)}};
   ASSERT_TRUE(state_.BeginInstall(snapshot).ok());
-  ASSERT_TRUE(states_.Drop(state_.FinishInstall(snapshot).value()).ok());
+  ASSERT_TRUE(states_.Drop(state_.FinishInstall(snapshot)).ok());
   context.finish();
   EXPECT_EQ(step.code(), absl::StatusCode::kUnavailable);
   EXPECT_TRUE(states_.States().value().empty());

@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/raft/quorum.h"
 #include "kvstore/replica/commands/transaction.h"
-#include "kvstore/replica/mutants.h"
 
 namespace troupe::replica {
 namespace {
@@ -46,10 +45,6 @@ MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlaceme
   }
   for (const raft::ReplicaId id : desired.voters) {
     if (FindMember(group, id) == nullptr) return {Kind::kAddLearner, id};
-  }
-  if (Planted(ReplicaMutant::kRemovesBeforePromoting) && !leaving.empty() &&
-      group.members.size() - learners.size() > 1) {
-    return {Kind::kRemove, leaving.front()->id};
   }
   if (!std::ranges::all_of(learners, &MemberStatus::caught_up)) return {};
 

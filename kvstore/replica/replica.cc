@@ -9,7 +9,6 @@
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/conversion_step.h"
 #include "kvstore/replica/disk_tasks.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
 #include "kvstore/replica/writes/traced_reply.h"
@@ -174,8 +173,8 @@ void Replica::Handle(StatesFlushed, Context& context) {
   context.RunBlocking([&states = host_.disk.states, state = p.state.id()] { return states.Flushed(state); },
                       [&p, context](const absl::StatusOr<std::optional<AppliedPoint>>& flushed) {
                         if (!flushed.ok() || !flushed->has_value()) return;
-                        const auto& point = Planted(ReplicaMutant::kCutsUnflushed) ? p.state.applied() : **flushed;
-                        p.truncator.Truncate(*p.raft, point.point.index, p.peers.Positions(*p.raft, context.Now()));
+                        const raft::LogIndex index = (*flushed)->point.index;
+                        p.truncator.Truncate(*p.raft, index, p.peers.Positions(*p.raft, context.Now()));
                       });
 }
 

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
@@ -46,8 +45,8 @@ void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context
     }
     case BarrierStep::Kind::kResume: {
       const absl::StatusOr<raft::Term> term = p.barrier.Resume(token);
-      if (!term.ok() || Planted(ReplicaMutant::kResumeIgnoresTerm)) {
-        term.ok() ? reply(ScanResult()) : reply(term.status());
+      if (!term.ok()) {
+        reply(term.status());
         break;
       }
       ConfirmLeadership(deadline, context, [&p, term = *term, reply = std::move(reply)](bool confirmed) mutable {

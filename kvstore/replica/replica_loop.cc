@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "kvstore/replica/disk_tasks.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
@@ -40,9 +39,6 @@ void Replica::Advance(Context& context) {
   }
   ServeChanges(context);
   if (!p.reads.idle()) p.Wake();
-  if (Planted(ReplicaMutant::kRefusesWhatIsProposed) && !p.leads()) {
-    p.proposals.RejectProposed(absl::UnavailableError("nothing was done"));
-  }
   if (std::exchange(p.reported_leader, p.raft->leader()) != p.raft->leader()) {
     host_.leader_changed(shard_, p.raft->leader(), p.raft->term());
   }
@@ -82,7 +78,7 @@ void Replica::DriveRaft(Context& context) {
   const Instant now = context.Now();
   p.transfer.TransferTo(*p.raft, p.membership.Advance(*p.raft, p.state.applied(), now));
   UpdateClock(now);
-  if (!Planted(ReplicaMutant::kPublishesTermAfterSending) || p.raft->leader() != raft::kNobody) PublishTerm();
+  PublishTerm();
   while (p.raft->HasReady()) {
     raft::Ready ready = p.raft->TakeReady();
     if (!ready.send_now.empty()) host_.send(shard_, std::move(ready.send_now));
@@ -101,19 +97,12 @@ void Replica::DriveRaft(Context& context) {
 void Replica::Persist(raft::Ready& ready, Context& context) {
   LogWrite write{.shard = shard_, .append = std::move(ready.append), .sync = ready.must_sync};
   if (ready.must_sync) write.hard_state = ready.hard_state;
-  auto acknowledge = [this, ack = ready.ack, send = std::move(ready.send_after)]() mutable {
+  auto acknowledge = [this, context, ack = ready.ack, send = std::move(ready.send_after)]() mutable {
     if (!send.empty()) host_.send(shard_, std::move(send));
     parts_->raft->Persisted(ack);
+    Advance(context);
   };
-  if (Planted(ReplicaMutant::kAcksUnsynced)) {
-    host_.disk.writer.Write(std::move(write), [] {});
-    return acknowledge();
-  }
-  replica::WriteLogThen(host_.disk, std::move(write), context,
-                        [this, context, acknowledge = std::move(acknowledge)]() mutable {
-                          acknowledge();
-                          Advance(context);
-                        });
+  replica::WriteLogThen(host_.disk, std::move(write), context, std::move(acknowledge));
 }
 
 void Replica::Install(raft::Ready& ready, Context& context) {
@@ -125,8 +114,8 @@ void Replica::Install(raft::Ready& ready, Context& context) {
   p.truncator.Reset();
   auto finish = [this, &p, context, snapshot = std::move(install.snapshot), ack = ready.ack,
                  send = std::move(ready.send_after)]() mutable {
-    if (const std::optional<StateId> old = p.state.FinishInstall(snapshot))
-      replica::DropState(host_.disk, *old, context);
+    const StateId old = p.state.FinishInstall(snapshot);
+    replica::DropState(host_.disk, old, context);
     p.checksums.SkipTo(p.state.applied_index());
     if (!send.empty()) host_.send(shard_, std::move(send));
     p.raft->Persisted(ack);

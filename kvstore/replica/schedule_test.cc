@@ -1,6 +1,6 @@
 // Three replicas under load, while machines crash, links are cut, actors are restarted and logs are cut. Afterwards
 // each answer must fit into one order of all operations, and all copies must be equal. The same checks must find each
-// bug of mutants.h when that is planted.
+// bug of tests/mutants/replica.h when that is planted.
 #include <algorithm>
 #include <cstdlib>
 #include <iostream>
@@ -13,8 +13,11 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "kvstore/raft/broken.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/test_replicas.h"
+
+#ifdef TROUPE_MUTANTS
+#include "tests/mutants/replica.h"
+#endif
 
 namespace troupe {
 namespace {
@@ -193,7 +196,7 @@ TEST(ScheduleTest, EveryAnswerFitsAndAllCopiesAreEqual) {
   for (uint64_t seed = 1; seed <= Seeds(300); ++seed) ASSERT_EQ(Schedule(seed).Run(), "") << "seed " << seed;
 }
 
-#ifdef TROUPE_REPLICA_MUTANTS
+#ifdef TROUPE_MUTANTS
 std::string broken;
 
 TEST(MutationTest, EachPlantedBugIsFoundWithin500Seeds) {

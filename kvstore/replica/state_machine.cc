@@ -6,7 +6,6 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/judge.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/storage/restore.h"
 
 namespace troupe::replica {
@@ -36,11 +35,10 @@ absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
   if (!answered.ok()) return answered.status();
   absl::StatusOr<LockTable> locks = LockTable::Restore(txn_rows, applied.revision, applied.clock);
   if (!locks.ok()) return locks.status();
-  if (!Planted(ReplicaMutant::kForgetsLocksOnRestart)) locks_ = *std::move(locks);
+  locks_ = *std::move(locks);
   answered_ = *std::move(answered);
   state_ = state;
   applied_ = applied;
-  if (Planted(ReplicaMutant::kForgetsRevision)) applied_.revision = 0;
   return absl::OkStatus();
 }
 
@@ -52,7 +50,7 @@ absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
   absl::StatusOr<LockTable> locks =
       LockTable::Restore(snapshot.txn_rows, snapshot.applied.revision, snapshot.applied.clock);
   if (!locks.ok()) return locks.status();
-  if (!Planted(ReplicaMutant::kForgetsLocksOnInstall)) snapshot_locks_ = *std::move(locks);
+  snapshot_locks_ = *std::move(locks);
   answered_ = *std::move(answered);
   SetEarliestExpiry(snapshot.next_expiry);
   committed_.clear();
@@ -61,12 +59,9 @@ absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
   return absl::OkStatus();
 }
 
-std::optional<StateId> ShardStateMachine::FinishInstall(const FetchedState& snapshot) {
-  const uint64_t old_revision = applied_.revision;
+StateId ShardStateMachine::FinishInstall(const FetchedState& snapshot) {
   applied_ = snapshot.applied;
   locks_ = std::exchange(snapshot_locks_, {});
-  if (Planted(ReplicaMutant::kInstallKeepsRevision)) applied_.revision = old_revision;
-  if (Planted(ReplicaMutant::kInstallKeepsOldState)) return std::nullopt;
   return std::exchange(state_, snapshot.state);
 }
 
@@ -231,15 +226,10 @@ ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& requ
   const bool is_lock = request.Is(TxnPart::Phase::kLock);
   if (request.part != nullptr && !is_lock) return EndAttempt(*request.part, entry);
   Answer answer(std::in_place);
-  const bool deduplicates = request.id.given() && !Planted(ReplicaMutant::kForgetsRequests) &&
-                            !(is_lock && Planted(ReplicaMutant::kLockIgnoresDeduplication));
-  if (deduplicates && answered_.Find(request.id, entry.clock, *answer) != AnsweredRequests::Known::kNew) return answer;
+  if (request.id.given() && answered_.Find(request.id, entry.clock, *answer) != AnsweredRequests::Known::kNew)
+    return answer;
   if (is_lock) return Lock(request);
-  if (locks_.Blocks(request)) {
-    if (Planted(ReplicaMutant::kRecordsBlockedWrite))
-      answered_.Add(request.id, entry, OnlyProgress(TxnProgress::kBlocked));
-    return OnlyProgress(TxnProgress::kBlocked);
-  }
+  if (locks_.Blocks(request)) return OnlyProgress(TxnProgress::kBlocked);
   if (!LoadRewrittenValues(request)) return std::nullopt;
   answer = EvaluateRequest(request);
   if (answer.has_value() && request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
@@ -325,7 +315,6 @@ ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& re
 }
 
 bool ShardStateMachine::Write(const StateChange& change, const raft::Raft& raft) {
-  if (Planted(ReplicaMutant::kAppliesApartFromData)) (void)host_.disk.states.Apply(state_, {.applied = change.applied});
   const absl::Status written = host_.disk.states.Apply(state_, change);
   if (written.ok()) {
     defer_ticks_left_ = change.deferrable ? std::optional(defer_ticks_left_.value_or(kCollectTicks)) : std::nullopt;

@@ -57,7 +57,7 @@ class ShardStateMachine {
   // Discards the unapplied entries, which the snapshot covers. The old state serves reads until FinishInstall.
   absl::Status BeginInstall(const FetchedState& snapshot);
   // Switches to the snapshot, once the log store refers to it. Returns the state to drop.
-  std::optional<StateId> FinishInstall(const FetchedState& snapshot);
+  StateId FinishInstall(const FetchedState& snapshot);
 
   void Enqueue(std::vector<raft::EntryPtr> committed);
   // Applies at most one batch. Unless it is `urgent`, a busy replica collects entries for a few ticks first: writing

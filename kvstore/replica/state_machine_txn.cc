@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "kvstore/replica/commands/transaction.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/state_machine.h"
 
 namespace troupe::replica {
@@ -42,7 +41,7 @@ std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
     if (locks_.Blocks(lock)) return OnlyProgress(TxnProgress::kConflict);
     if (!locks_.HasSpaceFor(1, IntentBytes(lock))) return OnlyProgress(TxnProgress::kBusy);
     // A key that is always locked by somebody would never be deleted otherwise.
-    if (lock.HasAge() && !Planted(ReplicaMutant::kLockKeepsExpiredKey)) DeleteExpiredKeys(lock);
+    if (lock.HasAge()) DeleteExpiredKeys(lock);
     Intent intent{lock, reached.clock, EarliestSharedExpiry(lock, pending_->input.records)};
     const uint64_t revision = WriteTxnRow(txn_rows_.IntentKey(attempt), EncodeIntent(intent));
     locks_.Add(std::move(intent), revision);
@@ -55,19 +54,17 @@ ShardStateMachine::Answer ShardStateMachine::EndAttempt(const TxnPart& part, Ans
   const Intent* const intent = locks_.Find(part.attempt);
   if (intent == nullptr) return OnlyProgress(TxnProgress::kNoIntent);
   const bool commits = part.phase == TxnPart::Phase::kCommit;
-  if (commits && !Planted(ReplicaMutant::kCommitIgnoresFence)) {
+  if (commits) {
     const TxnAttempt attempt = TxnAttempt::Parse(part.attempt).value();
     const std::optional<PartialRecord>& fence = pending_->input.records[FenceOf(attempt)];
     if ((fence.has_value() ? fence->version : 0) != attempt.fence_version) return OnlyProgress(TxnProgress::kNoIntent);
   }
   Answer answer = OnlyProgress(TxnProgress::kDone);
   const RequestId& id = intent->lock.id;
-  const bool skips = Planted(ReplicaMutant::kSkipsFinishOfAcknowledgedId) &&
-                     answered_.Find(id, entry.clock, *answer) == AnsweredRequests::Known::kForgotten;
-  if (part.phase != TxnPart::Phase::kRelease && !skips) {
+  if (part.phase != TxnPart::Phase::kRelease) {
     answer = RunIntent(*intent, part.verdict);
     if (!answer.has_value()) return answer;
-    if (id.given() && !Planted(ReplicaMutant::kFinishRecordsNoOutcome)) answered_.Add(id, entry, *answer);
+    if (id.given()) answered_.Add(id, entry, *answer);
   }
   if (commits) WriteTxnRow(txn_rows_.DecisionKey(part.attempt), EncodeDecision(part));
   WriteTxnRow(txn_rows_.IntentKey(part.attempt), std::nullopt);

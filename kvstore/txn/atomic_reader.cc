@@ -8,15 +8,13 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/transaction.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/service/kv_wire.h"
 
 namespace troupe::txn {
 
 bool IsUnchanged(const KeyReading& first, const KeyReading& second) {
   if (first.record.has_value()) return second.record.has_value() && second.record->version == first.record->version;
-  return !second.record.has_value() &&
-         (second.missing_since <= first.revision || Planted(ReplicaMutant::kTrustsMissingKey));
+  return !second.record.has_value() && second.missing_since <= first.revision;
 }
 
 Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, TxnCall call) const {

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "kvstore/replica/mutants.h"
-
 namespace troupe::txn {
 
 ClientId AttemptTable::NewId() {
@@ -64,8 +62,7 @@ void AttemptTable::End(const TxnAttempt& attempt) {
 
 void AttemptTable::Abandon(const TxnAttempt& attempt) {
   MutexLock lock(mutex_);
-  if (running_.erase(attempt.random) > 0 && !Planted(ReplicaMutant::kAbandonedAttemptCountsAsEnded))
-    last_abandoned_ = std::max(last_abandoned_, attempt.random.low);
+  if (running_.erase(attempt.random) > 0) last_abandoned_ = std::max(last_abandoned_, attempt.random.low);
 }
 
 AttemptState AttemptTable::StateOf(const TxnAttempt& attempt) const {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "kvstore/replica/commands/transaction.h"
-#include "kvstore/replica/mutants.h"
 
 namespace troupe::txn {
 namespace {
@@ -47,7 +46,7 @@ Task<Outcomes> Coordinator::Run(WriteKeys request, TxnCall call) {
   LockRequest locks{SplitByShard(std::move(request), router_.map()), std::move(call), ticket.age};
   absl::StatusOr<std::vector<Outcomes>> answers = co_await RunAttempts(locks);
   if (answers.ok()) co_return InRequestOrder(locks.parts, *std::move(answers), steps);
-  if (!Planted(ReplicaMutant::kRetryLosesAge)) ages_.KeepForRetry(clients_id, ticket);
+  ages_.KeepForRetry(clients_id, ticket);
   co_return answers.status();
 }
 
@@ -96,7 +95,6 @@ Task<std::vector<Outcomes>> Coordinator::CommitAndFinish(const LockRequest& lock
   absl::StatusOr<Outcomes> at_home =
       co_await router_.WritePart(shards.front(), std::move(request), call.deadline - router_.executor().Now());
   if (!HasProgress(at_home, TxnProgress::kDone)) {
-    if (Planted(ReplicaMutant::kReleasesAfterCommitTimeout)) locker_.Release(locked, round);
     // Even a refusal proves nothing, since the router may have sent the Commit twice.
     (co_await resolver_.Resolve(round.attempt, std::move(shards), call)).IgnoreError();
     co_return absl::AbortedError("the Commit was not confirmed");

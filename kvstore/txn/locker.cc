@@ -7,7 +7,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/txn/legacy_locking.h"
 
 namespace troupe::txn {
@@ -73,7 +72,6 @@ Future<LockAnswers> Locker::SendLocks(const LockRequest& request, LockRound& rou
   outages_.Watch();
   const auto phase = std::make_shared<TxnPart>(
       TxnPart{.attempt = attempt.Name(), .only_reads = request.only_reads, .age = request.age});
-  if (Planted(ReplicaMutant::kYieldLosesAge)) phase->age.micros += retries_ * 1'000'000;
   for (size_t i = 0; i < request.parts.size(); ++i) {
     request.Send(router_, i, phase, request.call.deadline)
         .Then([this, attempt, i, shard = request.parts[i].shard](absl::StatusOr<Outcomes> answer) {

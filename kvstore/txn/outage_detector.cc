@@ -4,8 +4,6 @@
 #include <map>
 #include <utility>
 
-#include "kvstore/replica/mutants.h"
-
 namespace troupe::txn {
 namespace {
 
@@ -18,7 +16,7 @@ constexpr Duration kProbeTimeout = absl::Seconds(1);
 void OutageDetector::Watch() {
   {
     MutexLock lock(mutex_);
-    if (std::exchange(probing_, true) || Planted(ReplicaMutant::kHoldsLocksThroughOutage)) return;
+    if (std::exchange(probing_, true)) return;
   }
   (void)runner_.Start(ProbeWhileAttemptsRun(), router_.executor().Now() + absl::Hours(24));
 }

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe::txn {
@@ -55,7 +54,7 @@ void Resolver::OnAttemptOverdue(ShardId shard, const UnfinishedAttempt& overdue)
 }
 
 Task<bool> Resolver::ClearOverdue(ShardId shard, TxnAttempt attempt, UnfinishedAttempt overdue) {
-  if (!overdue.coordinator.empty() && !Planted(ReplicaMutant::kResolvesRunningAttempt)) {
+  if (!overdue.coordinator.empty()) {
     const absl::StatusOr<AttemptState> answer = co_await coordinators_.StateOf(overdue);
     const AttemptState state = answer.value_or(AttemptState::kUnknown);
     if (state == AttemptState::kRunning) co_return false;
@@ -64,7 +63,7 @@ Task<bool> Resolver::ClearOverdue(ShardId shard, TxnAttempt attempt, UnfinishedA
       const absl::StatusOr<Outcomes> released = co_await std::move(sent);
       co_return HasProgress(released, TxnProgress::kDone);
     }
-    if (!Planted(ReplicaMutant::kKeepsWaitersOfLostCoordinator)) CancelWaitingLocks(shard, overdue.coordinator);
+    CancelWaitingLocks(shard, overdue.coordinator);
   }
   const TxnCall call{router_.executor().Now() + kDefaultTimeout};
   Task<absl::Status> clear = overdue.decided ? FollowDecision(attempt, {}, call) : Resolve(attempt, {shard}, call);
@@ -79,10 +78,8 @@ void Resolver::CancelWaitingLocks(ShardId shard, const std::string& coordinator)
 }
 
 Task<absl::Status> Resolver::Resolve(TxnAttempt attempt, std::vector<ShardId> locked, TxnCall call) {
-  if (!Planted(ReplicaMutant::kReadsDecisionBeforeFence)) {
-    const absl::Status fenced = co_await MoveFence(attempt, call);
-    if (!fenced.ok()) co_return fenced;
-  }
+  const absl::Status fenced = co_await MoveFence(attempt, call);
+  if (!fenced.ok()) co_return fenced;
   co_return co_await FollowDecision(attempt, std::move(locked), call);
 }
 
@@ -120,7 +117,6 @@ Task<absl::Status> Resolver::FollowDecision(TxnAttempt attempt, std::vector<Shar
     const auto answers = co_await Finish(attempt, *commit, call);
     co_return answers.ok() ? FirstError(*answers) : answers.status();
   }
-  if (Planted(ReplicaMutant::kReadsDecisionBeforeFence)) (co_await MoveFence(attempt, call)).IgnoreError();
   std::vector<Future<Outcomes>> releases;
   releases.reserve(locked.size());
   for (const ShardId shard : locked) releases.push_back(Release(shard, attempt, call.traceparent));
@@ -129,7 +125,6 @@ Task<absl::Status> Resolver::FollowDecision(TxnAttempt attempt, std::vector<Shar
 }
 
 Task<std::vector<absl::StatusOr<Outcomes>>> Resolver::Finish(TxnAttempt attempt, TxnPart commit, TxnCall call) {
-  if (Planted(ReplicaMutant::kForgetsDecisionBeforeFinish)) Forget(attempt);
   WriteKeys finish{.traceparent = call.traceparent};
   finish.part = std::make_shared<TxnPart>(
       TxnPart{.phase = TxnPart::Phase::kFinish, .attempt = commit.attempt, .verdict = commit.verdict});

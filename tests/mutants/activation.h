@@ -1,7 +1,6 @@
-// Bugs that tests plant, one at a time, to see whether their checks find them. Only a build that defines
-// TROUPE_ACTOR_MUTANTS has them.
-#ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_MUTANTS_H_
-#define TROUPE_DURABLE_ACTORS_ACTIVATION_MUTANTS_H_
+// The bugs that activation.patch plants in durable actors. Tests enable one at a time, and must find it.
+#ifndef TROUPE_TESTS_MUTANTS_ACTIVATION_H_
+#define TROUPE_TESTS_MUTANTS_ACTIVATION_H_
 
 #include <cstdint>
 
@@ -16,13 +15,9 @@ enum class ActorMutant : uint8_t {
   kLostMark,     // the marks of senders are not stored
 };
 
-#ifdef TROUPE_ACTOR_MUTANTS
 inline ActorMutant planted_actor_mutant = ActorMutant::kNone;
 inline bool Planted(ActorMutant mutant) { return planted_actor_mutant == mutant; }
-#else
-constexpr bool Planted(ActorMutant) { return false; }
-#endif
 
 }  // namespace troupe::durable
 
-#endif  // TROUPE_DURABLE_ACTORS_ACTIVATION_MUTANTS_H_
+#endif  // TROUPE_TESTS_MUTANTS_ACTIVATION_H_

@@ -1,9 +1,6 @@
-// Runs the program's tests once with each planted bug from TROUPE_FIRST_BUG to TROUPE_LAST_BUG (mutants.h). Every bug
-// must fail one of them.
-#ifndef TROUPE_REPLICA_MUTANTS  // for the linter; Bazel defines all three
-#define TROUPE_REPLICA_MUTANTS
-#define TROUPE_FIRST_BUG kNone
-#define TROUPE_LAST_BUG kNone
+// Runs the program's tests once with each planted bug in the range TROUPE_BUGS. Every bug must fail one of them.
+#ifndef TROUPE_BUGS  // for the linter; mutant_test defines it
+#define TROUPE_BUGS ReplicaMutant::kNone, ReplicaMutant::kNone
 #endif
 
 #include <sys/wait.h>
@@ -14,16 +11,22 @@
 #include <iostream>
 
 #include "gtest/gtest.h"
-#include "kvstore/replica/mutants.h"
+#include "tests/mutants/raft.h"
+#include "tests/mutants/replica.h"
 
+namespace troupe {
 namespace {
 
+[[maybe_unused]] void Plant(raft::Mutant bug) { raft::planted_mutant = bug; }
+[[maybe_unused]] void Plant(ReplicaMutant bug) { planted_replica_mutant = bug; }
+
 // In a process of its own, since a bug may also end it.
-bool TestsPass(troupe::ReplicaMutant bug) {
+template <typename Bug>
+bool TestsPass(Bug bug) {
   const pid_t child = fork();
   if (child == 0) {
-    troupe::planted_replica_mutant = bug;
-    if (bug != troupe::ReplicaMutant::kNone) {
+    Plant(bug);
+    if (bug != Bug::kNone) {
       if (std::freopen("/dev/null", "w", stdout) == nullptr) std::_Exit(EXIT_SUCCESS);
       GTEST_FLAG_SET(fail_fast, true);
       // The report must stay that of the run without a bug.
@@ -33,23 +36,31 @@ bool TestsPass(troupe::ReplicaMutant bug) {
     std::exit(RUN_ALL_TESTS());
   }
   int status = 0;
-  return child < 0 ? bug != troupe::ReplicaMutant::kNone : waitpid(child, &status, 0) == child && status == 0;
+  return child < 0 ? bug != Bug::kNone : waitpid(child, &status, 0) == child && status == 0;
 }
 
+template <typename Bug>
+bool FindsEach(Bug first, Bug last) {
+  if (!TestsPass(Bug::kNone)) return false;
+  int found = 0;
+  int tried = 0;
+  for (int bug = static_cast<int>(first); bug <= static_cast<int>(last); ++bug, ++tried) {
+    if (TestsPass(static_cast<Bug>(bug))) {
+      std::cerr << "no test has found bug " << bug << " of its list in tests/mutants/\n";
+    } else {
+      ++found;
+    }
+  }
+  std::cerr << found << " of " << tried << " planted bugs were found\n";
+  return found > 0 && found == tried;
+}
+
+bool FindsAll() { return FindsEach(TROUPE_BUGS); }
+
 }  // namespace
+}  // namespace troupe
 
 int main(int argc, char** argv) {
-  using troupe::ReplicaMutant;
   testing::InitGoogleTest(&argc, argv);
-  if (!TestsPass(ReplicaMutant::kNone)) return EXIT_FAILURE;
-  const int first = static_cast<int>(ReplicaMutant::TROUPE_FIRST_BUG);
-  const int end = static_cast<int>(ReplicaMutant::TROUPE_LAST_BUG) + 1;
-  int missed = 0;
-  for (int bug = first; bug < end; ++bug) {
-    if (!TestsPass(static_cast<ReplicaMutant>(bug))) continue;
-    std::cerr << "no test has found bug " << bug << " of mutants.h\n";
-    ++missed;
-  }
-  std::cerr << end - first - missed << " of " << end - first << " planted bugs were found\n";
-  return missed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+  return troupe::FindsAll() ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -1,7 +1,6 @@
-// Bugs that can be planted, one at a time, to see whether the tests find them. Only the test build has them (it defines
-// TROUPE_RAFT_MUTANTS); elsewhere Planted is always false, and the compiler drops the code that it guards.
-#ifndef TROUPE_KVSTORE_RAFT_MUTANTS_H_
-#define TROUPE_KVSTORE_RAFT_MUTANTS_H_
+// The bugs that raft.patch plants in the Raft core. Tests enable one at a time, and must find it.
+#ifndef TROUPE_TESTS_MUTANTS_RAFT_H_
+#define TROUPE_TESTS_MUTANTS_RAFT_H_
 
 namespace troupe::raft {
 
@@ -40,14 +39,10 @@ enum class Mutant {
   kStepDownKeepsLeading,  // a newer term does not depose the leader; stays last, since the count rests on it
 };
 
-#ifdef TROUPE_RAFT_MUTANTS
 // The bug that is planted now; the test program sets it.
-extern Mutant planted_mutant;
+inline Mutant planted_mutant = Mutant::kNone;
 inline bool Planted(Mutant mutant) { return planted_mutant == mutant; }
-#else
-constexpr bool Planted(Mutant) { return false; }
-#endif
 
 }  // namespace troupe::raft
 
-#endif  // TROUPE_KVSTORE_RAFT_MUTANTS_H_
+#endif  // TROUPE_TESTS_MUTANTS_RAFT_H_

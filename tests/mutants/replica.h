@@ -1,8 +1,6 @@
-// Bugs that can be planted in the replica, one at a time, to see whether its checks find them. Only the test build has
-// them (it defines TROUPE_REPLICA_MUTANTS); elsewhere Planted is always false, and the compiler drops the code that it
-// guards.
-#ifndef TROUPE_KVSTORE_REPLICA_MUTANTS_H_
-#define TROUPE_KVSTORE_REPLICA_MUTANTS_H_
+// The bugs that replica.patch and txn.patch plant. Tests enable one at a time, and must find it.
+#ifndef TROUPE_TESTS_MUTANTS_REPLICA_H_
+#define TROUPE_TESTS_MUTANTS_REPLICA_H_
 
 namespace troupe {
 
@@ -73,13 +71,9 @@ enum class ReplicaMutant {
   kOnePassIgnoresLaterLocks,
 };
 
-#ifdef TROUPE_REPLICA_MUTANTS
 inline ReplicaMutant planted_replica_mutant = ReplicaMutant::kNone;
 inline bool Planted(ReplicaMutant mutant) { return planted_replica_mutant == mutant; }
-#else
-constexpr bool Planted(ReplicaMutant) { return false; }
-#endif
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_REPLICA_MUTANTS_H_
+#endif  // TROUPE_TESTS_MUTANTS_REPLICA_H_

@@ -1,5 +1,5 @@
 // Any order of messages, writes, crashes and timeouts leaves every property of Raft standing. The tools are tested too:
-// a seed gives a schedule, a failing schedule is made small, and a script replays it.
+// a seed gives a schedule, and a malformed script is refused.
 #include <atomic>
 #include <cstdlib>
 #include <mutex>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "gtest/gtest.h"
-#include "kvstore/raft/mutants.h"
+#include "tests/mutants/raft.h"
 #include "tests/raft/runner.h"
 
 namespace troupe::raft {
@@ -63,34 +63,6 @@ std::string ActionsOf(uint64_t seed) {
 TEST(ActionTest, TheSameSeedIsTheSameScheduleToTheLastAction) {
   for (uint64_t seed = 1; seed <= 20; ++seed) EXPECT_EQ(ActionsOf(seed), ActionsOf(seed)) << "seed " << seed;
   EXPECT_NE(ActionsOf(1), ActionsOf(2));
-}
-
-// Plants a bug for as long as this object lives.
-class Planting {
- public:
-  explicit Planting(Mutant mutant) { planted_mutant = mutant; }
-  ~Planting() { planted_mutant = Mutant::kNone; }
-};
-
-TEST(ActionTest, AFailingSeedIsMadeSmallAndItsScriptReplaysIt) {
-  const Planting planting(Mutant::kVoteForgotten);
-  std::optional<Failure> failure;
-  for (uint64_t seed = 1; !failure.has_value(); ++seed) {
-    ASSERT_LE(seed, 100u);
-    failure = RunSchedule(seed, {.record = true});
-  }
-
-  const Failure small = Shrink(*failure);
-
-  EXPECT_LE(small.script.actions.size(), 40u);
-  EXPECT_LT(small.script.actions.size(), failure->script.actions.size());
-  const std::string text = Print(small.script);
-  const std::optional<Script> script = ParseScript(text);
-  ASSERT_TRUE(script.has_value()) << text;
-  EXPECT_EQ(Print(*script), text);
-  const std::optional<Failure> replayed = RunScript(*script);
-  ASSERT_TRUE(replayed.has_value()) << text;
-  EXPECT_EQ(replayed->violation.property, failure->violation.property);
 }
 
 TEST(ActionTest, AScriptWithAWordThatIsNoneIsRefused) {

@@ -17,7 +17,7 @@
 #include <thread>
 #include <vector>
 
-#include "kvstore/raft/mutants.h"
+#include "tests/mutants/raft.h"
 #include "tests/raft/runner.h"
 
 namespace troupe::raft {
@@ -27,12 +27,12 @@ constexpr std::string_view kHelp =
     R"(check-raft --schedules=N --first=K   N schedules (default 20,000) from seed K (default 1) on
 check-raft --seed=S                  one, action by action; a violation is made small and printed as a script
 check-raft --script=FILE             replays such a script; - is stdin
-check-raft --mutants                 plants every bug of kvstore/raft/mutants.h in turn and looks for it, 3 minutes
+check-raft --mutants                 plants every bug of tests/mutants/raft.h in turn and looks for it, 3 minutes
 
 --json          the figures as JSON lines on stdout: raft.schedules.per_s, of one core, and raft.violations.count;
                 with --mutants raft.mutants.count and raft.mutants_missed.count
 --threads=N     default 1
---mutant=NAME   with this bug planted, named as in kvstore/raft/mutants.h
+--mutant=NAME   with this bug planted, named as in tests/mutants/raft.h
 --actions=N     of each schedule (default 1000)
 --help
 

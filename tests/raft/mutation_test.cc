@@ -1,5 +1,5 @@
-// Tests the checks themselves: each bug in mutants.h, when planted, must be found by the schedules. Prints for each bug
-// how many schedules that took and which property it violated.
+// Tests the checks themselves: each bug of raft.patch, when planted, must be found by the schedules. Prints for each
+// bug how many schedules that took and which property it violated.
 #include <chrono>
 #include <cstdint>
 #include <iomanip>
@@ -8,7 +8,7 @@
 #include <string>
 
 #include "gtest/gtest.h"
-#include "kvstore/raft/mutants.h"
+#include "tests/mutants/raft.h"
 #include "tests/raft/runner.h"
 
 namespace troupe::raft {
@@ -51,6 +51,34 @@ TEST(MutationTest, EveryMutantIsFoundWithinThreeMinutes) {
   std::cout << "raft.mutants.count " << kMutants << "\nraft.mutants_missed.count " << missed << "\n"
             << std::chrono::duration_cast<std::chrono::seconds>(Clock::now() - begin).count() << " s\n";
   EXPECT_GE(kMutants, 20);
+}
+
+// Plants a bug for as long as this object lives.
+class Planting {
+ public:
+  explicit Planting(Mutant mutant) { planted_mutant = mutant; }
+  ~Planting() { planted_mutant = Mutant::kNone; }
+};
+
+TEST(MutationTest, AFailingSeedIsMadeSmallAndItsScriptReplaysIt) {
+  const Planting planting(Mutant::kVoteForgotten);
+  std::optional<Failure> failure;
+  for (uint64_t seed = 1; !failure.has_value(); ++seed) {
+    ASSERT_LE(seed, 100u);
+    failure = RunSchedule(seed, {.record = true});
+  }
+
+  const Failure small = Shrink(*failure);
+
+  EXPECT_LE(small.script.actions.size(), 40u);
+  EXPECT_LT(small.script.actions.size(), failure->script.actions.size());
+  const std::string text = Print(small.script);
+  const std::optional<Script> script = ParseScript(text);
+  ASSERT_TRUE(script.has_value()) << text;
+  EXPECT_EQ(Print(*script), text);
+  const std::optional<Failure> replayed = RunScript(*script);
+  ASSERT_TRUE(replayed.has_value()) << text;
+  EXPECT_EQ(replayed->violation.property, failure->violation.property);
 }
 
 }  // namespace

@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "kvstore/raft/mutants.h"
+#include "tests/mutants/raft.h"
 #include "tests/raft/action.h"
 #include "tests/raft/checker.h"
 
@@ -35,7 +35,7 @@ std::optional<Failure> RunScript(const Script& script);
 // Returns the same failure with a smaller script: without the actions that are not needed to violate the property.
 Failure Shrink(const Failure& failure);
 
-// Names are written as in mutants.h. MutantNamed returns empty if there is no mutant of that name.
+// Names are written as in the enum. MutantNamed returns empty if there is no mutant of that name.
 std::string_view NameOf(Mutant mutant);
 std::optional<Mutant> MutantNamed(std::string_view name);
 inline constexpr int kMutants = static_cast<int>(Mutant::kStepDownKeepsLeading);  // kNone is not counted

@@ -27,7 +27,6 @@ _HEADERS = [
         "actor",
         base = "system",
         libraries = ["//actor:core"],
-        # The tests of Raft compile its headers with planted bugs.
         tests = ["", "kvstore/raft", "tests/actor", "tests/raft"],
     ),
     _header(

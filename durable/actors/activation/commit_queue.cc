@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "cluster/tracing/trace_context.h"
-#include "durable/actors/activation/mutants.h"
 #include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {
@@ -35,9 +34,6 @@ bool CommitQueue::full() const {
 }
 
 void CommitQueue::ReplyAfterCommit(Waiter waiter) {
-  if (Planted(changed() ? ActorMutant::kEarlyReply : ActorMutant::kNoReadCheck)) {
-    return waiter.reply(std::move(waiter.result));
-  }
   if (waiter.result.ok()) open_.reply_bytes += waiter.result->protobuf().size() + waiter.result->json().size();
   open_.waiters.push_back(std::move(waiter));
 }
@@ -57,7 +53,6 @@ WriteKeys CommitQueue::BeginCommit(std::string head_key, std::optional<std::stri
   WriteKeys commit{.all_or_none = true, .adds_data = open_.adds_data};
   commit.writes.reserve(open_.rows.size() + 1);
   Condition fence = version_ == 0 ? Condition::IfAbsent() : Condition::IfVersion(version_);
-  if (Planted(ActorMutant::kNoFence)) fence = {};
   commit.writes.push_back({.key = std::move(head_key),
                            .value = std::move(head),
                            .condition = std::move(fence),

@@ -9,7 +9,6 @@
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
-#include "durable/actors/activation/mutants.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
@@ -153,7 +152,7 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     Push(std::move(message));
   }
   *mark.mutable_written() = now.Stamp();
-  if (!Planted(ActorMutant::kLostMark)) record_.Put(key, mark.SerializeAsString());
+  record_.Put(key, mark.SerializeAsString());
   return accepted();
 }
 

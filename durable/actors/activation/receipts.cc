@@ -9,7 +9,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
-#include "durable/actors/activation/mutants.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
 
@@ -122,7 +121,6 @@ ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const 
 void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome,
                   const ActorTime& now) {
   pb::ActorHead& head = record.mutable_head();
-  if (Planted(ActorMutant::kLostReceipt)) return;
   std::string bytes = outcome.SerializeAsString();
   const bool transient =
       outcome.has_failure() && IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code()));

@@ -8,7 +8,6 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/judge.h"
-#include "kvstore/replica/mutants.h"
 
 namespace troupe::replica {
 
@@ -38,7 +37,7 @@ const LockTable::Holder* LockTable::Find(const std::string& attempt) const {
 
 bool LockTable::AdmitsReaders(const RowLock& lock, uint64_t clock) {
   const uint64_t until = lock.holder->shares_until;
-  return lock.shared && (until == 0 || clock < until || Planted(ReplicaMutant::kSharesExpiredKey));
+  return lock.shared && (until == 0 || clock < until);
 }
 
 bool LockTable::Blocks(const WriteKeys& request) const {
@@ -47,8 +46,7 @@ bool LockTable::Blocks(const WriteKeys& request) const {
 
 bool LockTable::AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(const Intent&)> matches) const {
   return !rows_.empty() && std::ranges::any_of(request.writes, [&](const WriteKey& step) {
-    if (Planted(ReplicaMutant::kBlindWriteIgnoresLocks) && !NeedsRecord(step)) return false;
-    const bool shares = CanShare(request, step) || Planted(ReplicaMutant::kWriteIgnoresSharedLocks);
+    const bool shares = CanShare(request, step);
     return NamesAny(step, rows_, [&](const RowLock& lock) {
       return !lock.holder->released && !(shares && AdmitsReaders(lock, clock_)) && matches(*lock.holder);
     });
@@ -56,8 +54,7 @@ bool LockTable::AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(cons
 }
 
 bool LockTable::DefersExpiry(const std::string& key) const {
-  return !Planted(ReplicaMutant::kExpiresLockedKey) &&
-         NamesAny({.key = key}, rows_, [](const RowLock& lock) { return !lock.holder->released; });
+  return NamesAny({.key = key}, rows_, [](const RowLock& lock) { return !lock.holder->released; });
 }
 
 bool LockTable::HasSpaceFor(size_t intents, size_t bytes) const {
@@ -69,8 +66,6 @@ void LockTable::Add(Intent intent, uint64_t revision) {
   holder = {std::move(intent), revision, ++changes_};
   bytes_ += IntentBytes(holder.lock);
   for (const WriteKey& step : holder.lock.writes) {
-    if (Planted(ReplicaMutant::kDoesNotLockComparedKey) && step.step.role == TxnStep::Role::kCompare) continue;
-    if (Planted(ReplicaMutant::kDoesNotLockGuard) && step.step.role == TxnStep::Role::kGuard) continue;
     rows_.emplace(RowKey(step.key, step.kind), RowLock{&holder, CanShare(holder.lock, step)});
   }
 }
@@ -120,8 +115,6 @@ LockTable::Blockers LockTable::BlockersOfScan(SystemKind kind, const KeyBounds& 
 }
 
 bool LockTable::BlocksReader(const RowLock& lock, uint64_t horizon, uint64_t clock) {
-  if (Planted(ReplicaMutant::kReadIgnoresLocks)) return false;
-  if (Planted(ReplicaMutant::kShowsReleaseBeforeWrite) && lock.holder->released) return false;
   return lock.holder->serial <= horizon && !AdmitsReaders(lock, clock) && !lock.holder->lock.part->only_reads;
 }
 

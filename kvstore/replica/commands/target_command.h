@@ -7,7 +7,6 @@
 #include <memory>
 
 #include "kvstore/replica/commands/operation.h"
-#include "kvstore/replica/mutants.h"
 #include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe::replica {
@@ -29,10 +28,7 @@ class TargetCommand final : public LogOperation {
     return command;
   }
 
-  void Apply(KeyRecords&, StateChange& change) const override {
-    ShardTarget& current = change.applied->target;
-    if (target_.epoch > current.epoch || Planted(ReplicaMutant::kAcceptsStaleTarget)) current = target_;
-  }
+  void Apply(KeyRecords&, StateChange& change) const override;
 
  private:
   ShardTarget target_;

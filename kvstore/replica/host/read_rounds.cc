@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "kvstore/raft/quorum.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/storage/copy.h"
 
 namespace troupe {
@@ -18,17 +17,13 @@ ReadQuorum ReadQuorum::Of(ShardId shard, const raft::Raft& leader) {
       quorum.voters.push_back(voter);
     }
   }
-  if (Planted(ReplicaMutant::kLearnerConfirmsRead)) {
-    quorum.voters.insert(quorum.voters.end(), members.learners.begin(), members.learners.end());
-  }
   return quorum;
 }
 
 bool ReadRounds::PeerTerms::Agrees(const ReadQuorum& quorum, raft::ReplicaId voter) const {
   const auto entry = terms.find(quorum.shard);
-  if (entry == terms.end()) return Planted(ReplicaMutant::kMissingTermConfirmsRead);
-  return entry->second.term == quorum.term &&
-         (entry->second.replica == voter || Planted(ReplicaMutant::kOtherReplicaConfirmsRead));
+  if (entry == terms.end()) return false;
+  return entry->second.term == quorum.term && entry->second.replica == voter;
 }
 
 std::optional<Future<void>> ReadRounds::Begin(ReadQuorum quorum) {
@@ -44,7 +39,6 @@ std::optional<Future<void>> ReadRounds::Begin(ReadQuorum quorum) {
   for (size_t i = 0; i < quorum.needed; ++i) likely[i]->demand = Demand::kNow;
   auto [confirmed, reply] = MakeFuture<void>();
   rounds_.push_back({std::move(quorum), last_number_, std::move(reply)});
-  if (Planted(ReplicaMutant::kReadJoinsSentRequest)) rounds_.back().begun_after = likely.front()->answered;
   return std::move(confirmed);
 }
 
@@ -77,7 +71,7 @@ void ReadRounds::Record(TermResponse response, Instant now) {
     if (request == peer.in_flight.end()) continue;
     if (response.terms.has_value()) {
       peer.terms = *std::move(response.terms);
-    } else if (response.version != peer.version && !Planted(ReplicaMutant::kLostResponseDropsChange)) {
+    } else if (response.version != peer.version) {
       return;
     }
     peer.version = response.version;

@@ -1,12 +1,8 @@
 #include "kvstore/replica/host/term_table.h"
 
-#include <utility>
-
-#include "kvstore/replica/mutants.h"
-
 namespace troupe {
 
-uint64_t FirstNumberOfRun(uint64_t seed) { return Planted(ReplicaMutant::kRunsShareNumbers) ? 1 : seed / 2 + 1; }
+uint64_t FirstNumberOfRun(uint64_t seed) { return seed / 2 + 1; }
 
 void TermTable::Set(ShardId shard, const std::optional<ReplicaTerm>& entry) {
   MutexLock lock(mutex_);
@@ -21,9 +17,7 @@ void TermTable::Set(ShardId shard, const std::optional<ReplicaTerm>& entry) {
 TermResponse TermTable::Respond(const TermRequest& request) {
   MutexLock lock(mutex_);
   TermResponse response{.number = request.number, .version = version_};
-  const uint64_t known =
-      Planted(ReplicaMutant::kLostResponseDropsChange) ? std::exchange(last_sent_, version_) : request.known_version;
-  if (known != version_) response.terms = terms_;
+  if (request.known_version != version_) response.terms = terms_;
   return response;
 }
 

@@ -46,7 +46,6 @@ class TermTable {
   Mutex mutex_;
   ReplicaTerms terms_ TROUPE_GUARDED_BY(mutex_);
   uint64_t version_ TROUPE_GUARDED_BY(mutex_);
-  uint64_t last_sent_ TROUPE_GUARDED_BY(mutex_) = 0;  // only a planted bug uses it
 };
 
 }  // namespace troupe

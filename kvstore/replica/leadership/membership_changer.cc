@@ -4,7 +4,6 @@
 #include <span>
 
 #include "kvstore/replica/commands/command.h"
-#include "kvstore/replica/mutants.h"
 
 namespace troupe::replica {
 namespace {
@@ -21,7 +20,6 @@ raft::Proposed ProposeEmptyEntry(raft::Raft& raft) { return raft.Propose(EncodeC
 
 bool MembershipChanger::HasNewerTarget(const AppliedPoint& applied) const {
   if (wanted_.copies.empty()) return false;
-  if (Planted(ReplicaMutant::kAcceptsStaleTarget)) return wanted_.epoch != applied.target.epoch;
   return wanted_.epoch > applied.target.epoch;
 }
 

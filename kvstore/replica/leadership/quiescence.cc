@@ -4,8 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "kvstore/replica/mutants.h"
-
 namespace troupe::replica {
 namespace {
 
@@ -29,9 +27,9 @@ void Quiescence::Tick(raft::Raft& raft, bool idle, uint64_t next_expiry, Instant
 }
 
 bool Quiescence::FollowersHaveAll(const raft::Raft& raft, Instant now) const {
-  return Planted(ReplicaMutant::kRestsBehind) || std::ranges::all_of(raft.progress(), [&](const auto& peer) {
-           return peer.second.match == raft.log().last_index() && host_.beats->Heard(NodeOf(peer.first), now);
-         });
+  return std::ranges::all_of(raft.progress(), [&](const auto& peer) {
+    return peer.second.match == raft.log().last_index() && host_.beats->Heard(NodeOf(peer.first), now);
+  });
 }
 
 bool Quiescence::TickLeader(raft::Raft& raft, bool idle, uint64_t next_expiry, Instant now) {
@@ -79,9 +77,7 @@ bool Quiescence::TickFollower(raft::Raft& raft, bool idle, Instant now) {
   skipped_ticks_ = kTicksUntilHeartbeatIsMissed;
   if (!row->rests_at.has_value()) return false;
   const bool has_all = row->rests_at == raft.log().last_index() && raft.commit() == row->rests_at;
-  if ((has_all && idle) || Planted(ReplicaMutant::kRestsBehind)) {
-    return host_.beats->BeginRest(shard_, leader, *row, now);
-  }
+  if (has_all && idle) return host_.beats->BeginRest(shard_, leader, *row, now);
   // Local work is no reason to wake the leader.
   if (has_all) return false;
   // The heartbeat is older than the last message, or the leader is wrong. Then this replica campaigns, which wakes it.

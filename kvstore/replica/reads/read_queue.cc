@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 
 namespace troupe::replica {
@@ -63,10 +62,6 @@ std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& ra
     return std::nullopt;
   }
   waiting_.last_proposed = raft.log().last_index();
-  if (Planted(ReplicaMutant::kReadsWithoutRound)) {
-    confirmed_.emplace_back(raft::LogIndex(), std::exchange(waiting_, {}));
-    return std::nullopt;
-  }
   // Until an entry of this term is committed, the commit index may be too low, and Raft refuses too.
   if (begin_shared != nullptr && raft.log().TermAt(raft.commit()) == raft.term()) {
     ReadQuorum quorum = ReadQuorum::Of(shard_, raft);
@@ -116,7 +111,7 @@ std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
     confirmed_.emplace_front(raft::LogIndex(), std::move(held));
   }
   if (confirmed_.empty()) return std::nullopt;
-  if (confirmed_.front().first > applied && !Planted(ReplicaMutant::kReadsBeforeApplied)) return std::nullopt;
+  if (confirmed_.front().first > applied) return std::nullopt;
   ReadBatch batch = std::move(confirmed_.front().second);
   confirmed_.pop_front();
   if (batch.last_proposed > applied) HoldScansAfterProposals(batch);

@@ -5,7 +5,6 @@
 #include <set>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/reads/skipping_scan.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/storage/bucket_reads.h"
@@ -182,7 +181,7 @@ std::optional<KeyReadings> StateReader::FinishMany(const ReadKeyBatch& batch, st
                                                    raft::LogIndex index, uint64_t lock_changes, Instant now) {
   // The batch has not waited for the latest locks. Such a transaction may be visible elsewhere, and have caused a write
   // that the batch sees.
-  const bool locked = locked_.MustWait(batch, UINT64_MAX) && !Planted(ReplicaMutant::kOnePassIgnoresLaterLocks);
+  const bool locked = locked_.MustWait(batch, UINT64_MAX);
   KeyReadings all{.simultaneous = !locked && index == state_.applied_index()};
   all.readings.reserve(keys.size());
   const uint64_t clock = host_.shard_clock->Now(now);

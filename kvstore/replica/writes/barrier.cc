@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/replica/mutants.h"
 
 namespace troupe::replica {
 
@@ -34,7 +33,7 @@ void ShardBarrier::OnConfirmed(uint64_t token, Reply<ScanResult> reply) {
 absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
   if (token != token_ || stage_ != Stage::kDrained) return LapsedError();
   // A Lock that arrived during the election has no claim, and may have been applied since.
-  if (state_.locks().intents() > 0 && !Planted(ReplicaMutant::kHoldSkipsDrain)) return LapsedError();
+  if (state_.locks().intents() > 0) return LapsedError();
   stage_ = Stage::kHolding;
   lapses_ = lapses;
   state_.Pause();
@@ -42,8 +41,7 @@ absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
 }
 
 absl::StatusOr<raft::Term> ShardBarrier::Resume(uint64_t token) {
-  if (token != token_ || (stage_ != Stage::kHolding && !Planted(ReplicaMutant::kResumeIgnoresLapse)))
-    return LapsedError();
+  if (token != token_ || stage_ != Stage::kHolding) return LapsedError();
   End();
   return term_;
 }
@@ -57,7 +55,7 @@ void ShardBarrier::Update(raft::Term term, Instant now) {
   if (shard_ == 0) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
   if (term != term_ || now >= lapses_) return End();
   const bool unlocked = queue_.has_no_claims() && state_.locks().intents() == 0;
-  if (!drained_.asked() || (!unlocked && !Planted(ReplicaMutant::kHoldSkipsDrain))) return;
+  if (!drained_.asked() || !unlocked) return;
   stage_ = Stage::kDrained;
   drained_(ScanResult());
 }

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 
 namespace troupe::replica {
@@ -19,9 +18,6 @@ bool IsLegacyLock(const WriteKeys& request) { return request.part != nullptr && 
 }  // namespace
 
 void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now) {
-  if (Planted(ReplicaMutant::kParkedRequestsKeepOutFinish) && size() >= kMaxWaitingWrites) {
-    return reply(BusyError(shard_));
-  }
   if (request.part != nullptr && !request.Is(TxnPart::Phase::kLock))
     return AddEnd(std::move(request), std::move(reply));
   // It must not overtake the waiters that an end has just freed.
@@ -60,8 +56,7 @@ void ParkedWrites::AddEnd(WriteKeys&& request, Reply<Outcomes>&& reply) {
 void ParkedWrites::Park(const Entry& waiter, Instant now) {
   if (IsLegacyLock(waiter->request)) {
     if (draining_) return Dismiss(waiter, OnlyProgress(TxnProgress::kBusy));
-    if (!waiter->request.part->waits && !Planted(ReplicaMutant::kParallelLockWaits))
-      return Dismiss(waiter, OnlyProgress(TxnProgress::kConflict));
+    if (!waiter->request.part->waits) return Dismiss(waiter, OnlyProgress(TxnProgress::kConflict));
   }
   if (CannotExpectTurn(*waiter, now)) return Dismiss(waiter, ContendedError(shard_));
   if (host_.tracer != nullptr) waiter->span = host_.tracer->Start(waiter->request.traceparent, "txn.wait");
@@ -99,7 +94,7 @@ bool ParkedWrites::MustWait(const Entry& waiter, Instant now) {
   if (request.part == nullptr) return WaitsForHolders(waiter, now);
   // A repeated Lock only fetches its vote.
   if (locks_.Find(request.part->attempt) != nullptr) return false;
-  const Entry ahead = Planted(ReplicaMutant::kLockOvertakesWaiters) ? nullptr : queue_.Ahead(waiter);
+  const Entry ahead = queue_.Ahead(waiter);
   waiter->behind = ahead;
   if (ahead != nullptr) {
     waiter->position = ahead->position + 1;
@@ -129,7 +124,6 @@ bool ParkedWrites::WaitsForHolders(const Entry& waiter, Instant now) {
 }
 
 bool ParkedWrites::WaitsForSpace(const Entry& lock) {
-  if (Planted(ReplicaMutant::kLockDoesNotWaitForSpace)) return false;
   if (locks_.HasSpaceFor(claims_->locking.size() + 1, claims_->bytes + IntentBytes(lock->request))) return false;
   lacks_space_ = lock;
   size_t freed = 0;
@@ -143,7 +137,7 @@ bool ParkedWrites::WaitsForSpace(const Entry& lock) {
 
 void ParkedWrites::AskToYield(const Intent& holder) {
   const TxnPart& part = *holder.lock.part;
-  if (host_.listener == nullptr || !holder.lock.HasAge() || Planted(ReplicaMutant::kNobodyYields)) return;
+  if (host_.listener == nullptr || !holder.lock.HasAge()) return;
   if (asked_.insert(part.attempt).second) host_.listener->OnYieldWanted({part.attempt, part.age.coordinator});
 }
 
@@ -155,8 +149,7 @@ bool ParkedWrites::IsClaimed(const WriteKeys& request) const {
 }
 
 bool ParkedWrites::CannotExpectTurn(const LockWaiter& waiter, Instant now) const {
-  return waiter.request.HasAge() && now + queue_.ExpectedWait(waiter.position) > waiter.gives_up &&
-         !Planted(ReplicaMutant::kAdmitsAnyBacklog);
+  return waiter.request.HasAge() && now + queue_.ExpectedWait(waiter.position) > waiter.gives_up;
 }
 
 std::shared_ptr<void> ParkedWrites::Claim(const WriteKeys& lock) {
@@ -178,7 +171,7 @@ std::shared_ptr<void> ParkedWrites::Claim(const WriteKeys& lock) {
 bool ParkedWrites::Wake(Instant now) {
   const bool locks_changed = std::exchange(woken_at_, locks_.changes()) != locks_.changes();
   if (!std::exchange(claims_->changed, false) && !locks_changed) return false;
-  if (draining_ && !Planted(ReplicaMutant::kDrainAsksNobodyToYield)) {
+  if (draining_) {
     for (const Intent* holder : locks_.YoungerThan({})) AskToYield(*holder);
   }
   lacks_space_.reset();

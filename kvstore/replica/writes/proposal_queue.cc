@@ -7,7 +7,6 @@
 #include "kvstore/replica/commands/batch_input.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/transaction.h"
-#include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/writes/traced_reply.h"
 
@@ -39,7 +38,6 @@ bool ProposalQueue::Fits(size_t bytes, size_t scale) const {
 
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
                         const WriteKeys* intent) {
-  if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
   if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
   const bool runs_intent = write.Is(TxnPart::Phase::kCommit) || write.Is(TxnPart::Phase::kFinish);
   Cost cost = CostOf(intent != nullptr ? *intent : write);
@@ -107,8 +105,7 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
     // This replica may have proposed at this index in several terms. At most one of those entries was committed.
     while (!proposed_.empty() && proposed_.begin()->first.first <= entry.index) {
       auto proposal = proposed_.extract(proposed_.begin());
-      const bool committed = proposal.key() == std::pair(entry.index, entry.term) ||
-                             (Planted(ReplicaMutant::kAnswersForAnotherTerm) && !outcomes[i].empty());
+      const bool committed = proposal.key() == std::pair(entry.index, entry.term);
       if (!committed) reject(proposal.mapped());
       for (size_t k = 0; committed && k < proposal.mapped().size(); ++k) {
         Reply<Outcomes>& reply = proposal.mapped()[k].reply;
@@ -143,12 +140,6 @@ void ProposalQueue::RejectNearDeadline(Instant now) {
     waiting_bytes_ -= waiting.cost.bytes;
     return true;
   });
-}
-
-void ProposalQueue::RejectProposed(const absl::Status& error) {
-  for (auto& [position, proposals] : std::exchange(proposed_, {})) {
-    for (Proposal& proposal : proposals) proposal.reply(error);
-  }
 }
 
 }  // namespace troupe::replica

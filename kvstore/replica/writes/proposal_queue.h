@@ -45,8 +45,6 @@ class ProposalQueue {
   void RejectNearDeadline(Instant now);
   // Tells the callers of proposed writes that the outcome is unknown.
   void AbandonProposed() { proposed_.clear(); }
-  // Only a mutant calls this: a proposed write may still commit.
-  void RejectProposed(const absl::Status& error);
 
   bool has_proposed() const { return !proposed_.empty(); }
   bool empty() const { return waiting_.empty() && proposed_.empty(); }

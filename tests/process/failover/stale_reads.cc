@@ -1,5 +1,5 @@
 // Makes a troupe-node whose leaders answer reads without asking whether they still lead.
-#include "kvstore/replica/mutants.h"
+#include "tests/mutants/replica.h"
 
 namespace troupe {
 

@@ -9,14 +9,17 @@
 #include <string>
 
 #include "absl/strings/match.h"
-#include "durable/actors/activation/mutants.h"
 #include "gtest/gtest.h"
 #include "tests/sim/actors/bank_trial.h"
+
+#ifdef TROUPE_MUTANTS
+#include "tests/mutants/activation.h"
+#endif
 
 namespace troupe::sim {
 namespace {
 
-#ifndef TROUPE_ACTOR_MUTANTS
+#ifndef TROUPE_MUTANTS
 uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
   const char* text = std::getenv(name);
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);

@@ -17,9 +17,9 @@
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
 
-#ifdef TROUPE_REPLICA_MUTANTS
+#ifdef TROUPE_MUTANTS
 #include "kvstore/raft/broken.h"
-#include "kvstore/replica/mutants.h"
+#include "tests/mutants/replica.h"
 #endif
 
 namespace troupe::sim {
@@ -142,7 +142,7 @@ class Trial {
   Outcome outcome_;
 };
 
-#ifndef TROUPE_REPLICA_MUTANTS
+#ifndef TROUPE_MUTANTS
 TEST(FaultsTest, TheSameSeedIsTheSameRunToTheLastEvent) {
   for (uint64_t seed = 1; seed <= 3; ++seed) {
     EXPECT_EQ(Trial(seed).Run().trace_hash, Trial(seed).Run().trace_hash) << "seed " << seed;

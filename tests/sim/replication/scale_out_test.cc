@@ -21,11 +21,11 @@
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
 
-#ifdef TROUPE_REPLICA_MUTANTS
+#ifdef TROUPE_MUTANTS
 #include <stdexcept>
 
 #include "kvstore/raft/broken.h"
-#include "kvstore/replica/mutants.h"
+#include "tests/mutants/replica.h"
 #endif
 
 namespace troupe::sim {
@@ -261,7 +261,7 @@ class ScaleTrial {
   uint32_t lost_number_ = 0;
 };
 
-#ifndef TROUPE_REPLICA_MUTANTS
+#ifndef TROUPE_MUTANTS
 uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
   const char* text = std::getenv(name);
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);

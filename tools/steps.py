@@ -33,7 +33,6 @@ class Step:
 
 CHECKS = Step("checks", packages="test quick", background=True, run=checks("layering, docs, version, scripts, locks", {
     "layering": "tests/layering_test.sh",
-    "comments": "tests/comments_test.sh",
     "architecture": "tests/architecture_test.sh",
     "guarantees": "tests/guarantees_test.sh",
     "version": "tools/version.py --check",

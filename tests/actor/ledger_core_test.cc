@@ -1,5 +1,4 @@
-// Claims of group 1 of tests/actor/README.md: messages, hooks, ids, addresses, asks, stops, isolation,
-// shutdown.
+// Messages, hooks, ids, addresses, asks, stops, isolation, shutdown.
 #include <future>
 #include <thread>
 

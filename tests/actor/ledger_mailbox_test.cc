@@ -1,4 +1,4 @@
-// Claims of groups 2 and 3 of tests/actor/README.md: mailboxes, dead letters, and the promises of the threads.
+// Mailboxes, dead letters, and the promises of the threads.
 #include <time.h>
 
 #include <future>

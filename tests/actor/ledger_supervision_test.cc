@@ -1,5 +1,4 @@
-// Claims of group 4 of tests/actor/README.md: what a failure does to an actor, its family, its mail and its
-// watchers.
+// What a failure does to an actor, its family, its mail and its watchers.
 #include "actor/actor.h"
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"

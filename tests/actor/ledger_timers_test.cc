@@ -1,4 +1,4 @@
-// Claims of groups 5 and 6 of tests/actor/README.md: timers and names.
+// Timers and names.
 #include "actor/actor.h"
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"

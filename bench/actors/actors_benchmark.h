@@ -23,7 +23,7 @@ namespace troupe {
 //   actors.payload_1gib.ns         a message with a SharedBuffer of 1 GiB (actors.payload_1kb.ns: of 1 kB)
 //   actors.speedup.ratio           how much faster two workers than one do messages of 5 us to 64 actors
 //   actors.idle_cpu.percent        CPU of a process in which 100,000 actors wait, of one core, after 1 s of quiet
-// The others are programs of the Savina suite (actors_savina.cc), the runtime's services (actors_services.cc), and
+// The others are mass spawning and fan-out (actors_savina.cc), the runtime's services (actors_services.cc), and
 // scaling, pinning and busy-waiting (actors_placement.cc).
 absl::Status RunActorsBenchmark(const BenchRun& run);
 

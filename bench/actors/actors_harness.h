@@ -47,7 +47,7 @@ absl::StatusOr<double> RunProgram(const Program& program, const BenchSetting& se
 
 // The programs, in the order in which they run.
 std::vector<Program> FigurePrograms();     // figures with a value to reach
-std::vector<Program> SavinaPrograms();     // the Savina suite (Imam and Sarkar, AGERE 2014), and skynet
+std::vector<Program> SavinaPrograms();     // Savina's fork-join, skynet, and a fan-out
 std::vector<Program> ServicePrograms();    // the runtime's other services: timers, topics, full mailboxes, loads
 std::vector<Program> PlacementPrograms();  // scaling over workers, pinning and busy-waiting
 std::vector<Program> PayloadPrograms();    // a shared buffer of 1 kB and of 1 GiB

@@ -1,5 +1,7 @@
 #include "proto/json_mapping.h"
 
+#include <google/protobuf/util/json_util.h>
+
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -77,6 +79,17 @@ absl::Status CheckFields(const Descriptor& type, const Json& object) {
 }
 
 }  // namespace
+
+absl::StatusOr<std::string> MessageAsJson(const google::protobuf::Message& message, ProtoJsonStyle style) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.preserve_proto_field_names = true;
+  options.always_print_primitive_fields = style.defaults;
+  options.add_whitespace = style.indented;
+  std::string json;
+  const auto printed = google::protobuf::util::MessageToJsonString(message, &json, options);
+  if (!printed.ok()) return absl::InternalError("the reply has no JSON form: " + printed.message().ToString());
+  return json;
+}
 
 absl::Status CheckJsonMapping(const Descriptor& type, std::string_view json) {
   if (type.well_known_type() != Descriptor::WELLKNOWNTYPE_UNSPECIFIED) return absl::OkStatus();

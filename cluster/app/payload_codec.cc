@@ -27,16 +27,6 @@ std::string ParserComplaint(const std::string& text) {
 
 }  // namespace
 
-absl::StatusOr<std::string> MessageAsJson(const Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  const auto printed = google::protobuf::util::MessageToJsonString(message, &json, options);
-  if (!printed.ok()) return absl::InternalError("the reply has no JSON form: " + printed.message().ToString());
-  return json;
-}
-
 absl::StatusOr<const ExposedMessage*> SelectMessage(const std::vector<ExposedMessage>& messages,
                                                     const actor::v1::Call& call) {
   const ExposedMessage* match = nullptr;

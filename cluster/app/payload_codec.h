@@ -25,8 +25,6 @@ absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, act
 absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json,
                                              size_t max_bytes = kMaxCallPayloadBytes);
 
-// With the field names of the .proto file, and with fields that have their default value.
-absl::StatusOr<std::string> MessageAsJson(const google::protobuf::Message& message);
 actor::v1::MessageType DescribeMessage(const ExposedMessage& message);
 
 }  // namespace troupe

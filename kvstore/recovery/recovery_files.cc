@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/data_dir_io.h"
+#include "proto/json_mapping.h"
 #include "support/encoding.h"
 
 namespace troupe::recovery {
@@ -42,13 +43,9 @@ absl::Status ReadJson(const std::string& path, const char* what, const char* ste
 }  // namespace
 
 std::string ToJson(const google::protobuf::Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.add_whitespace = true;
-  options.preserve_proto_field_names = true;
-  options.always_print_primitive_fields = true;
-  std::string json;
-  CHECK(google::protobuf::util::MessageToJsonString(message, &json, options).ok());
-  return json;
+  absl::StatusOr<std::string> json = MessageAsJson(message, {.indented = true});
+  CHECK(json.ok()) << json.status();
+  return *std::move(json);
 }
 
 absl::StatusOr<RecoveryReport> ReadReport(const std::string& path) {

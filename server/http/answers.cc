@@ -1,19 +1,14 @@
 #include "server/http/answers.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include "absl/strings/str_cat.h"
+#include "proto/json_mapping.h"
 #include "support/text.h"
 
 namespace troupe {
 
 std::string ToJson(const google::protobuf::Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  options.always_print_primitive_fields = true;
-  std::string json;
-  const auto printed = google::protobuf::util::MessageToJsonString(message, &json, options);
-  return printed.ok() ? json : JsonObject().Text("error", "this cannot be written as JSON").ToString();
+  absl::StatusOr<std::string> json = MessageAsJson(message);
+  return json.ok() ? *std::move(json) : JsonObject().Text("error", "this cannot be written as JSON").ToString();
 }
 
 HttpAnswer JsonAnswer(std::string json) {

@@ -14,6 +14,7 @@
 #include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
+#include "proto/json_mapping.h"
 
 namespace troupe {
 namespace {
@@ -112,13 +113,9 @@ absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
   for (const BackupFile& bucket : manifest.buckets()) {
     if (bucket.bytes() > kMaxBackupFileBytes) manifest.set_format(std::max(manifest.format(), kFormatWithLargeBuckets));
   }
-  google::protobuf::util::JsonPrintOptions options;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  if (!google::protobuf::util::MessageToJsonString(manifest, &json, options).ok()) {
-    return absl::InternalError("the manifest cannot be written as JSON");
-  }
-  return absl::StrCat(json, "\n", HashText(ChecksumOf(json)), "\n");
+  const absl::StatusOr<std::string> json = MessageAsJson(manifest, {.defaults = false});
+  if (!json.ok()) return absl::InternalError("the manifest cannot be written as JSON");
+  return absl::StrCat(*json, "\n", HashText(ChecksumOf(*json)), "\n");
 }
 
 absl::StatusOr<BackupManifest> DecodeManifest(const std::string& text, const std::string& path) {

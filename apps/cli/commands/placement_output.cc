@@ -1,7 +1,5 @@
 #include "apps/cli/commands/placement_output.h"
 
-#include <google/protobuf/util/json_util.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -10,6 +8,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
+#include "proto/json_mapping.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -72,13 +71,9 @@ void AddLabeledRow(Printer& print, Table& table, std::string_view label, std::ve
 }
 
 ExitCode PrintProtoJson(Printer& print, const google::protobuf::Message& message) {
-  google::protobuf::util::JsonPrintOptions options;
-  options.always_print_primitive_fields = true;
-  options.preserve_proto_field_names = true;
-  std::string json;
-  const auto status = google::protobuf::util::MessageToJsonString(message, &json, options);
-  if (!status.ok()) return print.Error("cannot print the response as JSON: " + status.ToString(), ExitCode::kRefused);
-  print.Line(HarmlessJson(json));
+  const absl::StatusOr<std::string> json = MessageAsJson(message);
+  if (!json.ok()) return print.Error(std::string(json.status().message()), ExitCode::kRefused);
+  print.Line(HarmlessJson(*json));
   return ExitCode::kDone;
 }
 

@@ -13,6 +13,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/turn_rows.h"
+#include "proto/json_mapping.h"
 
 namespace troupe::durable {
 namespace {

@@ -75,15 +75,6 @@ void AppendEscaped(std::string_view bytes, std::string_view also_escaped, std::s
 
 }  // namespace
 
-bool IsUtf8(std::string_view bytes) {
-  while (!bytes.empty()) {
-    const Rune rune = FirstRune(bytes);
-    if (rune.size == 0) return false;
-    bytes.remove_prefix(rune.size);
-  }
-  return true;
-}
-
 std::string Escaped(std::string_view bytes) {
   std::string text;
   AppendEscaped(bytes, "\\", text);

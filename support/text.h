@@ -10,13 +10,12 @@
 
 #include "absl/strings/string_view.h"
 #include "absl/time/time.h"
+#include "support/utf8.h"
 
 namespace troupe {
 
 // Abseil's functions do not take the standard's views.
 inline absl::string_view Absl(std::string_view text) { return {text.data(), text.size()}; }
-
-bool IsUtf8(std::string_view bytes);
 
 // Bytes as text: printable UTF-8 stays as it is; the rest becomes \n \t \r \\ \xHH, which the tokeniser reads back.
 std::string Escaped(std::string_view bytes);

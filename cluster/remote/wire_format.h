@@ -3,7 +3,6 @@
 #define TROUPE_CLUSTER_REMOTE_WIRE_FORMAT_H_
 
 #include <google/protobuf/message_lite.h>
-#include <google/protobuf/stubs/common.h>
 
 #include <concepts>
 #include <string>
@@ -14,6 +13,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "support/utf8.h"
 
 namespace troupe {
 
@@ -38,11 +38,6 @@ struct WireFormat<T> {
   static T ToProto(T message) { return message; }
   static absl::StatusOr<T> FromProto(T proto) { return proto; }
 };
-
-// A protobuf string must be UTF-8: a message with any other text can be written, but not read again.
-inline bool IsUtf8(const std::string& text) {
-  return google::protobuf::internal::IsStructurallyValidUTF8(text.data(), static_cast<int>(text.size()));
-}
 
 template <typename T>
 std::string EncodeForWire(T value) {

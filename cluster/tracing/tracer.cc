@@ -1,13 +1,12 @@
 #include "cluster/tracing/tracer.h"
 
-#include <google/protobuf/stubs/common.h>
-
 #include <algorithm>
 #include <cmath>
 #include <optional>
 
 #include "absl/strings/escaping.h"
 #include "actor/executor/executor.h"
+#include "support/utf8.h"
 
 namespace troupe {
 namespace {
@@ -15,9 +14,7 @@ namespace {
 // Attributes and errors may quote a user's bytes, and protobuf accepts only UTF-8.
 std::string SpanText(std::string_view text) {
   const std::string_view head = text.substr(0, Tracer::kMaxTextBytes);
-  if (google::protobuf::internal::IsStructurallyValidUTF8(head.data(), static_cast<int>(head.size()))) {
-    return std::string(head);
-  }
+  if (IsUtf8(head)) return std::string(head);
   return absl::CHexEscape({head.data(), head.size()}).substr(0, Tracer::kMaxTextBytes);
 }
 

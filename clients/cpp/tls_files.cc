@@ -3,6 +3,10 @@
 #include <openssl/err.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
 #include <tuple>
 #include <utility>
 
@@ -51,6 +55,23 @@ absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) 
   ERR_clear_error();
   return absl::InvalidArgumentError(
       absl::StrCat("the key in ", options.tls_key, " does not belong to the certificate in ", options.tls_cert));
+}
+
+// More than any token, so that a larger file fails the check of the token.
+constexpr std::streamsize kMaxTokenFileBytes = 8192;
+
+// The file may be a pipe. Errors omit its path, which may be a token given by mistake.
+absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
+  std::ifstream file(path, std::ios::binary);
+  std::string text(kMaxTokenFileBytes, '\0');
+  file.read(text.data(), kMaxTokenFileBytes);
+  if (!file.is_open() || file.bad()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("cannot read the token file: ", std::generic_category().message(errno),
+                     "; --token-file and TROUPE_TOKEN_FILE take a path, and TROUPE_TOKEN the token itself"));
+  }
+  text.resize(static_cast<size_t>(file.gcount()));
+  return ParseToken(text);
 }
 
 }  // namespace
@@ -121,5 +142,24 @@ absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
 }
 
 absl::Status CheckClientOptions(const ClientOptions& options) { return LoadTlsFiles(options).status(); }
+
+absl::StatusOr<ClientOptions> LoadCredentials(const Credentials& credentials) {
+  ClientOptions options = {credentials.tls_ca, credentials.tls_cert, credentials.tls_key, credentials.token};
+  if (options.tls_cert.empty() != options.tls_key.empty()) {
+    return absl::InvalidArgumentError("--tls-cert and --tls-key go together; give both or neither");
+  }
+  if (!credentials.token_file.empty() || !credentials.token.empty()) {
+    absl::StatusOr<std::string> token =
+        credentials.token_file.empty() ? ParseToken(credentials.token) : ReadTokenFile(credentials.token_file);
+    if (!token.ok()) return token.status();
+    options.token = *std::move(token);
+  }
+  // A pipe can be read only once.
+  if (std::error_code error; std::filesystem::is_regular_file(credentials.token_file, error)) {
+    options.token_file = credentials.token_file;
+  }
+  if (absl::Status valid = CheckClientOptions(options); !valid.ok()) return valid;
+  return options;
+}
 
 }  // namespace troupe

@@ -30,6 +30,16 @@ absl::Status CheckTraceparent(const std::string& traceparent);
 // Also checks the token and the traceparent. Errors are INVALID_ARGUMENT, and name the file but none of its content.
 absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options);
 
+// From a program's flags and variables. An empty member is not set.
+struct Credentials {
+  std::string tls_ca, tls_cert, tls_key;
+  std::string token_file;
+  std::string token;  // used only without a token file
+};
+
+// Reads the token file, and checks all files.
+absl::StatusOr<ClientOptions> LoadCredentials(const Credentials& credentials);
+
 }  // namespace troupe
 
 #endif  // TROUPE_CLIENTS_CPP_TLS_FILES_H_

@@ -1,24 +1,13 @@
-// Turns the TLS and token settings into ClientOptions, and keeps tokens out of messages.
+// Explains a failed authentication, and keeps tokens out of messages.
 #ifndef TROUPE_APPS_CLI_SHELL_CREDENTIALS_H_
 #define TROUPE_APPS_CLI_SHELL_CREDENTIALS_H_
 
 #include <string>
 #include <string_view>
 
-#include "absl/status/statusor.h"
-#include "clients/cpp/client_options.h"
+#include "clients/cpp/tls_files.h"
 
 namespace troupe {
-
-// From flags and variables. An empty member is not set.
-struct Credentials {
-  std::string tls_ca, tls_cert, tls_key;
-  std::string token_file;
-  std::string token;  // used only without a token file
-};
-
-// Reads the token file, and checks all files.
-absl::StatusOr<ClientOptions> LoadCredentials(const Credentials& credentials);
 
 // What to do about UNAUTHENTICATED from a node. Empty if the node's own message says it.
 std::string_view AuthenticationRemedy(const Credentials& credentials);

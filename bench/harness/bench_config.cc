@@ -11,15 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "bench/harness/bench_flags.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
-
-using bench::CredentialFile;
-using bench::Quoted;
-using bench::Unknown;
-using bench::WrongValue;
 
 constexpr std::string_view kHelp =
     R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
@@ -73,70 +68,50 @@ Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed a
 logs stay.
 )";
 
+// In the order of BenchSuite.
 const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production", "virtual", "load"};
-const std::vector<std::string> kFlags = {"--json",       "--seconds",     "--runs",      "--endpoint", "--quick",
-                                         "--only",       "--peers",       "--nodes",     "--down",     "--watched",
-                                         "--etcd",       "--help",        "--tls-ca",    "--tls-cert", "--tls-key",
-                                         "--token-file", "--troupe-node", "--round-trip"};
 
-absl::Status SetSeconds(const std::string& flag, const std::string& value, absl::Duration& duration) {
-  double seconds = 0;
-  // The condition is written so that it refuses "nan", too.
-  if (!absl::SimpleAtod(value, &seconds) || !(seconds >= 0.05 && seconds <= 3600)) {
-    return WrongValue(flag, value, "a number from 0.05 to 3600");
-  }
-  duration = absl::Seconds(seconds);
-  return absl::OkStatus();
+bench::BenchFlag SecondsFlag(const std::string& name, absl::Duration& duration) {
+  return {name, "a number from 0.05 to 3600", [&duration](const std::string& value) {
+            double seconds = 0;
+            // The condition is written so that it refuses "nan", too.
+            if (!absl::SimpleAtod(value, &seconds) || !(seconds >= 0.05 && seconds <= 3600)) return false;
+            duration = absl::Seconds(seconds);
+            return true;
+          }};
 }
 
-absl::Status SetPeers(const std::string& value, BenchConfig& config) {
-  // The directory's name becomes part of a shell command.
-  if (value.empty() || value.find('\'') != std::string::npos) {
-    return WrongValue("--peers", value, "a directory without a quote in its name");
-  }
-  config.peers = value;
-  return absl::OkStatus();
-}
-
-absl::Status SetTroupeNode(const std::string& value, BenchConfig& config) {
-  std::error_code ignored;
-  if (!std::filesystem::is_regular_file(value, ignored) || access(value.c_str(), X_OK) != 0) {
-    return WrongValue("--troupe-node", value, "the path of a troupe-node program");
-  }
-  config.troupe_node = std::filesystem::absolute(value, ignored);
-  return absl::OkStatus();
-}
-
-absl::Status SetOnly(const std::string& value, BenchConfig& config) {
-  config.only = absl::StrSplit(value, ',', absl::SkipEmpty());
-  if (config.only.empty()) return WrongValue("--only", value, "names of figures, such as ping_pong,ask");
-  return absl::OkStatus();
+std::vector<bench::BenchFlag> FlagsOf(BenchConfig& config) {
+  return {
+      SecondsFlag("--seconds", config.seconds),
+      SecondsFlag("--down", config.down),
+      bench::NumberFlag("--runs", 1, 1000, config.runs),
+      bench::NumberFlag("--round-trip", 1, 1000, config.round_trip_ms),
+      bench::SwitchFlag("--quick", config.quick),
+      bench::SwitchFlag("--watched", config.watched),
+      bench::PathFlag("--etcd", config.etcd, "the path of an etcd server program, or off"),
+      {"--nodes", "1 or 3",
+       [&](const auto& value) { return (value == "1" || value == "3") && absl::SimpleAtoi(value, &config.nodes); }},
+      {"--only", "names of figures, such as ping_pong,ask",
+       [&](const auto& value) {
+         config.only = absl::StrSplit(value, ',', absl::SkipEmpty());
+         return !config.only.empty();
+       }},
+      // The directory's name becomes part of a shell command.
+      {"--peers", "a directory without a quote in its name",
+       [&](const auto& value) { return !config.peers.assign(value).empty() && value.find('\'') == std::string::npos; }},
+      {"--troupe-node", "the path of a troupe-node program",
+       [&](const auto& value) {
+         std::error_code ignored;
+         config.troupe_node = std::filesystem::absolute(value, ignored);
+         return std::filesystem::is_regular_file(value, ignored) && access(value.c_str(), X_OK) == 0;
+       }},
+  };
 }
 
 // Whether `text` is `start`, or begins with `start` and a dot.
 bool BeginsWithPart(std::string_view text, std::string_view start) {
   return text.starts_with(start) && (text.size() == start.size() || text[start.size()] == '.');
-}
-
-absl::Status SetFlag(const std::string& flag, const std::string& value, BenchConfig& config) {
-  if (flag == "--seconds") return SetSeconds(flag, value, config.seconds);
-  if (flag == "--down") return SetSeconds(flag, value, config.down);
-  if (flag == "--runs") return bench::SetNumber(flag, value, 1, 1000, config.runs);
-  if (flag == "--round-trip") return bench::SetNumber(flag, value, 1, 1000, config.round_trip_ms);
-  if (flag == "--peers") return SetPeers(value, config);
-  if (flag == "--troupe-node") return SetTroupeNode(value, config);
-  if (flag == "--nodes") {
-    if (value != "1" && value != "3") return WrongValue("--nodes", value, "1 or 3");
-    config.nodes = value[0] - '0';
-    return absl::OkStatus();
-  }
-  if (flag == "--etcd") {
-    config.etcd = value;
-    return value.empty() ? WrongValue(flag, value, "the path of an etcd server program, or off") : absl::OkStatus();
-  }
-  if (std::string* file = CredentialFile(flag, config)) return bench::SetPath(flag, value, *file);
-  if (flag == "--only") return SetOnly(value, config);
-  return bench::SetEndpoint(value, config.endpoint);
 }
 
 }  // namespace
@@ -156,41 +131,16 @@ bool BenchConfig::Wants(std::string_view figure) const {
 
 absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& args) {
   BenchConfig config;
+  const absl::StatusOr<bench::BenchArguments> given = bench::ParseFlags(args, FlagsOf(config), config);
+  if (!given.ok()) return given.status();
   std::string suite;
-  bool has_runs = false;
-  for (size_t i = 0; i < args.size(); ++i) {
-    const std::string& arg = args[i];
-    if (arg.empty() || arg[0] != '-') {
-      if (!suite.empty()) return absl::InvalidArgumentError(absl::StrCat("one benchmark at a time: ", Quoted(arg)));
-      if (std::find(kSuites.begin(), kSuites.end(), arg) == kSuites.end()) return Unknown("benchmark", arg, kSuites);
-      if (arg == "load") return absl::InvalidArgumentError("load must come before its flags: troupe-bench load --help");
-      suite = arg;
-      config.suite = arg == "raft"         ? BenchSuite::kRaft
-                     : arg == "actors"     ? BenchSuite::kActors
-                     : arg == "remote"     ? BenchSuite::kRemote
-                     : arg == "scale"      ? BenchSuite::kScale
-                     : arg == "production" ? BenchSuite::kProduction
-                     : arg == "virtual"    ? BenchSuite::kVirtual
-                                           : BenchSuite::kKv;
-      continue;
-    }
-    const size_t equals = arg.find('=');
-    const std::string flag = arg.substr(0, equals);
-    if (flag == "--json" || flag == "--quick" || flag == "--watched" || flag == "--help" || flag == "-h") {
-      if (equals != std::string::npos) return absl::InvalidArgumentError(absl::StrCat(flag, " takes no value"));
-      (flag == "--json"      ? config.json
-       : flag == "--quick"   ? config.quick
-       : flag == "--watched" ? config.watched
-                             : config.help) = true;
-    } else if (std::ranges::count(kFlags, flag) > 0) {
-      const absl::StatusOr<std::string> value = bench::TakeValue(args, i);
-      if (!value.ok()) return value.status();
-      absl::Status set = SetFlag(flag, *value, config);
-      if (!set.ok()) return set;
-      has_runs |= flag == "--runs";
-    } else {
-      return Unknown("flag", flag, kFlags);
-    }
+  for (const std::string& word : given->words) {
+    if (!suite.empty()) return absl::InvalidArgumentError("one benchmark at a time: " + Quoted(word));
+    const auto found = std::ranges::find(kSuites, word);
+    if (found == kSuites.end()) return bench::Unknown("benchmark", word, kSuites);
+    if (word == "load") return absl::InvalidArgumentError("load must come before its flags: troupe-bench load --help");
+    suite = word;
+    config.suite = static_cast<BenchSuite>(found - kSuites.begin());
   }
   if (config.nodes > 1 && (suite != "kv" || !config.endpoint.empty())) {
     return absl::InvalidArgumentError("--nodes: belongs to kv, without --endpoint");
@@ -216,9 +166,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
         "--endpoint: belongs to kv; ", suite,
         suite == "raft" || suite == "actors" ? " measures the core in this process" : " starts its own nodes"));
   }
-  for (const std::string& flag : kFlags) {
-    const std::string* file = CredentialFile(flag, config);
-    if (file == nullptr || file->empty() || !config.endpoint.empty()) continue;
+  if (const std::string flag = given->CredentialFlag(); !flag.empty() && config.endpoint.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(flag, ": belongs to kv with --endpoint"));
   }
   const bool starts_no_node = suite == "raft" || suite == "actors" || suite == "remote" || !config.endpoint.empty();
@@ -233,7 +181,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
     return absl::InvalidArgumentError(
         absl::StrCat(selection, ": belongs to actors, remote, scale, production and virtual"));
   }
-  if (suite == "scale" && !has_runs) config.runs = 1;
+  if (suite == "scale" && !given->flags.contains("--runs")) config.runs = 1;
   if ((suite == "kv" || suite == "production" || suite == "virtual") && config.quick) {
     config.runs = 1;
     config.seconds = absl::Milliseconds(500);

@@ -7,25 +7,20 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "bench/harness/bench_flags.h"
 
 namespace troupe {
 
 enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction, kVirtual };
 
 // The settings of one run of troupe-bench.
-struct BenchConfig {
+struct BenchConfig : bench::CommonBenchFlags {
   BenchSuite suite = BenchSuite::kKv;
-  bool help = false;
-  bool json = false;
   // The length of one timed run, 0.05 s to an hour. It should be long enough to span several flushes of the disk's
   // cache.
   absl::Duration seconds = absl::Seconds(2);
   // The number of timed runs of each case, 1 to 1,000; the figures are their medians.
   int runs = 5;
-  // For kv only: the HOST:PORT of a node that runs already; if empty, the benchmark starts one.
-  std::string endpoint;
-  // With `endpoint` only: the files for TLS and authentication, as for the CLI.
-  std::string tls_ca, tls_cert, tls_key, token_file;
   // For kv only: 1, or 3 for a cluster of the benchmark's own, beside etcd.
   int nodes = 1;
   // For kv with three nodes only: the path of the etcd to compare with; if empty, Debian's, where it is installed.

@@ -37,7 +37,8 @@ TEST(BenchConfigTest, TakesCredentialsOnlyForARunningNode) {
   const auto config =
       ParseBenchConfig({"kv", "--endpoint=n1:7101", "--tls-ca=a", "--tls-cert=b", "--tls-key", "c", "--token-file=d"});
   ASSERT_TRUE(config.ok()) << config.status();
-  EXPECT_EQ(config->tls_ca + config->tls_cert + config->tls_key + config->token_file, "abcd");
+  const Credentials& files = config->credentials;
+  EXPECT_EQ(files.tls_ca + files.tls_cert + files.tls_key + files.token_file, "abcd");
   EXPECT_EQ(ErrorOf({"production", "--tls-ca=a"}), "--tls-ca: belongs to kv with --endpoint");
   EXPECT_EQ(ErrorOf({"kv", "--endpoint=n1:7101", "--token-file="}), "--token-file=: must be the path of a file");
 }

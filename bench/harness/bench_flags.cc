@@ -1,14 +1,24 @@
 #include "bench/harness/bench_flags.h"
 
-#include "absl/strings/escaping.h"
+#include <algorithm>
+
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "support/nearest.h"
+#include "support/text.h"
 
 namespace troupe::bench {
+namespace {
 
-std::string Quoted(const std::string& text) { return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\""); }
+bool IsHostAndPort(const std::string& text) {
+  const size_t colon = text.rfind(':');
+  int port = 0;
+  return colon != std::string::npos && colon > 0 && absl::SimpleAtoi(text.substr(colon + 1), &port) && port >= 1 &&
+         port <= 65535;
+}
+
+}  // namespace
 
 absl::Status Unknown(const std::string& what, const std::string& word, const std::vector<std::string>& known) {
   const std::string nearest = Nearest(word, known);
@@ -17,35 +27,63 @@ absl::Status Unknown(const std::string& what, const std::string& word, const std
                    nearest.empty() ? absl::StrCat("there is: ", absl::StrJoin(known, " ")) : "nearest: " + nearest));
 }
 
-absl::Status WrongValue(const std::string& flag, const std::string& value, const std::string& right) {
-  return absl::InvalidArgumentError(absl::StrCat(flag, "=", absl::Utf8SafeCEscape(value), ": must be ", right));
+BenchFlag SwitchFlag(const std::string& name, bool& on) {
+  return {name, "", [&on](const std::string&) { return on = true; }};
 }
 
-absl::StatusOr<std::string> TakeValue(const std::vector<std::string>& args, size_t& i) {
-  if (const size_t equals = args[i].find('='); equals != std::string::npos) return args[i].substr(equals + 1);
-  if (i + 1 == args.size()) return absl::InvalidArgumentError(absl::StrCat(args[i], " needs a value"));
-  return args[++i];
+BenchFlag NumberFlag(const std::string& name, int least, int most, int& number) {
+  return {name, absl::StrCat("a whole number from ", least, " to ", most), [=, &number](const std::string& value) {
+            return absl::SimpleAtoi(value, &number) && number >= least && number <= most;
+          }};
 }
 
-absl::Status SetNumber(const std::string& flag, const std::string& value, int least, int most, int& number) {
-  if (absl::SimpleAtoi(value, &number) && number >= least && number <= most) return absl::OkStatus();
-  return WrongValue(flag, value, absl::StrCat("a whole number from ", least, " to ", most));
+BenchFlag PathFlag(const std::string& name, std::string& path, const std::string& must_be) {
+  return {name, must_be, [&path](const std::string& value) { return !path.assign(value).empty(); }};
 }
 
-absl::Status SetEndpoint(const std::string& value, std::string& endpoint) {
-  const size_t colon = value.rfind(':');
-  int port = 0;
-  if (colon == std::string::npos || colon == 0 || !absl::SimpleAtoi(value.substr(colon + 1), &port) || port < 1 ||
-      port > 65535) {
-    return WrongValue("--endpoint", value, "HOST:PORT, such as 127.0.0.1:7101");
+std::string BenchArguments::CredentialFlag() const {
+  for (const std::string& flag : flags) {
+    if (flag.starts_with("--tls-") || flag == "--token-file") return flag;
   }
-  endpoint = value;
-  return absl::OkStatus();
+  return "";
 }
 
-absl::Status SetPath(const std::string& flag, const std::string& value, std::string& path) {
-  path = value;
-  return value.empty() ? WrongValue(flag, value, "the path of a file") : absl::OkStatus();
+absl::StatusOr<BenchArguments> ParseFlags(const std::vector<std::string>& args, std::vector<BenchFlag> flags,
+                                          CommonBenchFlags& common) {
+  const auto set_endpoint = [&](const std::string& value) { return IsHostAndPort(common.endpoint.assign(value)); };
+  flags.insert(flags.end(), {{"--endpoint", "HOST:PORT, such as 127.0.0.1:7101", set_endpoint},
+                             PathFlag("--tls-ca", common.credentials.tls_ca),
+                             PathFlag("--tls-cert", common.credentials.tls_cert),
+                             PathFlag("--tls-key", common.credentials.tls_key),
+                             PathFlag("--token-file", common.credentials.token_file),
+                             SwitchFlag("--json", common.json),
+                             SwitchFlag("--help", common.help)});
+  std::vector<std::string> names(flags.size());
+  std::ranges::transform(flags, names.begin(), &BenchFlag::name);
+  BenchArguments given;
+  for (size_t i = 0; i < args.size(); ++i) {
+    if (!args[i].starts_with('-')) {
+      given.words.push_back(args[i]);
+      continue;
+    }
+    const size_t equals = args[i].find('=');
+    const std::string name = args[i] == "-h" ? "--help" : args[i].substr(0, equals);
+    const auto flag = std::ranges::find(flags, name, &BenchFlag::name);
+    if (flag == flags.end()) return Unknown("flag", name, names);
+    std::string value;
+    if (equals != std::string::npos) {
+      if (flag->must_be.empty()) return absl::InvalidArgumentError(name + " takes no value");
+      value = args[i].substr(equals + 1);
+    } else if (!flag->must_be.empty()) {
+      if (++i == args.size()) return absl::InvalidArgumentError(name + " needs a value");
+      value = args[i];
+    }
+    if (!flag->set(value)) {
+      return absl::InvalidArgumentError(absl::StrCat(name, "=", Escaped(value), ": must be ", flag->must_be));
+    }
+    given.flags.insert(name);
+  }
+  return given;
 }
 
 }  // namespace troupe::bench

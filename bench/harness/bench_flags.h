@@ -1,36 +1,48 @@
-// What the flag parsers of the benchmarks and of the load tester share. Every error is kInvalidArgument.
+// Parses the flags of the benchmarks and of the load tester from a table. Every error is kInvalidArgument.
 #ifndef TROUPE_BENCH_HARNESS_BENCH_FLAGS_H_
 #define TROUPE_BENCH_HARNESS_BENCH_FLAGS_H_
 
-#include <cstddef>
+#include <functional>
+#include <set>
 #include <string>
 #include <vector>
 
-#include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "clients/cpp/tls_files.h"
 
 namespace troupe::bench {
 
-std::string Quoted(const std::string& text);
+struct BenchFlag {
+  std::string name;
+  std::string must_be;                                // describes the valid values; empty if the flag takes none
+  std::function<bool(const std::string& value)> set;  // returns whether the value is valid
+};
+
+BenchFlag SwitchFlag(const std::string& name, bool& on);
+BenchFlag NumberFlag(const std::string& name, int least, int most, int& number);
+BenchFlag PathFlag(const std::string& name, std::string& path, const std::string& must_be = "the path of a file");
+
+struct CommonBenchFlags {
+  bool help = false;
+  bool json = false;
+  std::string endpoint;     // the HOST:PORT of a running node; if empty, the program starts its own
+  Credentials credentials;  // for `endpoint`
+};
+
+struct BenchArguments {
+  // One of the given flags that sets a credential, or empty.
+  std::string CredentialFlag() const;
+
+  std::set<std::string> flags;
+  std::vector<std::string> words;  // the arguments that are neither flags nor their values
+};
+
+// Sets `flags` and `common`. A value follows its flag after an equals sign, or as the next argument.
+absl::StatusOr<BenchArguments> ParseFlags(const std::vector<std::string>& args, std::vector<BenchFlag> flags,
+                                          CommonBenchFlags& common);
+
 // Suggests the nearest of the `known` words.
 absl::Status Unknown(const std::string& what, const std::string& word, const std::vector<std::string>& known);
-absl::Status WrongValue(const std::string& flag, const std::string& value, const std::string& right);
-
-// The value of the flag args[i]: what follows its equals sign, or else the next argument, to which `i` then advances.
-absl::StatusOr<std::string> TakeValue(const std::vector<std::string>& args, size_t& i);
-
-absl::Status SetNumber(const std::string& flag, const std::string& value, int least, int most, int& number);
-absl::Status SetEndpoint(const std::string& value, std::string& endpoint);
-absl::Status SetPath(const std::string& flag, const std::string& value, std::string& path);
-
-// The member of `settings` for a flag that names a file for TLS or authentication; null for other flags.
-template <typename Settings>
-std::string* CredentialFile(const std::string& flag, Settings& settings) {
-  if (flag == "--tls-ca") return &settings.tls_ca;
-  if (flag == "--tls-cert") return &settings.tls_cert;
-  if (flag == "--tls-key") return &settings.tls_key;
-  return flag == "--token-file" ? &settings.token_file : nullptr;
-}
 
 }  // namespace troupe::bench
 

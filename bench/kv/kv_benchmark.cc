@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/shell/credentials.h"
 #include "bench/harness/machine.h"
 #include "bench/kv/disk_load.h"
 #include "bench/kv/load_generator.h"
@@ -66,10 +65,7 @@ absl::Status KvBenchmark::Run() {
 absl::Status KvBenchmark::Prepare() {
   absl::Status status = config_.endpoint.empty() ? StartNode() : absl::OkStatus();
   if (!status.ok()) return status;
-  const absl::StatusOr<ClientOptions> options = LoadCredentials({.tls_ca = config_.tls_ca,
-                                                                 .tls_cert = config_.tls_cert,
-                                                                 .tls_key = config_.tls_key,
-                                                                 .token_file = config_.token_file});
+  const absl::StatusOr<ClientOptions> options = LoadCredentials(config_.credentials);
   if (!options.ok()) return options.status();
   load_ = std::make_unique<LoadGenerator>(
       std::vector<std::string>{node_.size() == 0 ? config_.endpoint : node_.endpoint(0)}, stop_, *options);

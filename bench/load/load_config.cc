@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
-#include <set>
 
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
-#include "bench/harness/bench_flags.h"
 #include "server/config/node_config.h"
+#include "support/text.h"
 
 namespace troupe::bench {
 namespace {
@@ -47,82 +46,59 @@ Exit codes: 0 success, 1 a call or the check failed, 2 usage error, 130 interrup
 constexpr int kMaxLoadNodes = 16;
 constexpr int kMaxLoadActors = 10'000'000;
 const std::vector<std::string> kProfiles = {"small", "medium", "large", "massive"};
-constexpr std::array<uint32_t, 4> kProfileActors = {1000, 10'000, 100'000, 1'000'000};
+constexpr std::array<int, 4> kProfileActors = {1000, 10'000, 100'000, 1'000'000};
 const std::vector<std::string> kModes = {"mixed", "forward", "local"};  // in the order of LoadMode
-const std::vector<std::string> kLoadFlags = {
-    "--profile", "--mode",   "--nodes",    "--endpoint", "--duration",   "--workers", "--sendpct", "--rate",  "--json",
-    "--html",    "--tls-ca", "--tls-cert", "--tls-key",  "--token-file", "--help",    "--actors",  "--memory"};
 
-absl::Status SetProfile(const std::string& value, LoadTestConfig& config) {
+bool SetProfile(const std::string& value, LoadTestConfig& config) {
   const auto found = std::ranges::find(kProfiles, value);
-  if (found == kProfiles.end()) return WrongValue("--profile", value, "small, medium, large or massive");
+  if (found == kProfiles.end()) return false;
   config.profile = value;
   config.actors = kProfileActors[found - kProfiles.begin()];
-  return absl::OkStatus();
+  return true;
 }
 
-absl::Status SetActors(const std::string& value, LoadTestConfig& config) {
-  int actors = 0;
-  if (absl::Status set = SetNumber("--actors", value, 1, kMaxLoadActors, actors); !set.ok()) return set;
-  config.profile = "custom";
-  config.actors = static_cast<uint32_t>(actors);
-  return absl::OkStatus();
-}
-
-absl::Status SetMemory(const std::string& value, std::string& memory) {
-  memory = value;
-  if (ParseSize(value).value_or(0) >= NodeConfig::kMinMemory) return absl::OkStatus();
-  return WrongValue("--memory", value,
-                    absl::StrCat("a size of at least ", NodeConfig::kMinMemory >> 20, "MiB with a unit, such as 1GiB"));
-}
-
-absl::Status SetMode(const std::string& value, LoadMode& mode) {
+bool SetMode(const std::string& value, LoadMode& mode) {
   const auto found = std::ranges::find(kModes, value);
-  if (found == kModes.end()) return WrongValue("--mode", value, "mixed, forward or local");
   mode = static_cast<LoadMode>(found - kModes.begin());
-  return absl::OkStatus();
+  return found != kModes.end();
 }
 
-absl::Status SetDuration(const std::string& value, absl::Duration& duration) {
+bool SetDuration(const std::string& value, absl::Duration& duration) {
   const bool parsed = absl::ParseDuration(value, &duration) || absl::ParseDuration(value + "s", &duration);
-  if (parsed && duration >= absl::Milliseconds(100) && duration <= absl::Hours(24)) return absl::OkStatus();
-  return WrongValue("--duration", value, "a time from 100ms to 24h, such as 30s");
+  return parsed && duration >= absl::Milliseconds(100) && duration <= absl::Hours(24);
 }
 
-absl::Status SetRate(const std::string& value, double& rate) {
-  if (absl::SimpleAtod(value, &rate) && rate >= 1 && rate <= 1e7) return absl::OkStatus();
-  return WrongValue("--rate", value, "calls per second, from 1 to 10000000; leave it out for a closed loop");
+std::vector<BenchFlag> LoadFlagsOf(LoadTestConfig& config) {
+  LoadPlan& plan = config.plan;
+  return {
+      NumberFlag("--actors", 1, kMaxLoadActors, config.actors),
+      NumberFlag("--nodes", 1, kMaxLoadNodes, config.nodes),
+      NumberFlag("--workers", 1, kMaxLoadWorkers, plan.workers),
+      NumberFlag("--sendpct", 0, 100, plan.tell_percent),
+      PathFlag("--html", config.html),
+      {"--profile", "small, medium, large or massive", [&](const auto& value) { return SetProfile(value, config); }},
+      {"--mode", "mixed, forward or local", [&](const auto& value) { return SetMode(value, config.mode); }},
+      {"--duration", "a time from 100ms to 24h, such as 30s",
+       [&](const auto& value) { return SetDuration(value, plan.duration); }},
+      {"--rate", "calls per second, from 1 to 10000000; leave it out for a closed loop",
+       [&](const auto& value) { return absl::SimpleAtod(value, &plan.rate) && plan.rate >= 1 && plan.rate <= 1e7; }},
+      {"--memory", absl::StrCat("a size of at least ", NodeConfig::kMinMemory >> 20, "MiB with a unit, such as 1GiB"),
+       [&](const auto& value) { return ParseSize(config.memory.assign(value)).value_or(0) >= NodeConfig::kMinMemory; }},
+  };
 }
 
-absl::Status SetLoadFlag(const std::string& flag, const std::string& value, LoadTestConfig& config) {
-  if (flag == "--profile") return SetProfile(value, config);
-  if (flag == "--actors") return SetActors(value, config);
-  if (flag == "--memory") return SetMemory(value, config.memory);
-  if (flag == "--mode") return SetMode(value, config.mode);
-  if (flag == "--nodes") return SetNumber(flag, value, 1, kMaxLoadNodes, config.nodes);
-  if (flag == "--endpoint") return SetEndpoint(value, config.endpoint);
-  if (flag == "--duration") return SetDuration(value, config.plan.duration);
-  if (flag == "--workers") return SetNumber(flag, value, 1, kMaxLoadWorkers, config.plan.workers);
-  if (flag == "--sendpct") return SetNumber(flag, value, 0, 100, config.plan.tell_percent);
-  if (flag == "--rate") return SetRate(value, config.plan.rate);
-  std::string* const file = CredentialFile(flag, config);
-  return SetPath(flag, value, file != nullptr ? *file : config.html);
-}
-
-absl::Status CheckCombination(const std::set<std::string>& given, LoadTestConfig& config) {
-  if (given.contains("--actors") && given.contains("--profile")) {
+absl::Status CheckCombination(const BenchArguments& given, const LoadTestConfig& config) {
+  if (given.flags.contains("--actors") && given.flags.contains("--profile")) {
     return absl::InvalidArgumentError("--actors and --profile both set the number of actors: give only one");
   }
   if (!config.endpoint.empty()) {
-    if (given.contains("--memory")) {
+    if (given.flags.contains("--memory")) {
       return absl::InvalidArgumentError("--memory: applies to temporary nodes, and --endpoint uses running ones");
     }
-    if (!given.contains("--nodes")) return absl::OkStatus();
+    if (!given.flags.contains("--nodes")) return absl::OkStatus();
     return absl::InvalidArgumentError("--nodes starts a cluster, and --endpoint uses a running one: give only one");
   }
-  for (const std::string& flag : given) {
-    if (CredentialFile(flag, config) != nullptr) return absl::InvalidArgumentError(flag + ": needs --endpoint");
-  }
+  if (!given.CredentialFlag().empty()) return absl::InvalidArgumentError(given.CredentialFlag() + ": needs --endpoint");
   if (config.mode == LoadMode::kForward && config.nodes == 1) {
     return absl::InvalidArgumentError("--mode=forward: needs --nodes=2 or more, since a single node owns every actor");
   }
@@ -135,26 +111,14 @@ const std::string& NameOfMode(LoadMode mode) { return kModes[static_cast<size_t>
 
 absl::StatusOr<LoadTestConfig> ParseLoadConfig(const std::vector<std::string>& args) {
   LoadTestConfig config;
-  std::set<std::string> given;
-  for (size_t i = 0; i < args.size(); ++i) {
-    if (!args[i].starts_with('-')) {
-      return absl::InvalidArgumentError(
-          absl::StrCat("load takes only flags, such as --profile=small: ", Quoted(args[i])));
-    }
-    const std::string flag = args[i] == "-h" ? "--help" : args[i].substr(0, args[i].find('='));
-    if (std::ranges::count(kLoadFlags, flag) == 0) return Unknown("flag", flag, kLoadFlags);
-    given.insert(flag);
-    if (flag == "--json" || flag == "--help") {
-      if (args[i].find('=') != std::string::npos) return absl::InvalidArgumentError(flag + " takes no value");
-      (flag == "--json" ? config.json : config.help) = true;
-      continue;
-    }
-    const absl::StatusOr<std::string> value = TakeValue(args, i);
-    if (!value.ok()) return value.status();
-    if (absl::Status set = SetLoadFlag(flag, *value, config); !set.ok()) return set;
+  const absl::StatusOr<BenchArguments> given = ParseFlags(args, LoadFlagsOf(config), config);
+  if (!given.ok()) return given.status();
+  if (!given->words.empty()) {
+    return absl::InvalidArgumentError("load takes only flags, such as --profile=small: " + Quoted(given->words[0]));
   }
-  if (absl::Status status = CheckCombination(given, config); !status.ok()) return status;
-  if (config.plan.rate > 0 && !given.contains("--workers")) config.plan.workers = kMaxLoadWorkers;
+  if (absl::Status status = CheckCombination(*given, config); !status.ok()) return status;
+  if (given->flags.contains("--actors")) config.profile = "custom";
+  if (config.plan.rate > 0 && !given->flags.contains("--workers")) config.plan.workers = kMaxLoadWorkers;
   return config;
 }
 

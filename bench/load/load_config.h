@@ -2,28 +2,24 @@
 #ifndef TROUPE_BENCH_LOAD_LOAD_CONFIG_H_
 #define TROUPE_BENCH_LOAD_LOAD_CONFIG_H_
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "bench/harness/bench_flags.h"
 #include "bench/load/load_plan.h"
 
 namespace troupe::bench {
 
-struct LoadTestConfig {
-  bool help = false;
+struct LoadTestConfig : CommonBenchFlags {
   std::string profile = "small";  // "custom" with --actors
-  uint32_t actors = 1000;
+  int actors = 1000;
   LoadMode mode = LoadMode::kMixed;
   LoadPlan plan;
   int nodes = 3;       // to start, if there is no endpoint
   std::string memory;  // the --memory of those nodes, or empty
-  std::string endpoint;
-  std::string tls_ca, tls_cert, tls_key, token_file;
-  bool json = false;
-  std::string html;  // the report's path, or empty
+  std::string html;    // the report's path, or empty
 };
 
 const std::string& NameOfMode(LoadMode mode);

@@ -12,7 +12,6 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "apps/cli/shell/credentials.h"
 #include "bench/harness/cluster.h"
 #include "bench/harness/machine.h"
 #include "bench/harness/node_process.h"
@@ -102,14 +101,12 @@ absl::Status Measure(const LoadTestConfig& config, size_t nodes, CounterLoad& lo
 }
 
 absl::Status LoadCluster(const LoadTestConfig& config, const std::string& endpoint, const std::atomic<bool>& stop) {
-  const absl::StatusOr<ClientOptions> options = LoadCredentials({.tls_ca = config.tls_ca,
-                                                                 .tls_cert = config.tls_cert,
-                                                                 .tls_key = config.tls_key,
-                                                                 .token_file = config.token_file});
+  const absl::StatusOr<ClientOptions> options = LoadCredentials(config.credentials);
   if (!options.ok()) return options.status();
   const absl::StatusOr<std::vector<LoadNode>> nodes = DiscoverNodes(endpoint, *options, config.mode, stop);
   if (!nodes.ok()) return nodes.status();
-  CounterLoad load({.nodes = *nodes, .actors = config.actors, .mode = config.mode, .client = *options}, stop);
+  const auto actors = static_cast<uint32_t>(config.actors);
+  CounterLoad load({.nodes = *nodes, .actors = actors, .mode = config.mode, .client = *options}, stop);
   absl::Status status = Measure(config, nodes->size(), load, stop);
   if (config.endpoint.empty()) return status;
   const absl::Status deleted = load.Delete();

@@ -17,7 +17,7 @@ declare -Ar uses=(
   [server]='support proto actor cluster kvstore clients durable'
   [include]='support proto actor cluster kvstore clients durable server'
   [apps]='support proto actor cluster kvstore clients durable server include'
-  [bench]='support proto actor cluster kvstore clients durable server include apps'
+  [bench]='support proto actor cluster kvstore clients durable server include'
   [tests]="${layers[*]}"
 )
 
@@ -48,7 +48,7 @@ objection() {
     troupe/*.pb.h) target=proto ;;
     troupe/*) target=include ;;
   esac
-  if [[ -v uses[$target] && " $layer ${uses[$layer]} " != *" $target "* && $file:$target != apps/troupe_bench.cc:bench ]]; then
+  if [[ -v uses[$target] && " $layer ${uses[$layer]} " != *" $target "* ]]; then
     reject "$layer/ may not use $target/"
   fi
   room_objection "$file" "$included"
@@ -289,7 +289,7 @@ bad|server/rpc/a.cc|#include "server/grpc/grpc_server.h"
 clean|server/runtime/a.cc|#include "server/grpc/grpc_server.h"
 bad|support/a.cc|#include "actor/base/time.h"
 bad|apps/cli/a.cc|#include "bench/harness/report.h"
-clean|apps/troupe_bench.cc|#include "bench/harness/report.h"
+bad|bench/kv/a.cc|#include "apps/cli/shell/credentials.h"
 clean|apps/examples/a.cc|#include "troupe/node.h"
 CASES
   ((status == 0)) && echo 'every planted violation was found'

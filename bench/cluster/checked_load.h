@@ -1,9 +1,10 @@
-// Gets and sets through the client library that remember what every key must hold.
+// A workload for ClientLoad, of gets and sets that remember what every key must hold.
 #ifndef TROUPE_BENCH_CLUSTER_CHECKED_LOAD_H_
 #define TROUPE_BENCH_CLUSTER_CHECKED_LOAD_H_
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -11,8 +12,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
-#include "bench/harness/load_result.h"
-#include "clients/cpp/client.h"
+#include "bench/kv/client_load.h"
 
 namespace troupe {
 
@@ -21,16 +21,17 @@ namespace troupe {
 class CheckedLoad {
  public:
   // `stop` must outlive the load.
-  CheckedLoad(std::vector<std::string> endpoints, size_t keys, size_t value_bytes, const std::atomic<bool>& stop)
-      : key_count_(keys), value_bytes_(value_bytes), stop_(stop), keys_(keys), client_(std::move(endpoints)) {}
+  CheckedLoad(const std::vector<std::string>& endpoints, size_t keys, size_t value_bytes, const std::atomic<bool>& stop)
+      : key_count_(keys), value_bytes_(value_bytes), stop_(stop), keys_(keys), load_(endpoints, stop) {}
 
   // Creates all keys. Must be called first.
   absl::Status Fill();
-  // Keeps `callers` requests in flight.
-  LoadResult RunClosedLoop(int callers, absl::Duration duration);
-  // Sends requests on schedule, whether or not earlier ones are answered, until `duration` has passed or `done` is set.
-  // Latency counts from the scheduled time, so a stall delays every request that falls into it.
-  LoadResult RunOpenLoop(double per_second, absl::Duration duration, const std::atomic<bool>& done);
+  LoadResult RunClosedLoop(int callers, absl::Duration duration) {
+    return load_.RunClosedLoop(std::bind_front(&CheckedLoad::Send, this), callers, duration);
+  }
+  LoadResult RunOpenLoop(double per_second, absl::Duration duration, const std::atomic<bool>& done) {
+    return load_.RunOpenLoop(std::bind_front(&CheckedLoad::Send, this), per_second, duration, done);
+  }
   // Reads all keys, and counts those that are missing or lack their last acknowledged write.
   absl::StatusOr<uint64_t> CountWrongKeys();
 
@@ -42,21 +43,15 @@ class CheckedLoad {
   };
 
   std::string ValueOf(size_t key, uint32_t write) const;
-  void Send(SteadyTime scheduled, bool repeat);
-  void Complete(SteadyTime scheduled, const absl::Status& status, bool repeat);
-  LoadResult AwaitResult(SteadyTime start);
+  void Send(ClientLoad::TimedCall end);
 
   const size_t key_count_;
   const size_t value_bytes_;
   const std::atomic<bool>& stop_;
-  std::atomic<bool> repeating_ = false;
   Mutex mutex_;
-  CondVar idle_;
   Random random_ TROUPE_GUARDED_BY(mutex_){1};
   std::vector<KeyHistory> keys_ TROUPE_GUARDED_BY(mutex_);
-  int in_flight_ TROUPE_GUARDED_BY(mutex_) = 0;
-  LoadResult result_ TROUPE_GUARDED_BY(mutex_);
-  Client client_;  // last, because its callbacks use the other members
+  ClientLoad load_;  // last, because its callbacks use the other members
 };
 
 }  // namespace troupe

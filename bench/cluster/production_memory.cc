@@ -15,7 +15,6 @@ namespace troupe {
 namespace {
 
 constexpr double kOverload = 3;
-constexpr absl::Duration kFillTimeout = absl::Seconds(30);
 
 struct OverloadCase {
   const char* name;
@@ -38,16 +37,8 @@ absl::Status CreateKeys(const TroupeCluster& cluster, const RawWorkload& workloa
   for (char& byte : value) byte = static_cast<char>(random.Below(256));
   const size_t batch = std::clamp<size_t>(kMaxValueBytes / value.size(), 1, kMaxBatchKeys);
   Client client(cluster.endpoints());
-  for (size_t next = 0; next < workload.keys && !stop;) {
-    std::vector<KvApi::Write> writes;
-    while (next < workload.keys && writes.size() < batch) writes.push_back({workload.Key(next++), value});
-    const auto outcomes = client.WriteEach(std::move(writes), kFillTimeout).Wait();
-    if (!outcomes.ok()) return outcomes.status();
-    for (const auto& outcome : *outcomes) {
-      if (!outcome.ok()) return outcome.status();
-    }
-  }
-  return absl::OkStatus();
+  const auto write_of = [&](size_t key) { return KvApi::Write{workload.Key(key), value}; };
+  return BulkWrite{workload.keys, batch, /*in_flight=*/1, write_of}.Run(client, stop);
 }
 
 absl::Status Overload(TroupeCluster& cluster, const OverloadCase& test, absl::Duration seconds,

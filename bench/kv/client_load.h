@@ -3,6 +3,7 @@
 #define TROUPE_BENCH_KV_CLIENT_LOAD_H_
 
 #include <atomic>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -15,14 +16,39 @@
 
 namespace troupe {
 
-// Makes calls in a closed loop: each caller begins its next call when its last one is answered.
+// Writes write_of(0) to write_of(count - 1), in batches of `per_batch`, of which `in_flight` are sent at a time.
+struct BulkWrite {
+  absl::Status Run(Client& client, const std::atomic<bool>& stop) const;
+
+  size_t count;
+  size_t per_batch;
+  size_t in_flight;
+  std::function<KvApi::Write(size_t)> write_of;
+};
+
+// Makes and times the calls of one run at a time. In a closed loop, each caller begins its next call when its last one
+// is answered.
 //   Threads: the caller's, and the one that the library has. All callbacks run there.
 class ClientLoad {
  public:
+  // The callback for the result of a call.
+  struct TimedCall {
+    void End(const absl::Status& status) const { load->End(*this, status); }
+    void operator()(const auto& result) const { End(result.status()); }
+
+    ClientLoad* load;
+    SteadyTime began;
+    size_t caller = 0;
+  };
+  // Begins one call with client(). Both threads may run it at once.
+  using BeginCall = std::function<void(TimedCall)>;
+
   // `stop` must outlive it.
   ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
              const ClientOptions& options = {})
       : stop_(stop), client_(endpoints, options) {}
+
+  Client& client() { return client_; }
 
   absl::Status Fill(const BenchKeys& keys);
 
@@ -33,25 +59,29 @@ class ClientLoad {
   void BeginRun(CallKind call, int callers, const BenchKeys& keys = kPlainKeys);
   LoadResult EndRun();
 
+  LoadResult RunClosedLoop(BeginCall begin, int callers, absl::Duration duration);
+  // Begins calls on schedule, whether or not earlier ones are answered, until `duration` has passed or `done` is set.
+  // Latency counts from the scheduled time, so a stall delays every call that falls into it.
+  LoadResult RunOpenLoop(BeginCall begin, double per_second, absl::Duration duration, const std::atomic<bool>& done);
+
   // Sets the key, and returns when that is done.
   absl::Status Set(const std::string& key);
 
  private:
   std::string Value(size_t bytes = kSmallValueBytes) { return std::string(DrawValue(random_, bytes)); }
-  std::string Key() TROUPE_REQUIRES(mutex_) { return keys_.Draw(random_); }
-  void Swap(SwappedKeys keys);
-  void Next();
-  // Returns whether the caller makes another call.
-  bool Finish(SteadyTime begin, const absl::Status& status);
-  void End(SteadyTime begin, const absl::Status& status);
+  BeginCall CallsOf(CallKind kind, int callers, const BenchKeys& keys);
+  void Swap(SwappedKeys& keys, TimedCall end);
+  void Send(CallKind kind, const BenchKeys& keys, TimedCall end);
+  // An open loop has no callers.
+  void Start(BeginCall begin, int callers);
+  void End(TimedCall call, const absl::Status& status);
 
   const std::atomic<bool>& stop_;
   Mutex mutex_;
   CondVar ended_;
   Random random_{1};
-  CallKind call_ TROUPE_GUARDED_BY(mutex_) = CallKind::kGet;
-  BenchKeys keys_ TROUPE_GUARDED_BY(mutex_) = kPlainKeys;
-  bool running_ TROUPE_GUARDED_BY(mutex_) = false;
+  BeginCall begin_;  // changes only between runs
+  bool repeating_ TROUPE_GUARDED_BY(mutex_) = false;
   int under_way_ TROUPE_GUARDED_BY(mutex_) = 0;
   SteadyTime begun_ TROUPE_GUARDED_BY(mutex_), last_ TROUPE_GUARDED_BY(mutex_);
   LoadResult result_ TROUPE_GUARDED_BY(mutex_);

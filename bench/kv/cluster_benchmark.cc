@@ -171,6 +171,7 @@ class ClusterBenchmark {
     run_.results.Add("kv3.form_3.s", absl::ToDoubleSeconds(absl::Now() - third_began), "s");
     run_.results.Flush();
     const absl::Status filled = ClientLoad(nodes.endpoints(), run_.stop).Fill(kPlainKeys);
+    if (absl::IsCancelled(filled)) return filled;
     if (!filled.ok()) return absl::UnavailableError("the keys could not be set: " + filled.ToString());
     // The nodes share the shards among them some seconds after the third is there.
     if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;

@@ -31,12 +31,6 @@ BenchFlag SwitchFlag(const std::string& name, bool& on) {
   return {name, "", [&on](const std::string&) { return on = true; }};
 }
 
-BenchFlag NumberFlag(const std::string& name, int least, int most, int& number) {
-  return {name, absl::StrCat("a whole number from ", least, " to ", most), [=, &number](const std::string& value) {
-            return absl::SimpleAtoi(value, &number) && number >= least && number <= most;
-          }};
-}
-
 BenchFlag PathFlag(const std::string& name, std::string& path, const std::string& must_be) {
   return {name, must_be, [&path](const std::string& value) { return !path.assign(value).empty(); }};
 }

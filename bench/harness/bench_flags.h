@@ -2,12 +2,15 @@
 #ifndef TROUPE_BENCH_HARNESS_BENCH_FLAGS_H_
 #define TROUPE_BENCH_HARNESS_BENCH_FLAGS_H_
 
+#include <cstdint>
 #include <functional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
 #include "clients/cpp/tls_files.h"
 
 namespace troupe::bench {
@@ -19,8 +22,12 @@ struct BenchFlag {
 };
 
 BenchFlag SwitchFlag(const std::string& name, bool& on);
-BenchFlag NumberFlag(const std::string& name, int least, int most, int& number);
 BenchFlag PathFlag(const std::string& name, std::string& path, const std::string& must_be = "the path of a file");
+BenchFlag NumberFlag(const std::string& name, int64_t least, int64_t most, auto& number) {
+  return {name, absl::StrCat("a whole number from ", least, " to ", most), [=, &number](const std::string& value) {
+            return absl::SimpleAtoi(value, &number) && number >= least && number <= most;
+          }};
+}
 
 struct CommonBenchFlags {
   bool help = false;

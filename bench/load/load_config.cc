@@ -46,7 +46,7 @@ Exit codes: 0 success, 1 a call or the check failed, 2 usage error, 130 interrup
 constexpr int kMaxLoadNodes = 16;
 constexpr int kMaxLoadActors = 10'000'000;
 const std::vector<std::string> kProfiles = {"small", "medium", "large", "massive"};
-constexpr std::array<int, 4> kProfileActors = {1000, 10'000, 100'000, 1'000'000};
+constexpr std::array<uint32_t, 4> kProfileActors = {1000, 10'000, 100'000, 1'000'000};
 const std::vector<std::string> kModes = {"mixed", "forward", "local"};  // in the order of LoadMode
 
 bool SetProfile(const std::string& value, LoadTestConfig& config) {

@@ -2,6 +2,7 @@
 #ifndef TROUPE_BENCH_LOAD_LOAD_CONFIG_H_
 #define TROUPE_BENCH_LOAD_LOAD_CONFIG_H_
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,7 +15,7 @@ namespace troupe::bench {
 
 struct LoadTestConfig : CommonBenchFlags {
   std::string profile = "small";  // "custom" with --actors
-  int actors = 1000;
+  uint32_t actors = 1000;
   LoadMode mode = LoadMode::kMixed;
   LoadPlan plan;
   int nodes = 3;       // to start, if there is no endpoint

@@ -105,8 +105,7 @@ absl::Status LoadCluster(const LoadTestConfig& config, const std::string& endpoi
   if (!options.ok()) return options.status();
   const absl::StatusOr<std::vector<LoadNode>> nodes = DiscoverNodes(endpoint, *options, config.mode, stop);
   if (!nodes.ok()) return nodes.status();
-  const auto actors = static_cast<uint32_t>(config.actors);
-  CounterLoad load({.nodes = *nodes, .actors = actors, .mode = config.mode, .client = *options}, stop);
+  CounterLoad load({.nodes = *nodes, .actors = config.actors, .mode = config.mode, .client = *options}, stop);
   absl::Status status = Measure(config, nodes->size(), load, stop);
   if (config.endpoint.empty()) return status;
   const absl::Status deleted = load.Delete();

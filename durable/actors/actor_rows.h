@@ -4,6 +4,7 @@
 //   SystemKind::kActor     h{NAME}               ActorHead
 //                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
+//                          r{NAME}REMINDER       a decimal sequence number: see activation/inbox_overflow.h
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
 //                          s{NAME}               empty: the head has a suspension
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
@@ -57,6 +58,7 @@ class ActorKeys {
   std::string Receipt(const actor::v1::CallId& id) const;
   std::string Idempotency(const std::string& key) const { return "t" + tag_ + "k" + key; }
   std::string Mark(const std::string& sender) const { return "t" + tag_ + "m" + sender; }
+  std::string Tick(const std::string& reminder) const { return "r" + tag_ + reminder; }
   std::string Due(int64_t time_ms) const;
 
  private:
@@ -93,6 +95,9 @@ inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged()
 // Whether the inbox refuses further messages from other actors.
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
+inline bool Repeats(const pb::ActorReminder& reminder) {
+  return reminder.interval_ms() > 0 || !reminder.cron().empty();
+}
 inline bool IsUnschedulable(const pb::ActorReminder& reminder) {
   return reminder.has_postponement() && reminder.postponement().until_ms() == reminder.due_ms();
 }

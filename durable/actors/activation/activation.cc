@@ -45,6 +45,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   turns_.SetHosts(conditions.hosts);
   if (durable_) {
     record_.set_shortage(shortage);
+    inbox_.AdvancePage();
     outbox_.set_congested(conditions.congested);
     if (shortage.refusal.ok()) effects_.OnDiskSpace();
     if (!shortage.total) outbox_.Advance(now, output.deliveries);

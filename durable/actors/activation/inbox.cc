@@ -214,6 +214,16 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
   return is_dead_letter;
 }
 
+absl::Status Inbox::AdmitTicks(bool for_client) const {
+  const size_t waiting = queue_.items().size() + record_.head().overflow().ticks().size();
+  const bool crowded = waiting >= 2 * kMaxQueueMessages || queue_.bytes() >= 2 * kMaxQueueBytes;
+  // Accepted work goes on, unless it is a runaway program or the inbox cannot overflow yet.
+  const bool runaway = IsFlooded(record_.head(), record_.settings().queue_limit, /*for_response=*/true);
+  if (!crowded || (!for_client && upgraded() && !runaway)) return absl::OkStatus();
+  return Undelivered(CallError::MAILBOX_FULL,
+                     absl::StrCat("the inbox of ", record_.name(), " is full of reminders: retry later"));
+}
+
 bool Inbox::HasTick(const std::string& reminder) const {
   return overflow_.HasTick(reminder) || std::ranges::any_of(queue_.items(), [&](const auto& item) {
            return item.second.message.reminder() == reminder;

@@ -30,11 +30,14 @@ class Inbox {
   void OnCommitted() { committed_ = committing_; }
   std::optional<InboxOverflow::Page> NextPage() { return overflow_.NextPage(committed_.last); }
   absl::Status OnPage(std::vector<pb::QueuedMessage> messages) { return overflow_.OnPage(std::move(messages)); }
+  void AdvancePage() { overflow_.Advance(); }
 
   // Carries out a TELL, DELIVER, REPLAY, DISCARD or FORGIVE. Gives nothing while it waits for a row.
   std::optional<CallResult> Accept(const pb::OwnerCall& call, const ActorTime& now);
   // Carries out a SKIP, while no host has the first message. Gives nothing while it waits for a row.
   std::optional<CallResult> Skip(uint64_t sequence, const ActorTime& now);
+  // Whether a turn may set a reminder. A tick enters even a full inbox, so the limits apply here.
+  absl::Status AdmitTicks(bool for_client) const;
   void AddTick(pb::QueuedMessage tick) { Push(std::move(tick)); }
   bool HasTick(const std::string& reminder) const;
   void RemoveTicks(const std::string& reminder);

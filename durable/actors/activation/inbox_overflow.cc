@@ -10,6 +10,10 @@
 namespace troupe::durable {
 namespace {
 
+constexpr size_t kMaxTicksInHead = 2 * kMaxQueueMessages;
+// Under this key, the head's index has the last tick that got a row.
+constexpr uint64_t kLastTickRow = 0;
+
 uint64_t TickKeyOf(const std::string& reminder) { return XXH3_64bits(reminder.data(), reminder.size()); }
 
 }  // namespace
@@ -20,15 +24,38 @@ void InboxOverflow::Push(pb::QueuedMessage message) {
   pb::InboxOverflow& overflow = *record_.mutable_head().mutable_overflow();
   overflow.set_messages(overflow.messages() + 1);
   overflow.set_bytes(overflow.bytes() + message.ByteSizeLong());
-  if (!message.reminder().empty()) (*overflow.mutable_ticks())[TickKeyOf(message.reminder())] = message.sequence();
+  const std::string& name = message.reminder();
+  if (name.empty()) return;
+  const auto repeats = [&](const pb::ActorReminder& each) { return each.name() == name && Repeats(each); };
+  const bool in_head =
+      overflow.ticks().size() < kMaxTicksInHead || std::ranges::any_of(record_.head().reminders(), repeats);
+  (*overflow.mutable_ticks())[in_head ? TickKeyOf(name) : kLastTickRow] = message.sequence();
+  if (!in_head) record_.Put(record_.keys().Tick(name), std::to_string(message.sequence()));
 }
 
-bool InboxOverflow::HasTick(const std::string& reminder) const {
-  return stored().ticks().contains(TickKeyOf(reminder));
+uint64_t InboxOverflow::Indexed(uint64_t key) const {
+  return stored().ticks().contains(key) ? stored().ticks().at(key) : 0;
 }
+
+bool InboxOverflow::HasTick(const std::string& reminder) const { return Indexed(TickKeyOf(reminder)) != 0; }
 
 void InboxOverflow::CancelTick(const std::string& reminder) {
   if (HasTick(reminder)) record_.mutable_head().mutable_overflow()->mutable_ticks()->erase(TickKeyOf(reminder));
+  if (first() <= Indexed(kLastTickRow)) record_.Delete(record_.keys().Tick(reminder));
+}
+
+std::optional<bool> InboxOverflow::TakeTick(const pb::QueuedMessage& tick) {
+  if (const uint64_t key = TickKeyOf(tick.reminder()); Indexed(key) == tick.sequence()) {
+    record_.mutable_head().mutable_overflow()->mutable_ticks()->erase(key);
+    return true;
+  }
+  if (tick.sequence() > Indexed(kLastTickRow)) return false;
+  const std::string& key = fetched_.emplace_back(record_.keys().Tick(tick.reminder()));
+  const ActorRecord::Row* const row = record_.Fetch(key, record_.commits().version());
+  if (row == nullptr) return std::nullopt;
+  const bool live = *row == std::to_string(tick.sequence());
+  if (live) record_.Delete(key);
+  return live;
 }
 
 std::optional<InboxOverflow::Page> InboxOverflow::NextPage(uint64_t committed) {
@@ -40,27 +67,40 @@ std::optional<InboxOverflow::Page> InboxOverflow::NextPage(uint64_t committed) {
 }
 
 absl::Status InboxOverflow::OnPage(std::vector<pb::QueuedMessage> messages) {
-  reading_ = false;
   const auto mismatch = [this] {
     return absl::AbortedError("the inbox of " + record_.name() + " does not match its head");
   };
-  if (messages.empty()) return mismatch();
-  for (pb::QueuedMessage& message : messages) {
+  if (messages.empty() || messages.size() > stored().messages()) return mismatch();
+  uint64_t next = first();
+  for (const pb::QueuedMessage& message : messages) {
+    if (message.sequence() != next++) return mismatch();
+    if (message.reminder().empty() || message.sequence() > Indexed(kLastTickRow)) continue;
+    // All rows are read at once.
+    record_.Fetch(fetched_.emplace_back(record_.keys().Tick(message.reminder())), record_.commits().version());
+  }
+  page_ = std::move(messages);
+  std::ranges::reverse(page_);
+  return absl::OkStatus();
+}
+
+void InboxOverflow::Advance() {
+  if (page_.empty()) return;
+  for (; !page_.empty(); page_.pop_back()) {
+    pb::QueuedMessage& message = page_.back();
+    if (!message.reminder().empty() && record_.commits().full()) return;
+    const std::optional<bool> live = message.reminder().empty() ? true : TakeTick(message);
+    if (!live.has_value()) return;
     const uint64_t sequence = message.sequence();
-    if (empty() || sequence != first()) return mismatch();
-    const uint64_t tick = TickKeyOf(message.reminder());
-    const bool live_tick = stored().ticks().contains(tick) && stored().ticks().at(tick) == sequence;
-    const bool cancelled = !message.reminder().empty() && !live_tick;
-    if (cancelled && record_.commits().full()) break;
     pb::InboxOverflow& overflow = *record_.mutable_head().mutable_overflow();
-    if (live_tick) overflow.mutable_ticks()->erase(tick);
     overflow.set_messages(overflow.messages() - 1);
     overflow.set_bytes(overflow.bytes() - std::min<uint64_t>(overflow.bytes(), message.ByteSizeLong()));
     queue_.Add(std::move(message));
-    if (cancelled) queue_.Erase(sequence);
+    if (!*live) queue_.Erase(sequence);
   }
+  page_.shrink_to_fit();
+  for (const std::string& key : std::exchange(fetched_, {})) record_.Forget(key);
+  reading_ = false;
   if (empty()) record_.mutable_head().clear_overflow();
-  return absl::OkStatus();
 }
 
 }  // namespace troupe::durable

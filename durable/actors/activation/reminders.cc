@@ -28,6 +28,12 @@ void ChangeReminders(ReminderList& reminders, const ReminderList& changes) {
   }
 }
 
+size_t BytesOfReminders(const ReminderList& reminders) {
+  size_t bytes = 0;
+  for (const pb::ActorReminder& reminder : reminders) bytes += reminder.ByteSizeLong();
+  return bytes;
+}
+
 // Moves a repeating reminder to its first time after now, and gives the number of its ticks that were due.
 uint64_t Reschedule(pb::ActorReminder& reminder, const ActorTime& now) {
   if (reminder.interval_ms() > 0) {
@@ -60,22 +66,26 @@ uint64_t Reschedule(pb::ActorReminder& reminder, const ActorTime& now) {
 
 }  // namespace
 
-absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn) {
+absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn,
+                            bool for_client) {
   if (std::ranges::none_of(turn.reminders(), &pb::ActorReminder::has_call)) return absl::OkStatus();
-  // A tick enters even a full inbox, so the limit applies where its reminder is set.
-  const size_t messages = inbox.queue().items().size() + record.head().overflow().ticks().size();
-  if (messages >= 2 * kMaxQueueMessages || inbox.queue().bytes() >= 2 * kMaxQueueBytes) {
-    return Undelivered(CallError::MAILBOX_FULL,
-                       absl::StrCat("the inbox of ", record.name(), " is full of reminders: retry later"));
-  }
+  if (absl::Status admitted = inbox.AdmitTicks(for_client); !admitted.ok()) return admitted;
   ReminderList after = record.head().reminders();
   ChangeReminders(after, turn.reminders());
-  size_t bytes = 0;
-  for (const pb::ActorReminder& reminder : after) bytes += reminder.ByteSizeLong();
+  const size_t bytes = BytesOfReminders(after);
   if (std::cmp_less_equal(after.size(), kMaxReminders) && bytes <= kMaxReminderBytes) return absl::OkStatus();
   return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
                      absl::StrCat(record.name(), " would have ", after.size(), " reminders with ", bytes,
                                   " bytes, and the limits are ", kMaxReminders, " and ", kMaxReminderBytes));
+}
+
+void MakeSpaceForReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn, const ActorTime& now) {
+  if (turn.reminders().empty() || record.commits().full()) return;
+  const ReminderList& set = record.head().reminders();
+  if (std::cmp_greater(set.size() + turn.reminders_size(), kMaxReminders) ||
+      BytesOfReminders(set) + BytesOfReminders(turn.reminders()) > kMaxReminderBytes) {
+    FireReminders(record, inbox, now);
+  }
 }
 
 void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn) {
@@ -96,7 +106,7 @@ void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {
       ++reminder;
       continue;
     }
-    const bool repeats = reminder->interval_ms() > 0 || !reminder->cron().empty();
+    const bool repeats = Repeats(*reminder);
     const uint64_t ticks = repeats ? Reschedule(*reminder, now) : 1;
     reminder->set_missed_ticks(reminder->missed_ticks() + ticks);
     if (ticks > 0 && (!repeats || !inbox.HasTick(reminder->name()))) {

@@ -12,7 +12,9 @@
 namespace troupe::durable {
 
 // Whether the actor's reminders would be within their limits after this turn.
-absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn);
+absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const pb::TurnResult& turn, bool for_client);
+// Fires those that are due if the turn may need their space. Otherwise they would pile up within a batch of turns.
+void MakeSpaceForReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn, const ActorTime& now);
 void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn);
 // A reminder has at most one tick in the inbox. The next one reports those that were skipped.
 void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now);

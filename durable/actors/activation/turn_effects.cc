@@ -48,7 +48,7 @@ bool TurnEffects::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
     absl::Status allowed = turn.sends().empty() ? absl::OkStatus() : outbox_.CheckSpace();
     if (!turn.sends().empty() && ask->call.callers().empty()) allowed.Update(outbox_.CheckCongestion());
-    allowed.Update(CheckReminders(record_, inbox_, turn));
+    allowed.Update(CheckReminders(record_, inbox_, turn, /*for_client=*/ask->call.callers().empty()));
     // Like any other error that counts as delivered, this one needs a receipt.
     undone = ErrorOfCall(allowed).reason() == CallError::TOO_LARGE;
     if (undone) turn = FailedTurn(std::exchange(allowed, absl::OkStatus()));
@@ -78,7 +78,7 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
     inbox_.OnStalled(space, now);
     return false;
   }
-  if (const absl::Status allowed = CheckReminders(record_, inbox_, turn); !allowed.ok()) {
+  if (const absl::Status allowed = CheckReminders(record_, inbox_, turn, /*for_client=*/false); !allowed.ok()) {
     inbox_.OnFailed(allowed, turn, now);
     return false;
   }

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
+#include "durable/actors/activation/reminders.h"
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
@@ -367,6 +368,7 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
   for (; applied < results.results_size(); ++applied) {
     const Turn turn = batch.turns.front();
     pb::TurnResult& result = *results.mutable_results(applied);
+    MakeSpaceForReminders(record_, inbox_, result, now);
     if (effects_.MustWait(result, turn.queued)) return;
     batch.turns.erase(batch.turns.begin());
     if (!turn.queued && !owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(calls_.asks().front().call.call()));

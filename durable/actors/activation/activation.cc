@@ -51,7 +51,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
     if (!shortage.total) outbox_.Advance(now, output.deliveries);
   }
   turns_.ApplyResults(now);
-  output.tells = effects_.TakeTells();
+  output.tells.swap(record_.commits().ready_tells());
   if (!durable_) {
     // A turn for the old owner would replace the instance of the new one. Only tells cannot be retried there.
     const auto must_move = [&] {

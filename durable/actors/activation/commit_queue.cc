@@ -75,7 +75,7 @@ std::vector<RowKey> CommitQueue::Complete(uint64_t version) {
   version_ = version;
   ++committed_;
   for (Waiter& waiter : batch.waiters) waiter.reply(std::move(waiter.result));
-  std::ranges::move(batch.tells, std::back_inserter(committed_tells_));
+  std::ranges::move(batch.tells, std::back_inserter(ready_tells_));
   std::vector<RowKey> written;
   written.reserve(batch.rows.size());
   while (!batch.rows.empty()) written.push_back(std::move(batch.rows.extract(batch.rows.begin()).key()));

@@ -40,8 +40,8 @@ class CommitQueue {
   void ReplyAfterCommit(Waiter waiter);
   // Holds a tell until the batch, which must have a change, is committed. Abort drops it.
   void TellAfterCommit(actor::v1::Call tell);
-  // The tells of the batches that were committed since the last call.
-  std::vector<actor::v1::Call> TakeTells() { return std::exchange(committed_tells_, {}); }
+  // The tells that wait for no commit. Their sender removes them.
+  std::vector<actor::v1::Call>& ready_tells() { return ready_tells_; }
   // Notes that the batch serves a call with this context, if that is sampled.
   void AddTrace(const std::string& context);
 
@@ -84,7 +84,7 @@ class CommitQueue {
   uint64_t committed_ = 0;
   Batch open_;
   std::optional<Batch> flying_;
-  std::vector<actor::v1::Call> committed_tells_;
+  std::vector<actor::v1::Call> ready_tells_;
 };
 
 }  // namespace troupe::durable

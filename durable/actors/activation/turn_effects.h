@@ -24,10 +24,6 @@ class TurnEffects {
   // For the first ask and the first message. These return false if the host's state is no longer this actor's.
   bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
   bool ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now);
-  // The tells that may be sent now. Each is given only once.
-  std::vector<actor::v1::Call> TakeTells() {
-    return durable_ ? record_.commits().TakeTells() : std::exchange(tells_, {});
-  }
 
   bool committed() const { return record_.commits().IsCommitted(effects_batch_); }
   // Whether the inbox waits for space on the disks or in the outbox. Asks pass it meanwhile.
@@ -49,8 +45,7 @@ class TurnEffects {
   Inbox& inbox_;
   Outbox& outbox_;
   std::vector<actor::v1::Event> events_;
-  std::vector<actor::v1::Call> tells_;  // if the actor is not durable
-  uint64_t effects_batch_ = 0;          // the last batch with a turn's effects
+  uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool inbox_needs_space_ = false;
 };
 

@@ -69,24 +69,17 @@ int ClosenessOf(const pb::TurnResults& refusal) {
 
 }  // namespace
 
-const TurnRunner::Batch* TurnRunner::batch() const {
-  if (const auto* at_host = std::get_if<AtHost>(&phase_)) return &at_host->batch;
-  const auto* applying = std::get_if<Applying>(&phase_);
-  return applying == nullptr ? nullptr : &applying->batch;
-}
-
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool checks_state) {
-  auto* const applying = std::get_if<Applying>(&phase_);
-  const bool resumes = applying != nullptr && applying->applied == applying->results.results_size();
-  if (!resumes && !idle() && !std::holds_alternative<Forming>(phase_)) return std::nullopt;
-  if (const auto* forming = std::get_if<Forming>(&phase_)) checks_state |= forming->checks_state;
-  Batch batch;
+  const bool resumes = phase_ == Phase::kApplying && applied_ == results_.results_size();
+  if (!resumes && !idle() && phase_ != Phase::kForming) return std::nullopt;
+  checks_state |= phase_ == Phase::kForming && batch_.purpose == Batch::Purpose::kStateCheck;
   pb::TurnBatch wire;
   if (resumes) {
-    batch = std::move(applying->batch);
-    *wire.mutable_resume() = applying->results.unfinished();
-    wire.set_withdraw(IsOutdated(batch));
+    *wire.mutable_resume() = results_.unfinished();
+    wire.set_withdraw(IsOutdated());
+    batch_.withdrawn = false;
   } else {
+    Batch batch;
     if (inbox_.empty()) backoff_.Reset();
     if (!rows_.Advance()) return std::nullopt;
     if (!needs_commit_ || effects_.committed()) SelectTurns(batch, wire, now);
@@ -96,36 +89,37 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool ch
       instance_.state = 0;
     }
     if (batch.turns.empty() && batch.purpose == Batch::Purpose::kTurns) {
-      if (record_.commits().idle()) phase_ = Idle();
+      if (record_.commits().idle()) phase_ = Phase::kIdle;
       if (calls_.empty() && inbox_.empty()) rows_.Need({});
       if (idle()) refusals_ = nullptr;
       return std::nullopt;
     }
-    Describe(batch, wire, now);
+    batch_ = std::move(batch);
+    Describe(wire, now);
   }
   wire.set_actor(record_.name());
   wire.set_owner(owner_.token);
   wire.set_durable(durable_);
-  phase_ = AtHost{std::move(batch)};
+  phase_ = Phase::kAtHost;
   return wire;
 }
 
-TurnRunner::Turn TurnRunner::FirstTurnOf(const Batch& batch) const {
-  if (batch.purpose == Batch::Purpose::kReservation) return {true, inbox_.queue().front().sequence()};
-  return batch.turns.empty() ? Turn() : batch.turns.front();
+TurnRunner::Turn TurnRunner::FirstTurn() const {
+  if (batch_.purpose == Batch::Purpose::kReservation) return {true, inbox_.queue().front().sequence()};
+  return batch_.turns.empty() ? Turn() : batch_.turns.front();
 }
 
-void TurnRunner::Describe(Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
-  if (refusals_ != nullptr && refusals_->turn != FirstTurnOf(batch)) refusals_ = nullptr;
+void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
+  if (refusals_ != nullptr && refusals_->turn != FirstTurn()) refusals_ = nullptr;
   if (refusals_ != nullptr) *wire.mutable_refused_by() = refusals_->hosts;
-  if (has_place()) *wire.mutable_place() = *std::get<Forming>(phase_).place;
+  if (has_place()) *wire.mutable_place() = results_.place();
   if (instance_.host != nullptr) *wire.mutable_last_host() = *instance_.host;
   if (const pb::OwnerCall* ask = calls_.DeepestAsk()) {
     wire.set_awaited(true);
     *wire.mutable_callers() = ask->callers();
   }
-  batch.priority = PriorityOf(wire);
-  wire.set_crashes(batch.crashes);
+  batch_.priority = PriorityOf(wire);
+  wire.set_crashes(batch_.crashes);
   wire.set_resumable(true);
   wire.set_movable(true);
   wire.set_committed(effects_.committed());
@@ -146,21 +140,20 @@ void TurnRunner::Describe(Batch& batch, pb::TurnBatch& wire, const ActorTime& no
     load.set_deleted(head.journal().deleted());
     load.mutable_events()->Add(effects_.events().begin(), effects_.events().end());
   }
-  batch.state_before = std::exchange(instance_.state, ++owner_.last_number);
-  wire.set_state_before(batch.state_before);
+  batch_.state_before = std::exchange(instance_.state, ++owner_.last_number);
+  wire.set_state_before(batch_.state_before);
   wire.set_state_after(instance_.state);
 }
 
-bool TurnRunner::IsOutdated(const Batch& batch) const {
+bool TurnRunner::IsOutdated() const {
   const pb::OwnerCall* const ask = calls_.DeepestAsk();
-  if (ask != nullptr && kAskPriority + static_cast<uint32_t>(ask->callers_size()) > batch.priority) return true;
-  return batch.inbox_is_first() ? batch.crashes > inbox_.crashes() : calls_.asks().front().abandoned();
+  if (ask != nullptr && kAskPriority + static_cast<uint32_t>(ask->callers_size()) > batch_.priority) return true;
+  return batch_.inbox_is_first() ? batch_.crashes > inbox_.crashes() : calls_.asks().front().abandoned();
 }
 
 bool TurnRunner::TakeWithdrawal() {
-  auto* const at_host = std::get_if<AtHost>(&phase_);
-  if (at_host == nullptr || at_host->withdrawn || at_host->batch.begun) return false;
-  return at_host->withdrawn = IsOutdated(at_host->batch);
+  if (phase_ != Phase::kAtHost || batch_.withdrawn || batch_.begun) return false;
+  return batch_.withdrawn = IsOutdated();
 }
 
 void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
@@ -234,58 +227,55 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
 }
 
 void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
-  auto before = std::exchange(phase_, Idle());
-  if (std::holds_alternative<Cancelled>(before)) return;
-  CHECK(std::holds_alternative<AtHost>(before)) << "results without a request";
-  Batch& batch = std::get<AtHost>(before).batch;
-  if (results.ok() && std::cmp_greater(results->results_size(), batch.turns.size())) {
+  const Phase before = std::exchange(phase_, Phase::kIdle);
+  if (before == Phase::kCancelled) return;
+  CHECK(before == Phase::kAtHost) << "results without a request";
+  if (results.ok() && std::cmp_greater(results->results_size(), batch_.turns.size())) {
     results = CrashError("the host of " + record_.name() + " has reported too many turns");
   }
-  if (!results.ok()) return OnHostFailed(batch, results.status(), now);
-
-  if (results->withdrawn() || results->has_refused_by() || results->no_host_left() || results->needs_load()) {
-    instance_.state = results->needs_load() ? 0 : batch.state_before;
+  if (!results.ok()) return OnHostFailed(results.status(), now);
+  results_ = *std::move(results);
+  applied_ = 0;
+  if (results_.withdrawn() || results_.has_refused_by() || results_.no_host_left() || results_.needs_load()) {
+    instance_.state = results_.needs_load() ? 0 : batch_.state_before;
     rows_.Need({});
-    if (results->no_host_left()) return OnNoHostLeft(std::move(batch), now);
-    phase_ = Forming{.checks_state = batch.purpose == Batch::Purpose::kStateCheck};
-    if (results->has_place()) std::get<Forming>(phase_).place = results->place();
-    if (results->has_refused_by()) {
-      if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurnOf(batch)});
-      *refusals_->hosts.Add() = results->refused_by();
-      if (ClosenessOf(*results) > ClosenessOf(refusals_->closest)) refusals_->closest = *std::move(results);
-    }
+    if (results_.no_host_left()) return OnNoHostLeft(now);
+    phase_ = Phase::kForming;
+    if (!results_.has_refused_by()) return;
+    if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurn()});
+    *refusals_->hosts.Add() = results_.refused_by();
+    if (ClosenessOf(results_) > ClosenessOf(refusals_->closest)) refusals_->closest = results_;
     return;
   }
-  if (!results->has_unfinished() || !results->results().empty()) OnAccepted(batch, *results);
-  batch.begun = !results->waiting();
-  needs_commit_ = results->needs_commit();
+  if (!results_.has_unfinished() || !results_.results().empty()) OnAccepted();
+  batch_.begun = !results_.waiting();
+  needs_commit_ = results_.needs_commit();
   max_turns_ = std::min(2 * max_turns_, kMaxTurnsInBatch);
-  phase_ = Applying{std::move(batch), *std::move(results)};
+  phase_ = Phase::kApplying;
 }
 
-void TurnRunner::OnAccepted(const Batch& batch, const pb::TurnResults& results) {
-  instance_.idle_timeout_ms = results.idle_timeout_ms();
+void TurnRunner::OnAccepted() {
+  instance_.idle_timeout_ms = results_.idle_timeout_ms();
   const pb::HostId& known = instance_.host == nullptr ? pb::HostId::default_instance() : *instance_.host;
-  if (known.node() != results.host().node() || known.worker() != results.host().worker()) {
-    instance_.host = std::make_shared<pb::HostId>(results.host());
+  if (known.node() != results_.host().node() || known.worker() != results_.host().worker()) {
+    instance_.host = std::make_shared<pb::HostId>(results_.host());
   }
-  if (batch.purpose == Batch::Purpose::kReservation) return;
+  if (batch_.purpose == Batch::Purpose::kReservation) return;
   refusals_ = nullptr;
-  if (batch.turns.empty() || !results.results().empty()) record_.ClearSuspension();
-  if (batch.inbox_is_first()) backoff_.Reset();
+  if (batch_.turns.empty() || !results_.results().empty()) record_.ClearSuspension();
+  if (batch_.inbox_is_first()) backoff_.Reset();
 }
 
-void TurnRunner::OnNoHostLeft(Batch batch, const ActorTime& now) {
+void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   const std::unique_ptr<Refusals> refusals = std::move(refusals_);
-  if (batch.purpose == Batch::Purpose::kStateCheck) return;
+  if (batch_.purpose == Batch::Purpose::kStateCheck) return;
   absl::Status error = refusals == nullptr ? absl::OkStatus() : ResultOfOutcome(refusals->closest.refusal()).status();
-  if (error.ok()) return OnHostFailed(batch, NoLiveHostError(record_.name()), now);
-  if (refusals->closest.undecodable() && !batch.turns.empty()) {
+  if (error.ok()) return OnHostFailed(NoLiveHostError(record_.name()), now);
+  if (refusals->closest.undecodable() && !batch_.turns.empty()) {
     ++record_.stats().turns;
     ++record_.stats().failed_turns;
-    pb::TurnResults results;
-    *results.add_results() = FailedTurn(error);  // with the default retry policy
-    phase_ = Applying{std::move(batch), std::move(results)};
+    *results_.add_results() = FailedTurn(error);  // with the default retry policy
+    phase_ = Phase::kApplying;
     return;
   }
   const CallError::Reason reason = ErrorOfCall(error).reason();
@@ -293,10 +283,10 @@ void TurnRunner::OnNoHostLeft(Batch batch, const ActorTime& now) {
     ++record_.stats().suspensions;
     if (durable_ && owner_.settings.cluster_version >= kActorOperationsVersion) record_.MarkSuspended(error, now);
     // This has the head checked, since a restore may have replaced the state.
-    if (durable_ && batch.inbox_is_first()) record_.commits().ReplyAfterCommit({.result = error});
+    if (durable_ && batch_.inbox_is_first()) record_.commits().ReplyAfterCommit({.result = error});
   }
-  if (reason != CallError::UNKNOWN_MESSAGE) return OnHostFailed(batch, error, now);
-  if (!batch.inbox_is_first()) {
+  if (reason != CallError::UNKNOWN_MESSAGE) return OnHostFailed(error, now);
+  if (!batch_.inbox_is_first()) {
     calls_.Fail(calls_.asks().begin(), error);
   } else if (inbox_.OnNoHandler(error, backoff_.failed_for(now), now)) {
     host_error_ = std::move(error);
@@ -306,18 +296,18 @@ void TurnRunner::OnNoHostLeft(Batch batch, const ActorTime& now) {
   }
 }
 
-void TurnRunner::OnHostFailed(const Batch& batch, const absl::Status& error, const ActorTime& now) {
+void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
   const bool may_have_run = ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED;
   refusals_ = nullptr;
   rows_.Need({});
   instance_.state = 0;
   // Another host than the last one may have run turns.
   if (may_have_run && !durable_) instance_.host = std::make_shared<pb::HostId>();
-  if (batch.purpose == Batch::Purpose::kStateCheck) return;
+  if (batch_.purpose == Batch::Purpose::kStateCheck) return;
   // The caller's router retries this one.
   host_error_ = may_have_run ? Undelivered(CallError::HOST_UNAVAILABLE, CauseOf(error)) : error;
   uint64_t last_queued = 0;
-  for (const Turn& turn : batch.turns) {
+  for (const Turn& turn : batch_.turns) {
     if (turn.queued) last_queued = turn.number;
     if (turn.queued || !may_have_run) continue;
     // A durable turn has had no effect until it commits.
@@ -341,7 +331,7 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
 
 std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& now) {
   // What the host then says would be taken to be about the next message. The caller's router retries this error.
-  if (has_batch() && batch()->inbox_is_first()) {
+  if (has_batch() && batch_.inbox_is_first()) {
     return Undelivered(CallError::HOST_UNAVAILABLE,
                        absl::StrCat("a host is at work on the first message of ", record_.name()));
   }
@@ -352,9 +342,8 @@ std::optional<CallResult> TurnRunner::Skip(uint64_t sequence, const ActorTime& n
 }
 
 void TurnRunner::Reset() {
-  const bool awaits_host = std::holds_alternative<AtHost>(phase_) || std::holds_alternative<Cancelled>(phase_);
-  phase_ = Idle();
-  if (awaits_host) phase_ = Cancelled();
+  phase_ = phase_ == Phase::kAtHost || phase_ == Phase::kCancelled ? Phase::kCancelled : Phase::kIdle;
+  results_ = {};
   rows_.Need({});
   refusals_ = nullptr;
   effects_.set_events({});
@@ -362,38 +351,34 @@ void TurnRunner::Reset() {
 }
 
 void TurnRunner::ApplyResults(const ActorTime& now) {
-  auto* const applying = std::get_if<Applying>(&phase_);
-  if (applying == nullptr) return;
-  auto& [batch, results, applied] = *applying;
-  for (; applied < results.results_size(); ++applied) {
-    const Turn turn = batch.turns.front();
-    pb::TurnResult& result = *results.mutable_results(applied);
+  if (phase_ != Phase::kApplying) return;
+  for (; applied_ < results_.results_size(); ++applied_) {
+    const Turn turn = batch_.turns.front();
+    pb::TurnResult& result = *results_.mutable_results(applied_);
     MakeSpaceForReminders(record_, inbox_, result, now);
     if (effects_.MustWait(result, turn.queued)) return;
-    batch.turns.erase(batch.turns.begin());
+    batch_.turns.erase(batch_.turns.begin());
     if (!turn.queued && !owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(calls_.asks().front().call.call()));
     if (turn.queued ? effects_.ApplyQueued(turn.number, result, now) : effects_.ApplyAsk(result, now)) continue;
     // The remaining turns have seen the wrong state, and will run again.
     instance_.state = 0;
     max_turns_ = 1;
-    results.Clear();
+    results_.Clear();
   }
-  if (results.has_unfinished()) return;
-  rows_.Need({results.needed_rows().begin(), results.needed_rows().end()});
-  if (batch.purpose == Batch::Purpose::kReservation) {
-    phase_ = Forming{.place = results.place()};
-  } else {
-    phase_ = Idle();
-  }
+  if (results_.has_unfinished()) return;
+  rows_.Need({results_.needed_rows().begin(), results_.needed_rows().end()});
+  phase_ = batch_.purpose == Batch::Purpose::kReservation ? Phase::kForming : Phase::kIdle;
+  if (phase_ == Phase::kForming) results_.mutable_place();  // a host of release 0.4 names none
+  if (idle()) results_ = {};
 }
 
 void TurnRunner::CheckInvariants() const {
   if (!has_batch()) return;
-  CHECK_LE(batch()->turns.size(), batch()->crashes == 0 ? kMaxTurnsInBatch : 1) << "a suspect runs by itself";
-  CHECK(batch()->purpose != Batch::Purpose::kReservation || !inbox_.start_counted()) << "waiting is no start";
+  CHECK_LE(batch_.turns.size(), batch_.crashes == 0 ? kMaxTurnsInBatch : 1) << "a suspect runs by itself";
+  CHECK(batch_.purpose != Batch::Purpose::kReservation || !inbox_.start_counted()) << "waiting is no start";
   auto ask = calls_.asks().begin();
   uint64_t last_queued = 0;
-  for (const Turn& turn : batch()->turns) {
+  for (const Turn& turn : batch_.turns) {
     if (turn.queued) {
       CHECK_LT(std::exchange(last_queued, turn.number), turn.number) << "messages run in order";
       CHECK_EQ(inbox_.IsSuspect(turn.number), inbox_.start_counted()) << "a suspect's start is counted first";

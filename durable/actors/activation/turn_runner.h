@@ -8,7 +8,6 @@
 #include <memory>
 #include <optional>
 #include <utility>
-#include <variant>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -59,16 +58,17 @@ class TurnRunner {
   void Reset();
   void CheckInvariants() const;
 
-  bool idle() const { return std::holds_alternative<Idle>(phase_); }
-  bool has_batch() const { return batch() != nullptr; }
-  bool running() const { return has_batch() && batch()->begun; }
-  bool runs_ask() const { return running() && !batch()->inbox_is_first(); }
+  bool idle() const { return phase_ == Phase::kIdle; }
+  bool has_batch() const { return phase_ == Phase::kAtHost || phase_ == Phase::kApplying; }
+  bool running() const { return has_batch() && batch_.begun; }
+  bool runs_ask() const { return running() && !batch_.inbox_is_first(); }
   bool loads_rows() const { return rows_.loading(); }
   const HostBackoff& backoff() const { return backoff_; }
   const InstanceRef& instance() const { return instance_; }
   void set_instance(InstanceRef instance) { instance_ = std::move(instance); }
 
  private:
+  enum class Phase : uint8_t { kIdle, kForming, kAtHost, kApplying, kCancelled };
   struct Turn {
     bool queued = false;
     uint64_t number = 0;  // in the inbox, or that of the ask
@@ -82,26 +82,9 @@ class TurnRunner {
     uint32_t priority = 0;
     uint32_t crashes = 0;
     bool begun = false;
+    bool withdrawn = false;  // since the last request
     bool inbox_is_first() const { return turns.empty() || turns.front().queued; }
   };
-
-  struct Idle {};
-  // The last batch has run no turn, and the next takes up its purpose.
-  struct Forming {
-    std::optional<pb::BatchHandle> place = std::nullopt;  // an empty one from a host of release 0.4
-    bool checks_state = false;
-  };
-  struct AtHost {
-    Batch batch;
-    bool withdrawn = false;
-  };
-  struct Applying {
-    Batch batch;
-    pb::TurnResults results;
-    int applied = 0;
-  };
-  struct Cancelled {};
-
   // While two versions of a program run, some hosts cannot run a turn. `closest` explains best why none could.
   struct Refusals {
     Turn turn;
@@ -109,20 +92,17 @@ class TurnRunner {
     pb::TurnResults closest = {};
   };
 
-  const Batch* batch() const;
-  bool has_place() const {
-    return std::holds_alternative<Forming>(phase_) && std::get<Forming>(phase_).place.has_value();
-  }
+  bool has_place() const { return phase_ == Phase::kForming && results_.has_place(); }
   void SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
   // These return false if the batch takes no further turn.
   bool SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
   bool SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
-  Turn FirstTurnOf(const Batch& batch) const;
-  void Describe(Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
-  bool IsOutdated(const Batch& batch) const;
-  void OnAccepted(const Batch& batch, const pb::TurnResults& results);
-  void OnNoHostLeft(Batch batch, const ActorTime& now);
-  void OnHostFailed(const Batch& batch, const absl::Status& error, const ActorTime& now);
+  Turn FirstTurn() const;
+  void Describe(pb::TurnBatch& wire, const ActorTime& now);
+  bool IsOutdated() const;
+  void OnAccepted();
+  void OnNoHostLeft(const ActorTime& now);
+  void OnHostFailed(const absl::Status& error, const ActorTime& now);
   // Gives the error for an ask whose host was lost.
   absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error, const ActorTime& now);
 
@@ -132,7 +112,10 @@ class TurnRunner {
   WaitingCalls& calls_;
   Inbox& inbox_;
   TurnEffects& effects_;
-  std::variant<Idle, Forming, AtHost, Applying, Cancelled> phase_;
+  Phase phase_ = Phase::kIdle;
+  Batch batch_;              // while forming, the last one: it has run no turn, and the next takes up its purpose
+  pb::TurnResults results_;  // the host's last reply, while forming or applying
+  int applied_ = 0;
   InstanceRef instance_;
   RowLoader rows_{record_};
   bool needs_commit_ = false;

@@ -50,8 +50,8 @@ class LruTable {
     return found == index_.end() ? nullptr : &found->second->value;
   }
 
-  // Adds or replaces a value, and makes it the newest. `bytes` is what it has on the heap.
-  void Put(const std::string& name, T value, size_t bytes, Instant now) {
+  // Makes a value the newest, and adds an empty one if there is none. `bytes` is what it has on the heap.
+  T& Use(const std::string& name, size_t bytes, Instant now) {
     auto found = index_.find(name);
     if (found == index_.end()) {
       const auto item = items_.insert(items_.end(), Item{.name = name});
@@ -59,11 +59,12 @@ class LruTable {
     }
     Item& item = *found->second;
     items_.splice(items_.end(), items_, found->second);
-    item.value = std::move(value);
     item.used = now;
     const auto total = static_cast<int64_t>(kBytesPerItem + name.size() + bytes);
     Count(total - std::exchange(item.bytes, total));
+    return item.value;
   }
+  void Put(const std::string& name, T value, size_t bytes, Instant now) { Use(name, bytes, now) = std::move(value); }
 
   T& RenewOldest(Instant now) {
     items_.splice(items_.end(), items_, items_.begin());

@@ -252,7 +252,7 @@ void BatchScheduler::Tick() {
   }
   ReleasableMutexLock lock(mutex_);
   std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
-  const std::vector<pb::BatchNeeds> waiting = queue_.Tick(now, [](const Batch& batch) { return batch->ended(); });
+  const std::vector<pb::BatchNeeds> waiting = queue_.Tick(now);
   for (const auto& [id, reservation] : std::map(reserved_)) {
     if (reservation.second <= now) Claim(id, {});
   }

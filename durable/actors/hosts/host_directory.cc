@@ -303,24 +303,19 @@ void HostDirectory::ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended)
   for (const Target& peer : PeersOf(TypeOfActor(report.actor()))) peer.endpoint.Tell(report);
 }
 
-Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeout) {
-  auto [future, reply] = MakeFuture<pb::HostReport>();
-  const absl::Status no_host = NoLiveHostError(query.actor());
-  QueryAny(std::move(query), executor_.Now() + timeout, {}, no_host, std::move(reply));
-  return std::move(future);
-}
-
-void HostDirectory::QueryAny(pb::HostQuery query, Instant deadline, HostIds tried, const absl::Status& error,
-                             Reply<pb::HostReport> reply) {
+Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeout, HostIds tried) {
   const std::optional<Target> target = Select(query.actor(), tried);
-  if (!target.has_value()) return reply(error);
+  if (!target.has_value()) return ResolvedFuture<pb::HostReport>(NoLiveHostError(query.actor()));
   tried.Add()->set_node(target->node);
-  Future<pb::HostReport> future = QueryNode(target->node, query, deadline - executor_.Now());
-  std::move(future).Then([this, deadline, query = std::move(query), tried = std::move(tried),
-                          reply = std::move(reply)](absl::StatusOr<pb::HostReport> report) mutable {
-    if (ErrorOfCall(report.status()).reason() != CallError::UNKNOWN_MESSAGE) return reply(std::move(report));
-    QueryAny(std::move(query), deadline, std::move(tried), report.status(), std::move(reply));
+  auto [future, promise] = MakeFuture<pb::HostReport>();
+  Future<pb::HostReport> first = QueryNode(target->node, query, timeout);
+  std::move(first).Then([this, deadline = executor_.Now() + timeout, query = std::move(query), tried = std::move(tried),
+                         reply = std::move(promise)](absl::StatusOr<pb::HostReport> report) mutable {
+    const bool unknown = ErrorOfCall(report.status()).reason() == CallError::UNKNOWN_MESSAGE;
+    if (!unknown || !Select(query.actor(), tried).has_value()) return reply(std::move(report));
+    Query(std::move(query), deadline - executor_.Now(), std::move(tried)).Then(std::move(reply));
   });
+  return std::move(future);
 }
 
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {

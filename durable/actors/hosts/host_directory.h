@@ -87,8 +87,8 @@ class HostDirectory {
   void Withdraw(const Target& target, const std::string& actor, uint64_t owner);
   // Tells the host of an ask's last caller that its handler has begun or ceased to wait.
   void ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended);
-  // A check fails with UNKNOWN_MESSAGE only if it does on all nodes.
-  Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
+  // A check fails with UNKNOWN_MESSAGE only if it does on all nodes, apart from those `tried`.
+  Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout, HostIds tried = {});
   // For other nodes' requests, too.
   void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
@@ -135,9 +135,6 @@ class HostDirectory {
   // `explain` makes the error of a call from one that does not come from the host. SetCutOff may end the wait.
   template <typename M, typename Explain>
   Future<ResultOf<M>> AskRemote(const Target& target, M message, Duration timeout, Explain explain);
-  // `error` is the answer if no node is left.
-  void QueryAny(pb::HostQuery query, Instant deadline, HostIds tried, const absl::Status& error,
-                Reply<pb::HostReport> reply);
 
   Cluster& cluster_;
   Routes& routes_;

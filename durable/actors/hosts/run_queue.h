@@ -21,6 +21,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "actor/base/time.h"
 #include "durable/actors/wire_messages.h"
 
@@ -32,7 +33,7 @@ inline constexpr HostProcess kThisProcess = UINT64_MAX;
 // Topics and state pools run no user's code, so they do not make way for a suspect.
 inline constexpr HostProcess kReservedTypes = UINT64_MAX - 1;
 inline constexpr HostProcess kAnotherNode = UINT64_MAX - 2;
-using HostProcesses = std::vector<HostProcess>;
+using HostProcesses = absl::InlinedVector<HostProcess, 4>;
 
 // After these numbers of crashes, a message runs beside no other such message, and beside no other at all.
 inline constexpr uint32_t kCrashesToIsolate = 2;
@@ -67,7 +68,7 @@ class RunQueue {
     if (!capacity.has_value() && host.alone.has_value()) placed_.push_back(*std::move(host.alone));
     if (!capacity.has_value()) hosts_.erase(id);
     for (auto& [key, lane] : lanes_) lane.hosts = HostsFor(lane.needs);
-    Fill(id, now);
+    if (capacity.has_value()) Fill(id, now);
   }
 
   // The hosts for which such a job may wait. A client's ask is better refused than left with a draining worker.
@@ -156,12 +157,12 @@ class RunQueue {
   }
 
   // Gives the needs of all lanes.
-  std::vector<pb::BatchNeeds> Tick(Instant now, bool (*has_ended)(const Work&)) {
+  std::vector<pb::BatchNeeds> Tick(Instant now) {
     std::vector<pb::BatchNeeds> waiting;
     for (auto& [key, lane] : lanes_) {
       for (auto next = lane.jobs.begin(); next != lane.jobs.end();) {
         const auto job = next++;
-        if (has_ended(job->second.work) || (lane.hosts.empty() && kIsOwn(*job))) placed_.push_back(Remove(lane, job));
+        if (job->second.work->ended() || (lane.hosts.empty() && kIsOwn(*job))) placed_.push_back(Remove(lane, job));
       }
       if (!lane.jobs.empty()) lane.used = now;
       waiting.push_back(lane.needs);
@@ -250,7 +251,6 @@ class RunQueue {
   }
 
   void Fill(HostProcess id, Instant now) {
-    if (!hosts_.contains(id)) return;
     Host& host = hosts_.at(id);
     const auto due = [id](const auto& entry) {
       return entry.second.preferred == 0 || entry.second.preferred == id ? entry.first : entry.first + kMovePenalty;

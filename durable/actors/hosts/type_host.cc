@@ -42,10 +42,20 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress;
   pb::TurnBatch& batch = progress.batch();
   absl::StatusOr<DecodedCall> call = batch.turns().empty() ? DecodedCall() : Decode(batch, 0);
-  const std::shared_ptr<ActorInstance> instance = Admit(progress, call.status(), context);
-  if (instance == nullptr) co_return;
-  instance->running = hosted.progress;
+  if (!progress.Begin(hosted_.rules, context.Now())) co_return;
+  if (!call.ok() && ErrorOfCall(call.status()).reason() == CallError::MALFORMED && batch.movable()) {
+    co_return progress.Refuse(call.status(), /*undecodable=*/true);
+  }
+  const absl::StatusOr<std::shared_ptr<ActorInstance>> activated = Activate(progress, context);
+  if (const absl::Status& error = activated.status(); !error.ok()) {
+    ErrorOfCall(error).reason() == CallError::APPLICATION ? progress.Fail(error) : progress.Refuse(error);
+    co_return;
+  }
+  const std::shared_ptr<ActorInstance>& instance = *activated;
   pb::TurnResults last;
+  last.set_needs_load(instance == nullptr);
+  if (instance == nullptr) co_return progress.Finish(last);
+  instance->running = hosted.progress;
   RowRequests rows;
   size_t bytes = 0;
   Instant now = context.Now();
@@ -103,29 +113,8 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   progress.Finish(last);
   // The state of an abandoned batch is not the actor's.
   if (!instance->passivated() && progress.stopped()) Drop(batch.actor(), PassivationReason::kFailed);
-  if (!instance->passivated()) Touch(batch.actor(), instance, context);
+  if (!instance->passivated()) Touch(batch.actor(), instance, now);
   Evict(context);
-}
-
-std::shared_ptr<ActorInstance> TypeHost::Admit(BatchProgress& progress, const absl::Status& decoded, Context& context) {
-  if (!progress.Begin(hosted_.rules, context.Now())) return nullptr;
-  if (!decoded.ok() && ErrorOfCall(decoded).reason() == CallError::MALFORMED && progress.batch().movable()) {
-    progress.Refuse(decoded, /*undecodable=*/true);
-    return nullptr;
-  }
-  const absl::Status has_handlers = CheckHandlers(progress.batch());
-  absl::StatusOr<std::shared_ptr<ActorInstance>> activated =
-      has_handlers.ok() ? Activate(progress, context) : has_handlers;
-  if (ErrorOfCall(activated.status()).reason() == CallError::APPLICATION) {
-    progress.Fail(activated.status());
-  } else if (!activated.ok()) {
-    progress.Refuse(activated.status());
-  } else if (*activated == nullptr) {
-    pb::TurnResults results;
-    results.set_needs_load(true);
-    progress.Finish(results);
-  }
-  return std::move(activated).value_or(nullptr);
 }
 
 absl::Status TypeHost::CheckHandlers(const pb::TurnBatch& batch) const {
@@ -143,6 +132,7 @@ absl::Status TypeHost::CheckHandlers(const pb::TurnBatch& batch) const {
 absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(BatchProgress& progress, Context& context) {
   const pb::TurnBatch& batch = progress.batch();
   const std::string& actor = batch.actor();
+  if (absl::Status has_handlers = CheckHandlers(batch); !has_handlers.ok()) return has_handlers;
   if (batch.durable() != hosted_.type->durable) {
     return Undelivered(CallError::SUSPENDED, absl::StrCat("the nodes disagree on whether ", actor,
                                                           " is durable: give its type the same class on all of them"));
@@ -161,13 +151,13 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(BatchProgress&
   if (absl::Status prepared = instance->Prepare(*hosted_.type, batch, *hosted_.services); !prepared.ok()) {
     static LogLimit limit;
     LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << CauseOf(prepared);
-    if (!is_new) Passivate(actor, PassivationReason::kFailed);
+    Passivate(actor, PassivationReason::kFailed);
     return prepared;
   }
   if (!is_new) return instance;
   ++hosted_.stats->activations;
   ++hosted_.stats->active;
-  Touch(actor, instance, context);
+  Touch(actor, instance, context.Now());
   return instance;
 }
 
@@ -188,12 +178,12 @@ absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
   report.set_node(hosted_.node);
   report.set_active(instances_.Find(query.actor()) != nullptr);
   for (const pb::HostQuery::Payload& payload : query.render()) report.add_json(RenderPayload(type, payload));
-  if (query.has_check()) {
-    absl::Status valid = DecodeCall(type, query.actor(), *query.mutable_check(), query.from_actor()).status();
-    if (!valid.ok()) return valid;
-    return report;
+  if (!query.has_check()) {
+    *report.mutable_messages() = DescribePublicMessages(type);
+  } else if (const auto call = DecodeCall(type, query.actor(), *query.mutable_check(), query.from_actor());
+             !call.ok()) {
+    return call.status();
   }
-  *report.mutable_messages() = DescribePublicMessages(type);
   return report;
 }
 
@@ -205,7 +195,6 @@ void TypeHost::Handle(const pb::ReleaseOwner& release, Context&) {
 }
 
 void TypeHost::Handle(const pb::DropInstance& drop, Context&) {
-  if (instances_.Find(drop.actor()) == nullptr) return;
   Passivate(drop.actor(), drop.has_worker() ? PassivationReason::kMoved : PassivationReason::kRequested);
 }
 
@@ -218,10 +207,9 @@ void TypeHost::Stopping(Context&) {
   while (!instances_.items().empty()) Passivate(instances_.items().front().name, PassivationReason::kMoved);
 }
 
-void TypeHost::Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context) {
+void TypeHost::Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Instant now) {
   constexpr size_t kAllocationOverhead = 48;
-  instances_.Put(actor, instance, kAllocationOverhead + hosted_.type->instance_bytes + instance->MemoryUsage(),
-                 context.Now());
+  instances_.Put(actor, instance, kAllocationOverhead + hosted_.type->instance_bytes + instance->MemoryUsage(), now);
 }
 
 void TypeHost::Evict(Context& context) {
@@ -238,6 +226,7 @@ void TypeHost::Evict(Context& context) {
 }
 
 void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {
+  if (instances_.Find(actor) == nullptr) return;
   // The turn of an actor that is not durable still counts, because it will not run again.
   const std::shared_ptr<BatchProgress> running = (*instances_.Find(actor))->running;
   if (running != nullptr && hosted_.type->durable) running->Abandon("has replaced its instance");

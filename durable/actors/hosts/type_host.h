@@ -47,13 +47,12 @@ class TypeHost : public Actor<TypeHost> {
   void Stopping(Context& context);
 
  private:
-  // `decoded` is about the first turn. Null if that has ended the batch.
-  std::shared_ptr<ActorInstance> Admit(BatchProgress& progress, const absl::Status& decoded, Context& context);
   absl::Status CheckHandlers(const pb::TurnBatch& batch) const;
   // Null if the batch must come again with the state.
   absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(BatchProgress& progress, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
-  void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context);
+  void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Instant now);
+  // Does nothing if the actor has no instance.
   void Passivate(const std::string& actor, PassivationReason reason);
   // The same, but its batch goes on to the end of the turn.
   void Drop(const std::string& actor, PassivationReason reason);

@@ -69,21 +69,18 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  actor::v1::HostResponse response;
                  response.set_opened(true);
                  response.set_accepts_partial_results(true);
-                 response.set_accepts_requests(AnnouncesRequests());
+                 accepts_requests_ = env_.services->CheckUpgraded("a request").ok();
+                 response.set_accepts_requests(accepts_requests_);
                  sink_->Send(response.SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
 }
 
-size_t WorkerHost::Capacity() const {
-  if (behind_) return 0;
-  if (concurrency_ == 0) return kMaxInvocations;
-  return concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
-}
-
 void WorkerHost::UpdateCapacity() {
-  if (self_) env_.batches->SetWorker(self_, Capacity(), draining_);
+  const size_t usable = concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
+  const size_t capacity = concurrency_ == 0 ? kMaxInvocations : usable;
+  if (self_) env_.batches->SetWorker(self_, behind_ ? 0 : capacity, draining_);
 }
 
 absl::Status WorkerHost::LostError(const std::string& actor, const char* what, bool repeatable) const {
@@ -139,12 +136,12 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
   if (found == nullptr) {
     ++type.stats.activations;
     ++type.stats.active;
+    found = &type.instances.Use(actor, 0, now);
+    *found = {.id = ++last_id_, .owner = batch.owner()};
   }
-  Instance instance = found != nullptr ? std::move(*found) : Instance{.id = ++last_id_, .owner = batch.owner()};
-  instance.state_number = batch.state_after();
-  if (batch.has_load()) instance.state = std::move(*batch.mutable_load()->mutable_state());
-  Store(type, actor, std::move(instance), now);
-  return type.instances.Find(actor);
+  found->state_number = batch.state_after();
+  if (batch.has_load()) found->state = std::move(*batch.mutable_load()->mutable_state());
+  return &type.instances.Use(actor, found->state.protobuf().size(), now);
 }
 
 void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context) {
@@ -205,7 +202,7 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
     Passivate(type, actor, failed ? PassivationReason::kFailed : PassivationReason::kRequested);
     return FlushSoon(context);
   }
-  Store(type, actor, std::move(instance), now);
+  type.instances.Use(actor, instance.state.protobuf().size(), now);
   Evict(type, context);
 }
 
@@ -294,11 +291,6 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
 
-void WorkerHost::Store(Type& type, const std::string& actor, Instance instance, Instant now) {
-  const size_t bytes = instance.state.protobuf().size();
-  type.instances.Put(actor, std::move(instance), bytes, now);
-}
-
 void WorkerHost::Evict(Type& type, Context& context) {
   for (auto next = type.instances.items().begin(); next != type.instances.items().end();) {
     const auto& item = *next++;
@@ -325,11 +317,6 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   CountPassivation(type.stats, reason);
 }
 
-bool WorkerHost::AnnouncesRequests() {
-  if (accepts_requests_) return false;
-  return accepts_requests_ = env_.services->CheckUpgraded("a request").ok();
-}
-
 void WorkerHost::FlushSoon(Context& context) {
   if (outgoing_bytes_ >= kFullWorkerMessageBytes) return Flush();
   // It queues behind the batches that are waiting. If the mailbox is full, the next tick flushes.
@@ -339,7 +326,8 @@ void WorkerHost::FlushSoon(Context& context) {
 void WorkerHost::Flush() {
   flushing_ = false;
   if (!opened_) return;
-  if (AnnouncesRequests()) {
+  if (!accepts_requests_ && env_.services->CheckUpgraded("a request").ok()) {
+    accepts_requests_ = true;
     actor::v1::HostResponse response;
     response.set_accepts_requests(true);
     sink_->Send(response.SerializeAsString());

@@ -95,15 +95,11 @@ class WorkerHost : public Actor<WorkerHost> {
   void Complete(actor::v1::InvocationResult result, Context& context);
   // Passes the turns on to the owner. Returns false if that wants no more of them.
   bool Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const;
-  // How many invocations the worker can run, besides those that were given up and have not ended.
-  size_t Capacity() const;
+  // Tells the scheduler how many invocations the worker can run, besides those that were given up and have not ended.
   void UpdateCapacity();
   absl::Status LostError(const std::string& actor, const char* what, bool repeatable = false) const;
-  static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
   void Evict(Type& type, Context& context);
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
-  // Whether the worker must now be told that requests, tells and read-only asks work on every node.
-  bool AnnouncesRequests();
   void FlushSoon(Context& context);
   void Flush();
   void End(const absl::Status& status, Context& context);
@@ -123,8 +119,8 @@ class WorkerHost : public Actor<WorkerHost> {
   size_t outgoing_bytes_ = 0;
   bool flushing_ = false;
   bool opened_ = false;
-  bool accepts_requests_ = false;
-  bool behind_ = false;  // in reading its invocations
+  bool accepts_requests_ = false;  // it knows that requests, tells and read-only asks work on every node
+  bool behind_ = false;            // in reading its invocations
   bool draining_ = false;
 };
 

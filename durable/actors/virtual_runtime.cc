@@ -114,10 +114,7 @@ class NodeTurnServices final : public TurnServices {
   }
 
   Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {
-    auto [future, reply] = MakeFuture<actor::v1::Reply>();
-    calls_.Route(std::move(call), timeout,
-                 [reply = std::move(reply)](durable::CallResult result) mutable { reply(std::move(result)); });
-    return std::move(future);
+    return calls_.Route(std::move(call), timeout);
   }
 
   Future<EventPage> ReadEvents(std::string actor, uint64_t from) override {

@@ -19,11 +19,10 @@ void EndTurnSpan(const TraceSpan& span, const pb::TurnBatch::Turn& turn, pb::Tur
   if (span) span.End(result.outcome().has_failure() ? ResultOfOutcome(result.outcome()).status() : absl::OkStatus());
 }
 
-SharedSpans SharedSpans::ForStorage(Tracer& tracer, std::string_view name, const std::string& actor,
-                                    const std::vector<std::string>& parents) {
+SharedSpans SharedSpans::ForStorage(Tracer& tracer, std::string_view name, const ActorRecord& actor) {
   SharedSpans shared;
-  for (const std::string& parent : parents) {
-    shared.spans_.emplace_back(tracer.Start(parent, name)).SetAttribute("troupe.actor", actor);
+  for (const std::string& parent : actor.commits().traces_in_flight()) {
+    shared.spans_.emplace_back(tracer.Start(parent, name)).SetAttribute("troupe.actor", actor.name());
   }
   return shared;
 }

@@ -8,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "cluster/tracing/tracer.h"
+#include "durable/actors/activation/actor_record.h"
 #include "durable/actors/wire_messages.h"
 
 namespace troupe::durable {
@@ -21,9 +22,8 @@ void EndTurnSpan(const TraceSpan& span, const pb::TurnBatch::Turn& turn, pb::Tur
 // One operation that serves several traces has a span in each.
 class SharedSpans {
  public:
-  // `parents` must be sampled.
-  static SharedSpans ForStorage(Tracer& tracer, std::string_view name, const std::string& actor,
-                                const std::vector<std::string>& parents);
+  // For the commit or check that is in flight.
+  static SharedSpans ForStorage(Tracer& tracer, std::string_view name, const ActorRecord& actor);
   // Each message of the delivery then carries its span.
   static SharedSpans ForDelivery(Tracer& tracer, pb::OwnerCall& delivery);
 

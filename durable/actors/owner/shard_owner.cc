@@ -11,6 +11,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/owner/tell_sender.h"
 #include "durable/actors/owner/virtual_router.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -35,10 +36,8 @@ constexpr Duration kLongestWakeTimer = absl::Seconds(10);
 // The actors of a type that may wait at hosts with stored messages: from all shards, and at least from each.
 constexpr size_t kBacklogWindow = 1024;
 constexpr size_t kMinBacklogWindowOfShard = 8;
-constexpr Duration kCongestionCheckInterval = absl::Milliseconds(200);
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
 constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
-constexpr Duration kHostCheckInterval = absl::Milliseconds(250);
 // After an error that will last, such as a full disk or a damaged row.
 constexpr Duration kSlowWakeDelay = absl::Seconds(2);
 
@@ -107,11 +106,28 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   const TraceSpan load =
       found.needs_load ? env_.router.tracer().Start(TraceContextOf(call.call()), "actor.load") : TraceSpan();
   if (!call.callers().empty()) {
-    Later("cycles", kCycleTickInterval, &ShardOwner::SearchCycles, context);
+    Later("poll", kCycleTickInterval, &ShardOwner::Poll, context);
     newly_asked_.insert(found.actor->name());
   }
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
+}
+
+void ShardOwner::Poll(Context& context) {
+  SearchCycles(context);
+  const auto changed = [this](const auto& type) { return env_.hosts.VersionOf(type.first) != type.second; };
+  if (std::erase_if(awaited_hosts_, changed) > 0) due_.Rescan();
+  WakeDue(context);
+  for (const std::string& name : congestion_.BeginChecks()) {
+    pb::OwnerCall nothing;
+    nothing.set_kind(pb::OwnerCall::DELIVER);
+    nothing.mutable_call()->set_actor(name);
+    context.Then(env_.calls.Route(std::move(nothing), kDefaultTimeout), [this, context, name](const CallResult& reply) {
+      congestion_.OnChecked(name, /*drained=*/reply.ok() && reply->json() != name, context.Now());
+    });
+  }
+  if (newly_asked_.empty() && awaited_hosts_.empty() && congestion_.empty()) return;
+  Later("poll", kCycleTickInterval, &ShardOwner::Poll, context);
 }
 
 void ShardOwner::SearchCycles(Context& context) {
@@ -123,7 +139,6 @@ void ShardOwner::SearchCycles(Context& context) {
     for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
     return !started.needs_tick;
   });
-  if (!newly_asked_.empty()) Later("cycles", kCycleTickInterval, &ShardOwner::SearchCycles, context);
 }
 
 void ShardOwner::Handle(pb::CycleProbe probe, Context& context) {
@@ -285,14 +300,15 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   }
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
   for (actor::v1::Call& tell : output.tells) {
-    env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(type));
+    env_.tells.Send(actor->name(), std::move(tell), actor->activation.record().stats());
   }
   if (output.wake_ms != 0) Handle(DueChanged{{ActorKeys(actor->name()).Due(output.wake_ms)}}, context);
   if (actor->activation.idle(now)) {
     if (actor->activation.overdue(now) && actor->stage != InboxStage::kInBacklog)
       ArrangeWake(*actor, hosts, now, context);
+    const bool has_timer = table_.has_cached();
     table_.Retire(actor, context.Now());
-    if (table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
+    if (!has_timer && table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
     if (!*leads_ && table_.busy().empty()) context.Stop();
   }
   DrainBacklog(type, context);
@@ -353,26 +369,14 @@ void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const 
     WakeLater(actor.name(), absl::Milliseconds(timer - now.wall_ms), context);
   }
   if (!actor.activation.waits_for_host(now)) return;
-  Later("hosts", kHostCheckInterval, &ShardOwner::CheckAwaitedHosts, context);
+  Later("poll", kCycleTickInterval, &ShardOwner::Poll, context);
   awaited_hosts_.emplace(TypeOfActor(actor.name()), hosts);
-}
-
-void ShardOwner::CheckAwaitedHosts(Context& context) {
-  const auto changed = [this](const auto& type) { return env_.hosts.VersionOf(type.first) != type.second; };
-  if (std::erase_if(awaited_hosts_, changed) > 0) due_.Rescan();
-  WakeDue(context);
-  if (!awaited_hosts_.empty()) Later("hosts", kHostCheckInterval, &ShardOwner::CheckAwaitedHosts, context);
-}
-
-SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActor& actor) const {
-  const std::vector<std::string>& traces = actor.activation.record().commits().traces_in_flight();
-  return SharedSpans::ForStorage(env_.router.tracer(), name, actor.name(), traces);
 }
 
 void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
   const bool removes = !commit.writes.front().value.has_value();
   const bool adds_data = commit.adds_data.value_or(true);
-  SharedSpans spans = StartStorageSpans("actor.commit", *actor);
+  SharedSpans spans = SharedSpans::ForStorage(env_.router.tracer(), "actor.commit", actor->activation.record());
   commit.traceparent = spans.context();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
         [this, context, removes, adds_data, actor, spans = std::move(spans)](
@@ -396,7 +400,7 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
 
 void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
   ReadKey read{.key = actor->activation.record().keys().Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
-  SharedSpans spans = StartStorageSpans("actor.confirm", *actor);
+  SharedSpans spans = SharedSpans::ForStorage(env_.router.tracer(), "actor.confirm", actor->activation.record());
   read.traceparent = spans.context();
   Await(actor, env_.router.Read(std::move(read), kDefaultTimeout), context,
         [spans = std::move(spans)](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
@@ -420,41 +424,21 @@ void ShardOwner::ListDeadLetters(const ActorPtr& actor, Context& context) {
         });
 }
 
-Future<actor::v1::Reply> ShardOwner::Route(pb::OwnerCall delivery) {
-  SharedSpans spans = SharedSpans::ForDelivery(env_.router.tracer(), delivery);
-  auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
-  env_.calls.Route(std::move(delivery), kDefaultTimeout,
-                   [spans = std::move(spans), reply = std::move(reply)](CallResult result) mutable {
-                     spans.End(result.status());
-                     reply(std::move(result));
-                   });
-  return std::move(delivered);
-}
-
 void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
   std::string target = delivery.call().actor();
   const double load = std::max(delivery.messages_size() / static_cast<double>(table_.settings().queue_limit),
                                static_cast<double>(delivery.ByteSizeLong()) / kMaxQueueBytes);
-  Await(actor, Route(std::move(delivery)), context,
-        [this, context, load, target = std::move(target)](Activation& activation, const CallResult& result) mutable {
+  SharedSpans spans = SharedSpans::ForDelivery(env_.router.tracer(), delivery);
+  Await(actor, env_.calls.Route(std::move(delivery), kDefaultTimeout), context,
+        [this, context, load, target = std::move(target), spans = std::move(spans)](Activation& activation,
+                                                                                    const CallResult& result) mutable {
+          spans.End(result.status());
           activation.OnDelivered(target, result.status());
           if (!result.ok() || result->json().empty()) return absl::OkStatus();
           congestion_.OnDelivered(activation.record().name(), result->json(), load, context.Now());
-          Later("congestion", kCongestionCheckInterval, &ShardOwner::CheckCongestion, context);
+          Later("poll", kCycleTickInterval, &ShardOwner::Poll, context);
           return absl::OkStatus();
         });
-}
-
-void ShardOwner::CheckCongestion(Context& context) {
-  for (const std::string& name : congestion_.BeginChecks()) {
-    pb::OwnerCall nothing;
-    nothing.set_kind(pb::OwnerCall::DELIVER);
-    nothing.mutable_call()->set_actor(name);
-    context.Then(Route(std::move(nothing)), [this, context, name](const CallResult& result) mutable {
-      congestion_.OnChecked(name, /*drained=*/result.ok() && result->json() != name, context.Now());
-    });
-  }
-  if (!congestion_.empty()) Later("congestion", kCongestionCheckInterval, &ShardOwner::CheckCongestion, context);
 }
 
 void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "actor/actor.h"
-#include "durable/actors/hosts/turn_spans.h"
+#include "cluster/tracing/tracer.h"
 #include "durable/actors/owner/activation_table.h"
 #include "durable/actors/owner/backlog.h"
 #include "durable/actors/owner/congestion.h"
@@ -76,11 +76,11 @@ class ShardOwner : public Actor<ShardOwner> {
   // Calls a method, or a function with the same parameters, unless a timer of that name fires no later.
   template <typename Action>
   void Later(const std::string& name, Duration delay, Action action, Context& context);
+  // Polls for cycles of asks, changed hosts and drained inboxes, for as long as an actor waits for one of them.
+  void Poll(Context& context);
   void SearchCycles(Context& context);
   void EvictCached(Context& context);
   void ProbeDisks(Context& context);
-  void CheckAwaitedHosts(Context& context);
-  void CheckCongestion(Context& context);
   // For reminders, for retries, and after a failover for the queues that the last owner left.
   void WakeDue(Context& context);
   void WakeLater(const std::string& actor, Duration delay, Context& context);
@@ -101,10 +101,8 @@ class ShardOwner : public Actor<ShardOwner> {
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
   void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
-  SharedSpans StartStorageSpans(std::string_view name, const OwnedActor& actor) const;
   void CheckHead(const ActorPtr& actor, Context& context);
   void ListDeadLetters(const ActorPtr& actor, Context& context);
-  Future<actor::v1::Reply> Route(pb::OwnerCall delivery);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   // A write that changes nothing.

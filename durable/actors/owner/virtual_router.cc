@@ -374,6 +374,12 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   });
 }
 
+Future<actor::v1::Reply> VirtualRouter::Route(pb::OwnerCall call, Duration timeout) {
+  auto [future, reply] = MakeFuture<actor::v1::Reply>();
+  Route(std::move(call), timeout, [reply = std::move(reply)](CallResult result) mutable { reply(std::move(result)); });
+  return std::move(future);
+}
+
 void VirtualRouter::RouteIfDeclared(pb::OwnerCall call, Duration timeout, absl::Status unknown,
                                     Done<actor::v1::Reply> done) {
   const Instant deadline = router_.executor().Now() + timeout;

@@ -46,6 +46,7 @@ class VirtualRouter final : public VirtualCalls {
   void Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done) override;
   // A call of any kind. It may be repeated, so a REPLAY that has succeeded can report NOT_FOUND.
   void Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::Reply> done);
+  Future<actor::v1::Reply> Route(pb::OwnerCall call, Duration timeout);
   // Routes a FORGIVE. Like any call, it is answered once the actor's earlier changes are committed.
   void Forgive(const std::string& actor, uint64_t sequence, Duration timeout, Done<actor::v1::Reply> done);
   // Tells the owner of the probe's actor, once. If it is lost, the asks of a cycle wait for their deadlines.

@@ -50,6 +50,7 @@ uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::stri
     case 'e':  // durable/actors/journal_rows.h has the value
       return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
     case 'g':
+    case 'r':
       return kProgressVersion;
     case 'h':
       return VersionNeededByHead(value);

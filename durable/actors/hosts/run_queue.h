@@ -46,6 +46,7 @@ struct HostPlace {
   bool isolated = false;
 };
 
+// `Work` points to something that says whether it has ended().
 template <typename Work>
 class RunQueue {
  public:

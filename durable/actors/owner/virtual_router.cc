@@ -376,7 +376,7 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
 
 Future<actor::v1::Reply> VirtualRouter::Route(pb::OwnerCall call, Duration timeout) {
   auto [future, reply] = MakeFuture<actor::v1::Reply>();
-  Route(std::move(call), timeout, [reply = std::move(reply)](CallResult result) mutable { reply(std::move(result)); });
+  Route(std::move(call), timeout, std::move(reply));
   return std::move(future);
 }
 

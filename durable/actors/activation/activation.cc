@@ -45,12 +45,13 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   turns_.SetHosts(conditions.hosts);
   if (durable_) {
     record_.set_shortage(shortage);
+    inbox_.AdvancePage();
     outbox_.set_congested(conditions.congested);
     if (shortage.refusal.ok()) effects_.OnDiskSpace();
     if (!shortage.total) outbox_.Advance(now, output.deliveries);
   }
   turns_.ApplyResults(now);
-  output.tells = effects_.TakeTells();
+  output.tells.swap(record_.commits().ready_tells());
   if (!durable_) {
     // A turn for the old owner would replace the instance of the new one. Only tells cannot be retried there.
     const auto must_move = [&] {

@@ -386,6 +386,12 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   });
 }
 
+Future<actor::v1::Reply> VirtualRouter::Route(pb::OwnerCall call, Duration timeout) {
+  auto [future, reply] = MakeFuture<actor::v1::Reply>();
+  Route(std::move(call), timeout, std::move(reply));
+  return std::move(future);
+}
+
 void VirtualRouter::RouteIfDeclared(pb::OwnerCall call, Duration timeout, absl::Status unknown,
                                     Done<actor::v1::Reply> done) {
   const Instant deadline = router_.executor().Now() + timeout;

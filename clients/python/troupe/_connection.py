@@ -6,7 +6,7 @@ import math
 import random
 import time
 import weakref
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
 from ._callers import calling_as
@@ -116,6 +116,8 @@ class Connection:
         self._links: set[Link] = set()
         self._ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
+        # The `stop` methods of the services that run handlers.
+        self.service_stops: set[Callable[[], Awaitable[None]]] = set()
         self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
 
     @classmethod
@@ -156,6 +158,9 @@ class Connection:
             raise ClosedError(
                 "an AsyncClient belongs to the event loop of its first call; create one in each loop, or use Client"
             )
+
+    async def stop_services(self) -> None:
+        await asyncio.gather(*(stop() for stop in self.service_stops))
 
     async def close(self) -> None:
         self._closed = True

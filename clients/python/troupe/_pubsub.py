@@ -280,7 +280,7 @@ class AsyncListener(AsyncFeed[Message | Gap]):
 
 async def listen(connection: Connection, opening: pb.SubscribeRequest.Open, timeout: float | None) -> AsyncListener:
     feed = AsyncListener()
-    return feed._fed_by(await AsyncSubscription(connection, opening, feed._put, timeout)._started())
+    return feed._fed_by(await AsyncSubscription(connection, opening, feed._put, timeout)._started(runs_handlers=False))
 
 
 async def subscribe(

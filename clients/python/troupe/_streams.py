@@ -216,10 +216,17 @@ class AsyncService(Background):
         else:
             await end()
 
-    async def _started(self) -> Self:
+    async def _started(self, runs_handlers: bool = True) -> Self:
+        """A handler may start before the caller has the service, so an interruption must still drain it."""
+        if runs_handlers:
+            stops = self._connection.service_stops
+            stops.add(self.stop)
+            self._task.add_done_callback(lambda _: stops.discard(self.stop))
         try:
             await self._established.wait()
         except asyncio.CancelledError:
+            if runs_handlers:
+                await self.stop()
             self._task.cancel()
             raise
         if self._task.done():

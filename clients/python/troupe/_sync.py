@@ -248,6 +248,14 @@ class Client(_Scoped[AsyncClient]):
             )
         )
 
+    def __exit__(self, *exception: object) -> None:
+        try:
+            # A signal may come after a service has started, but before its own `with` block is entered.
+            if any(isinstance(each, SystemExit | KeyboardInterrupt) for each in exception):
+                run(self.aio._connection.stop_services(), _DEFAULT_GRACE)
+        finally:
+            super().__exit__()
+
     close = _blocking(AsyncClient.close)
     get = _blocking(AsyncClient.get)
     get_many = _blocking(AsyncClient.get_many)

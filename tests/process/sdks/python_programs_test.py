@@ -272,6 +272,45 @@ class PythonProgramsTest(node.NodeTest):
                 worker.kill()
         """, code.replace("ctx.state += n", slow))
 
+    def test_a_service_drains_on_a_signal_before_its_block_is_entered(self) -> None:
+        self.run_program("""
+            import concurrent.futures, itertools
+            from unittest import mock
+            signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+            worker, callers = troupe.Worker(), concurrent.futures.ThreadPoolExecutor()
+
+            def handle(_):
+                os.kill(os.getpid(), signal.SIGTERM)
+                time.sleep(0.2)
+
+            @worker.actor("tally", state=0)
+            class Tally:
+                def add(self, ctx):
+                    handle(ctx)
+
+            class Established(asyncio.Event):
+                async def wait(self):
+                    await super().wait()
+                    calls.append(callers.submit(call))
+                    if not returns:
+                        await asyncio.Future()
+
+            def started(service, original=troupe.AsyncService._started):
+                service._established = Established()
+                return original(service)
+
+            services = [(lambda own: own.host(worker), lambda: client.actor("tally", "a").ask("add")),
+                        (lambda own: own.pool("p").serve(handle), lambda: client.pool("p").submit("x")),
+                        (lambda own: own.subscribe("t", handle), lambda: client.publish_acked("t", "x"))]
+            for (start, call), returns in itertools.product(services, (False, True)):
+                calls = []
+                with mock.patch.object(troupe.AsyncService, "_started", started), check.assertRaises(SystemExit):
+                    with troupe.Client(timeout=30) as own:
+                        start(own)
+                        until(lambda: False)
+                calls[0].result()
+        """)
+
 
 if __name__ == "__main__":
     claims.main()

@@ -12,7 +12,7 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
-// The limits of durable/actors/actor_limits.h and host.proto.
+// tests/kit_limits_test.py compares these with a node's limits.
 const (
 	maxStateBytes        = 896 << 10
 	maxTurnMessages      = 400
@@ -35,6 +35,11 @@ const (
 	maxStalls            = 600
 	maxWaitForHandler    = time.Hour
 	keyRetention         = 24 * time.Hour
+	maxTypes             = 64
+	maxMethods           = 256
+	defaultAttempts      = 5
+	defaultIdleTimeout   = 2 * time.Minute
+	defaultTurnTimeout   = 30 * time.Second
 )
 
 var (

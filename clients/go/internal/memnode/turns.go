@@ -75,9 +75,9 @@ func (n *Node) invoke(w *worker, a *actor, m *message) {
 	declared := w.types[a.typeName]
 	t := &turn{id: n.nextID(), actor: a, message: m, declared: declared, method: findMethod(declared, m.method)}
 	a.turn, w.turns[t.id] = t, t
-	a.idleAt = n.now.Add(cmp.Or(millis(declared.IdleTimeoutMs), 2*time.Minute))
+	a.idleAt = n.now.Add(cmp.Or(millis(declared.IdleTimeoutMs), defaultIdleTimeout))
 	n.running++
-	limit := cmp.Or(millis(declared.TurnTimeoutMs), 30*time.Second)
+	limit := cmp.Or(millis(declared.TurnTimeoutMs), defaultTurnTimeout)
 	t.timeout = time.AfterFunc(limit, func() { n.update(func() { n.timeOut(t, limit) }) })
 	w.send(&actorv1.HostResponse{Invocations: []*actorv1.Invocation{{
 		Id: t.id, Actor: a.name, Instance: a.instance, StateJson: a.state, SchemaVersion: a.schemaVersion,
@@ -184,7 +184,7 @@ func (n *Node) countFailure(a *actor, f *failure, policy *actorv1.RetryPolicy) {
 func retryPause(policy *actorv1.RetryPolicy, failures int, elapsed time.Duration) (time.Duration, bool) {
 	attempts, duration := int(policy.GetMaxAttempts()), millis(policy.GetMaxDurationMs())
 	if attempts == 0 && duration == 0 {
-		attempts = 5
+		attempts = defaultAttempts
 	}
 	if (attempts > 0 && failures >= attempts) || (duration > 0 && elapsed >= duration) {
 		return 0, false

@@ -71,8 +71,8 @@ func (s hostService) Host(stream actorv1.HostService_HostServer) error {
 }
 
 func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
-	if len(types) == 0 || len(types) > 64 {
-		return status.Error(codes.InvalidArgument, "a worker must declare 1 to 64 actor types")
+	if len(types) == 0 || len(types) > maxTypes {
+		return status.Errorf(codes.InvalidArgument, "a worker must declare 1 to %d actor types", maxTypes)
 	}
 	for _, t := range types {
 		badName := func(m *actorv1.HostRequest_Method) bool { return m.Name == "" || len(m.Name) > maxMethodName }
@@ -80,9 +80,9 @@ func (n *Node) attach(w *worker, types []*actorv1.HostRequest_Type) error {
 		case !typeNameFormat.MatchString(t.Name):
 			return status.Errorf(codes.InvalidArgument,
 				"invalid actor name %q: use 1 to 100 characters from A-Z a-z 0-9 _ . -", t.Name)
-		case len(t.Methods) == 0 || len(t.Methods) > 256 || slices.ContainsFunc(t.Methods, badName):
+		case len(t.Methods) == 0 || len(t.Methods) > maxMethods || slices.ContainsFunc(t.Methods, badName):
 			return status.Errorf(codes.InvalidArgument,
-				"the actor type %s needs 1 to 256 methods, with names of 1 to %d bytes", t.Name, maxMethodName)
+				"the actor type %s needs 1 to %d methods, with names of 1 to %d bytes", t.Name, maxMethods, maxMethodName)
 		case t.Name == "counter" || isReserved(t.Name):
 			return status.Errorf(codes.FailedPrecondition,
 				"the actor type %s is built into the node: choose another name", t.Name)

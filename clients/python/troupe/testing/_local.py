@@ -26,6 +26,9 @@ R = TypeVar("R")
 
 _MAX_CALL_DEPTH = 16
 _MAX_INBOX_MESSAGES = 1024
+_MAX_KEY_BYTES = 256
+_DEFAULT_IDLE_MS = 120_000
+_DEFAULT_TURN_MS = 30_000
 _RECEIPT_RETENTION = 24 * 3600_000
 
 
@@ -188,8 +191,8 @@ class _LocalRuntime:
         _rules.check_limit(f"bytes of the message for {call.actor}", _rules.size(call.json), limit)
         if call.idempotency_key and not actor.durable:
             raise refusal("MALFORMED", f"{call.actor} is not durable, so it accepts no idempotency key")
-        if _rules.size(call.idempotency_key) > 256:
-            raise refusal("MALFORMED", "an idempotency key has at most 256 bytes of UTF-8")
+        if _rules.size(call.idempotency_key) > _MAX_KEY_BYTES:
+            raise refusal("MALFORMED", f"an idempotency key has at most {_MAX_KEY_BYTES} bytes of UTF-8")
         return actor
 
     def _waits_for(self, first: str, last: str) -> bool:
@@ -331,7 +334,7 @@ class _LocalRuntime:
         if actor.schema_version > max(declared.schema_version, 1):
             raise refusal("SUSPENDED", f"{suspended}: its schema version is {actor.schema_version}")
         actor.instance = actor.instance or next(self._numbers)
-        actor.idle_at = self._now + (declared.idle_timeout_ms or 120_000)
+        actor.idle_at = self._now + (declared.idle_timeout_ms or _DEFAULT_IDLE_MS)
         invocation = pb.Invocation(
             id=next(self._numbers),
             actor=actor.name,
@@ -342,7 +345,7 @@ class _LocalRuntime:
             time_ms=self._now,
             turns=[turn],
         )
-        limit = (declared.turn_timeout_ms or 30_000) / 1000
+        limit = (declared.turn_timeout_ms or _DEFAULT_TURN_MS) / 1000
         result = await link.invoke(invocation, limit)
         if result is None:
             self._passivate(actor)

@@ -15,6 +15,11 @@ _MAX_TURN_TELLS = 100
 _MAX_CONTEXT_BYTES = 4 << 10
 _MIN_INTERVAL_MS = 100
 _LATEST_REMINDER_MS = 253_402_300_799_999
+_MAX_METHODS = 256
+_MAX_METHOD_BYTES = 128
+_MAX_ID_BYTES = 256
+_MAX_REMINDER_NAME_BYTES = 100
+_DEFAULT_ATTEMPTS = 5
 MAX_CALL_BYTES = 1 << 20
 MAX_QUEUED_BYTES = 512 << 10
 
@@ -70,8 +75,10 @@ def check_limit(what: str, amount: int, limit: int) -> None:
 def check_declaration(declared: pb.HostRequest.Type, durable: Mapping[str, bool]) -> None:
     if not _TYPE.fullmatch(declared.name):
         problem = "a name of 1 to 100 characters from A-Z a-z 0-9 _ . -"
-    elif not 1 <= len(declared.methods) <= 256 or any(size(each.name) > 128 for each in declared.methods):
-        problem = "1 to 256 methods, with names of up to 128 bytes"
+    elif not 1 <= len(declared.methods) <= _MAX_METHODS or any(
+        size(each.name) > _MAX_METHOD_BYTES for each in declared.methods
+    ):
+        problem = f"1 to {_MAX_METHODS} methods, with names of up to {_MAX_METHOD_BYTES} bytes"
     elif declared.name in ("counter", *_RESERVED_TYPES):
         text = f"the actor type {declared.name!r} is built into the node: choose another name"
         raise error_for(Code.FAILED_PRECONDITION, text)
@@ -84,11 +91,11 @@ def check_declaration(declared: pb.HostRequest.Type, durable: Mapping[str, bool]
 
 def check_name(actor: str) -> None:
     name, _, key = actor.partition(":")
-    if not _TYPE.fullmatch(name) or not 1 <= size(key) <= 256 or re.search(r"[\0-\x1f\x7f]", key):
+    if not _TYPE.fullmatch(name) or not 1 <= size(key) <= _MAX_ID_BYTES or re.search(r"[\0-\x1f\x7f]", key):
         raise refusal(
             "MALFORMED",
-            f"invalid virtual actor {actor!r:.100}: write TYPE:ID, where the ID has 1 to 256 bytes of UTF-8 and no "
-            "control characters",
+            f"invalid virtual actor {actor!r:.100}: write TYPE:ID, where the ID has 1 to {_MAX_ID_BYTES} bytes of "
+            "UTF-8 and no control characters",
         )
 
 
@@ -110,8 +117,8 @@ def check_turn(declared: pb.HostRequest.Type, turn: pb.InvocationResult.Turn, du
     for message in (*turn.sends, *turn.tells):
         if type_of(message.actor) in _RESERVED_TYPES:
             raise error_for(Code.PERMISSION_DENIED, f"{message.actor!r} is a topic or a state pool", "APPLICATION")
-        if not 1 <= size(message.method) <= 128:
-            raise refusal("MALFORMED", "a method's name has 1 to 128 bytes")
+        if not 1 <= size(message.method) <= _MAX_METHOD_BYTES:
+            raise refusal("MALFORMED", f"a method's name has 1 to {_MAX_METHOD_BYTES} bytes")
         check_name(message.actor)
         check_limit(f"bytes of the message for {message.actor}", size(message.json), MAX_QUEUED_BYTES)
         check_limit("bytes of a request's context", size(message.context_json), _MAX_CONTEXT_BYTES)
@@ -133,8 +140,8 @@ def check_turn_size(turn: pb.InvocationResult.Turn, reply_is_stored: bool) -> No
 
 
 def _reminder_problem(declared: pb.HostRequest.Type, reminder: pb.InvocationResult.Reminder) -> str:
-    if not 1 <= size(reminder.name) <= 100:
-        return "a name has 1 to 100 bytes of UTF-8"
+    if not 1 <= size(reminder.name) <= _MAX_REMINDER_NAME_BYTES:
+        return f"a name has 1 to {_MAX_REMINDER_NAME_BYTES} bytes of UTF-8"
     if reminder.HasField("every_ms") and reminder.every_ms < _MIN_INTERVAL_MS:
         return "its interval must be at least 100ms"
     if max(reminder.at_ms, reminder.every_ms) > _LATEST_REMINDER_MS:
@@ -146,7 +153,7 @@ def _reminder_problem(declared: pb.HostRequest.Type, reminder: pb.InvocationResu
 
 def retry_pause(policy: pb.RetryPolicy, failures: int, elapsed: int) -> int | None:
     """In milliseconds, or None if the message is given up."""
-    attempts = policy.max_attempts or (0 if policy.max_duration_ms else 5)
+    attempts = policy.max_attempts or (0 if policy.max_duration_ms else _DEFAULT_ATTEMPTS)
     if 0 < attempts <= failures or 0 < policy.max_duration_ms <= elapsed:
         return None
     first = policy.initial_backoff_ms or 100

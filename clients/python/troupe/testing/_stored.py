@@ -16,6 +16,7 @@ from ._kit import Unhandled
 _MAX_REMINDERS = 64
 _MAX_REMINDER_BYTES = 32 << 10
 _MAX_DEAD_LETTERS = 1024
+_DEAD_LETTERS_FULL_PAUSE = 30_000
 _MAX_STALLS = 600
 _MAX_WAIT_FOR_METHOD = 3600_000
 
@@ -135,7 +136,7 @@ class StoredActor:
     def give_up(self, message: Message, error: TroupeError, now: int) -> bool:
         """Returns False if the message has to stay in the inbox."""
         if len(self.dead_letters) >= _MAX_DEAD_LETTERS:
-            message.retry_at = now + 30_000
+            message.retry_at = now + _DEAD_LETTERS_FULL_PAUSE
             return False
         self.dead_letters.append((message.turn, str(error)))
         return True

@@ -27,6 +27,12 @@ export const LIMITS = {
   reminderBytes: 32 << 10,
   keyBytes: 256,
   callDepth: 16,
+  methods: 256,
+  methodBytes: 128,
+  idBytes: 256,
+  reminderNameBytes: 100,
+  minIntervalMs: 100,
+  attempts: 5,
 };
 
 const TYPE_NAME = /^[\w.-]{1,100}$/;
@@ -38,7 +44,7 @@ const END_OF_9999_MS = 253_402_300_799_999n;
 
 export const bytesOf = (...texts: string[]) => texts.reduce((sum, text) => sum + Buffer.byteLength(text), 0);
 export const typeNameOf = (actor: string) => actor.split(":", 1).join();
-const isMethodName = (name: string) => name !== "" && bytesOf(name) <= 128;
+const isMethodName = (name: string) => name !== "" && bytesOf(name) <= LIMITS.methodBytes;
 
 export const digest = (text: string) => createHash("sha256").update(text).digest("hex").slice(0, 32);
 
@@ -56,8 +62,9 @@ export function checkDeclarations(types: readonly HostRequest_Type[], known: Dec
   for (const [i, { name, methods, durable }] of types.entries()) {
     if (!TYPE_NAME.test(name)) throw refuse(`invalid actor name "${name}": use 1 to 100 of A-Z a-z 0-9 _ . -`);
     if (types.findIndex((type) => type.name === name) < i) throw refuse(`the actor type ${name} is declared twice`);
-    if (methods.length === 0 || methods.length > 256 || !methods.every((method) => isMethodName(method.name))) {
-      throw refuse(`the actor type ${name} needs 1 to 256 methods, with names of 1 to 128 bytes`);
+    if (methods.length === 0 || methods.length > LIMITS.methods || !methods.every(({ name }) => isMethodName(name))) {
+      const needed = `1 to ${LIMITS.methods} methods, with names of 1 to ${LIMITS.methodBytes} bytes`;
+      throw refuse(`the actor type ${name} needs ${needed}`);
     }
     const taken = (why: string) =>
       new RpcError("FAILED_PRECONDITION", `the actor type ${name} ${why}: choose another name`);
@@ -69,9 +76,9 @@ export function checkDeclarations(types: readonly HostRequest_Type[], known: Dec
 
 function checkName(actor: string): void {
   const id = idOf(actor);
-  const validId = id !== "" && bytesOf(id) <= 256 && !/[\x00-\x1f\x7f]/.test(id);
+  const validId = id !== "" && bytesOf(id) <= LIMITS.idBytes && !/[\x00-\x1f\x7f]/.test(id);
   if (actor.includes(":") && TYPE_NAME.test(typeNameOf(actor)) && validId) return;
-  const remedy = "write TYPE:ID, where the ID has 1 to 256 bytes of UTF-8 and no control characters";
+  const remedy = `write TYPE:ID, where the ID has 1 to ${LIMITS.idBytes} bytes of UTF-8 and no control characters`;
   throw new CallFailure("MALFORMED", `invalid virtual actor ${JSON.stringify(actor)}: ${remedy}`);
 }
 
@@ -97,7 +104,7 @@ function checkMessage({ actor, method, json }: { actor: string; method: string; 
   if (RESERVED_TYPES.includes(typeNameOf(actor))) {
     throw handlerError("PERMISSION_DENIED", `"${actor}" is a durable topic or a state pool; use the service for those`);
   }
-  if (!isMethodName(method)) throw new CallFailure("MALFORMED", "a method's name has 1 to 128 bytes");
+  if (!isMethodName(method)) throw new CallFailure("MALFORMED", `a method's name has 1 to ${LIMITS.methodBytes} bytes`);
   checkName(actor);
   checkLimit(`the message for ${actor}`, bytesOf(json), "bytes", LIMITS.queuedPayloadBytes);
 }
@@ -105,9 +112,11 @@ function checkMessage({ actor, method, json }: { actor: string; method: string; 
 function checkReminder(actor: string, type: HostRequest_Type, reminder: InvocationResult_Reminder): void {
   const { name, method, json, schedule, zone } = reminder;
   const refuse = (fault: string) => new CallFailure("MALFORMED", `invalid reminder "${name}": ${fault}`);
-  if (name === "" || bytesOf(name) > 100) throw refuse("a name has 1 to 100 bytes of UTF-8");
+  if (name === "" || bytesOf(name) > LIMITS.reminderNameBytes)
+    throw refuse(`a name has 1 to ${LIMITS.reminderNameBytes} bytes of UTF-8`);
   if (method === "") return;
-  if (schedule.case === "everyMs" && schedule.value < 100n) throw refuse("its interval must be at least 100ms");
+  if (schedule.case === "everyMs" && schedule.value < LIMITS.minIntervalMs)
+    throw refuse(`its interval must be at least ${LIMITS.minIntervalMs}ms`);
   if (typeof schedule.value === "bigint" && schedule.value > END_OF_9999_MS)
     throw refuse("it is due after the year 9999");
   try {
@@ -158,7 +167,7 @@ export function checkTurn(
 /** The pause after a queued message's latest failure, or undefined if it is given up. */
 export function retryPauseMs(policy: RetryPolicy | undefined, failures: number, elapsedMs: number): number | undefined {
   const leftMs = policy?.maxDurationMs ? Number(policy.maxDurationMs) - elapsedMs : Infinity;
-  const attempts = policy?.maxAttempts || (policy?.maxDurationMs ? Infinity : 5);
+  const attempts = policy?.maxAttempts || (policy?.maxDurationMs ? Infinity : LIMITS.attempts);
   if (failures >= attempts || leftMs <= 0) return undefined;
   const initial = policy?.initialBackoffMs || 100;
   const longest = policy?.maxBackoffMs || Math.max(initial, 60_000);

@@ -9,6 +9,13 @@ target=$(realpath "$1")
 cd "$(dirname "${BASH_SOURCE[0]}")"
 sdk=$PWD
 
+mkdir "$target/generated"
+./generate.sh "$target/generated"
+for package in "$target"/generated/internal/*; do
+  diff -r "$package" "internal/${package##*/}" >/dev/null ||
+    { echo "the stubs are out of date: run $sdk/generate.sh" >&2; exit 1; }
+done
+
 unformatted=$(gofmt -l .)
 [[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted" >&2; exit 1; }
 go mod tidy -diff

@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# Regenerates internal/ from the .proto files. Needs protoc (Debian's protobuf-compiler).
+# Regenerates internal/ from the .proto files, or writes it into the given directory.
+# Needs protoc (Debian's protobuf-compiler).
 set -euo pipefail
+out=$(realpath "${1:-$(dirname "${BASH_SOURCE[0]}")}")
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 plugins=$(mktemp -d)
@@ -21,5 +23,5 @@ done
 files+=(troupe/actor/v1/virtual.proto)
 options+=",Mtroupe/actor/v1/virtual.proto=$module/internal/virtualv1;virtualv1"
 
-rm -f internal/*/*.pb.go
-PATH=$plugins:$PATH protoc -I ../../proto --go_out="$options:." --go-grpc_out="$options:." "${files[@]}"
+rm -f "$out"/internal/*/*.pb.go
+PATH=$plugins:$PATH protoc -I ../../proto --go_out="$options:$out" --go-grpc_out="$options:$out" "${files[@]}"

@@ -10,11 +10,21 @@ import node
 from balancer import Balancer
 from relayed_cluster import RelayedCluster
 from scenario import Scenario
+from scripted_node import MAJORITY
 from sdk_driver import Driver
 from sdk_profile import SDK, Profile, slow
+from waiting_scenarios import ProbedNode
+
+from troupe.kv.v1 import kv_pb2
 
 DEFAULT_TTL = 10
 MEGABIT = 125_000
+# Longer than a stream may be silent.
+SLOW_MESSAGE_SECONDS = 17
+
+
+def encoded_size(data: bytes) -> int:
+    return len(data) * 4 // 3 if SDK.transport == "websocket" else len(data)
 
 
 class BalancedScenario(Scenario):
@@ -131,7 +141,7 @@ class SlowLinkTest(Scenario):
                     link.bytes_per_second = MEGABIT
                 prepared.append((links, driver, op, arguments))
         running = [(links, driver.send(op, **arguments)) for links, driver, op, arguments in prepared]
-        encoded = len(value) * (4 / 3 if SDK.transport == "websocket" else 1)
+        encoded = encoded_size(value)
         for links, call in running:
             call.result()
             self.assertAlmostEqual(sum(link.relayed_bytes() for link in links) / encoded, 1, delta=0.05, msg=call.op)
@@ -141,6 +151,17 @@ class SlowLinkTest(Scenario):
         self.sdk.call("set", key=self.key, value=value)
         self.assert_sent_once(value, ("get", {"key": self.key}), ("set", {"key": self.key, "value": value}))
 
+    def test_a_large_answer_of_release_0_4_keeps_its_connection(self):
+        value = os.urandom(300_000)
+        old = self.enterContext(ProbedNode([kv_pb2.ListResponse(entries=[{"key": self.key, "value": value}])]))
+        del old.health[MAJORITY]
+        link = self.enterContext(Balancer([old.address]))
+        # Longer than a newer node may be silent during a call.
+        link.bytes_per_second = encoded_size(value) // 7
+        (entry,) = self.start_driver([link.address]).call("list", prefix=self.key)["entries"]
+        self.assertTrue(entry.bytes("value") == value)
+        self.assertEqual(len(link.client_ports), 1)
+
     def test_large_messages_are_sent_once(self):
         data, copy = os.urandom(130_000), self.name + "x"
         messages = 4 * [{"subject": "", "data": data}]
@@ -149,3 +170,43 @@ class SlowLinkTest(Scenario):
         self.sdk.call("append", topic=self.name, messages=messages)
         self.assert_sent_once(4 * data, ("append", {"topic": copy, "messages": messages}),
                               ("fetch", {"topic": self.name, "consumer": "c", "filter": "", "wait_ms": 0}))
+
+
+@slow
+class SlowStreamTest(Scenario):
+    def slow_driver(self, message_bytes: int) -> tuple[Driver, Callable[[], float]]:
+        """A driver with two slow links, and a function that tells how many such messages they have carried."""
+        links = [self.enterContext(Balancer([each])) for each in self.cluster.endpoints(0)[:2]]
+        for link in links:
+            link.bytes_per_second = message_bytes // SLOW_MESSAGE_SECONDS
+        driver = self.start_driver([link.address for link in links])
+        return driver, lambda: sum(link.relayed_bytes() for link in links) / message_bytes
+
+    def test_a_stream_waits_for_a_large_message(self):
+        data = os.urandom(1_000_000)
+        streams = []
+        for op in ["subscribe", "work"] + ["watch"] * SDK.has("watch"):
+            driver, copies = self.slow_driver(encoded_size(data))
+            arguments = {"subscribe": {"pattern": self.name, "reject": 0},
+                         "work": {"pool": self.name, "size": 1, "stall": True},
+                         "watch": {"key": self.key, "prefix": False, "initial": False}}[op]
+            stream = driver.send(op, **arguments)
+            stream.result()
+            # The heartbeats of this one are queued behind the large message.
+            streams.append((stream, self.subscribe(driver, self.name + "x"), copies))
+        self.sdk.call("publish", topic=self.name, data=[data])
+        self.sdk.send("submit", pool=self.name, tasks=[data])
+        self.sdk.call("set", key=self.key, value=data)
+        for stream, _, copies in streams:
+            self.assertTrue(stream.event().bytes("value" if stream.op == "watch" else "data") == data, stream.op)
+            self.assertAlmostEqual(copies(), 1, delta=0.05, msg=stream.op)
+        self.sdk.call("publish", topic=self.name + "x", data=[b"no gap"])
+        for stream, quiet, _ in streams:
+            self.assertEqual(quiet.event().bytes("data"), b"no gap", stream.op)
+
+    def test_a_stream_waits_for_a_large_first_message(self):
+        text = "x" * 400_000
+        self.sdk.call("state_create", pool=self.name, initial={"text": text}, quota_bytes=500_000)
+        driver, copies = self.slow_driver(len(text))
+        self.assertTrue(self.open(driver, "state_watch", pool=self.name, path=["text"]).event()["value"] == text)
+        self.assertAlmostEqual(copies(), 1, delta=0.1)

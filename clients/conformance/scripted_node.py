@@ -134,7 +134,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
     def _start_websocket(self) -> int:
         async def start() -> websockets.server.WebSocketServer:
             return await websockets.server.serve(self._serve_socket, "127.0.0.1", 0, subprotocols=["troupe.v1"],
-                                                 close_timeout=0.1)
+                                                 close_timeout=0.1, compression=None)
 
         async def stop() -> None:
             server.close()

@@ -14,7 +14,10 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-const healthInterval = 250 * time.Millisecond
+const (
+	healthInterval = 250 * time.Millisecond
+	majorityCheck  = "troupe.majority"
+)
 
 // storeHealth is a node's recent answer to the health check of the store. All slow calls share it.
 type storeHealth struct {
@@ -43,7 +46,7 @@ func (n *node) probeStore() {
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
 	health := grpc_health_v1.NewHealthClient(n.conn)
-	response, err := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: "troupe.majority"})
+	response, err := health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
 	if status.Code(err) == codes.NotFound {
 		// Release 0.4 and older only tell whether they reach any shard.
 		response, _ = health.Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: kvv1.KvService_ServiceDesc.ServiceName})

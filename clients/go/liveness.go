@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/status"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -42,11 +43,21 @@ type liveness struct {
 type countedSocket struct {
 	net.Conn
 	*liveness
+	ownBytesRead atomic.Uint64
+}
+
+// arrived is 0 without a socket.
+func (s *countedSocket) arrived() uint64 {
+	if s == nil {
+		return 0
+	}
+	return s.ownBytesRead.Load()
 }
 
 func (s *countedSocket) Read(buffer []byte) (int, error) {
 	count, err := s.Conn.Read(buffer)
 	s.bytesRead.Add(uint64(count))
+	s.ownBytesRead.Add(uint64(count))
 	return count, err
 }
 
@@ -65,7 +76,7 @@ func (l *liveness) dial(ctx context.Context, address string) (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	socket := &countedSocket{conn, l}
+	socket := &countedSocket{Conn: conn, liveness: l}
 	l.socket.Store(socket)
 	return socket, nil
 }
@@ -113,7 +124,7 @@ func (n *node) probeUntilAnswered() {
 	socket, slowLink := l.socket.Load(), false
 	for silent, replaceable := 0, false; silent < maxSilentProbes || !replaceable; {
 		// If the node has only paused, its calls may still succeed, and some of them cannot be retried.
-		replaceable = silent >= maxSilentProbes-1 && n.answersNewConnection()
+		replaceable = silent >= maxSilentProbes-1 && n.shouldReconnect(l.bytesWritten.Load()-l.bytesDelivered)
 		read, written := l.bytesRead.Load(), l.bytesWritten.Load()
 		if silent > 0 {
 			n.storeStatus() // A starting node holds the probe, but answers this.
@@ -138,7 +149,8 @@ func (n *node) probeUntilAnswered() {
 	}
 }
 
-func (n *node) answersNewConnection() bool {
+// shouldReconnect says whether a new connection is answered, and the old one's silence has no other explanation.
+func (n *node) shouldReconnect(undeliveredBytes uint64) bool {
 	conn, err := grpc.NewClient("passthrough:///"+n.endpoint, append(n.credentials.dialOptions(), grpc.WithNoProxy())...)
 	if err != nil {
 		return false
@@ -146,8 +158,10 @@ func (n *node) answersNewConnection() bool {
 	defer conn.Close()
 	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
 	defer cancel()
-	_, _ = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{})
-	return conn.GetState() == connectivity.Ready
+	_, err = grpc_health_v1.NewHealthClient(conn).Check(ctx, &grpc_health_v1.HealthCheckRequest{Service: majorityCheck})
+	// Release 0.4 and older lack this check, and acknowledge a request only after each 512 KiB.
+	mayBeUploading := status.Code(err) == codes.NotFound && undeliveredBytes >= minTransferBytes
+	return conn.GetState() == connectivity.Ready && !mayBeUploading
 }
 
 // probe counts any answer, also an error. It is refused if it could not be sent.
@@ -177,15 +191,24 @@ func (n *node) watchdog(ctx context.Context, onSilence func()) *time.Timer {
 	})
 }
 
-// expectHeartbeats probes the node whenever those of a stream are overdue, until ctx ends.
-func (n *node) expectHeartbeats(ctx context.Context) {
-	for ctx.Err() == nil {
-		before := n.liveness.bytesRead.Load()
-		sleep(ctx, heartbeatInterval+probeInterval)
-		if ctx.Err() == nil && n.liveness.bytesRead.Load() == before {
-			n.suspect()
+// expectHeartbeats probes the node whenever they are overdue, and ends a link that stays silent. It is not silent while
+// its connection carries large messages, behind which the heartbeats are queued.
+func (l *link) expectHeartbeats() {
+	const interval = heartbeatInterval + probeInterval
+	for silence := time.Duration(0); silence < silenceLimit; {
+		received, before, waited := l.received.Load(), l.socket.Load().arrived(), l.receiving.Load()
+		if sleep(l.ctx, interval); l.ctx.Err() != nil {
+			return
+		}
+		arrived := l.socket.Load().arrived() - before
+		if arrived == 0 {
+			l.node.suspect()
+		}
+		if silence += interval; !waited || l.received.Load() != received || arrived >= minTransferBytes {
+			silence = 0
 		}
 	}
+	l.cancel(l.node.silenceError())
 }
 
 func (n *node) silenceError() *Error {

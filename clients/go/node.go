@@ -67,8 +67,9 @@ func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, 
 	options := append(c.credentials.dialOptions(),
 		grpc.WithResolvers(n.resolver),
 		grpc.WithContextDialer(n.liveness.dial), // It uses no proxy.
-		// For a connection that drains, which no probe reaches. gRPC allows no shorter time.
-		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 5 * time.Second}),
+		// For a connection that drains, which no probe reaches. The sum is the time that a node allows for a request's
+		// arrival, during which one of release 0.4 may be silent.
+		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: 10 * time.Second, Timeout: 20 * time.Second}),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUnaryInterceptor(n.interceptCall),
 		grpc.WithStreamInterceptor(n.interceptStream),

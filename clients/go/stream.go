@@ -6,6 +6,7 @@ import (
 	"io"
 	"iter"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -32,11 +33,19 @@ type link struct {
 	credentials *credentialSet
 	// ended gets the link's result.
 	ended chan error
+
+	// For expectHeartbeats: the stream's connection, the number of its messages, and whether it waits for another.
+	socket    atomic.Pointer[countedSocket]
+	received  atomic.Uint64
+	receiving atomic.Bool
 }
 
-// receive fails if the node sends nothing for too long, not even a heartbeat.
+// receive fails if the stream is silent for too long.
 func receive[T any](l *link, recv func() (T, error)) (T, error) {
-	defer time.AfterFunc(silenceLimit, func() { l.cancel(l.node.silenceError()) }).Stop()
+	l.socket.CompareAndSwap(nil, l.node.liveness.socket.Load())
+	l.receiving.Store(true)
+	defer l.receiving.Store(false)
+	defer l.received.Add(1)
 	return recv()
 }
 

@@ -121,7 +121,7 @@ func (t *task) connect(attempt context.Context, n *node) (*link, error) {
 	}
 	l.ctx, l.cancel = context.WithCancelCause(t.ctx)
 	l.draining, l.drain = context.WithCancel(t.draining)
-	go n.expectHeartbeats(l.ctx)
+	go l.expectHeartbeats()
 	go func() {
 		defer l.drain()
 		err := t.serve(l)

@@ -239,6 +239,13 @@ class Connection:
             self.release(link)
         return response == _SERVING
 
+    async def while_serving(self, node: int, patience: float, work: Awaitable[None]) -> None:
+        """Gives `work` up if the node is cut off, or after `patience` if the node is too old to tell."""
+        try:
+            await self._watchdog.guard(node, 0, patience, work)
+        except StatusError as status:
+            raise UnavailableError(status.message) from None
+
     async def require_version(self, version: int, feature: str, timeout: float | None) -> float:
         """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""
         deadline = time.monotonic() + self.budget(timeout)

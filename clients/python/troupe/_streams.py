@@ -21,7 +21,11 @@ T = TypeVar("T")
 log = logging.getLogger("troupe")
 
 _HEARTBEAT_INTERVAL = 2.0
-_MAX_SILENCE = 10.0
+# gRPC shows nothing of a message until it is complete, so it is the channel that detects a frozen node. This limit is
+# the last resort behind a proxy that answers pings itself.
+_MAX_MESSAGE_TIME = 300.0
+_OPENING_TIME = 10.0
+_STABLE_AFTER = 10.0
 _MAX_MERGED_BYTES = 1 << 20
 _FEED_CAPACITY = 16
 # A worker looks for new credentials this often. While they are refused, the pause grows.
@@ -85,7 +89,7 @@ class Stream(Generic[R]):
         response = self._first
         while response is not None:
             yield response
-            response = await self.read(_MAX_SILENCE)
+            response = await self.read(_MAX_MESSAGE_TIME)
 
     async def read(self, timeout: float) -> R | None:
         """Returns None at the end."""
@@ -254,7 +258,7 @@ class AsyncService(Background):
         while not self._stopping:
             node, began, version = connection.node, time.monotonic(), connection.credentials.version
             endpoint, connected = connection.endpoints[node], False
-            limit = began + _MAX_SILENCE if self._established.is_set() else deadline
+            limit = began + _MAX_MESSAGE_TIME if self._established.is_set() else deadline
             failure: Exception | None = None
             try:
                 serving = await self._open(node, limit)
@@ -269,7 +273,7 @@ class AsyncService(Background):
                 failure = error
             if self._stopping:
                 return
-            if time.monotonic() - began > _MAX_SILENCE:
+            if time.monotonic() - began > _STABLE_AFTER:
                 backoff = pauses(len(connection.endpoints))
             pause, running = next(backoff), self._established.is_set()
             transient = failure is None or (isinstance(failure, TroupeError) and failure.code in REOPEN_AFTER)
@@ -296,7 +300,7 @@ class AsyncService(Background):
                 pause = _RENEWAL_CHECK
                 continue
             try:
-                serving, pause = await self._open(node, time.monotonic() + _MAX_SILENCE), _RENEWAL_CHECK
+                serving, pause = await self._open(node, time.monotonic() + _OPENING_TIME), _RENEWAL_CHECK
                 log.info("%s has moved to the new credentials", self._name)
             except TroupeError as error:
                 level = logging.WARNING if pause == _RENEWAL_CHECK else logging.INFO
@@ -327,7 +331,8 @@ class AsyncService(Background):
         identity = credentials.identity if link.pem == credentials.pem else None
         try:
             with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
-                await stream.establish(min(deadline - time.monotonic(), _MAX_SILENCE))
+                opening = stream.establish(min(deadline - time.monotonic(), _MAX_MESSAGE_TIME))
+                await self._connection.while_serving(node, _OPENING_TIME, opening)
                 with self._as_newest(stream):
                     self._identity = identity
                     opened.set_result(None)

@@ -9,10 +9,12 @@ import dataclasses
 import math
 import time
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any
+from typing import Any, TypeVar
 
 from ._channel import StatusError
 from .errors import ClosedError, Code, TroupeError
+
+R = TypeVar("R")
 
 _TICK = 0.1
 _PROBE_INTERVAL = 0.25
@@ -43,7 +45,7 @@ class Watchdog:
     def note_reconnect(self, node: int, began: float) -> None:
         self._health[node].reconnected = began
 
-    async def guard(self, node: int, hold: float, patience: float, call: Awaitable[bytes]) -> bytes:
+    async def guard(self, node: int, hold: float, patience: float, call: Awaitable[R]) -> R:
         """After `hold`, cancels the call if its node does not serve while another one does."""
         loop, started = asyncio.get_running_loop(), time.monotonic()
         timer: asyncio.TimerHandle

@@ -7,6 +7,8 @@ import type * as grpc from "@grpc/grpc-js";
 const TICK_MS = 250;
 const TICKS_UNTIL_PING = 4;
 const MAX_SILENT_TICKS = 16;
+// Heartbeats, and the replies to pings, which a proxy may send for a frozen node, have far fewer in a tick.
+const MIN_TRANSFER_BYTES = 512;
 
 /** Node keeps a socket's session in a private property, whose key depends on the release. */
 function sessionOf(socket: Socket): Http2Session | undefined {
@@ -23,6 +25,8 @@ export class Liveness {
   /** When a byte last arrived. */
   heardAt = -Infinity;
   connectedAt = -Infinity;
+  /** When part of a large message last arrived on the newest connection. Each connection has its own object. */
+  transfer = { at: -Infinity };
 
   constructor(private readonly hasCalls: () => boolean) {}
 
@@ -44,11 +48,13 @@ export class Liveness {
 
   private watch(socket: Socket, secured: { socket?: Socket }): void {
     this.connectedAt = performance.now();
+    const transfer = (this.transfer = { at: -Infinity });
     let [bytesRead, silentTicks] = [0, 0];
     const timer = setInterval(() => {
       if (socket.destroyed) {
         clearInterval(timer);
       } else if (socket.bytesRead !== bytesRead) {
+        if (socket.bytesRead - bytesRead >= MIN_TRANSFER_BYTES) transfer.at = performance.now();
         [bytesRead, silentTicks, this.heardAt] = [socket.bytesRead, 0, performance.now()];
       } else if (this.hasCalls() && ++silentTicks >= TICKS_UNTIL_PING) {
         const session = secured.socket && sessionOf(secured.socket);

@@ -141,8 +141,10 @@ class GrpcTransport implements Transport {
     call.write(firstRequest);
     channel.track(call, signal);
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
+    const { transfer } = channel.liveness;
     return {
       outdated,
+      progressAt: () => transfer.at,
       send(request) {
         if (call.writable) call.write(request);
       },

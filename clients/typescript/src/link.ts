@@ -44,13 +44,19 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     this.stream.end();
   }
 
-  /** Any end of the stream, and silence for `timeoutMs`, is an RpcError. */
-  async receive(timeoutMs: number): Promise<MessageShape<O>> {
+  /** Any end of the stream is an RpcError. So is the timeout, which with `sinceProgress` restarts on progress. */
+  async receive(timeoutMs: number, { sinceProgress = false } = {}): Promise<MessageShape<O>> {
     let silence: RpcError | undefined;
-    const cancelTimer = after(timeoutMs, () => {
-      silence = new RpcError("DEADLINE_EXCEEDED", `the node sent nothing for ${Math.round(timeoutMs)} ms`);
-      this.abort();
-    });
+    const check = () => {
+      const leftMs = (this.stream.progressAt?.() ?? -Infinity) + timeoutMs - performance.now();
+      if (sinceProgress && leftMs > 0) {
+        cancelTimer = after(leftMs, check);
+      } else {
+        silence = new RpcError("DEADLINE_EXCEEDED", `the node sent nothing for ${Math.round(timeoutMs)} ms`);
+        this.abort();
+      }
+    };
+    let cancelTimer = after(timeoutMs, check);
     try {
       const response = await this.stream.receive();
       this.completed = response === undefined;
@@ -62,6 +68,11 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     } finally {
       cancelTimer();
     }
+  }
+
+  /** Aborts the stream if `signal` is aborted before `work` has settled. */
+  async during<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+    return work.finally(onAbort(signal, () => this.abort()));
   }
 
   abort(): void {

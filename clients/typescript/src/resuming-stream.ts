@@ -141,7 +141,7 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     try {
       for (let { response } = this.opened; !this.scope.signal.aborted;) {
         yield { response, link };
-        response = await link.receive(this.spec.silenceMs ?? SILENCE_MS);
+        response = await link.receive(this.spec.silenceMs ?? SILENCE_MS, { sinceProgress: true });
       }
       return "it was closed";
     } catch (error) {
@@ -162,11 +162,12 @@ function establish<I extends DescMessage, O extends DescMessage>(
   timeoutMs: number,
   options: RpcOptions,
 ): Promise<Opened<I, O>> {
-  return caller.failover.run({ kind: "read" }, timeoutMs, options.signal, async (attempt) => {
+  // The first response may be large.
+  return caller.failover.run({ kind: "read", watched: true }, timeoutMs, options.signal, async (attempt) => {
     const deadline = performance.now() + attempt.timeoutMs;
     const link = new Link(attempt.transport, spec.method, spec.request(), options);
     for (;;) {
-      const response = await link.receive(deadline - performance.now());
+      const response = await link.during(attempt.signal, link.receive(deadline - performance.now()));
       if (spec.isOpen(response)) return { response, link, transport: attempt.transport };
     }
   });

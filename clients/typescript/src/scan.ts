@@ -22,7 +22,7 @@ export async function* scanBatches(
 ): AsyncGenerator<Entry[], void> {
   const timeoutMs = caller.timeoutOf(options);
   const messageTimeoutMs = Math.ceil(Math.min(timeoutMs, MAX_MESSAGE_TIMEOUT_MS));
-  const policy = { kind: "read", holdMs: request.snapshot ? SNAPSHOT_WAIT_MS : 0 } as const;
+  const policy = { kind: "read", watched: true, holdMs: request.snapshot ? SNAPSHOT_WAIT_MS : 0 } as const;
   const scope = caller.scope(options.signal);
   const { signal } = scope;
   const rpcOptions = { signal, traceparent: caller.traceparentOf(options) };
@@ -32,7 +32,7 @@ export async function* scanBatches(
       const { link, transport, first } = await caller.failover.run(policy, timeoutMs, signal, async (attempt) => {
         const { transport } = attempt;
         const link = new Link(transport, KvService.method.scan, { ...request, after, messageTimeoutMs }, rpcOptions);
-        return { link, transport, first: await nextBatch(link, attempt.timeoutMs, check) };
+        return { link, transport, first: await link.during(attempt.signal, nextBatch(link, attempt.timeoutMs, check)) };
       });
       try {
         for (let batch = first; batch; batch = await nextBatch(link, timeoutMs, check)) {

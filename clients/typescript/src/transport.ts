@@ -31,6 +31,8 @@ export interface TransportStream {
   end(): void;
   /** Gives undefined when the node has ended the stream with OK. Unread responses exert backpressure. */
   receive(): Promise<Uint8Array | undefined>;
+  /** When its connection last showed progress, by performance.now(). Its heartbeats may be queued behind that. */
+  progressAt?(): number;
   /** Whether the credentials with which it was opened have been replaced. */
   outdated?(): boolean;
 }

@@ -66,6 +66,10 @@ export class WebSocketCall implements TransportStream, Receiver {
     return response;
   }
 
+  progressAt(): number {
+    return this.connection.heardAt;
+  }
+
   onFrame({ message, status }: NodeFrame): void {
     if (message !== undefined) this.responses.push(messageFromJson(this.method.output, message));
     if (status) this.finish(errorOf(status));

@@ -51,6 +51,7 @@ export class Connection {
   private readonly waiters = new Set<() => void>();
   private nextId = 1;
   private calledAt = -Infinity;
+  private announcesFrames = true;
   private cancelTimer: () => void;
 
   constructor(
@@ -160,13 +161,25 @@ export class Connection {
       this.heardAt += Math.min(frame.next_bytes / SLOWEST_BYTES_PER_MS, MAX_FRAME_MS);
     } else if (frame.hello) {
       this.accepted = true;
+      if (this.open) this.detectOldNode();
       for (const wake of this.waiters) wake();
     }
   }
 
+  /** Release 0.4 and older lack this health check, and are silent while a large frame is on its way. */
+  private detectOldNode(): void {
+    const onFrame = ({ status }: NodeFrame) => {
+      if (!status) return;
+      this.announcesFrames = errorOf(status)?.code !== "NOT_FOUND";
+      this.forget(id);
+    };
+    const check = { method: "/grpc.health.v1.Health/Check", message: { service: "troupe.majority" } };
+    const id = this.start(check, { hasDeadline: false, onFrame, onBreak: () => undefined });
+  }
+
   private checkSilence(confirmed = false): void {
     const inCall = this.calledAt > this.heardAt || [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
-    const limit = inCall ? SILENCE_IN_CALL_MS : SILENCE_MS;
+    const limit = inCall && this.announcesFrames ? SILENCE_IN_CALL_MS : SILENCE_MS;
     const left = this.heardAt + limit - performance.now();
     if (left > 0) this.cancelTimer = after(Math.min(left, SILENCE_CHECK_MS), () => this.checkSilence());
     else if (!confirmed) this.cancelTimer = after(SILENCE_GRACE_MS, () => this.checkSilence(true));

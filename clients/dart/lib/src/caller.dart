@@ -37,7 +37,7 @@ final class Caller {
   final scope = Scope();
   final Duration _defaultTimeout;
   final _ids = RequestIds();
-  late final _watchdog = Watchdog(nodes, scope);
+  late final watchdog = Watchdog(nodes, scope);
   var _calls = 0;
 
   Duration timeoutOf(CallOptions? options) {
@@ -108,7 +108,7 @@ final class Caller {
     Future<Fields> send(Attempt attempt) {
       Future<Fields> call([Scope? watched]) =>
           attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent, watched);
-      return isWatched ? _watchdog.guard(attempt, hold, call) : call();
+      return isWatched ? watchdog.guard(attempt, hold, call) : call();
     }
 
     _calls++;

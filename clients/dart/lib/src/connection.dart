@@ -5,19 +5,16 @@ import 'dart:io';
 import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
+import 'observed_socket.dart';
 import 'scope.dart';
 import 'wire.dart';
 
 const heartbeatInterval = Duration(seconds: 2);
 
 /// Silence is counted in ticks, so that a blocked or suspended isolate does not blame the node.
-const maxSilentTicks = 5;
+const _maxSilentTicks = 5;
 // A call must have time left for a new connection, which a balancer may lead to another node.
 const _maxSilentTicksInCall = 2;
-
-// A WebSocket shows nothing of a frame until it is complete, so the node announces a large one.
-const _slowestBytesPerMs = 16;
-const _maxFrameMs = 30000;
 
 // A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
 const _maxFrameBytes = 6 << 20;
@@ -35,6 +32,7 @@ abstract interface class Receiver {
 /// One WebSocket, which carries many calls. docs/reference/http.md has the protocol.
 final class Connection {
   Connection(this._uri, this._webSocket, this._socket, this._isOutdated) {
+    _socket.onBytes = _heard;
     _webSocket.listen(
       _receive,
       onError: (Object error) => _break('$error'),
@@ -42,9 +40,9 @@ final class Connection {
     );
     _webSocket.done.ignore();
     _heartbeat = Timer.periodic(heartbeatInterval, (_) {
-      final inCall = _calledSinceFrame || _calls.values.any((each) => each is _UnaryCall);
-      final limit = inCall ? _maxSilentTicksInCall : maxSilentTicks;
-      if (!silence.isNegative && ++_silentTicks > limit) return _break('the node is silent');
+      final inCall = _calledSinceHeard || _calls.values.any((each) => each is _UnaryCall);
+      final limit = inCall ? _maxSilentTicksInCall : _maxSilentTicks;
+      if (++_silentTicks > limit) return _break('the node is silent');
       if (_retired && _calls.isEmpty) return close().ignore();
       _send({});
     });
@@ -52,24 +50,23 @@ final class Connection {
 
   final Uri _uri;
   final WebSocket _webSocket;
-  final Socket _socket;
+  final ObservedSocket _socket;
   // Takes the age that the contents of the credential files may have.
   final bool Function(Duration) _isOutdated;
   final _calls = <int, Receiver>{};
   final _greeted = Completer<void>();
   final _disconnected = Completer<void>();
   late final Timer _heartbeat;
-  final _sinceFrame = Stopwatch()..start();
-  var _calledSinceFrame = false;
-  var _nextFrameMs = 0;
+  final _sinceHeard = Stopwatch()..start();
+  var _calledSinceHeard = false;
   var _silentTicks = 0;
   var _lastId = 0;
   var _retired = false;
 
   bool get isOpen => _heartbeat.isActive;
 
-  /// How long the node has sent nothing. It is negative while a large frame is due.
-  Duration get silence => _sinceFrame.elapsed - Duration(milliseconds: _nextFrameMs);
+  /// How long the node has sent nothing.
+  Duration get silence => _sinceHeard.elapsed;
 
   /// Its credentials have been replaced.
   bool get outdated => _isOutdated(credentialRefreshInterval);
@@ -102,7 +99,7 @@ final class Connection {
 
   /// Cancelling [watched] abandons the call.
   Future<Fields> unary(String method, Json request, Duration timeout, String? traceparent, [Scope? watched]) async {
-    _calledSinceFrame = true;
+    _calledSinceHeard = true;
     final call = _UnaryCall();
     final timeoutMs = milliseconds('timeout', timeout);
     final id = start({
@@ -148,10 +145,13 @@ final class Connection {
     _webSocket.addUtf8Text(bytes);
   }
 
-  void _receive(Object? data) {
+  void _heard() {
     _silentTicks = 0;
-    _calledSinceFrame = false;
-    _sinceFrame.reset();
+    _calledSinceHeard = false;
+    _sinceHeard.reset();
+  }
+
+  void _receive(Object? data) {
     if (!isOpen) return;
     try {
       _dispatch(jsonDecode(data as String) as Fields);
@@ -163,7 +163,6 @@ final class Connection {
   }
 
   void _dispatch(Fields frame) {
-    _nextFrameMs = (frame.number('next_bytes') ~/ _slowestBytesPerMs).clamp(0, _maxFrameMs);
     final id = frame.number('id');
     final status = frame.message('status');
     if (id != 0) {

@@ -9,12 +9,12 @@ import 'wire.dart';
 
 const _reportEvery = 64;
 
-/// One streaming call on one connection.
+/// One streaming call on one connection, which ends it if the node is silent.
 final class Link implements Receiver {
   /// A [duplex] stream takes further requests, and sends heartbeats.
   Link(this._connection, Json firstFrame, Scope scope, {required bool duplex}) : _writable = duplex {
     _id = _connection.start(firstFrame, this);
-    _heartbeat = Timer.periodic(heartbeatInterval, (_) => _tick());
+    _heartbeat = Timer.periodic(heartbeatInterval, (_) => send({}));
     _detach = scope.onCancel(cancel);
   }
 
@@ -28,7 +28,6 @@ final class Link implements Receiver {
   Failure? _end;
   bool _writable;
   var _taken = 0;
-  var _silentTicks = 0;
 
   /// The node has ended it with OK.
   var completed = false;
@@ -66,7 +65,6 @@ final class Link implements Receiver {
 
   @override
   void onMessage(Fields message) {
-    _silentTicks = 0;
     _received.add(message);
     _wake();
   }
@@ -83,11 +81,5 @@ final class Link implements Receiver {
   void _wake() {
     _arrival?.complete();
     _arrival = null;
-  }
-
-  void _tick() {
-    send({});
-    // While the reader is paused, a full window may be what keeps the node silent.
-    if (_arrival != null && ++_silentTicks > maxSilentTicks) cancel(Failure.lost('the stream is silent'));
   }
 }

@@ -4,6 +4,7 @@ import 'dart:io';
 import 'connection.dart';
 import 'credentials.dart';
 import 'failure.dart';
+import 'observed_socket.dart';
 import 'scope.dart';
 import 'wire.dart';
 
@@ -46,7 +47,7 @@ final class Node {
   Future<Connection> _open() async {
     final attempt = Scope(_scope);
     final identity = _credentials.current(_maxCredentialAge);
-    Socket? socket;
+    ObservedSocket? socket;
     final http = HttpClient()
       ..findProxy = null
       ..connectionFactory = (_, _, _) async {
@@ -55,7 +56,7 @@ final class Node {
         final task = await Socket.startConnect(uri.host, uri.port);
         attempt.onCancel(task.cancel);
         return ConnectionTask.fromSocket(
-          _secure(task, identity.tls, attempt).then((ready) => socket = ready),
+          _secure(task, identity.tls, attempt).then((ready) => socket = ObservedSocket(ready)),
           task.cancel,
         );
       };

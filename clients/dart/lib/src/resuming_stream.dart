@@ -104,27 +104,34 @@ final class ResumingStream {
 
   void cancel() => _scope.cancel();
 
-  Future<void> _establish(Duration timeout) =>
-      _caller.failover.run(Retry.read, timeout, _scope, hold: _openingTime, (attempt) async {
-        final first = {'method': _method, 'traceparent': ?_caller.traceparentOf(_options), 'message': _request};
-        final link = Link(attempt.connection, first, _scope, duplex: duplex);
-        final timer = Timer(
-          attempt.timeout,
-          () => link.cancel(Failure.lost('the node did not open the stream in time', Code.deadlineExceeded)),
-        );
-        try {
-          var response = await link.next();
-          while (!isOpen(response)) {
-            response = await link.next();
-          }
-          _link = link;
-          _node = attempt.node;
-          _opening = response;
-          _uptime
-            ..reset()
-            ..start();
-        } finally {
-          timer.cancel();
-        }
-      });
+  // The first response may be large, so an attempt lasts as long as its node serves.
+  Future<void> _establish(Duration timeout) => _caller.failover.run(
+    Retry.read,
+    timeout,
+    _scope,
+    hold: forever,
+    (attempt) => _caller.watchdog.guard(attempt, _openingTime, (watched) => _openAt(attempt, watched)),
+  );
+
+  Future<void> _openAt(Attempt attempt, Scope watched) async {
+    final first = {'method': _method, 'traceparent': ?_caller.traceparentOf(_options), 'message': _request};
+    final link = Link(attempt.connection, first, _scope, duplex: duplex);
+    void giveUp() => link.cancel(Failure.lost('the node did not open the stream in time', Code.deadlineExceeded));
+    final timer = Timer(attempt.timeout, giveUp);
+    watched.onCancel(giveUp);
+    try {
+      var response = await link.next();
+      while (!isOpen(response)) {
+        response = await link.next();
+      }
+      _link = link;
+      _node = attempt.node;
+      _opening = response;
+      _uptime
+        ..reset()
+        ..start();
+    } finally {
+      timer.cancel();
+    }
+  }
 }

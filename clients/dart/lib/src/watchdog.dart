@@ -45,7 +45,7 @@ final class Watchdog {
 
   bool _shouldLeave(Attempt attempt, Duration started, Duration interval) {
     final (now, own) = (_clock.elapsed, _latest(attempt.node, interval));
-    // Any frame counts, because on a slow link the probe is queued behind large values.
+    // Any byte counts, because on a slow link the probe is queued behind large values.
     final silent = own.lacksCheck || attempt.connection.silence >= attempt.patience;
     if (silent && now - started >= attempt.patience) return true;
     if (own.serving || own.answered < started) return false;

@@ -210,3 +210,13 @@ class SlowStreamTest(Scenario):
         driver, copies = self.slow_driver(len(text))
         self.assertTrue(self.open(driver, "state_watch", pool=self.name, path=["text"]).event()["value"] == text)
         self.assertAlmostEqual(copies(), 1, delta=0.1)
+
+    def test_a_node_waits_for_a_large_result(self):
+        data = os.urandom(1_000_000)
+        link = self.enterContext(Balancer(self.cluster.endpoints(0)))
+        worker = self.work(self.start_driver([link.address]), ms=1000)
+        submitted = self.sdk.send("submit", pool=self.name, tasks=[data])
+        worker.event()
+        link.bytes_per_second = encoded_size(data) // SLOW_MESSAGE_SECONDS
+        self.assertTrue(submitted.result()["results"][0].bytes("data") == data[::-1])
+        self.assertEqual(len(worker.events_so_far()), 0, "the task ran again")

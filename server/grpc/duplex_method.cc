@@ -1,7 +1,9 @@
 #include "server/grpc/duplex_method.h"
 
 #include <atomic>
+#include <cstdint>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 
@@ -28,12 +30,16 @@ class CallSink final : public ClientSink {
 struct HeartbeatState {
   const std::shared_ptr<RpcCall> call;
   std::atomic<int> silent_intervals = 0;
+  uint64_t partial_reads = call->partial_reads();  // at the last heartbeat
 };
 
 void ScheduleHeartbeat(Executor& executor, std::weak_ptr<HeartbeatState> stream) {
   (void)executor.RunAt(executor.Now() + kHeartbeatInterval, [&executor, stream = std::move(stream)] {
     const std::shared_ptr<HeartbeatState> heartbeats = stream.lock();
     if (heartbeats == nullptr) return;
+    // On a slow link, the client's heartbeats are queued behind a large message.
+    const uint64_t partial_reads = heartbeats->call->partial_reads();
+    if (std::exchange(heartbeats->partial_reads, partial_reads) != partial_reads) heartbeats->silent_intervals = 0;
     if (++heartbeats->silent_intervals > kMaxSilentIntervals) {
       return heartbeats->call->Finish(absl::UnavailableError("the client has sent no heartbeat for 10 s"));
     }

@@ -4,6 +4,7 @@
 #define TROUPE_SERVER_RPC_RPC_CALL_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -36,6 +37,8 @@ class RpcCall {
   // The same for "traceparent" and "tracestate". They have not been validated.
   virtual std::string_view traceparent() const { return {}; }
   virtual std::string_view tracestate() const { return {}; }
+  // Grows whenever the call's connection receives a part of a message that is still incomplete.
+  virtual uint64_t partial_reads() const { return 0; }
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;

@@ -37,6 +37,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   const std::string& authorization() const override { return head.authorization(); }
   std::string_view traceparent() const override { return head.traceparent(); }
   std::string_view tracestate() const override { return head.tracestate(); }
+  uint64_t partial_reads() const override { return connection->partial_reads_; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }

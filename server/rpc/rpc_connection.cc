@@ -328,6 +328,7 @@ void RpcConnection::StartParkedCalls() {
 }
 
 void RpcConnection::AcknowledgeProgress() {
+  ++partial_reads_;
   const int32_t received = nghttp2_session_get_effective_recv_data_length(session_);
   if (received <= 0 || blocked_ || EventLoop::Now() - progress_ < kProgressInterval) return;
   progress_ = EventLoop::Now();

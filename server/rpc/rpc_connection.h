@@ -8,6 +8,7 @@
 #ifndef TROUPE_SERVER_RPC_RPC_CONNECTION_H_
 #define TROUPE_SERVER_RPC_RPC_CONNECTION_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -144,6 +145,7 @@ class RpcConnection final : public EventLoop::Watcher,
   size_t sent_ TROUPE_GUARDED_BY(mutex_) = 0;  // the bytes of out_ that have gone
   bool blocked_ TROUPE_GUARDED_BY(mutex_) = false;
   Instant progress_ TROUPE_GUARDED_BY(mutex_);  // the last time that the socket took something, or had to take nothing
+  std::atomic<uint64_t> partial_reads_ = 0;
   bool taking_in_ TROUPE_GUARDED_BY(mutex_) = false;  // the loop's thread is about to look at messages_ and to write
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
   bool goaway_deferred_ TROUPE_GUARDED_BY(mutex_) = false;  // until the last call ends

@@ -50,7 +50,7 @@ class CallMultiplexer {
   bool must_reconnect() const { return must_reconnect_; }
   bool idle() const { return calls_.empty() && refusals_.empty(); }
 
-  const WebSocketCaller& caller() const { return *caller_; }
+  WebSocketCaller& caller() const { return *caller_; }
 
  private:
   struct OpenCall {

@@ -47,6 +47,8 @@ class WebSocketCaller {
   const RemotePeer& peer() const { return peer_; }
   const std::string& authorization() const { return authorization_; }
   CallBudget::Share& share() { return share_; }
+  uint64_t partial_reads() const { return partial_reads_; }
+  void CountPartialRead() { ++partial_reads_; }
 
   void MarkReady(uint64_t id);
   std::vector<uint64_t> TakeReady();
@@ -58,6 +60,7 @@ class WebSocketCaller {
   const RemotePeer peer_;
   const std::string authorization_;
   CallBudget::Share share_;
+  std::atomic<uint64_t> partial_reads_ = 0;
   Mutex mutex_;
   std::function<void()> wake_ TROUPE_GUARDED_BY(mutex_);
   std::vector<uint64_t> ready_ TROUPE_GUARDED_BY(mutex_);
@@ -84,6 +87,7 @@ class WebSocketCall final : public RpcCall {
   const std::string& authorization() const override { return caller_->authorization(); }
   std::string_view traceparent() const override { return traceparent_; }
   std::string_view tracestate() const override { return tracestate_; }
+  uint64_t partial_reads() const override { return caller_->partial_reads(); }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override { Queue(std::string(serialized)); }
   size_t untaken() const override { return untaken_; }

@@ -64,6 +64,7 @@ void WebSocketConnection::Receive(std::string_view bytes) {
   stats().received_bytes += bytes.size();
   const size_t unsent = framer_.output().size();
   if (!framer_.Receive(bytes)) stats().Count(WebSocketFault::kProtocol);
+  if (calls_.has_value() && message_began_.has_value()) calls_->caller().CountPartialRead();
   if (!blocked_since_.has_value()) return;
   unsent_pong_bytes_ += framer_.output().size() - unsent;
   if (unsent_pong_bytes_ <= kMaxUnsentPongBytes) return;

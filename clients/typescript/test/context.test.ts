@@ -18,7 +18,7 @@ async function start(t: TestContext, definition: Definition, accepts_requests = 
   t.mock.method(console, "error", (...values: unknown[]) => logged.push(format(...values)));
   const host = await client.host([durableActor({ name: "a", state: () => ({ n: 0 }), ...definition })]);
   const reply = async (message: object) => {
-    socket().reply({ id: 1, message });
+    socket().reply({ id: 2, message });
     await settle();
   };
   const invoke = (instance: number, ...methods: string[]) => {

@@ -40,7 +40,7 @@ async function start(t: TestContext, options: HostOptions = {}, accepts_partial_
   await client.host([type], options);
   const sent = (index = 0) => (sockets[index]?.frames ?? []).flatMap(({ message }) => (message ?? []) as Sent);
   const reply = async (message: object) => {
-    sockets.at(-1)?.reply({ id: 1, message });
+    sockets.at(-1)?.reply({ id: 2, message });
     await settle();
   };
   const invoke = (id: number, methods: string[], instance = id, callers: string[] = []) => {
@@ -114,7 +114,7 @@ test("a host moves to the next node, and reports the handlers that are left over
   const { invoke, sockets, sent, held, logged, results, finish } = await start(t, { concurrency: 1 });
   await invoke(1, ["hold"]);
   const cancelled = once(held[0]?.context.signal as AbortSignal, "abort");
-  sockets[0]?.reply({ id: 1, status: { code: 14, message: "cut off" } });
+  sockets[0]?.reply({ id: 2, status: { code: 14, message: "cut off" } });
   await cancelled;
   await until(() => logged.length === 2);
   assert.match(logged.join("\n"), /lost its connection.*cut off\n.*connected again/);
@@ -169,7 +169,7 @@ test("the signal of a finished turn fires when its instance ends", async (t) => 
   const aborted = () => held.map(({ context }) => context.signal.aborted);
   await reply({ passivated: [1] });
   assert.deepEqual(aborted(), [true, false]);
-  sockets[0]?.reply({ id: 1, status: { code: 14 } });
+  sockets[0]?.reply({ id: 2, status: { code: 14 } });
   await settle();
   assert.deepEqual(aborted(), [true, true]);
 });

@@ -6,7 +6,7 @@ import math
 import random
 import time
 import weakref
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
 from ._callers import calling_as
@@ -116,6 +116,8 @@ class Connection:
         self._links: set[Link] = set()
         self._ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
+        # The `stop` methods of the services that run handlers.
+        self.service_stops: set[Callable[[], Awaitable[None]]] = set()
         self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
 
     @classmethod
@@ -156,6 +158,9 @@ class Connection:
             raise ClosedError(
                 "an AsyncClient belongs to the event loop of its first call; create one in each loop, or use Client"
             )
+
+    async def stop_services(self) -> None:
+        await asyncio.gather(*(stop() for stop in self.service_stops))
 
     async def close(self) -> None:
         self._closed = True
@@ -233,6 +238,13 @@ class Connection:
         finally:
             self.release(link)
         return response == _SERVING
+
+    async def while_serving(self, node: int, patience: float, work: Awaitable[None]) -> None:
+        """Gives `work` up if the node is cut off, or after `patience` if the node is too old to tell."""
+        try:
+            await self._watchdog.guard(node, 0, patience, work)
+        except StatusError as status:
+            raise UnavailableError(status.message) from None
 
     async def require_version(self, version: int, feature: str, timeout: float | None) -> float:
         """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""

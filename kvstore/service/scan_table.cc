@@ -10,6 +10,8 @@ namespace troupe {
 namespace {
 
 constexpr Duration kScanIdleAfter = absl::Seconds(30);
+// A snapshot cannot be resumed, so its reader gets the time to consume what its library has buffered: 4 MiB at 5 kB/s.
+constexpr Duration kSnapshotIdleAfter = absl::Minutes(15);
 // A view expires after 60 s, or 20 s on a full disk. So that of an idle scan does not keep a disk full.
 constexpr Duration kViewRenewalPeriod = absl::Seconds(3);
 constexpr Duration kIdleViewRenewalPeriod = absl::Seconds(24);
@@ -31,7 +33,7 @@ absl::StatusOr<uint64_t> ScanTable::Open(PageRequest request, const ClusterSnaps
   for (const OpenScan& scan : removed) {
     DropViews(scan);
     if (const std::shared_ptr<EndScan> end = scan.reader.lock())
-      (*end)(absl::AbortedError("the scan was left unread for 30 s, and this node needed its place for another"));
+      (*end)(absl::AbortedError("the reader of the scan had stalled, and this node needed its place for another"));
   }
   if (!admitted) {
     DropSnapshot(router_, snapshot);
@@ -60,7 +62,8 @@ std::vector<ScanTable::OpenScan> ScanTable::MakeRoom(Instant now) {
 
 void ScanTable::Pause(uint64_t id) {
   MutexLock lock(mutex_);
-  scans_.at(id).idle_from = router_.executor().Now() + kScanIdleAfter;
+  OpenScan& scan = scans_.at(id);
+  scan.idle_from = router_.executor().Now() + (scan.snapshot.shards.empty() ? kScanIdleAfter : kSnapshotIdleAfter);
 }
 
 std::shared_ptr<KeyListing> ScanTable::Resume(uint64_t id) {

@@ -1,7 +1,7 @@
 // The open scans of a node. It keeps their views for as long as they are needed, and limits their number.
 //
-// Clients buffer megabytes, so a slow reader looks like one that has stopped. A scan that is left unread is therefore
-// ended only when its place is needed, or a disk is full.
+// Clients buffer megabytes, so a slow reader looks like one that has stopped, for minutes at a time. A scan that is
+// left unread for longer is idle. Even that is ended only when its place is needed, or a disk is full.
 #ifndef TROUPE_KVSTORE_SERVICE_SCAN_TABLE_H_
 #define TROUPE_KVSTORE_SERVICE_SCAN_TABLE_H_
 

@@ -150,6 +150,7 @@ void RpcConnection::Callbacks::Begin(Call& call) {
   }
   if (call.given_timeout != absl::InfiniteDuration()) call.deadline = EventLoop::Now() + call.given_timeout;
   call.method = &method->second;
+  if (call.AllowsSlowReader() && !connection.slow_reader_) connection.slow_reader_.emplace(connection.fd_);
   if (call.method->kind == RpcMethod::Kind::kStream) call.give_up = Instant::Never();
 }
 

@@ -53,7 +53,10 @@ RpcConnection::RpcConnection(int fd, std::shared_ptr<TlsStream> tls, RpcServer& 
       waits_(*server_waits_, peer_.address),
       progress_(EventLoop::Now()) {}
 
-RpcConnection::~RpcConnection() { close(fd_); }
+RpcConnection::~RpcConnection() {
+  slow_reader_.reset();
+  close(fd_);
+}
 
 void RpcConnection::Begin(const std::string& first_bytes) {
   static nghttp2_session_callbacks* const callbacks = Callbacks::Make();
@@ -304,18 +307,34 @@ void RpcConnection::LookForStandstill() {
     watched_ = false;
     if (session_ == nullptr) return;
     const Instant now = EventLoop::Now();
-    const bool exempt = peer_stream_ != nullptr && !peer_stream_->ended;
-    stands_still = blocked_ && !exempt && now - progress_ > server_.limits_.answer_patience;
     for (const auto& [id, call] : calls_) {
       Callbacks::LookAt(*call, now);
     }
     Callbacks::BeginReads(*this);  // other connections may have left room
-    if (!stands_still) stands_still = !Flush();
+    // A socket is reported as writable only when a third of its buffer is free, which a slow client takes long for.
+    blocked_ = false;
+    stands_still = !Flush() || IsStalled(now);
+    const auto slow = [](const auto& entry) { return entry.second->AllowsSlowReader(); };
+    if (slow_reader_ && !blocked_ && std::ranges::none_of(calls_, slow) && !slow_reader_->HasUnsentBytes()) {
+      slow_reader_.reset();
+    }
     // An idle stream costs no timer.
     const auto timed = [](const auto& entry) { return entry.second->HasTimer(); };
-    if (blocked_ || std::any_of(calls_.begin(), calls_.end(), timed)) WatchSoon();
+    if (blocked_ || slow_reader_ || std::any_of(calls_.begin(), calls_.end(), timed)) WatchSoon();
   }
   if (stands_still) End();
+}
+
+bool RpcConnection::IsStalled(Instant now) const {
+  if (peer_stream_ != nullptr && !peer_stream_->ended) return false;
+  const bool stuck = blocked_ && now - progress_ > server_.limits_.answer_patience;
+  if (!slow_reader_) return stuck;
+  // A call keeps its memory until its reset is sent, which a blocked socket prevents.
+  const auto overdue = [now](const auto& entry) {
+    return now >= std::min(entry.second->give_up, entry.second->take_by);
+  };
+  return (stuck && std::ranges::any_of(calls_, overdue)) || slow_reader_->PeerVanished() ||
+         (now - progress_ > kSlowReaderPatience && slow_reader_->HasUnsentBytes());
 }
 
 void RpcConnection::StartParkedCalls() {

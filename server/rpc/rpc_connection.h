@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -26,6 +27,7 @@
 #include "server/rpc/goaway_sequence.h"
 #include "server/rpc/header_guard.h"
 #include "server/rpc/rpc_server.h"
+#include "server/rpc/slow_reader_socket.h"
 
 namespace troupe {
 
@@ -108,6 +110,8 @@ class RpcConnection final : public EventLoop::Watcher,
   // Looks after calls and answers that stand still, several times a second while there are any.
   void WatchSoon() TROUPE_REQUIRES(mutex_);
   void LookForStandstill();
+  // Whether the client has taken nothing from the socket for too long.
+  bool IsStalled(Instant now) const TROUPE_REQUIRES(mutex_);
   // Closes the socket and forgets all calls. Runs on the loop's thread.
   void End();
 
@@ -148,6 +152,8 @@ class RpcConnection final : public EventLoop::Watcher,
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
   bool goaway_deferred_ TROUPE_GUARDED_BY(mutex_) = false;  // until the last call ends
   bool streams_must_drain_ TROUPE_GUARDED_BY(mutex_) = false;
+  // From the start of a call that allows slow readers until its last byte has left the kernel.
+  std::optional<SlowReaderSocket> slow_reader_ TROUPE_GUARDED_BY(mutex_);
   GoawaySequence goaway_ TROUPE_GUARDED_BY(mutex_);
   int32_t free_call_ TROUPE_GUARDED_BY(mutex_) = 0;        // see RpcMethod::one_free_per_connection
   Call* peer_stream_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // the stream between nodes, if calls_ has one

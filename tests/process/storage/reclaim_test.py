@@ -75,6 +75,17 @@ class ReclaimTest(node.NodeTest):
         self.delete(self.keys)
         self.assert_recovers(free=220 * MIB, keys=0)
 
+    def test_a_slow_reader_keeps_its_snapshot_on_a_full_disk(self):
+        self.start()
+        for batch in range(40):
+            self.keys += self.write([{"key": b"%d/%d" % (batch, i), "value": bytes(500)} for i in range(1000)])
+        self.disks[0].fill(leave=64 * MIB)
+        scan = self.n1.kv.Scan(kv_pb2.ScanRequest(snapshot=True, message_timeout_ms=30_000))
+        first = len(next(scan).entries)
+        time.sleep(60)  # as long as these entries take at about 15 a second
+        self.assertEqual(self.write([{"key": b"probe", "value": b"1"}]), [])
+        self.assertEqual(first + sum(len(each.entries) for each in scan), len(self.keys))
+
     def test_deleting_small_values_frees_the_disk_though_a_scan_was_abandoned(self):
         self.start(size=192 * MIB)
         self.fill(500)

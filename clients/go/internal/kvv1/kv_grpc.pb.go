@@ -89,8 +89,9 @@ type KvServiceClient interface {
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
 	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
 	// has another leader: go on with a new scan after the last key.
-	// With `snapshot`, all keys are of one point in time, however long the scan takes. It is ABORTED only if a replica
-	// that holds the snapshot stops, and must then start over.
+	// With `snapshot`, all keys are of one point in time, for as long as the caller keeps reading. It is ABORTED, and
+	// must start over, if a replica that holds the snapshot stops; or if the caller takes no message for 15 minutes, and
+	// the node is at its limit of scans or a disk is full. A scan that is left unread for 6 hours is cancelled.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ScanResponse], error)
 	// Changes when a key ends, and nothing else. NOT_FOUND when the key does not exist.
 	SetTtl(ctx context.Context, in *SetTtlRequest, opts ...grpc.CallOption) (*SetTtlResponse, error)
@@ -295,8 +296,9 @@ type KvServiceServer interface {
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
 	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
 	// has another leader: go on with a new scan after the last key.
-	// With `snapshot`, all keys are of one point in time, however long the scan takes. It is ABORTED only if a replica
-	// that holds the snapshot stops, and must then start over.
+	// With `snapshot`, all keys are of one point in time, for as long as the caller keeps reading. It is ABORTED, and
+	// must start over, if a replica that holds the snapshot stops; or if the caller takes no message for 15 minutes, and
+	// the node is at its limit of scans or a disk is full. A scan that is left unread for 6 hours is cancelled.
 	Scan(*ScanRequest, grpc.ServerStreamingServer[ScanResponse]) error
 	// Changes when a key ends, and nothing else. NOT_FOUND when the key does not exist.
 	SetTtl(context.Context, *SetTtlRequest) (*SetTtlResponse, error)

@@ -16,6 +16,7 @@
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/tombstones.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/leases/budgeted_reads.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
 
@@ -63,14 +64,14 @@ bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& 
 // A row may hold up to `in_row` items. If that is more than one, a page that begins in a gap may be short or empty.
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                        Instant deadline, size_t in_row = 1, ReadReservation* reservation = nullptr) {
+                                        Instant deadline, size_t in_row = 1, ResultMemory* memory = nullptr) {
   const ShardId shard = router.map().ShardOf(prefix);
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
   // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
-  Task<ScanResult> scanning = reservation == nullptr ? ScanWithRetry(router, shard, scan, deadline)
-                                                     : ScanWithinBudget(router, shard, scan, deadline, reservation);
+  Task<ScanResult> scanning = memory == nullptr ? ScanWithRetry(router, shard, scan, deadline)
+                                                : ScanWithinBudget(router, shard, scan, deadline, *memory);
   const absl::StatusOr<ScanResult> page = co_await std::move(scanning);
   if (!page.ok()) co_return page.status();
   std::vector<Row> rows;
@@ -114,9 +115,14 @@ Task<absl::Status> RecallTombstone(Router& router, const std::string& actor, uin
 
 }  // namespace
 
-Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline) {
+Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, ResultMemory* memory) {
   const ReadKey read{.key = ActorKeys(actor).Head(), .kind = SystemKind::kActor};
-  const absl::StatusOr<KeyReading> reading = co_await router.Read(read, deadline - router.executor().Now());
+  absl::StatusOr<KeyReading> reading;
+  if (memory == nullptr) {
+    reading = co_await router.Read(read, deadline - router.executor().Now());
+  } else {
+    reading = co_await ReadWithinBudget(router, read, deadline, *memory);
+  }
   if (!reading.ok()) co_return reading.status();
   StoredHead stored{.shard_clock = reading->clock};
   if (reading->record.has_value()) {
@@ -156,19 +162,22 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
 }
 
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                               Instant deadline) {
-  return ReadNumberedRows<pb::QueuedMessage>(router, std::move(prefix), from, limit, deadline);
+                                               Instant deadline, ResultMemory* memory) {
+  return ReadNumberedRows<pb::QueuedMessage>(router, std::move(prefix), from, limit, deadline, /*in_row=*/1, memory);
 }
 
-Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline) {
+Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
+                           ResultMemory* memory) {
+  ResultMemory own_memory;
+  if (memory == nullptr) memory = &own_memory;
   const size_t in_row = MaxEventsInRow(actor);
   for (bool may_repeat = true;; may_repeat = false) {
-    ReadReservation reservation;
     absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row, &reservation);
+        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row, memory);
     if (!events.ok()) co_return events.status();
+    ResultMemory head_memory{.auxiliary = true};
     // Read second, so that `last` covers the page, and `first` explains any gap before it.
-    const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);
+    const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline, &head_memory);
     if (!stored.ok()) co_return stored.status();
     const pb::ActorJournal& journal = stored->head.journal();
     EventPage page{*std::move(events), journal.truncated() + 1, journal.last(), journal.deleted()};

@@ -21,6 +21,7 @@
 namespace troupe {
 
 class Router;
+struct ResultMemory;
 
 namespace durable {
 
@@ -35,15 +36,17 @@ absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string&
 absl::StatusOr<std::string> TokenAfterHeads(const Page& page);
 
 // Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
-// kDataLoss means that a row cannot be parsed; the other errors are those of Router.
-Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline);
+// kDataLoss means that a row cannot be parsed; the other errors are those of Router. A read for a client passes
+// `memory`, and then stays within the node's budget. ReadEvents always does, at least until it returns.
+Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline, ResultMemory* memory = nullptr);
 // kAborted: the actor committed meanwhile.
 Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline);
 // One page of the inbox, the outbox or the dead letters, given that queue's prefix from ActorKeys. It begins with the
 // sequence number `from`, and has at most `limit` messages and 2 MiB.
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                               Instant deadline);
-Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline);
+                                               Instant deadline, ResultMemory* memory = nullptr);
+Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline,
+                           ResultMemory* memory = nullptr);
 // Actors that hold data, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
 // is the last, or half of the time is used.
 Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline,

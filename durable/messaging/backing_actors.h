@@ -45,6 +45,7 @@ class BackingActors {
   BackingActors(const BackingNode& node, std::string type);
 
   Executor& executor() const { return node_.system.executor(); }
+  Router& router() const { return node_.router; }
 
   // The error for a request that needs this cluster version, if any. `what` names the feature.
   absl::Status CheckVersion(uint32_t needed, const std::string& what) const;

@@ -24,5 +24,6 @@ TROUPE_REPLY(troupe::messaging::v1::SetStatePoolQuotaRequest, troupe::messaging:
 TROUPE_REPLY(troupe::messaging::v1::DeleteStatePoolRequest, troupe::messaging::v1::DeleteStatePoolResponse);
 TROUPE_REPLY(troupe::messaging::v1::UpdateStateRequest, troupe::messaging::v1::UpdateStateResponse);
 TROUPE_REPLY(troupe::messaging::v1::GetStateRequest, troupe::internal::v1::PoolReading);
+TROUPE_REPLY(troupe::internal::v1::ReadPoolUpTo, troupe::internal::v1::PoolReading);
 
 #endif  // TROUPE_DURABLE_MESSAGING_BACKING_MESSAGES_H_

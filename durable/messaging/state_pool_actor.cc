@@ -136,6 +136,14 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     return reading;
   }
 
+  absl::StatusOr<pb::PoolReading> Handle(const pb::ReadPoolUpTo& read, const Context& context) const {
+    absl::StatusOr<pb::PoolReading> whole = Handle(read.request(), context);
+    if (!whole.ok() || whole->value().json().size() <= read.max_bytes()) return whole;
+    pb::PoolReading size_only;
+    size_only.set_left_out_bytes(whole->value().json().size());
+    return size_only;
+  }
+
   pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context& context) const {
     RowsOf(context);  // or the cache would miss this batch, and start over
     pb::ProbedVersion probed;
@@ -209,8 +217,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
 void AddStatePoolActor(App& app) {
   app.Virtual<StatePoolActor, Internal<api::CreateStatePoolRequest>, Internal<api::SetStatePoolQuotaRequest>,
               Internal<api::DeleteStatePoolRequest>, Internal<api::UpdateStateRequest>, Internal<pb::PurgePool>,
-              Internal<api::GetStateRequest>, Internal<pb::ProbeVersion>>(kStatePoolActorType,
-                                                                          VirtualOptions{.dispatch = Dispatch()});
+              Internal<api::GetStateRequest>, Internal<pb::ReadPoolUpTo>, Internal<pb::ProbeVersion>>(
+      kStatePoolActorType, VirtualOptions{.dispatch = Dispatch()});
 }
 
 }  // namespace troupe

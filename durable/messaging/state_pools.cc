@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -10,12 +11,14 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/pool_layout.h"
 #include "durable/messaging/state_pool_actor.h"
 #include "durable/messaging/state_stream.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/leases/budgeted_reads.h"
 
 namespace troupe {
 namespace {
@@ -23,10 +26,39 @@ namespace {
 namespace api = messaging::v1;
 namespace pb = internal::v1;
 
+// The error of a call that times out says more than that of its task, so it must come first.
+constexpr Duration kPoolTaskMargin = absl::Milliseconds(50);
+
 Future<void> AwaitPoolChange(const BackingActors& pools, const std::string& pool, uint64_t seen,
                              const std::shared_ptr<StateStream>& stream) {
   return pools.AwaitChange({.name = pool, .seen = seen, .keep_waiting = [stream] { return stream->KeepAlive(); }},
                            Instant::Never());
+}
+
+// The references must outlive the task.
+Task<pb::PoolReading> ReadPoolWithinBudget(const BackingActors& pools, const api::GetStateRequest& request,
+                                           Instant deadline, ResultMemory& memory, const std::string& traceparent) {
+  const auto load = [&pools, &request, deadline, traceparent](size_t bytes) {
+    const TraceScope scope(traceparent);
+    const Duration left = deadline - pools.executor().Now();
+    if (bytes >= kMaxPoolReadBytes || pools.router().routes().shared_map()->version < kProgressVersion) {
+      return pools.Ask(request.pool(), request, left);
+    }
+    pb::ReadPoolUpTo read;
+    *read.mutable_request() = request;
+    read.set_max_bytes(bytes);
+    return pools.Ask(request.pool(), std::move(read), left);
+  };
+  const auto missing = [](const pb::PoolReading& reading) { return reading.left_out_bytes(); };
+  return LoadWithinBudget<pb::PoolReading>(pools.router(), kMaxPoolReadBytes, deadline, memory, load, missing);
+}
+
+Task<api::StateValue> ReadPoolOnce(BackingActors pools, api::GetStateRequest request, Instant deadline,
+                                   std::shared_ptr<ResultMemory> memory, std::string traceparent) {
+  absl::StatusOr<pb::PoolReading> reading =
+      co_await ReadPoolWithinBudget(pools, request, deadline, *memory, traceparent);
+  if (!reading.ok()) co_return reading.status();
+  co_return std::move(*reading->mutable_value());
 }
 
 // Ends only with an error.
@@ -38,7 +70,10 @@ Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest reque
   for (absl::Status status; status.ok();) {
     uint64_t version = 0;
     {
-      absl::StatusOr<pb::PoolReading> reading = co_await pools.Ask(request.pool(), request, kDefaultTimeout);
+      ResultMemory memory;
+      Task<pb::PoolReading> pending =
+          ReadPoolWithinBudget(pools, request, pools.executor().Now() + kDefaultTimeout, memory, /*traceparent=*/"");
+      absl::StatusOr<pb::PoolReading> reading = co_await std::move(pending);
       if (!reading.ok()) co_return reading.status();
       if (created != 0 && created != reading->created()) {
         co_return absl::NotFoundError(absl::StrCat("the state pool ", QuotedExcerpt(request.pool()),
@@ -50,6 +85,7 @@ Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest reque
       if (std::exchange(sent_hash, hash) != hash) {
         // Within the co_await, the argument would live for as long as a stalled watcher is waited for.
         Future<void> taken = stream->Send(std::move(*reading->mutable_value()));
+        memory.reservation = nullptr;
         status = co_await std::move(taken);
       }
     }
@@ -118,11 +154,10 @@ void StatePools::ListStatePools(const api::ListStatePoolsRequest& request, Durat
 }
 
 void StatePools::GetState(const api::GetStateRequest& request, Duration timeout, Done<api::StateValue> done) const {
-  pools_.Ask(request.pool(), request, timeout)
-      .Then([done = std::move(done)](absl::StatusOr<pb::PoolReading> reading) mutable {
-        if (!reading.ok()) return done(reading.status());
-        done(std::move(*reading->mutable_value()));
-      });
+  const Instant deadline = pools_.executor().Now() + timeout;
+  const auto memory = std::make_shared<ResultMemory>();
+  pools_.Run(ReadPoolOnce(pools_, request, deadline, memory, std::string(TraceScope::Current())),
+             deadline + kPoolTaskMargin, Holding<api::StateValue>(memory, std::move(done)));
 }
 
 void StatePools::UpdateState(const api::UpdateStateRequest& request, Duration timeout,

@@ -6,7 +6,6 @@
 #include "actor/message/task.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/replica/commands/requests.h"
-#include "kvstore/replica/host/read_budget.h"
 
 namespace troupe {
 
@@ -15,10 +14,6 @@ class Router;
 // Like Router::Scan, but retries while the shard has kMaxScans others, as it does when many leases end or many waiters
 // wake at once.
 Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, Instant deadline);
-// The same within the node's memory for reads (read_memory.h). Sets `reservation`, which the caller keeps with the
-// rows.
-Task<ScanResult> ScanWithinBudget(Router& router, ShardId shard, ScanShard scan, Instant deadline,
-                                  ReadReservation* reservation);
 
 }  // namespace troupe
 

@@ -331,6 +331,20 @@ TEST_F(ReplicaReadsTest, LargeValuesTakeSeveralTurns) {
   EXPECT_EQ(reader_.reads_served(), 9);
 }
 
+TEST_F(ReplicaReadsTest, AQueuedLoadIsSkippedIfItsCallerHasLeft) {
+  for (const bool waits_for_memory : {true, false}) {
+    ReadReservation all = waits_for_memory ? host_.loads.TryReserve(size_t{1} << 40) : nullptr;
+    auto [future, reply] = MakeFuture<ScanResult>(executor_, executor_.Now() + absl::Seconds(1));
+    reader_.Scan({.request = {.max_entries = 1, .max_bytes = 99}}, std::move(reply), raft_.term(), context_,
+                 [](const absl::Status& error) { return error; });
+    simulator_.RunFor(absl::Seconds(2));
+    all = nullptr;
+    RunTasks();
+    EXPECT_EQ(reader_.reads_served(), 0U);
+    EXPECT_TRUE(reader_.idle());
+  }
+}
+
 TEST_F(ReplicaReadsTest, AHeldViewIgnoresLaterWritesUntilItExpires) {
   Lead();
   Commit(Encode({"a", "old"}));

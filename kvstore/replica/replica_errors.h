@@ -3,9 +3,12 @@
 #define TROUPE_KVSTORE_REPLICA_REPLICA_ERRORS_H_
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "actor/base/time.h"
 #include "actor/message/future.h"
@@ -43,6 +46,18 @@ inline absl::Status LockedError(ShardId shard) {
   return absl::ResourceExhaustedError(absl::StrCat("a key in ", ShardName(shard),
                                                    " is locked by a transaction that has not finished; nothing was "
                                                    "done; try again, and see `troupe status` if it persists"));
+}
+
+// A ReadKeyBatch holds memory, so it does not wait for a lock that is stuck. Its sender can wait with a ReadKey.
+inline constexpr char kStuckKeyUrl[] = "troupe/stuck-key";
+inline absl::Status StuckLockError(ShardId shard, const std::string& key) {
+  absl::Status error = LockedError(shard);
+  error.SetPayload(kStuckKeyUrl, absl::Cord(key));
+  return error;
+}
+inline std::optional<std::string> StuckKeyOf(const absl::Status& error) {
+  const auto key = error.GetPayload(kStuckKeyUrl);
+  return key.has_value() ? std::optional(std::string(*key)) : std::nullopt;
 }
 
 inline absl::Status ContendedError(ShardId shard) {

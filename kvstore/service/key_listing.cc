@@ -234,6 +234,7 @@ void KeyListing::ReadLargeValues() {
                      .kind = request_.kind});
   }
   router_.ReadEach(std::move(reads), left).Then([self = shared_from_this()](absl::StatusOr<KeyReadings> values) {
+    if (self->MayRetry(values.status())) return self->ReadLargeValuesLater();
     values.ok() ? self->TakeValues(*std::move(values)) : self->Answer(values.status());
   });
 }
@@ -295,6 +296,10 @@ void KeyListing::TakeRescans(std::vector<absl::StatusOr<ScanResult>> scans) {
     complete &= entry.left_out_bytes == 0;
   }
   if (!busy) return Answer(complete ? absl::OkStatus() : absl::InternalError("a key has left the snapshot"));
+  ReadLargeValuesLater();
+}
+
+void KeyListing::ReadLargeValuesLater() {
   (void)router_.executor().RunAt(router_.executor().Now() + kBusyShardPause,
                                  [self = shared_from_this()] { self->ReadLargeValues(); });
 }

@@ -90,6 +90,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   ScanShard QuestionTo(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
+  void ReadLargeValuesLater();
   void TakeValues(KeyReadings values);
   // The same from the views, with one scan for each shard.
   void RescanLargeValues(const std::vector<size_t>& missing);

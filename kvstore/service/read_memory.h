@@ -9,14 +9,32 @@
 #include <cstddef>
 #include <utility>
 
+#include "absl/status/statusor.h"
+#include "cluster/operators/done.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/replica/host/read_budget.h"
 
 namespace troupe {
 
+// Keeps the reservation until `done` has returned.
+template <typename Response>
+Done<Response> Holding(ReadReservation reservation, Done<Response> done) {
+  return [reservation = std::move(reservation), done = std::move(done)](absl::StatusOr<Response> response) mutable {
+    done(std::move(response));
+    reservation = nullptr;
+  };
+}
+
 // The largest value that a get may load.
 struct ValueAllowance {
   size_t bytes = 0;
+  ReadReservation reservation = nullptr;
+};
+
+// The memory of one read's result. Keep it for as long as the result.
+struct ResultMemory {
+  // For a read by a request that may hold another reservation. Its holder must not wait for a further one.
+  bool auxiliary = false;
   ReadReservation reservation = nullptr;
 };
 
@@ -29,7 +47,8 @@ class ReadMemory {
         medium_gets_(bytes / 2),
         small_batches_(bytes / 2),
         batches_(bytes),
-        large_values_(bytes) {}
+        large_values_(bytes),
+        auxiliary_values_(bytes / 2) {}
 
   // Never waits. While memory is free, a get needs no second step. The limits on calls bound the small values.
   ValueAllowance AllowGet(size_t wanted) const {
@@ -45,6 +64,7 @@ class ReadMemory {
   }
   const ReadBudget& ForBatch(size_t bytes) const { return bytes <= kSmallBatchBytes ? small_batches_ : batches_; }
   const ReadBudget& large_values() const { return large_values_; }
+  const ReadBudget& auxiliary_values() const { return auxiliary_values_; }
 
  private:
   static constexpr size_t kMediumValueBytes = 64 << 10;
@@ -57,6 +77,7 @@ class ReadMemory {
   const ReadBudget small_batches_;
   const ReadBudget batches_;
   const ReadBudget large_values_;
+  const ReadBudget auxiliary_values_;
 };
 
 }  // namespace troupe

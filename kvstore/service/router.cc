@@ -359,14 +359,14 @@ Future<KeyReadings> Router::ReadEach(std::vector<ReadKey> reads, Duration timeou
       std::exchange(mine, nullptr)->Update([&](Answer& whole) {
         if (whole.ok() && !part.ok()) whole = part.status();
         if (!whole.ok()) return;
-        whole->simultaneous &= part->simultaneous;
+        whole->simultaneous &= part->simultaneous || positions.size() == 1;
         for (size_t i = 0; i < positions.size(); ++i) whole->readings[positions[i]] = std::move(part->readings[i]);
       });
     };
     ReadKey& first = reads[positions.front()];
-    if (positions.size() == 1) {
+    if (!batches) {
       Read(std::move(first), timeout).Then([take = std::move(take)](absl::StatusOr<KeyReading> one) mutable {
-        one.ok() ? take(KeyReadings{{*std::move(one)}, /*simultaneous=*/true}) : take(one.status());
+        one.ok() ? take(KeyReadings{{*std::move(one)}}) : take(one.status());
       });
       continue;
     }

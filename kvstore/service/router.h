@@ -45,7 +45,7 @@ class Router {
 
   Future<KeyReading> Read(ReadKey read, Duration timeout);
   // Up to kMaxBatchKeys keys, which may be anywhere. Those of a shard go in one message, with the freshness of the
-  // first. It fails if any shard does.
+  // first. It fails if any shard does, also with StuckLockError.
   Future<KeyReadings> ReadEach(std::vector<ReadKey> reads, Duration timeout);
   // All keys are in one shard.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);

@@ -8,9 +8,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "durable/messaging/state_pools.h"
 #include "gtest/gtest.h"
 #include "kvstore/service/read_memory.h"
 #include "tests/progress/round_trip_fixture.h"
+#include "tests/sim/harness/cross_shard_fixture.h"
 
 namespace troupe::sim {
 namespace {
@@ -97,6 +99,22 @@ TEST_F(ReaderLimitsTest, AnUnreadScanEndsOnlyWhenItsPlaceIsNeeded) {
   EXPECT_EQ(ReadAll(slow), small_values_);
 }
 
+TEST_F(ReaderLimitsTest, ASnapshotIsEvictedOnlyIfItsReaderHasStalled) {
+  PutSmallValues();
+  Fill("{t}b", 1000);
+  PausedScan& slow = Open(/*snapshot=*/true);
+  PausedScan& stalled = Open(/*snapshot=*/true);
+  while (scans_.size() < RouterOn("entry").budget().scans) Open(/*snapshot=*/true);
+  cluster_.simulator().RunFor(absl::Minutes(10));
+  ASSERT_EQ(ReadAll(Open()), "RESOURCE_EXHAUSTED");
+  std::exchange(slow.next, nullptr)();
+  cluster_.simulator().RunFor(absl::Minutes(5));
+  EXPECT_EQ(ReadAll(Open()), std::string(2001, 'v'));
+  EXPECT_TRUE(absl::IsAborted(stalled.end.value()));
+  Put("{t}z", "new");
+  EXPECT_EQ(ReadAll(slow), std::string(2001, 'v'));
+}
+
 TEST_F(ReaderLimitsTest, OnlyLargeValuesWaitForMemory) {
   Put("small", "v");
   Put("large", std::string(100'000, 'v'));
@@ -120,6 +138,50 @@ TEST_F(ReaderLimitsTest, OnlyLargeValuesWaitForMemory) {
   (void)executor.RunAt(executor.Now() + 10 * kRoundTrip, [&values] { values = nullptr; });
   EXPECT_EQ(Send(service, &KvService::Get, "key: 'large'").value().size(), 100'000);
   EXPECT_EQ(trips_, 10 + usual);
+}
+
+TEST_F(ReaderLimitsTest, OnlyLargeValuesOfAPoolWaitForMemory) {
+  const StatePools& pools = entry().state_pools();
+  Send(pools, &StatePools::CreateStatePool,
+       absl::StrCat(R"(pool: 'p' initial_json: '{"small":1,"large":")", std::string(100'000, 'v'), R"("}')"));
+  const int usual = Trips(pools, &StatePools::GetState, "pool: 'p' path: 'small'");
+
+  Router& router = RouterOn("entry");
+  ReadReservation values = router.read_memory().large_values().TryReserve(router.budget().read_bytes);
+  std::vector<ReadReservation> held;
+  while (ReadReservation more = router.read_memory().AllowGet(kMaxValueBytes).reservation) held.push_back(more);
+  EXPECT_EQ(Trips(pools, &StatePools::GetState, "pool: 'p' path: 'small'"), usual);
+  (void)router.executor().RunAt(router.executor().Now() + 10 * kRoundTrip, [&values] { values = nullptr; });
+  EXPECT_EQ(Send(pools, &StatePools::GetState, "pool: 'p' path: 'large'").json().size(), 100'002);
+  EXPECT_GT(trips_, 10);
+}
+
+class StuckLockTest : public CrossShardFixture {};
+
+TEST_F(StuckLockTest, BatchesWaitWithoutTheirMemory) {
+  StartUnreplicated();
+  const ShardId shard = ShardElsewhere();
+  const std::string node = LeaderOf(shard), key = KeyIn(shard);
+  Set(key, "old");
+  Lock(NewAttempt(), {key, "new"});
+  cluster_.Isolate(node);
+  const auto begin = [&](const std::string& more) {
+    return Begin(&KvService::BatchGet, absl::StrCat("keys: '", key, "' ", more), node, absl::Seconds(30));
+  };
+  const auto is_free = [&router = RouterOn(node)] {
+    return router.read_memory().ForBatch(1).TryReserve(router.budget().read_bytes) != nullptr;
+  };
+  std::vector batches{begin(""), begin("atomic: true")};
+  EXPECT_FALSE(is_free());
+  Run(absl::Seconds(3));
+  EXPECT_TRUE(is_free());
+  batches.push_back(begin(absl::StrCat("keys: '", KeyIn(shard, "other"), "'")));
+  Run(absl::Milliseconds(50));
+  EXPECT_TRUE(is_free());
+  for (const auto& batch : batches) EXPECT_FALSE(batch->has_value());
+  cluster_.Heal();
+  Run(absl::Seconds(15));
+  for (const auto& batch : batches) EXPECT_EQ(End(batch).value().results(0).value(), "old");
 }
 
 TEST(ReadBudgetTest, GrantsInOrderAndLimitsItsQueue) {

@@ -16,7 +16,8 @@ template <typename Request, typename Response>
 void ActorInspector::Run(const Request& request, Duration timeout, Done<Response> done) {
   const Instant now = cluster_.system().executor().Now();
   const durable::Inspection inspection{cluster_, router_, runtime_, now + kStepsShare * timeout};
-  runtime_.runner().Answer(durable::Inspect(inspection, request), now + timeout, std::move(done));
+  runtime_.runner().Answer(durable::Inspect(inspection, request), now + timeout,
+                           Holding<Response>(inspection.memory, std::move(done)));
 }
 
 void ActorInspector::ListTypes(const actor::v1::ListTypesRequest& request, Duration timeout,

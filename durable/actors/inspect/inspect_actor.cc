@@ -34,7 +34,8 @@ api::StoredPayload StoredPayloadOf(const Stored& stored) {
 
 // Fails if the actor has nothing stored and its type is unknown.
 Task<StoredHead> ReadHeadOfKnownType(Inspection inspection, std::string name) {
-  absl::StatusOr<StoredHead> stored = co_await ReadHead(inspection.router, name, inspection.deadline);
+  absl::StatusOr<StoredHead> stored =
+      co_await ReadHead(inspection.router, name, inspection.deadline, inspection.memory.get());
   if (!stored.ok()) co_return stored.status();
   if (stored->version == 0) {
     const absl::Status known = co_await CheckTypeKnown(inspection, name);
@@ -73,8 +74,9 @@ Task<api::QueueInfo> DescribeQueue(Inspection inspection, pb::ActorQueue queue, 
   info.set_last_error(queue.error());
   info.set_blocked(queue.blocked());
   if (queue.size() == 0) co_return info;
+  ResultMemory memory{.auxiliary = true};
   const absl::StatusOr<std::vector<pb::QueuedMessage>> first =
-      co_await ReadQueue(inspection.router, prefix, /*from=*/0, /*limit=*/1, inspection.deadline);
+      co_await ReadQueue(inspection.router, prefix, /*from=*/0, /*limit=*/1, inspection.deadline, &memory);
   if (!first.ok()) co_return first.status();
   if (first->empty()) co_return info;
   const pb::QueuedMessage& message = first->front();
@@ -146,8 +148,9 @@ Task<api::DescribeActorResponse> Inspect(Inspection inspection, api::DescribeAct
 
 Task<api::ReadEventsResponse> Inspect(Inspection inspection, api::ReadEventsRequest request) {
   if (absl::Status valid = inspection.CheckActor(request.actor()); !valid.ok()) co_return valid;
-  absl::StatusOr<EventPage> page = co_await ReadEvents(inspection.router, request.actor(), request.from(),
-                                                       EntriesOf(request.page_size()), inspection.deadline);
+  absl::StatusOr<EventPage> page =
+      co_await ReadEvents(inspection.router, request.actor(), request.from(), EntriesOf(request.page_size()),
+                          inspection.deadline, inspection.memory.get());
   if (!page.ok()) co_return page.status();
   if (page->last == 0) {
     const absl::Status known = co_await CheckTypeKnown(inspection, request.actor());

@@ -72,8 +72,8 @@ Future<Page> ListLetterRows(const Inspection& inspection, const std::string& typ
 }
 
 Task<std::vector<pb::QueuedMessage>> ReadDeadLetters(const Inspection& inspection, const std::string& name,
-                                                     uint64_t from, size_t limit) {
-  return ReadQueue(inspection.router, ActorKeys(name).DeadLetterPrefix(), from, limit, inspection.deadline);
+                                                     uint64_t from, size_t limit, ResultMemory* memory = nullptr) {
+  return ReadQueue(inspection.router, ActorKeys(name).DeadLetterPrefix(), from, limit, inspection.deadline, memory);
 }
 
 void AddDeadLetter(const std::string& name, const pb::QueuedMessage& letter, api::ListDeadLettersResponse& response) {
@@ -96,15 +96,16 @@ void AddDeadLetter(const std::string& name, const pb::QueuedMessage& letter, api
 Task<api::ListDeadLettersResponse> ListLettersOfActor(Inspection inspection, api::ListDeadLettersRequest request) {
   const std::string& name = request.actor();
   if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
-  absl::StatusOr<std::vector<pb::QueuedMessage>> letters =
-      co_await ReadDeadLetters(inspection, name, request.from(), EntriesOf(request.page_size()));
+  absl::StatusOr<std::vector<pb::QueuedMessage>> letters = co_await ReadDeadLetters(
+      inspection, name, request.from(), EntriesOf(request.page_size()), inspection.memory.get());
   if (!letters.ok()) co_return letters.status();
   api::ListDeadLettersResponse response;
   if (letters->empty()) co_return response;
   TrimToPageBytes(*letters);
+  ResultMemory memory{.auxiliary = true};
   // A short page may have been cut by its size, so only another read tells whether it is the last.
   const absl::StatusOr<std::vector<pb::QueuedMessage>> following =
-      co_await ReadDeadLetters(inspection, name, letters->back().sequence() + 1, /*limit=*/1);
+      co_await ReadDeadLetters(inspection, name, letters->back().sequence() + 1, /*limit=*/1, &memory);
   if (!following.ok()) co_return following.status();
   if (!following->empty()) response.set_next(following->front().sequence());
   for (const pb::QueuedMessage& letter : *letters) AddDeadLetter(name, letter, response);

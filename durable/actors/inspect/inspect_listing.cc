@@ -107,6 +107,12 @@ Task<SummaryPage> SummarizeAll(Inspection inspection, api::ListVirtualActorsRequ
 
 // Reads the heads in one batch. Those that exceed their share of it follow, as many at once as are sure to fit.
 Task<SummaryPage> AddSummaries(Inspection inspection, std::vector<ReadKey> unread, SummaryPage page) {
+  if (unread.empty()) co_return page;
+  const size_t bytes = std::min(unread.size() * kMaxValueBytes, kHeadBytesAtOnce);
+  const ReadBudget& budget = inspection.router.read_memory().large_values();
+  const absl::StatusOr<ReadReservation> reserved =
+      co_await budget.Reserve(bytes, inspection.router.executor(), inspection.deadline);
+  if (!reserved.ok()) co_return reserved.status();
   for (size_t at_once = unread.size(); !unread.empty(); at_once = kLargeHeadsAtOnce) {
     std::vector<ReadKey> reads;
     for (; !unread.empty() && reads.size() < at_once; unread.pop_back()) {

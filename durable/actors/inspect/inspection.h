@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "durable/actors/virtual_runtime.h"
+#include "kvstore/service/read_memory.h"
 #include "kvstore/service/router.h"
 #include "troupe/actor/v1/virtual.pb.h"
 
@@ -25,6 +27,8 @@ struct Inspection {
   Router& router;
   VirtualRuntime& runtime;
   Instant deadline;
+  // For the rows that make up the response. It is kept until the transport has that.
+  std::shared_ptr<ResultMemory> memory = std::make_shared<ResultMemory>();
 
   Instant Now() const { return router.executor().Now(); }
   int64_t WallMillis() const;

@@ -32,6 +32,7 @@ bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon) const {
 void LockedReads::TakeFrom(ReadBatch& batch) {
   constexpr size_t kMaxWaitingScans = 4 * kMaxScans;
   if (locks_.rows() == 0) return;
+  RejectIfStuck(batch.key_batches);
   const uint64_t horizon = locks_.changes();
   const auto take = [&](auto list, size_t& count, size_t limit) {
     std::erase_if(batch.*list, [&](auto& read) {
@@ -96,6 +97,32 @@ void LockedReads::RejectNearDeadline(Instant now) {
   Sift([&](auto& read, uint64_t) {
     if (!IsNearDeadline(read.second, now)) return false;
     read.second(LockedError(shard_));
+    return true;
+  });
+}
+
+void LockedReads::RejectStuckBatches(Instant now) {
+  // A batch that is sent again meets new locks, so it must outwait every holder that yields when it is asked to.
+  const Duration stuck_after = 3 * kPatienceWithHolders;
+  // Horizons start over when a snapshot replaces the locks.
+  if (now - stuck_seen_ > 2 * stuck_after) stuck_horizon_.reset();
+  for (auto& [horizon, reads] : waiting_) {
+    reads.stuck_from = std::min(reads.stuck_from, now + stuck_after);
+    if (now >= reads.stuck_from) {
+      stuck_horizon_ = horizon;
+      stuck_seen_ = now;
+    }
+    keys_ -= RejectIfStuck(reads.key_batches);
+  }
+}
+
+size_t LockedReads::RejectIfStuck(KeyBatchReads& batches) const {
+  if (!stuck_horizon_.has_value()) return 0;
+  const auto is_stuck = [this, horizon = *stuck_horizon_](const ReadKey& read) { return MustWait(read, horizon); };
+  return std::erase_if(batches, [&](auto& batch) {
+    const auto stuck = std::ranges::find_if(batch.first.reads, is_stuck);
+    if (stuck == batch.first.reads.end()) return false;
+    batch.second(StuckLockError(shard_, stuck->key));
     return true;
   });
 }

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -29,6 +30,8 @@ class LockedReads {
   // Those that have kept a read waiting for kPatienceWithHolders. Call it on each tick.
   LockTable::Blockers OverdueHolders(Instant now);
   void RejectNearDeadline(Instant now);
+  // Finds the locks that are stuck, and rejects the batches that wait for those with StuckLockError.
+  void RejectStuckBatches(Instant now);
   // Must be called before a snapshot replaces the locks, after which the horizons mean nothing.
   void RejectAll(const absl::Status& error);
 
@@ -38,11 +41,14 @@ class LockedReads {
  private:
   struct Waiting : ReadBatch {
     Instant since = Instant::Never();
+    Instant stuck_from = Instant::Never();
   };
 
   bool MustWait(const ReadKey& read, uint64_t horizon) const;
   bool MustWait(const ScanShard& scan, uint64_t horizon) const;
   bool MustWait(const ConfirmRead& confirm, uint64_t horizon) const;
+  // Returns how many it has rejected and removed.
+  size_t RejectIfStuck(KeyBatchReads& batches) const;
   // Removes the reads for which `leaves(read, horizon)` is true, and returns those that it has not answered.
   template <typename Predicate>
   ReadBatch Sift(Predicate leaves);
@@ -53,6 +59,8 @@ class LockedReads {
   size_t keys_ = 0;
   size_t scans_ = 0;
   uint64_t seen_changes_ = 0;
+  std::optional<uint64_t> stuck_horizon_;  // the locks up to it are stuck
+  Instant stuck_seen_;
 };
 
 }  // namespace troupe::replica

@@ -75,6 +75,7 @@ absl::StatusOr<BucketPart> ReadSystemRowsPart(StateView& view, SystemKind after_
 
 void StateReader::Tick(Instant now) {
   ResetBudget();
+  locked_.RejectStuckBatches(now);
   locked_.RejectNearDeadline(now);
   if (views_.empty()) return;
   const bool disk_full = host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;

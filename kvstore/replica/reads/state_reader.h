@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -73,6 +74,7 @@ class StateReader {
                 scan]() mutable { return RunScan(states, state, std::move(view), slots, scan); };
     const bool bulk = scan.bulk;
     const size_t bytes = MaxBytesOf(scan.request);
+    LoadCallers callers{CallerOf(reply)};
     auto finish = [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
                    reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
       --scans_;
@@ -83,7 +85,7 @@ class StateReader {
       if (!page.ok()) return reply(on_error(page.status()));
       reply(FinishScan(scan, *std::move(page), term, context.Now()));
     };
-    Load(bytes, bulk, context, std::move(run), std::move(finish));
+    Load(bytes, bulk, std::move(callers), context, std::move(run), std::move(finish));
   }
 
   template <typename Context, typename OnError>
@@ -96,8 +98,9 @@ class StateReader {
     if (read.system_rows_after.has_value() && IsTransient(*read.system_rows_after))
       return reply(BucketPart());  // a renewal
     const uint64_t clock = ClockOfView(read.view, context.Now());
+    LoadCallers callers{CallerOf(reply)};
     Load(
-        kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, context,
+        kMaxPageBytes + kMaxValueBytes, /*bulk=*/true, std::move(callers), context,
         [view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
         [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
           if (!part.ok()) return reply(on_error(part.status()));
@@ -141,12 +144,24 @@ class StateReader {
     std::optional<uint64_t> pinned_at = std::nullopt;  // by the shard's clock
   };
 
+  // Each says whether its caller still waits, on any thread.
+  using LoadCallers = std::vector<std::function<bool()>>;
+  template <typename R>
+  static std::function<bool()> CallerOf(const Reply<R>& reply) {
+    return [state = reply.state()] { return state && !state->resolved(); };
+  }
+
   // Runs `work` on another thread once the node has memory for its result, and then `finish` in the actor's turn.
+  // The work is skipped if all callers have left while it waited for memory or a thread.
   template <typename Context, typename Work, typename Finish>
-  void Load(size_t bytes, bool bulk, Context& context, Work work, Finish finish) {
+  void Load(size_t bytes, bool bulk, LoadCallers callers, Context& context, Work work, Finish finish) {
     using Loaded = decltype(work());
+    auto if_awaited = [callers = std::move(callers), work = std::move(work)]() mutable -> Loaded {
+      if (std::ranges::any_of(callers, [](const auto& waits) { return waits(); })) return work();
+      return absl::CancelledError("the caller has left");
+    };
     absl::AnyInvocable<void(absl::StatusOr<ReadReservation>)> start =
-        [bulk, context, work = std::move(work),
+        [bulk, context, work = std::move(if_awaited),
          finish = std::move(finish)](absl::StatusOr<ReadReservation> reservation) mutable {
           if (!reservation.ok()) return finish(reservation.status());
           auto holding = [reservation = *std::move(reservation), finish = std::move(finish)](Loaded loaded) mutable {
@@ -189,7 +204,11 @@ class StateReader {
   void ReadKeys(KeyReads reads, Context& context, OnError on_error, bool waits_for_memory = false) {
     std::vector<RowKey> keys;
     keys.reserve(reads.size());
-    for (const auto& [read, reply] : reads) keys.emplace_back(read.key, read.kind);
+    LoadCallers callers;
+    for (const auto& [read, reply] : reads) {
+      keys.emplace_back(read.key, read.kind);
+      if (waits_for_memory) callers.push_back(CallerOf(reply));
+    }
     auto finish = [this, context, on_error, waits_for_memory, state = state_.id(),
                    lock_changes = state_.locks().changes(),
                    reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
@@ -220,7 +239,7 @@ class StateReader {
     // Whole values are loaded, even for a read that leaves them out.
     const size_t bytes = keys.size() * kMaxValueBytes;
     Load(
-        bytes, /*bulk=*/false, context,
+        bytes, /*bulk=*/false, std::move(callers), context,
         [&states = host_.disk.states, state = state_.id(), keys = std::move(keys)] {
           return states.Read(state, keys, StateStore::ReadFrom::kDisk);
         },
@@ -232,6 +251,7 @@ class StateReader {
     if (batches_ >= kMaxRunningBatches) return reply(BusyError(shard_));
     ++batches_;
     const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
+    LoadCallers callers{CallerOf(reply)};
     auto finish = [this, context, on_error, batch, state = state_.id(), index = state_.applied_index(),
                    lock_changes = state_.locks().changes(),
                    reply = std::move(reply)](absl::StatusOr<std::vector<LoadedKey>> keys) mutable {
@@ -250,7 +270,7 @@ class StateReader {
     absl::StatusOr<std::vector<LoadedKey>> keys = LoadManyFromMemory(*batch);
     if (!absl::IsUnavailable(keys.status())) return finish(std::move(keys));
     Load(
-        MaxBytesOf(*batch), /*bulk=*/false, context,
+        MaxBytesOf(*batch), /*bulk=*/false, std::move(callers), context,
         [&states = host_.disk.states, state = state_.id(), batch] {
           return LoadMany(*batch, [&](const std::vector<RowKey>& some) {
             return states.Read(state, some, StateStore::ReadFrom::kDisk);

@@ -1,9 +1,12 @@
 """Data at the size limits, and for each reading RPC the requests that load the most of it."""
 
+import json
+import queue
+
 import node
 from google.protobuf import descriptor_pool, symbol_database
 from node import DEADLINE, kv_pb2
-from troupe.actor.v1 import virtual_pb2  # noqa: F401 (these imports register their services)
+from troupe.actor.v1 import host_pb2, host_pb2_grpc, virtual_pb2  # noqa: F401 (these imports register their services)
 from troupe.auth.v1 import auth_pb2  # noqa: F401
 from troupe.cluster.v1 import placement_pb2  # noqa: F401
 from troupe.kv.v1 import backup_pb2, coordination_pb2  # noqa: F401
@@ -66,7 +69,30 @@ class LargeReads:
         for _ in range(4):
             self.call(TOPICS + "Append", topic="large", messages=[{"data": bytes(500_000)}])
         self.call(POOLS + "CreateStatePool", pool="large", initial_json='{"a":"%s"}' % ("x" * 500_000))
+        self.call(POOLS + "CreateStatePool", pool="largest", quota_bytes=4 << 20)
+        for key in "abcd":
+            operation = {"path": [key], "set_json": json.dumps("x" * 500_000)}
+            self.call(POOLS + "UpdateState", pool="largest", operations=[operation])
         self.call("actor.v1.ActorService/Ask", actor="counter:c", message="Add", json='{"n":1}')
+        self.store_large_actor()
+
+    def store_large_actor(self):
+        """Leaves `large:a` with a large state, two large dead letters and a large queued message."""
+        state, message = (json.dumps("x" * size) for size in (850_000, 500_000))
+        requests = queue.Queue()
+        declared = {"name": "large", "durable": True, "methods": [{"name": "run"}]}
+        requests.put(host_pb2.HostRequest(open={"types": [declared]}))
+        worker = host_pb2_grpc.HostServiceStub(self.channel).Host(iter(requests.get, None), timeout=3 * DEADLINE)
+        next(response for response in worker if response.opened)
+        invocations = (each for response in worker for each in response.invocations)
+        tell = Rpc("actor.v1.ActorService/Tell", actor="large:a", message="run", json=message)
+        for turn in ({"state_json": state}, *[{"code": 2, "error": "no", "no_retry": True}] * 2):
+            tell.first_response(self.channel)
+            requests.put(host_pb2.HostRequest(results=[{"id": next(invocations).id, "turns": [turn]}]))
+        node.wait_until("both fail", lambda: self.call(ACTORS + "DescribeActor", actor="large:a").dead_letters == 2)
+        tell.first_response(self.channel)
+        requests.put(None)
+        worker.cancel()
 
     def call(self, method, **fields):
         return Rpc(method, **fields).first_response(self.channel)
@@ -86,6 +112,13 @@ class LargeReads:
             held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True)
             place = {"bucket": held.first_bucket} if method == "ReadBucket" else {"shard": self.shard}
             yield method, Rpc(BACKUP + method, moment=held.moment, **place)
+        for method in ("DescribeActor", "ReadEvents", "ListDeadLetters"):
+            yield f"{method} large", Rpc(ACTORS + method, actor="large:a")
+        yield "ListDeadLetters of a type", Rpc(ACTORS + "ListDeadLetters", type="large")
+        in_need = {"type": "large", "sorted": True, "needing_attention": True}
+        yield "ListVirtualActors in need", Rpc(ACTORS + "ListVirtualActors", **in_need)
+        for method in ("GetState", "WatchState"):
+            yield f"{method} largest", Rpc(POOLS + method, pool="largest")
         for method, fields in (
                 (LEASES + "Describe", {"lease": self.lease, "keys": True}),
                 (LEASES + "List", {}),

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -26,7 +27,34 @@ absl::Status OtherActorsError() {
       "cluster, or keep the cluster's actors with --skip-actors");
 }
 
+uint64_t IdOfActorFiles(const BackupManifest::Actors& actors) {
+  std::string names;
+  for (const BackupFile& file : actors.files()) names += file.file();
+  return ChecksumOf(names) | 1;
+}
+
+absl::StatusOr<BackupApi::ActorRestoreMark> ReadActorRestoreMark(CommandCall call, Patience& patience) {
+  absl::StatusOr<BackupApi::ActorRestoreMark> mark;
+  const absl::Status status = patience.Try([&] {
+    mark = call.api.backup().TrackActorRestore({}, patience.left());
+    return mark.status();
+  });
+  if (!status.ok()) return status;
+  return mark;
+}
+
+bool CannotHaveActors(const absl::Status& error) {
+  return absl::IsFailedPrecondition(error) || absl::IsUnimplemented(error);
+}
+
 }  // namespace
+
+absl::StatusOr<bool> HasPartOfActors(CommandCall call, const BackupManifest::Actors& actors, Patience& patience) {
+  const absl::StatusOr<BackupApi::ActorRestoreMark> mark = ReadActorRestoreMark(call, patience);
+  if (CannotHaveActors(mark.status())) return false;
+  if (!mark.ok()) return mark.status();
+  return mark->backup == IdOfActorFiles(actors) && std::cmp_less(mark->steps, actors.files_size());
+}
 
 void ActorRestore::RowsDigest::Add(const BackupReader::SystemRows& more) {
   rows += more.size();
@@ -36,7 +64,6 @@ void ActorRestore::RowsDigest::Add(const BackupReader::SystemRows& more) {
 }
 
 absl::Status ActorRestore::VerifyFiles() {
-  std::string names;
   for (const BackupFile& file : actors_.files()) {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
@@ -44,10 +71,9 @@ absl::Status ActorRestore::VerifyFiles() {
     for (const BackupApi::SystemRow& row : *rows) {
       needed_version_ = std::max(needed_version_, VersionNeededByRow(row.kind, row.key, row.value));
     }
-    names += file.file();
     ++files_;
   }
-  id_ = ChecksumOf(names) | 1;
+  id_ = IdOfActorFiles(actors_);
   return absl::OkStatus();
 }
 
@@ -60,17 +86,13 @@ absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_versio
         "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
         "--skip-actors"));
   }
-  absl::StatusOr<BackupApi::ActorRestoreMark> mark;
-  absl::Status status = patience_.Try([&] {
-    mark = call_.api.backup().TrackActorRestore({}, patience_.left());
-    return mark.status();
-  });
-  if (absl::IsFailedPrecondition(status) || absl::IsUnimplemented(status)) {
+  const absl::StatusOr<BackupApi::ActorRestoreMark> mark = ReadActorRestoreMark(call_, patience_);
+  if (CannotHaveActors(mark.status())) {
     return absl::AlreadyExistsError(
         "the backup has durable actors, which need cluster version 10; nothing was restored; upgrade all nodes and run "
         "`troupe upgrade finalize`, or leave the actors out with --skip-actors");
   }
-  if (!status.ok()) return status;
+  if (!mark.ok()) return mark.status();
   if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(shards); });
   if (!again) {
     return absl::AlreadyExistsError(

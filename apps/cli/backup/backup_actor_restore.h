@@ -14,6 +14,9 @@
 
 namespace troupe {
 
+// Whether a restore has begun to write these actors, and not finished. It reads none of their files.
+absl::StatusOr<bool> HasPartOfActors(CommandCall call, const BackupManifest::Actors& actors, Patience& patience);
+
 // Call the methods in this order. They retry transient errors. kAlreadyExists is a refusal whose message has the
 // remedy.
 class ActorRestore {

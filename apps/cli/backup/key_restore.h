@@ -3,7 +3,7 @@
 #define TROUPE_APPS_CLI_BACKUP_KEY_RESTORE_H_
 
 #include <cstddef>
-#include <optional>
+#include <cstdint>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -17,15 +17,15 @@ namespace troupe {
 
 class KeyRestore {
  public:
-  KeyRestore(CommandCall call, ProgressLine& progress, bool cluster_had_keys)
-      : call_(call), progress_(progress), cluster_had_keys_(cluster_had_keys) {}
+  KeyRestore(CommandCall call, ProgressLine& progress, bool cluster_had_keys, uint32_t cluster_version)
+      : call_(call), progress_(progress), cluster_had_keys_(cluster_had_keys), cluster_version_(cluster_version) {}
 
-  // Retries transient errors. kDataLoss: a file is damaged.
+  // The revisions must have been raised. Retries transient errors. kDataLoss: a file is damaged.
   absl::Status Write(const BackupReader& backup);
-  // None if they are unknown, because a node runs an earlier release. That also replaces keys with lower versions.
-  const std::optional<BackupApi::RestoredKeys>& counts() const { return counts_; }
+  const BackupApi::RestoredKeys& counts() const { return counts_; }
 
  private:
+  absl::Status AddMissing(BackupReader::Keys keys);
   absl::Status Add(BackupReader::Keys keys);
   absl::Status Flush();
   void Count(size_t sent, BackupApi::RestoredKeys result);
@@ -33,7 +33,8 @@ class KeyRestore {
   const CommandCall call_;
   ProgressLine& progress_;
   const bool cluster_had_keys_;
-  std::optional<BackupApi::RestoredKeys> counts_ = BackupApi::RestoredKeys();
+  const uint32_t cluster_version_;
+  BackupApi::RestoredKeys counts_;
   CallWindow window_;
   std::vector<BackupReader::Keys> batches_;
   size_t batched_keys_ = 0;

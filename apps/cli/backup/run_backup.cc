@@ -288,6 +288,18 @@ absl::StatusOr<bool> CheckForKeys(CommandCall call) {
       "to write only the keys that are missing, add --again");
 }
 
+absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, RestoreRecorder& recorder,
+                           Patience& patience) {
+  if (!call.invocation.Has("--skip-actors")) return recorder.Finish();
+  const absl::StatusOr<bool> partial = HasPartOfActors(call, manifest.actors(), patience);
+  if (!partial.ok()) return partial.status();
+  if (!*partial) return recorder.Finish();
+  call.print.Note(
+      "warning: an earlier attempt has written only part of this backup's actors, so the restore stays unfinished; "
+      "repeat it with --again, and without --skip-actors");
+  return absl::OkStatus();
+}
+
 ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const BackupReader::SystemRows& system_rows) {
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
@@ -315,17 +327,12 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (status->cluster_id == backup.manifest().cluster_id()) {
     call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
   }
-  KeyRestore keys(call, progress, *has_keys);
+  KeyRestore keys(call, progress, *has_keys, status->cluster_version);
   absl::Status written = recorder.Begin();
   if (written.ok()) written = keys.Write(backup);
-  if (!keys.counts().has_value()) {
-    call.print.Note(
-        "warning: a node runs an earlier release, so existing keys were overwritten if their versions were below the "
-        "backup's, and kept otherwise; the count includes both");
-  }
   // Last, because actors begin to run at once, and may read the keys.
   if (written.ok()) written = actors.Write();
-  if (written.ok()) written = recorder.Finish();
+  if (written.ok()) written = FinishRestore(call, backup.manifest(), recorder, patience);
   if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kWrites);
   return Summary(call.print, "restored", restored,
                  {.raised_revision = *raised, .restored_keys = keys.counts(), .kept_actors = kept_actors});

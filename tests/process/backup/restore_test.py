@@ -1,8 +1,10 @@
 """A restore keeps existing keys, reports what it did, and is recorded in the cluster."""
 
 import json
+import os
 import re
 import subprocess
+import tarfile
 import types
 
 import actor_backups
@@ -12,6 +14,14 @@ import node
 from fencing_test import Relay, restore_keys
 
 from troupe.kv.v1 import backup_pb2, kv_pb2
+
+
+class SessionRelay(Relay):
+    def service(self, details):
+        if not details.method.endswith("/Session"):
+            return super().service(details)
+        forward = self._channel.stream_stream(details.method)
+        return grpc.stream_stream_rpc_method_handler(lambda calls, _: forward(calls))
 
 
 class RestoreTest(actor_backups.ActorBackupCase):
@@ -45,7 +55,8 @@ class RestoreTest(actor_backups.ActorBackupCase):
             parse = backup_pb2.RestoreKeysRequest.FromString
             return lambda request, **_: restore_keys_call(forward, parse(request)).SerializeToString()
 
-        return Relay(self, types.SimpleNamespace(channel=types.SimpleNamespace(unary_unary=unary_unary)))
+        channel = types.SimpleNamespace(unary_unary=unary_unary, stream_stream=self.target.channel.stream_stream)
+        return SessionRelay(self, types.SimpleNamespace(channel=channel))
 
     def test_the_result_counts_written_and_kept_keys(self):
         self.troupe(self.source, "mset", "cfg", "good", "empty", "", "large", "v" * 5000)
@@ -110,11 +121,37 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.back_up_twice()
         self.assertEqual(self.counts(self.target_with(twice)), (1500, 0, 0))
 
-    def test_a_node_that_cannot_keep_keys_gets_a_warning(self):
+    def test_live_keys_are_kept_through_a_node_of_release_0_4(self):
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/release-0.4.tar.gz")) as files:
+            files.extractall(os.path.join(self.directory, "older"))
+        self.target = self.node(data_dir="older/n1").start()
+        older = self.target_with(lambda forward, request: forward(backup_pb2.RestoreKeysRequest(keys=request.keys)))
+        restore_keys(self.source, [b"key/%d" % i for i in range(100)], 1 << 40)
+        self.troupe(self.source, "backup", self.backup)
+        self.troupe(self.target, "mset", "key/7", "live", "key/70", "live")
+        said = self.troupe(older, "restore", self.backup, "--again", "--endpoints-only")
+        self.assertEqual([self.troupe(self.target, "get", key) for key in ("key/7", "key/70")], ["live\n"] * 2)
+        self.assertIn("restored 98 keys; kept 2 existing keys, of which 2 differ", said)
+        self.troupe(self.target, "del", "key/7")
+        self.assertEqual(self.counts(older, "--again", "--endpoints-only"), (1, 99, 1))
+
+    def test_an_empty_cluster_is_restored_through_a_node_that_counts_nothing(self):
         self.back_up_twice()
         older = self.target_with(lambda forward, request: forward(backup_pb2.RestoreKeysRequest(keys=request.keys)))
-        self.assertNotIn("warning", self.troupe(older, "restore", self.backup))
-        self.assertIn("were overwritten if", self.troupe(older, "restore", self.backup, "--again"))
+        self.assertRegex(self.troupe(older, "restore", self.backup), r"\AOK  restored 1,500 keys, .*\n\Z")
+
+    def test_skipping_actors_does_not_finish_a_restore_that_has_written_some(self):
+        self.troupe(self.source, "ask", "counter:a", "Add", '{"n":1}')
+        self.troupe(self.source, "backup", self.backup)
+        self.assertNotIn("warning", self.troupe(self.target, "restore", self.backup, "--skip-actors"))
+        self.assertEqual(self.warnings(), [])
+        self.kill_after("RestoreActorRows", 1, self.target, "restore", self.backup)
+        said = self.troupe(self.target, "restore", self.backup, "--again", "--skip-actors")
+        self.assertIn("is unfinished", self.troupe(self.target, "status"))
+        self.assertIn("stays unfinished", said)
+        for flags in ([], ["--skip-actors"]):
+            self.troupe(self.target, "restore", self.backup, "--again", *flags)
+            self.assertEqual(self.warnings(), [])
 
     def test_an_invalid_record_is_refused(self):
         track = actor_backups.backup_service(self.target).TrackActorRestore

@@ -160,7 +160,7 @@ func (d *driver) connect(c command) (object, error) {
 	// Scenarios put a proxy in front of a node, and expect that nothing bypasses it.
 	config := troupe.Config{
 		Endpoints: c.Endpoints, EndpointsOnly: true, OrderedEndpoints: !c.Spread,
-		Token: c.Token, TokenFile: c.TokenFile, Timeout: 15 * time.Second,
+		Token: c.Token, TokenFile: c.TokenFile, Timeout: 30 * time.Second,
 	}
 	if c.CA != "" {
 		var err error

@@ -53,7 +53,7 @@ class Recorder:
                 worker.wait()
 
     def start_worker(self, *types: str) -> subprocess.Popen[bytes]:
-        command = [sys.executable, str(HERE.parent / "backlog_worker.py"), str(self.work), "8", *types]
+        command = [sys.executable, str(HERE.parent / "harness/backlog_worker.py"), str(self.work), "8", *types]
         worker = subprocess.Popen(command, env={**os.environ, "TROUPE_ENDPOINT": self.endpoint})
         self.workers.append(worker)
         wait_until(lambda: (self.work / f"{worker.pid}.hosting").exists() or worker.poll() is not None)

@@ -197,5 +197,53 @@ class DamagedPoolTest(cli_jobs.CliJobsTest):
             self.assertEqual(json.loads(self.cli("pool", "get", pool)), expected)
 
 
+class TombstoneTablesTest(cli_jobs.CliJobsTest):
+    """Only tombstone tables are left of the topics and pools of formats/make_tombstones.py."""
+
+    def unpack(self, name):
+        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/{name}.tgz")) as files:
+            files.extractall(self.path / name)
+        return self.path / name
+
+    def open_directory_of(self, name):
+        self.n1.stop()
+        self.n1.data_dir = str(self.unpack(name) / "n1")
+        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+
+    def assert_numbers_continue(self, at):
+        self.assertEqual(self.objects("topic", "list") + self.objects("pool", "states"), [])
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(at.channel)
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(at.channel)
+        found = []
+        for number in range(51):
+            topic, pool = f"t{number}", f"p{number}"
+            topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=topic), timeout=node.DEADLINE)
+            pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool=pool), timeout=node.DEADLINE)
+            first = topics.Append(durable_topics_pb2.AppendRequest(topic=topic, messages=[{}]), timeout=node.DEADLINE)
+            state = pools.GetState(state_pools_pb2.GetStateRequest(pool=pool), timeout=node.DEADLINE)
+            found.append((first.sequence, state.version))
+        # The last names are new.
+        self.assertEqual(found, [*((3 * number + 2, number + 3) for number in range(50)), (1, 1)])
+
+    def test_its_directory_is_opened_and_backed_up_for_another_number_of_shards(self):
+        self.open_directory_of("tombstones-12")
+        backup = self.path / "backup"
+        self.cli("backup", str(backup))
+        self.assertIn('"format":5,', (backup / "MANIFEST").read_text())
+        self.assert_numbers_continue(self.n1)
+        target = self.start_node("--shards=7", name="target")
+        self.environment["TROUPE_ENDPOINT"] = target.address
+        self.cli("restore", str(backup))
+        self.assert_numbers_continue(target)
+
+    def test_its_backup_is_restored(self):
+        self.cli("restore", str(self.unpack("tombstones-12") / "backup"))
+        self.assert_numbers_continue(self.n1)
+
+    def test_its_backup_is_refused_below_cluster_version_12(self):
+        self.open_directory_of("messaging-release-0.4")
+        self.cli("restore", str(self.unpack("tombstones-12") / "backup"), code=5, says="need cluster version 12")
+
+
 if __name__ == "__main__":
     claims.main()

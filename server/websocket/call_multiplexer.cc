@@ -63,7 +63,7 @@ void CallMultiplexer::SendAwayFor(const WebSocketMethods::Method& method, bool a
   // A short outage is not worth a worker's tasks, or the result of a call that will get one.
   const auto loses_little = [](const auto& entry) {
     const RpcMethod& open = entry.second.method->rpc;
-    return entry.second.awaits_quorum || open.kind == RpcMethod::Kind::kSubscription ||
+    return (entry.second.awaits_quorum && !entry.second.call->ended()) || open.kind == RpcMethod::Kind::kSubscription ||
            (open.kind == RpcMethod::Kind::kUnary && open.answers_may_be_large);
   };
   must_reconnect_ =

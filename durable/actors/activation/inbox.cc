@@ -215,7 +215,8 @@ std::optional<CallResult> Inbox::Skip(uint64_t sequence, const ActorTime& now) {
 
 absl::Status Inbox::AdmitTicks(bool for_client) const {
   const size_t waiting = queue_.items().size() + record_.head().overflow().ticks().size();
-  const bool crowded = waiting >= 2 * kMaxQueueMessages || queue_.bytes() >= 2 * kMaxQueueBytes;
+  const bool crowded =
+      waiting >= 2 * kMaxQueueMessages || queue_.bytes() >= 2 * kMaxQueueBytes || overflow_.HasTickRows();
   // Accepted work goes on, unless it is a runaway program or the inbox cannot overflow yet.
   const bool runaway = IsFlooded(record_.head(), record_.settings().queue_limit, /*for_response=*/true);
   if (!crowded || (!for_client && upgraded() && !runaway)) return absl::OkStatus();

@@ -39,9 +39,11 @@ uint64_t InboxOverflow::Indexed(uint64_t key) const {
 
 bool InboxOverflow::HasTick(const std::string& reminder) const { return Indexed(TickKeyOf(reminder)) != 0; }
 
+bool InboxOverflow::HasTickRows() const { return first() <= Indexed(kLastTickRow); }
+
 void InboxOverflow::CancelTick(const std::string& reminder) {
   if (HasTick(reminder)) record_.mutable_head().mutable_overflow()->mutable_ticks()->erase(TickKeyOf(reminder));
-  if (first() <= Indexed(kLastTickRow)) record_.Delete(record_.keys().Tick(reminder));
+  if (HasTickRows()) record_.Delete(record_.keys().Tick(reminder));
 }
 
 std::optional<bool> InboxOverflow::TakeTick(const pb::QueuedMessage& tick) {

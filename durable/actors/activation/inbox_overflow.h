@@ -32,6 +32,8 @@ class InboxOverflow {
 
   // Knows only the ticks in the head, which include those of all repeating reminders.
   bool HasTick(const std::string& reminder) const;
+  // Whether ticks wait for which the head had no space.
+  bool HasTickRows() const;
   // Its row is deleted when its page is loaded.
   void CancelTick(const std::string& reminder);
 

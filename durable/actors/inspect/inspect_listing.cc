@@ -30,7 +30,7 @@ namespace api = actor::v1;
 // Each summary needs a head, which may have a megabyte.
 constexpr size_t kMaxSummaries = 100;
 constexpr size_t kHeadBytesAtOnce = 16 << 20;
-constexpr size_t kLargeHeadsAtOnce = kHeadBytesAtOnce / kMaxValueBytes;
+constexpr size_t kSmallHeadBytes = 4 << 10;
 
 // A token ends with the last name that was read. That of a topic or pool is replaced by one after all of its type.
 std::string SkipReservedType(const std::string& token) {
@@ -105,27 +105,26 @@ Task<SummaryPage> SummarizeAll(Inspection inspection, api::ListVirtualActorsRequ
   co_return page;
 }
 
-// Reads the heads in one batch. Those that exceed their share of it follow, as many at once as are sure to fit.
+// Reads the small heads in one batch. The others follow, as many at once as fit.
 Task<SummaryPage> AddSummaries(Inspection inspection, std::vector<ReadKey> unread, SummaryPage page) {
-  if (unread.empty()) co_return page;
-  const size_t bytes = std::min(unread.size() * kMaxValueBytes, kHeadBytesAtOnce);
   const ReadBudget& budget = inspection.router.read_memory().large_values();
-  const absl::StatusOr<ReadReservation> reserved =
-      co_await budget.Reserve(bytes, inspection.router.executor(), inspection.deadline);
-  if (!reserved.ok()) co_return reserved.status();
-  for (size_t at_once = unread.size(); !unread.empty(); at_once = kLargeHeadsAtOnce) {
+  for (ReadKey& read : unread) read.max_value_bytes = kSmallHeadBytes;
+  while (!unread.empty()) {
     std::vector<ReadKey> reads;
-    for (; !unread.empty() && reads.size() < at_once; unread.pop_back()) {
-      reads.emplace_back(std::move(unread.back())).max_value_bytes =
-          at_once > kLargeHeadsAtOnce ? kHeadBytesAtOnce / at_once : SIZE_MAX;
+    size_t bytes = 0;
+    for (; !unread.empty() && bytes + unread.back().max_value_bytes <= kHeadBytesAtOnce; unread.pop_back()) {
+      bytes += reads.emplace_back(std::move(unread.back())).max_value_bytes;
     }
+    const absl::StatusOr<ReadReservation> reserved =
+        co_await budget.Reserve(bytes, inspection.router.executor(), inspection.deadline);
+    if (!reserved.ok()) co_return reserved.status();
     Future<KeyReadings> pending = inspection.router.ReadEach(reads, inspection.TimeLeft());
     const absl::StatusOr<KeyReadings> heads = co_await std::move(pending);
     if (!heads.ok()) co_return heads.status();
     for (size_t i = 0; i < reads.size(); ++i) {
       const KeyReading& head = heads->readings[i];
       if (head.left_out_bytes > 0) {
-        unread.push_back(std::move(reads[i]));
+        unread.emplace_back(std::move(reads[i])).max_value_bytes = head.left_out_bytes + kSmallHeadBytes;
       } else if (head.record.has_value()) {
         page.summaries.push_back(Summarize(inspection, reads[i].key, head.record->value));
       }

@@ -15,10 +15,10 @@ class TcpBalancer:
         self.choose = choose
         self.close_next = 0  # so many new connections are closed at once
         self.drops = lambda port: False  # whether the connection from this port is silent
-        self.bytes_per_second = None  # for all connections together
+        self.bytes_per_second = None  # in each direction, for all connections together
         self.ports = []  # the clients' ports so far
         self.relayed_bytes = 0
-        self._link = threading.Lock()
+        self._counting, self._uplink, self._downlink = threading.Lock(), threading.Lock(), threading.Lock()
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._sockets = [self._listener]
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
@@ -51,17 +51,18 @@ class TcpBalancer:
             client.close()
             return
         self._sockets += [client, server]
-        for source, sink in ((client, server), (server, client)):
+        for source, sink, link in ((client, server, self._uplink), (server, client, self._downlink)):
             sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threading.Thread(target=self._relay, args=(source, sink, port), daemon=True).start()
+            threading.Thread(target=self._relay, args=(source, sink, link, port), daemon=True).start()
 
-    def _relay(self, source, sink, port):
+    def _relay(self, source, sink, link, port):
         with contextlib.suppress(OSError):
             while data := source.recv(CHUNK_BYTES):
                 if self.drops(port):
                     return
-                with self._link:
+                with self._counting:
                     self.relayed_bytes += len(data)
+                with link:
                     if self.bytes_per_second:
                         time.sleep(len(data) / self.bytes_per_second)
                 sink.sendall(data)

@@ -29,7 +29,7 @@ class WaitingTicksTest : public ProbeFixture {
   }
   void Drain() {
     world_.broken = false;
-    EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }));
+    EXPECT_TRUE(cluster_.Eventually([&] { return Head(kActor).inbox().size() == 0 && CountRows("q") == 0; }));
     EXPECT_EQ(CountRows("x"), 0U) << "dead letters";
   }
 };

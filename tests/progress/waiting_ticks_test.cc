@@ -37,6 +37,7 @@ class WaitingTicksTest : public ProbeFixture {
 TEST_F(WaitingTicksTest, NoMessageFailsAndEachTickCanStillBeCancelled) {
   constexpr size_t kMessages = 8 * kMaxTurnRows;
   constexpr size_t kBlockingTick = 100;
+  constexpr size_t kTickWithRow = 2300;  // the head is full by then
   for (size_t first = 0; first < kMessages; first += kMaxTurnRows) {
     std::string sends;
     for (size_t i = first; i < first + kMaxTurnRows; ++i) {
@@ -55,10 +56,10 @@ TEST_F(WaitingTicksTest, NoMessageFailsAndEachTickCanStillBeCancelled) {
 
   RestartAll();
   // One tick in memory, one that the head lists, and one with a row.
-  for (const size_t name : {kBlockingTick + 1, kMessages / 2, kMessages - 1}) {
+  for (const size_t name : {kBlockingTick + 1, kMessages / 2, kTickWithRow}) {
     EXPECT_EQ(Act(kActor, absl::StrCat("clear: true reminders { name: '", name, "' cancel: true }")), "");
   }
-  EXPECT_GT(CountRows("r"), 0U);
+  EXPECT_TRUE(Head(kActor).overflow().ticks().contains(0)) << "some ticks have rows";
   Drain();
   EXPECT_EQ(Runs("tick"), kMessages - 4);
   EXPECT_EQ(CountRows("r"), 0U);

@@ -68,9 +68,9 @@ class Balancer:
     def _copy(self, source: socket.socket, sink: socket.socket, port: int) -> None:
         with contextlib.suppress(OSError):
             while (data := source.recv(8192)) and not self.loses(port):
-                if self.bytes_per_second:
-                    time.sleep(len(data) / self.bytes_per_second)
                 self._chunks.append(len(data))
                 sink.sendall(data)
+                if self.bytes_per_second:
+                    time.sleep(len(data) / self.bytes_per_second)
         if not self.loses(port):
             hang_up(sink)

@@ -3,6 +3,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/string_view.h"
 #include "absl/types/optional.h"
+#include "proto/call_status.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -75,6 +76,13 @@ bool NoNodeAnswered(const absl::Status& status) { return status.GetPayload(kNoNo
 absl::Status NoNodeAnsweredError(std::string_view message) { return MarkedUnavailable(message, kNoNodeAnswered); }
 
 bool OutcomeUnknown(const absl::Status& status) {
+  using actor::v1::CallError;
+  if (const std::optional<CallError> details = CallErrorOf(status)) {
+    // Only a handler's own error is left to its code, such as NOT_FOUND from a topic.
+    const bool from_handler =
+        details->reason() == CallError::APPLICATION && details->delivery() == CallError::DELIVERED;
+    if (!from_handler) return details->delivery() != CallError::NOT_DELIVERED;
+  }
   switch (status.code()) {
     case absl::StatusCode::kOk:
     case absl::StatusCode::kInvalidArgument:

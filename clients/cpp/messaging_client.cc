@@ -1,6 +1,7 @@
 #include "clients/cpp/messaging_client.h"
 
 #include <algorithm>
+#include <cstddef>
 #include <random>
 #include <type_traits>
 #include <utility>
@@ -21,6 +22,23 @@ using DurableTopicStub = messaging::v1::DurableTopicService::Stub;
 using StatePoolStub = messaging::v1::StatePoolService::Stub;
 using WorkerPoolStub = messaging::v1::WorkerPoolService::Stub;
 
+constexpr absl::Duration kMaxFirstMessagingAttempt = absl::Seconds(2);
+// On a slow link, a larger request may need all of its timeout.
+constexpr size_t kMaxSmallRequestBytes = 16 << 10;
+
+Recovery RetryIfTransientOrOlder(const absl::Status& error) {
+  return absl::IsUnimplemented(error) ? RetryOrSkipOlder(error) : RetryIfTransient(error);
+}
+
+// A node that hangs or is cut off may hold a call, so an attempt gets only a part of the timeout.
+FailoverOptions MessagingFailover(absl::Duration timeout) {
+  FailoverOptions options{.timeout = timeout, .rule = RetryIfTransientOrOlder, .urgent = true, .large_reply = true};
+  if (timeout * options.first_share > kMaxFirstMessagingAttempt) {
+    options.first_share = absl::FDivDuration(kMaxFirstMessagingAttempt, timeout);
+  }
+  return options;
+}
+
 // Each change is the first call of a new client, so that threads share nothing.
 actor::v1::CallId SingleUseCallId() {
   std::random_device random;
@@ -39,7 +57,11 @@ absl::StatusOr<Response> CallOnce(RetryingCalls& calls,
                                   grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
                                   std::type_identity_t<Request> request, absl::Duration timeout) {
   *request.mutable_request_id() = SingleUseCallId();
-  return calls.Call(method, request, {.timeout = std::min(timeout, kWritesComeAgain), .writes = true});
+  FailoverOptions options = MessagingFailover(std::min(timeout, kWritesComeAgain));
+  options.writes = true;
+  options.large_reply = false;
+  if (request.ByteSizeLong() > kMaxSmallRequestBytes) options.first_share = 1;
+  return calls.Call(method, request, std::move(options));
 }
 
 }  // namespace
@@ -55,7 +77,7 @@ absl::StatusOr<bool> MessagingClient::CreateTopic(const messaging::v1::CreateTop
   const absl::Time deadline = absl::Now() + timeout;
   if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
     // Release 0.3 would ignore these limits.
-    const auto limits = calls_->Call(&kv::v1::KvService::Stub::GetLimits, {}, {timeout});
+    const auto limits = calls_->Call(&kv::v1::KvService::Stub::GetLimits, {}, MessagingFailover(timeout));
     if (!limits.ok()) return limits.status();
     absl::Status supported =
         RequireVersion(limits->cluster_version(), kDataRowsVersion, "retention by age or by bytes");
@@ -79,11 +101,9 @@ absl::StatusOr<uint64_t> MessagingClient::Append(const messaging::v1::AppendRequ
 
 absl::StatusOr<messaging::v1::FetchResponse> MessagingClient::Fetch(const messaging::v1::FetchRequest& request,
                                                                     absl::Duration timeout) {
-  return calls_->Call(&DurableTopicStub::Fetch, request,
-                      {.timeout = timeout,
-                       .rule = RetryIfTransient,
-                       .hold = absl::Milliseconds(request.wait_ms()),
-                       .large_reply = true});
+  FailoverOptions options = MessagingFailover(timeout);
+  options.hold = absl::Milliseconds(request.wait_ms());
+  return calls_->Call(&DurableTopicStub::Fetch, request, std::move(options));
 }
 
 absl::StatusOr<messaging::v1::CommitCursorResponse> MessagingClient::CommitCursor(
@@ -103,14 +123,14 @@ absl::StatusOr<messaging::v1::TopicInfo> MessagingClient::DescribeTopic(const st
                                                                         absl::Duration timeout) {
   messaging::v1::DescribeTopicRequest request;
   request.set_topic(topic);
-  return calls_->Call(&DurableTopicStub::DescribeTopic, request, {timeout});
+  return calls_->Call(&DurableTopicStub::DescribeTopic, request, MessagingFailover(timeout));
 }
 
 absl::StatusOr<messaging::v1::ListTopicsResponse> MessagingClient::ListTopics(const std::string& page_token,
                                                                               absl::Duration timeout) {
   messaging::v1::ListTopicsRequest request;
   request.set_page_token(page_token);
-  return calls_->Call(&DurableTopicStub::ListTopics, request, {timeout});
+  return calls_->Call(&DurableTopicStub::ListTopics, request, MessagingFailover(timeout));
 }
 
 absl::StatusOr<messaging::v1::ListWorkerPoolsResponse> MessagingClient::ListWorkerPools(absl::Duration timeout) {
@@ -121,12 +141,12 @@ absl::StatusOr<messaging::v1::ListStatePoolsResponse> MessagingClient::ListState
                                                                                       absl::Duration timeout) {
   messaging::v1::ListStatePoolsRequest request;
   request.set_page_token(page_token);
-  return calls_->Call(&StatePoolStub::ListStatePools, request, {timeout});
+  return calls_->Call(&StatePoolStub::ListStatePools, request, MessagingFailover(timeout));
 }
 
 absl::StatusOr<messaging::v1::StateValue> MessagingClient::GetState(const messaging::v1::GetStateRequest& request,
                                                                     absl::Duration timeout) {
-  return calls_->Call(&StatePoolStub::GetState, request, {timeout});
+  return calls_->Call(&StatePoolStub::GetState, request, MessagingFailover(timeout));
 }
 
 absl::Status MessagingClient::SetStatePoolQuota(const std::string& pool, uint64_t quota_bytes, absl::Duration timeout) {

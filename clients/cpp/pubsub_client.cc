@@ -4,6 +4,7 @@
 
 #include "clients/cpp/internal/calls/resuming_reader.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
+#include "clients/cpp/kv_api.h"
 #include "troupe/messaging/v1/pubsub.grpc.pb.h"
 
 namespace troupe {
@@ -16,7 +17,7 @@ constexpr absl::Duration kMaxSubscriptionSilence = absl::Seconds(10);
 
 Recovery RetryIfNotDelivered(const absl::Status& error) {
   const bool refused = absl::IsUnavailable(error) || absl::IsResourceExhausted(error) || absl::IsUnimplemented(error);
-  if (!refused || NoNodeAnswered(error) || PubSubClient::MayHaveBeenDelivered(error)) {
+  if (!refused || NoNodeAnswered(error) || OutcomeUnknown(error)) {
     // A frozen node keeps its connection, so only a timeout reveals it.
     return {.next_node = absl::IsDeadlineExceeded(error)};
   }

@@ -22,8 +22,6 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "clients/cpp/client_options.h"
-#include "clients/cpp/kv_api.h"
-#include "proto/call_status.h"
 #include "troupe/messaging/v1/pubsub.pb.h"
 
 namespace troupe {
@@ -59,12 +57,7 @@ class PubSubClient {
   PubSubClient& operator=(const PubSubClient&) = delete;
   ~PubSubClient();
 
-  // Whether subscribers may have got the messages of a publish that failed with this error.
-  static bool MayHaveBeenDelivered(const absl::Status& error) {
-    const auto details = CallErrorOf(error);
-    return details.has_value() ? details->delivery() != actor::v1::CallError::NOT_DELIVERED : OutcomeUnknown(error);
-  }
-
+  // After an error, OutcomeUnknown (kv_api.h) says whether subscribers may have got the messages.
   absl::Status Publish(const messaging::v1::PublishRequest& request, absl::Duration timeout);
   absl::StatusOr<messaging::v1::PublishAckedResponse> PublishAcked(const messaging::v1::PublishAckedRequest& request,
                                                                    absl::Duration timeout);

@@ -9,6 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/signal_trap.h"
+#include "clients/cpp/kv_api.h"
 #include "clients/cpp/pubsub_client.h"
 #include "support/text.h"
 
@@ -39,7 +40,7 @@ ExitCode PublishFailed(Printer& print, const absl::Status& status) {
   const bool unacknowledged = absl::IsNotFound(status) || absl::IsAborted(status);
   const ExitCode code = unacknowledged ? print.Error(FailureText(status, Effect::kReads), ExitCode::kNo)
                                        : print.Failed(status, Effect::kReads);
-  if (PubSubClient::MayHaveBeenDelivered(status)) print.Note("  if you retry, subscribers may get the message twice");
+  if (OutcomeUnknown(status)) print.Note("  if you retry, subscribers may get the message twice");
   return code;
 }
 

@@ -342,6 +342,29 @@ class UncheckedBalancerTest(ClusterCase):
             for reply in threads.map(add, actors):
                 self.assertRegex(reply, r'^{"value": ?"?2"?}$')
 
+    def assert_topic_and_pool_calls_survive(self, fault):
+        self.start_three()
+        self.ok("topic", "create", "news")
+        expected = {"topic append news once": "^OK", "topic list": "^news", "pool get absent": "no state pool",
+                    "pool quota absent 1MiB": "no state pool"}
+        scripts = {command: self.script() for command in expected}
+        for run in scripts.values():
+            self.assertRegex(run("topic list"), "^news")
+        self.lead_to_n1(2)
+        fault()
+        with concurrent.futures.ThreadPoolExecutor(len(scripts)) as threads:
+            replies = {command: threads.submit(run, command) for command, run in scripts.items()}
+        for command, reply in replies.items():
+            with self.subTest(command):
+                self.assertRegex(reply.result(), expected[command])
+        self.assertEqual(self.ok("--endpoint=" + self.n2.address, "topic", "read", "news").count("once"), 1)
+
+    def test_topic_and_pool_calls_leave_a_node_that_is_cut_off(self):
+        self.assert_topic_and_pool_calls_survive(self.cut_off_n1)
+
+    def test_topic_and_pool_calls_leave_a_frozen_node(self):
+        self.assert_topic_and_pool_calls_survive(lambda: self.n1.pause())
+
     def test_a_lone_websocket_call_is_sent_away_with_an_unknown_outcome(self):
         self.start_three()
         socket = WebSocket(self, self.n1.http_address).hello()

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/keyspace/limits.h"
+#include "proto/call_status.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -39,7 +40,11 @@ bool IsRetryable(const absl::Status& error) {
 }
 
 absl::Status AfterUnknown(const absl::Status& last) {
-  if (!absl::IsUnavailable(last) && !absl::IsResourceExhausted(last) && !IsAccessError(last)) return last;
+  const auto details = CallErrorOf(last);
+  const bool undelivered = details.has_value() && details->delivery() == actor::v1::CallError::NOT_DELIVERED;
+  if (!undelivered && !absl::IsUnavailable(last) && !absl::IsResourceExhausted(last) && !IsAccessError(last)) {
+    return last;
+  }
   return absl::UnknownError(
       absl::StrCat("an earlier try was not answered, and the last one was refused (", last.message(), ")"));
 }
@@ -70,7 +75,7 @@ Recovery RetryIfUnavailable(const absl::Status& error) {
   if (!unavailable || NoNodeAnswered(error)) return {};
   // A node that has restarted leaves a connection that looks good until it is used, so it gets another attempt. One
   // that says UNAVAILABLE itself, as when it stops, would say it again.
-  return {.retry = Recovery::kOncePerNode, .next_node = !OutcomeUnknown(error)};
+  return {.retry = Recovery::kOncePerNode, .next_node = CallErrorOf(error).has_value() || !OutcomeUnknown(error)};
 }
 
 Recovery RetryOrSkipOlder(const absl::Status& error) {

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "clients/cpp/kv_api.h"
+#include "proto/call_status.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -112,6 +113,27 @@ TEST(FailoverPolicyTest, ARefusalAfterAnUnansweredWriteLeavesTheOutcomeUnknown) 
     policy.Begin(3, At(1));
     policy.OnFailure(absl::PermissionDeniedError("denied"), At(1));
     EXPECT_EQ(OutcomeUnknown(policy.error()), writes);
+  }
+}
+
+TEST(FailoverPolicyTest, TheDeliveryOfACallErrorDecidesWhetherTheOutcomeIsUnknown) {
+  using actor::v1::CallError;
+  const absl::Status cut_off =
+      WithCallError(absl::UnavailableError(""), CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED);
+  const absl::Status expired =
+      WithCallError(absl::DeadlineExceededError(""), CallError::TIMEOUT, CallError::NOT_DELIVERED);
+  EXPECT_TRUE(OutcomeUnknown(cut_off));
+  EXPECT_FALSE(OutcomeUnknown(expired));
+  EXPECT_TRUE(OutcomeUnknown(WithCallError(Overloaded(), CallError::OVERLOADED, CallError::DELIVERED)));
+  EXPECT_FALSE(OutcomeUnknown(WithCallError(absl::NotFoundError(""), CallError::APPLICATION, CallError::DELIVERED)));
+  EXPECT_TRUE(RetryIfUnavailable(cut_off).next_node);
+  EXPECT_EQ(AttemptsAtThreeNodes(RetryIfNotApplied, cut_off), 1);
+
+  FailoverPolicy policy({.timeout = kCallTimeout, .rule = RetryIfTransient, .writes = true}, kStart);
+  for (const absl::Status& error : {cut_off, expired}) {
+    policy.Begin(3, kStart);
+    policy.OnFailure(error, kStart);
+    EXPECT_TRUE(OutcomeUnknown(policy.error())) << error;
   }
 }
 

@@ -194,7 +194,7 @@ TEST_F(ActorCommandsTest, UsageErrorsSendNothing) {
       {"actor replay", "actor replay: TYPE[:ID] is missing"},
       {"actor replay counter 3", "a NUMBER needs TYPE:ID"},
       {"actor dead-letters counter --from=3", "--from is only for"},
-      {"actor list --attention", "--attention: not a flag of actor list"},
+      {"actor list --attention", "actor list: TYPE is missing"},
       {"actor list --after=t", "usage: actor list TYPE [--limit=N] [--after=TOKEN]"}};
   for (const auto& [command, error] : cases) EXPECT_THAT(Do(command), testing::AllOf(HasSubstr(error), EndsWith("|2")));
   EXPECT_THAT(virtual_.requests, IsEmpty());

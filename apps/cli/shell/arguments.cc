@@ -282,8 +282,10 @@ class Parser {
   absl::Status NoSuchFlag(const std::string& name) const {
     if (name == "--token") return Wrong("--token: other users can see arguments; use --token-file or TROUPE_TOKEN");
     std::vector<std::string> names;
-    if (invocation_.command != nullptr) {
-      for (const Flag& flag : invocation_.command->flags) names.emplace_back(flag.name);
+    if (const Command* command = invocation_.command) {
+      const SubcommandMatch match = MatchSubcommand(*command, invocation_.arguments);
+      const std::vector<Flag> flags = match.words == 0 ? command->flags : SubcommandFlags(*command, match.candidates);
+      for (const Flag& flag : flags) names.emplace_back(flag.name);
     }
     for (const Flag& flag : CommonFlags()) names.emplace_back(flag.name);
     if (source_ == Source::kShell) {
@@ -331,7 +333,8 @@ class Parser {
     arguments.erase(arguments.begin(), arguments.begin() + static_cast<ptrdiff_t>(match.words));
     for (const Subcommand* form : match.candidates) {
       invocation_.subcommand = form;
-      if (arguments.size() <= form->arguments.size()) break;
+      const auto takes = [form](const auto& flag) { return std::ranges::count(form->flags, flag.first) > 0; };
+      if (arguments.size() <= form->arguments.size() && std::ranges::all_of(invocation_.flags, takes)) break;
     }
     for (const auto& [name, value] : invocation_.flags) {
       if (std::ranges::count(invocation_.subcommand->flags, name) == 0) return NotAFlagOfThis(name);

@@ -179,8 +179,9 @@ std::string HelpFor(const Command& command, const std::vector<Word>& arguments) 
   return absl::StrCat(text, FlagSection(command.flags), "\nExamples\n", Indented(command.examples));
 }
 
-absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control) {
-  if (const Command* command = FindCommand(topic, control)) return HelpFor(*command);
+absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control,
+                                      const std::vector<Word>& subcommand) {
+  if (const Command* command = FindCommand(topic, control)) return HelpFor(*command, subcommand);
   for (const Topic& other : kTopics) {
     if (other.name == topic) return std::string(other.text);
   }
@@ -212,7 +213,8 @@ static ExitCode RunHelp(CommandCall call) {
     call.print.Bytes(invocation.Has("--man") ? ManPage() : HelpOverview(control));
     return ExitCode::kDone;
   }
-  const absl::StatusOr<std::string> text = HelpTopic(invocation.arguments[0].text, control);
+  const std::vector<Word> subcommand(invocation.arguments.begin() + 1, invocation.arguments.end());
+  const absl::StatusOr<std::string> text = HelpTopic(invocation.arguments[0].text, control, subcommand);
   if (!text.ok()) return call.print.Error(std::string(text.status().message()), ExitCode::kUsage);
   call.print.Bytes(*text);
   return ExitCode::kDone;
@@ -221,7 +223,8 @@ static ExitCode RunHelp(CommandCall call) {
 Command DefineHelp() {
   return {.name = "help",
           .run = RunHelp,
-          .arguments = {{.name = "TOPIC", .kind = Argument::Kind::kTopic, .optional = true}},
+          .arguments = {{.name = "TOPIC", .kind = Argument::Kind::kTopic, .optional = true},
+                        {.name = "SUBCOMMAND", .optional = true, .repeated = true}},
           .flags = {{"--man", "", "print the manual page troupe(1), in roff"}},
           .summary = "show help for a command or topic",
           .examples = "help set\nhelp exit-codes",

@@ -23,7 +23,8 @@ std::string HelpFor(const Command& command, const std::vector<Word>& arguments =
 // The command's details, after the list of its subcommands.
 std::string HelpDetails(const Command& command);
 // Returns the help of a command or of another topic; INVALID_ARGUMENT when there is none of that name.
-absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control);
+absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control,
+                                      const std::vector<Word>& subcommand = {});
 
 // The names of all topics that HelpTopic knows.
 std::vector<std::string> HelpTopics(NodeControl control);

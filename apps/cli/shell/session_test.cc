@@ -585,6 +585,8 @@ TEST_F(SessionTest, HelpKnowsEveryCommandAndTopic) {
 
 TEST_F(SessionTest, HelpOfASubcommandShowsOnlyItsOwnFlags) {
   EXPECT_EQ(Do("topic read --help").out.find("--max-age"), std::string::npos);
+  EXPECT_EQ(Do("help topic read").out, Do("topic read --help").out);
+  EXPECT_EQ(Do("topic read t --max-ag=1").err.find("--max-age"), std::string::npos);
   for (const Command& command : Commands(NodeControl::kNone)) {
     std::map<std::string, std::set<std::string>> flags_by_name;
     for (const Subcommand& form : command.subcommands) {

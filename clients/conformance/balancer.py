@@ -1,10 +1,11 @@
 """A TCP balancer, which can also be a slow or broken link."""
 
 import contextlib
+import itertools
 import socket
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 
 
 def hang_up(*sockets: socket.socket) -> None:
@@ -21,6 +22,8 @@ class Balancer:
         self.bytes_per_second: int | None = None
         # So many further connections are accepted, and closed at once.
         self.to_close = 0
+        # The next connections go to these, one each, whether they are healthy or not.
+        self.next_targets: Iterator[str] = iter(())
         # Tells by the client's port whether to lose the bytes of a connection. After one loss it stays silent.
         self.loses: Callable[[int], bool] = lambda _: False
         self.client_ports: list[int] = []
@@ -59,7 +62,7 @@ class Balancer:
                     threading.Thread(target=self._copy, args=(source, sink, port), daemon=True).start()
 
     def _connect(self) -> socket.socket | None:
-        for target in list(self.targets):
+        for target in [*itertools.islice(self.next_targets, 1), *self.targets]:
             host, port = target.rsplit(":", 1)
             with contextlib.suppress(OSError):
                 return socket.create_connection((host, int(port)))

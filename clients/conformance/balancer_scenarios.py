@@ -1,5 +1,6 @@
 """A client with one address, behind which nodes fail; and slow links."""
 
+import itertools
 import os
 import time
 from collections.abc import Callable
@@ -12,7 +13,7 @@ from relayed_cluster import RelayedCluster
 from scenario import Scenario
 from scripted_node import MAJORITY
 from sdk_driver import Driver
-from sdk_profile import SDK, Profile, slow
+from sdk_profile import SDK, Profile, needs, slow
 from waiting_scenarios import ProbedNode
 
 from troupe.kv.v1 import kv_pb2
@@ -122,6 +123,18 @@ class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
 
     def test_a_client_leaves_a_node_that_is_frozen(self):
         self.assert_client_follows(self.nodes[0].pause)
+
+    @needs("locks")
+    def test_a_lock_survives_reconnecting_to_a_frozen_node(self):
+        frozen, healthy, _ = map(SDK.endpoint, self.nodes)
+        other, driver = self.start_driver([healthy]), self.start_driver([frozen])
+        lock = driver.call("lock", name=self.name, ttl_ms=DEFAULT_TTL * 1000)
+        time.sleep(DEFAULT_TTL / 3 - 0.3)
+        self.balancer.next_targets = itertools.cycle([frozen, frozen, healthy])
+        self.nodes[0].pause()
+        held = driver.call("held", name=self.name, wait=True, timeout_ms=DEFAULT_TTL * 1500)
+        self.assertTrue(held["held"], "the lock was lost")
+        self.assertEqual(other.call("get", key=lock.bytes("key"))["version"], lock["token"])
 
     def test_a_client_leaves_a_node_that_stops(self):
         self.assert_client_follows(self.nodes[0].stop)

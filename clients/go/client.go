@@ -21,6 +21,7 @@ import (
 type Client struct {
 	nodes     []*node
 	preferred atomic.Int32
+	spare     spareNode
 	router    router
 	timeout   time.Duration
 	name      string

@@ -48,7 +48,8 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 			sent, err = l.sendRenewal(ctx)
 		}
 		if err == nil {
-			l.held = startTenure(c.lifetime, "lease "+l.ID.String(), granted, sent, l.sendRenewal)
+			renew := c.hedged(granted, l.sendRenewal, func(ctx context.Context, n *node) bool { return l.renewAt(ctx, n) == nil })
+			l.held = startTenure(c.lifetime, "lease "+l.ID.String(), granted, sent, renew)
 			return l, nil
 		}
 		if !errors.Is(err, ErrNotFound) {
@@ -61,10 +62,14 @@ func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 func (l *Lease) sendRenewal(ctx context.Context) (sent time.Time, err error) {
 	err = l.client.retry(ctx, readOnly, func(ctx context.Context, n *node) error {
 		sent = time.Now()
-		_, err := kvv1.NewLeaseServiceClient(n.conn).KeepAlive(ctx, &kvv1.KeepLeaseAliveRequest{Lease: uint64(l.ID)})
-		return err
+		return l.renewAt(ctx, n)
 	})
 	return sent, err
+}
+
+func (l *Lease) renewAt(ctx context.Context, n *node) error {
+	_, err := kvv1.NewLeaseServiceClient(n.conn).KeepAlive(ctx, &kvv1.KeepLeaseAliveRequest{Lease: uint64(l.ID)})
+	return err
 }
 
 // Context ends when the lease can no longer be relied on. Its context.Cause matches ErrLeaseLost or ErrClosed.

@@ -152,6 +152,10 @@ func (l *Lease) hold(name string, entry *kvv1.LockEntry) *Lock {
 		sent := time.Now()
 		return sent, l.client.checkEntry(ctx, entry)
 	}
+	confirm = l.client.hedged(l.held.ttl, confirm, func(ctx context.Context, n *node) bool {
+		stored, err := kvv1.NewKvServiceClient(n.conn).Get(ctx, &kvv1.GetRequest{Key: entry.GetKey()})
+		return err == nil && stored.Version == entry.GetToken()
+	})
 	held := startTenure(l.held, fmt.Sprintf("lock %q", name), l.held.ttl, time.Now(), confirm)
 	return &Lock{Key: string(entry.GetKey()), Token: entry.GetToken(), held: held}
 }

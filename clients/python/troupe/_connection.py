@@ -48,6 +48,8 @@ _WATCHED_SERVICES = (
 _CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 # The cluster remembers a request ID for this long.
 _MAX_RETRY_TIME = 60.0
+SPARE_INTERVAL = 0.25
+SPARE_LIFETIME = 3.0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -114,6 +116,7 @@ class Connection:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._current: dict[int, Link] = {}
         self._links: set[Link] = set()
+        self._spare: Connection | None = None
         self._ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
         # The `stop` methods of the services that run handlers.
@@ -171,6 +174,23 @@ class Connection:
         self._current.clear()
         while self._links:
             await self._links.pop().channel.close()
+
+    def spare(self) -> "Connection":
+        """A short-lived connection, which a balancer may lead to another node. Callers within an interval share it."""
+
+        async def expire(spare: Connection) -> None:
+            try:
+                await asyncio.sleep(SPARE_INTERVAL)
+                self._spare = None
+                await asyncio.sleep(SPARE_LIFETIME)
+            finally:
+                await spare.close()
+
+        self.check_open()
+        if self._spare is None:
+            self._spare = Connection(self.endpoints, self.credentials, self.timeout, spread=False)
+            self.spawn(expire(self._spare))
+        return self._spare
 
     def avoid(self, node: int) -> None:
         if self.node == node:

@@ -8,7 +8,7 @@ import threading
 import time
 from typing import Self
 
-from ._connection import Connection, Rpc
+from ._connection import SPARE_INTERVAL, SPARE_LIFETIME, Connection, Rpc
 from ._encoding import to_millis
 from ._fork import Owner
 from ._proto import coordination_pb2 as pb
@@ -98,6 +98,9 @@ class Claim:
     def _keep(self, interval: float) -> None:
         self._keeper = self._connection.spawn(self._confirm_every(interval))
         self._keeper.add_done_callback(lambda _: self._lose())
+        if interval < math.inf and len(self._connection.endpoints) == 1:
+            hedger = self._connection.spawn(self._hedge_while_overdue())
+            self._keeper.add_done_callback(lambda _: hedger.cancel())
 
     def _lose(self) -> None:
         self._lost.set()
@@ -107,7 +110,7 @@ class Claim:
         while self._dependents:
             self._dependents.pop()._lose()
 
-    async def _confirm(self, timeout: float) -> None:
+    async def _confirm(self, connection: Connection, timeout: float) -> None:
         """Raises NotFoundError if it has ended."""
         raise NotImplementedError
 
@@ -118,15 +121,32 @@ class Claim:
             if left <= 0 or interval == math.inf:
                 return
             try:
-                await self._confirm(min(left, self._ttl / 3))
+                await self._confirm(self._connection, min(left, self._ttl / 3))
             except NotFoundError:
                 return
             except TroupeError as error:
                 log.info("%r was not confirmed: %r", self, error)
                 await asyncio.sleep(min(self._ttl / 20, 1.0, self._time_left()))
             else:
-                if self.alive:
-                    self._confirmed = sent
+                self._extend(sent)
+
+    def _extend(self, sent: float) -> None:
+        if self.alive:
+            self._confirmed = max(self._confirmed, sent)
+
+    async def _hedge_while_overdue(self) -> None:
+        """A balancer may lead a reconnect to the same frozen node, and that handshake would outlast the TTL."""
+
+        async def hedge(sent: float) -> None:
+            with contextlib.suppress(TroupeError):
+                await self._confirm(self._connection.spare(), SPARE_LIFETIME)
+                self._extend(sent)
+
+        while self.alive:
+            if (pause := self._confirmed + self._ttl / 2 - _now()) <= 0:
+                self._connection.spawn(hedge(_now()))
+                pause = max(self._ttl / 20, SPARE_INTERVAL)
+            await asyncio.sleep(pause)
 
 
 class AsyncLease(Claim):
@@ -157,8 +177,8 @@ class AsyncLease(Claim):
     def __repr__(self) -> str:
         return f"<lease {self.id:016x}>"
 
-    async def _confirm(self, timeout: float) -> None:
-        await self._connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=self.id), timeout)
+    async def _confirm(self, connection: Connection, timeout: float) -> None:
+        await connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=self.id), timeout)
 
 
 async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: float | None) -> AsyncLease:
@@ -237,13 +257,13 @@ class AsyncLock(Claim):
             self.lease._lose()
         self._leave_in_background()
 
-    async def _confirm(self, timeout: float) -> None:
+    async def _confirm(self, connection: Connection, timeout: float) -> None:
         # A watch would report a deletion sooner, but would slow the shard's writes for an hour.
-        if await self._stored_token(timeout) != self.token:
+        if await self._stored_token(connection, timeout) != self.token:
             raise NotFoundError("the lock's key was replaced")
 
-    async def _stored_token(self, timeout: float) -> int:
-        return (await self._connection.call(_GET, kv_pb2.GetRequest(key=self.key), timeout)).version
+    async def _stored_token(self, connection: Connection, timeout: float) -> int:
+        return (await connection.call(_GET, kv_pb2.GetRequest(key=self.key), timeout)).version
 
     async def _acquire(self, value: bytes, give_up: float, budget: float) -> Self:
         """Waits until `give_up`, on the monotonic clock. Its last requests may take `budget` longer."""
@@ -323,7 +343,7 @@ class AsyncLock(Claim):
 
     async def _check_foreign_place(self, timeout: float) -> None:
         with contextlib.suppress(NotFoundError):
-            if await self._stored_token(timeout) == self._foreign_token:
+            if await self._stored_token(self._connection, timeout) == self._foreign_token:
                 return
         self._foreign_token = 0
         # Under the old ID, the cluster would only repeat that it has not joined.

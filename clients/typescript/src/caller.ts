@@ -7,7 +7,7 @@ import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { StatePoolService } from "./gen/troupe/messaging/v1/state_pools_pb.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
-import { onAbort } from "./time.js";
+import { onAbort, sleep } from "./time.js";
 import type { Transport } from "./transport.js";
 import { encode, type Method } from "./wire.js";
 
@@ -29,6 +29,8 @@ export interface Settings {
   log: (message: string, error?: unknown) => void;
 }
 
+export const SPARE_INTERVAL_MS = 250;
+const SPARE_LIFETIME_MS = 3000;
 const MAX_SCOPES = 16_384;
 const WATCHED_SERVICES = new Set([KvService, DurableTopicService, StatePoolService].map(({ typeName }) => typeName));
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(-[!-~]{0,200})?$/;
@@ -38,7 +40,7 @@ export class Caller {
   readonly ids: RequestIds;
   readonly failover: Failover;
   private readonly scopes: Set<AbortController>;
-  private readonly lifetime: { closed: boolean };
+  private readonly lifetime: { closed: boolean; spare?: Caller };
 
   constructor(
     readonly transports: readonly Transport[],
@@ -56,6 +58,21 @@ export class Caller {
   /** Gives a caller that shares everything with this one but the default trace context, and the turn it serves. */
   withTrace(traceparent: string | undefined, chain = this.chain): Caller {
     return new Caller(this.transports, this.settings, traceparent, chain, this);
+  }
+
+  /**
+   * With one endpoint, gives a caller on a short-lived connection, which a balancer may lead to another node. Its users
+   * within an interval share it.
+   */
+  spare(): Caller | undefined {
+    const { lifetime, transports } = this;
+    if (lifetime.spare || transports.length > 1 || !transports[0]?.spare) return lifetime.spare;
+    const scope = this.scope();
+    const spare = (lifetime.spare = new Caller([transports[0].spare()], this.settings));
+    void sleep(SPARE_INTERVAL_MS, scope.signal).then(() => delete lifetime.spare);
+    void sleep(SPARE_LIFETIME_MS, scope.signal).then(() => scope.abort());
+    onAbort(scope.signal, () => spare.close());
+    return spare;
   }
 
   /** The actors that wait for an ask which is made now. */

@@ -32,7 +32,10 @@ function secureClient(endpoint: string, { ca, cert, key }: Certificates, livenes
 /** The connection to one node with one set of certificates. */
 export class Channel {
   readonly client: grpc.Client;
-  readonly liveness = new Liveness(() => this.calls > 0);
+  readonly liveness = new Liveness(
+    () => this.calls > 0,
+    () => this.retired,
+  );
   private calls = 0;
   private retired = false;
 

@@ -28,7 +28,10 @@ export class Liveness {
   /** When part of a large message last arrived on the newest connection. Each connection has its own object. */
   transfer = { at: -Infinity };
 
-  constructor(private readonly hasCalls: () => boolean) {}
+  constructor(
+    private readonly hasCalls: () => boolean,
+    private readonly isRetired: () => boolean,
+  ) {}
 
   /** Watches the sockets that are made with these credentials. grpc-js shows them nowhere else. */
   attach(credentials: grpc.ChannelCredentials): grpc.ChannelCredentials {
@@ -56,6 +59,9 @@ export class Liveness {
       } else if (socket.bytesRead !== bytesRead) {
         if (socket.bytesRead - bytesRead >= MIN_TRANSFER_BYTES) transfer.at = performance.now();
         [bytesRead, silentTicks, this.heardAt] = [socket.bytesRead, 0, performance.now()];
+      } else if (this.isRetired() && !this.hasCalls()) {
+        // grpc-js would wait for a frozen node to close its side.
+        if (++silentTicks >= TICKS_UNTIL_PING) socket.destroy();
       } else if (this.hasCalls() && ++silentTicks >= TICKS_UNTIL_PING) {
         const session = secured.socket && sessionOf(secured.socket);
         // After a GOAWAY, no ping can be sent, so silence proves nothing.

@@ -162,6 +162,10 @@ class GrpcTransport implements Transport {
     };
   }
 
+  spare(): Transport {
+    return new GrpcTransport(this.endpoint, this.credentials, this.serverName);
+  }
+
   close(): void {
     this.closed = true;
     this.channel.retire();

@@ -1,7 +1,7 @@
 import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, TroupeError } from "./errors.js";
 import { LeaseService } from "./gen/troupe/kv/v1/coordination_pb.js";
-import { Tenure } from "./tenure.js";
+import { hedged, Tenure } from "./tenure.js";
 import { type Moment, msSince, now } from "./time.js";
 import { uint64 } from "./values.js";
 
@@ -20,7 +20,7 @@ export class Lease {
   ) {
     // Renewals would extend the trace of the grant without end.
     const untraced = caller.withTrace(undefined);
-    const renew = (options: CallOptions) => untraced.call(rpc.keepAlive, { lease: id }, options);
+    const renew = hedged(untraced, ttlMs, (via, options) => via.call(rpc.keepAlive, { lease: id }, options));
     this.scope = caller.scope();
     this.tenure = new Tenure("the lease", this.scope, ttlMs, confirmedAt, renew);
   }

@@ -5,7 +5,7 @@ import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
 import { ownPlace, type Place, sharedPlace } from "./lock-place.js";
 import { LockRequest } from "./lock-request.js";
-import { Tenure } from "./tenure.js";
+import { hedged, Tenure } from "./tenure.js";
 import { now, onAbort, waitFor } from "./time.js";
 import { type Bytes, bytes } from "./values.js";
 
@@ -99,13 +99,13 @@ export async function acquireLock(
 
 function hold(caller: Caller, place: Place, { key, token }: LockEntry): Lock {
   const { lease } = place;
-  const kv = new Kv(caller.withTrace(undefined));
   const scope = caller.scope();
   // A watch would notice sooner, but it slows the shard's writes, and a node serves only so many.
-  const tenure = new Tenure("the lock", scope, lease.ttlMs, now(), async (options) => {
-    if ((await kv.get(key, options))?.version === token) return;
+  const confirm = hedged(caller.withTrace(undefined), lease.ttlMs, async (via, options) => {
+    if ((await new Kv(via).get(key, options))?.version === token) return;
     throw new TroupeError("NOT_FOUND", "the lock's key was deleted or replaced");
   });
+  const tenure = new Tenure("the lock", scope, lease.ttlMs, now(), confirm);
   const followLease = () => {
     if (lease.signal.aborted) scope.abort(lease.signal.reason);
   };

@@ -1,10 +1,30 @@
-import type { CallOptions } from "./caller.js";
+import { type Caller, type CallOptions, SPARE_INTERVAL_MS } from "./caller.js";
 import { hasCode, messageOf, TroupeError } from "./errors.js";
 import { after, type Moment, msSince, now, sleep } from "./time.js";
 
 // The rest of the TTL allows for late timers, and for clocks that run at different rates.
 const TRUSTED_SHARE = 0.9;
 const MAX_RETRY_PAUSE_MS = 1000;
+
+/**
+ * Repeats an overdue confirmation on spare connections. A balancer may lead a reconnect to the same frozen node, and
+ * that handshake would outlast the TTL.
+ */
+export function hedged(caller: Caller, ttlMs: number, confirm: (via: Caller, options: CallOptions) => Promise<unknown>) {
+  return (options: CallOptions): Promise<unknown> => {
+    let stop: () => void;
+    return new Promise((resolve, reject) => {
+      const hedge = async () => {
+        hedgeAfter(Math.max(ttlMs / 20, SPARE_INTERVAL_MS));
+        const spare = caller.spare();
+        if (spare) resolve(await confirm(spare, options));
+      };
+      const hedgeAfter = (ms: number) => (stop = after(ms, () => void hedge().catch(() => undefined)));
+      hedgeAfter(ttlMs / 6);
+      confirm(caller, options).then(resolve, reject);
+    }).finally(() => stop());
+  };
+}
 
 /**
  * The belief that a lease or a lock is held. It asks the cluster after each third of the TTL, and aborts its scope

@@ -21,6 +21,8 @@ export interface Transport {
   ready(timeoutMs: number, signal: AbortSignal): Promise<void>;
   unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array>;
   stream(method: DescMethod, firstRequest: Uint8Array, options: RpcOptions): TransportStream;
+  /** Makes another transport to the same address. */
+  spare?(): Transport;
   close(): void;
 }
 

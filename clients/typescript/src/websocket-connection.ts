@@ -45,6 +45,8 @@ export class Connection {
   accepted = false;
   failure?: { error: RpcError; at: number };
   heardAt = performance.now();
+  readonly createdAt = performance.now();
+  handshakeMs?: number;
   private socket?: WebSocket;
   private readonly failed = new AbortController();
   private readonly receivers = new Map<number, Receiver>();
@@ -161,6 +163,7 @@ export class Connection {
       this.heardAt += Math.min(frame.next_bytes / SLOWEST_BYTES_PER_MS, MAX_FRAME_MS);
     } else if (frame.hello) {
       this.accepted = true;
+      this.handshakeMs = performance.now() - this.createdAt;
       if (this.open) this.detectOldNode();
       for (const wake of this.waiters) wake();
     }

@@ -17,6 +17,7 @@ export interface ConnectOptions extends ClientOptions, EndpointOptions {
 
 // Without this, each of many waiting calls would open a socket to a node that is down.
 const MIN_RECONNECT_MS = 100;
+const MIN_STALL_MS = 400;
 
 /** Makes a client. Connections are opened on first use. */
 export function connect(options: ConnectOptions): Client {
@@ -56,6 +57,8 @@ function urlOf(endpoint: string): string {
 class WebSocketTransport implements Transport {
   private connection?: Connection;
   private closed = false;
+  private spares: WebSocketTransport[] = [];
+  private fastestHandshakeMs = Infinity;
 
   constructor(
     private readonly url: string,
@@ -70,9 +73,10 @@ class WebSocketTransport implements Transport {
     const connection = this.connect();
     await connection.awaitHello(timeoutMs, signal);
     if (connection.failure) throw connection.failure.error;
-    if (!connection.accepted) {
+    if (connection.handshakeMs === undefined) {
       throw new RpcError("UNAVAILABLE", `cannot connect to ${this.url}: no reply within ${Math.round(timeoutMs)} ms`);
     }
+    this.fastestHandshakeMs = Math.min(this.fastestHandshakeMs, connection.handshakeMs);
   }
 
   async unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
@@ -84,6 +88,17 @@ class WebSocketTransport implements Transport {
 
   stream(method: DescMethod, request: Uint8Array, options: RpcOptions): WebSocketCall {
     return new WebSocketCall(this.connect(), method, request, options);
+  }
+
+  /** A browser makes one handshake with an address at a time, so this ends those that take far longer than usual. */
+  spare(): Transport {
+    const overdue = performance.now() - Math.max(MIN_STALL_MS, 2 * this.fastestHandshakeMs);
+    for (const { connection } of [this, ...this.spares]) {
+      if (connection && !connection.accepted && connection.createdAt < overdue) connection.close("no reply in time");
+    }
+    const spare = new WebSocketTransport(this.url, this.token);
+    this.spares = [...this.spares.filter(({ closed }) => !closed), spare];
+    return spare;
   }
 
   close(): void {

@@ -1,12 +1,13 @@
 """A test that exists already, with more to do."""
 
-def more_seeds(name, test, environment = [], args = [], **kwargs):
+def more_seeds(name, test, environment = [], args = [], size = "large", **kwargs):
     """In the gate, the program of `test` once more, with "NAME=VALUE" in its environment and with `args`.
 
     It is not compiled a second time, and reports the same cases.
     """
     native.sh_test(
         name = name,
+        size = size,
         srcs = ["//tools:with_environment.sh"],
         args = environment + ["$(location %s)" % test] + args,
         data = [test],

@@ -1,5 +1,16 @@
 """Tests in Python that start the programs."""
 
+def python_test(name, main = None, args = [], data = [], **kwargs):
+    """Runs `main` (`name`.py) in Debian's Python."""
+    main = main or name + ".py"
+    native.sh_test(
+        name = name,
+        srcs = ["//tests/process:run_python.sh"],
+        args = ["$(location %s)" % main] + args,
+        data = [main] + data,
+        **kwargs
+    )
+
 def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False, only = None, shards = None):
     """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree.
 
@@ -21,15 +32,15 @@ def process_test(name, main = None, args = [], tags = [], data = [], size = "med
         _cases(name + "_timed", dict(env, CASES = "timed"), main, args, tags + ["exclusive"], data, size)
 
 def _cases(name, env, main, args, tags, data, size, shards = None):
-    native.sh_test(
+    python_test(
         name = name,
         env = env,
         # A test takes a minute at most on an idle machine; the rest of the time is for a busy one.
         size = size,
         shard_count = shards,
-        srcs = ["run_python.sh"],
-        args = ["$(location %s)" % main] + args,
-        data = [main, ":harness", ":libhold_syncs.so", "//apps:troupe"] + data,
+        main = main,
+        args = args,
+        data = [":harness", ":libhold_syncs.so", "//apps:troupe"] + data,
         # The tests run once, with the programs as shipped: a sanitizer would cost a second build, and mostly wait.
         tags = tags + ["noasan"],
     )

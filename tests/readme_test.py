@@ -36,7 +36,7 @@ import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
 
-from process import ports
+from process.harness import ports
 
 ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [

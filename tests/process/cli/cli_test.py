@@ -122,8 +122,7 @@ class CommandTest(CliTest):
         self.assert_ends(REFUSED, "list", "v", "--after=" + token, says=b"another prefix")
 
     def test_list_without_a_limit_gives_everything(self):
-        script = "".join("set k%04d x\n" % i for i in range(1100))
-        self.assertEqual(self.run_cli(stdin=script.encode())[0], DONE)
+        self.assert_ok("mset", *(word for i in range(1100) for word in ("k%04d" % i, "x")))
         self.assertEqual(len(self.run_cli("list", "--limit=0")[1].splitlines()), 1100)
         self.assertEqual(len(self.run_cli("list")[1].splitlines()), 100)
 
@@ -143,7 +142,7 @@ class CommandTest(CliTest):
         self.assert_prints(self.run_cli("export")[1], "export", "--snapshot")
 
     def test_an_export_brings_all_keys_back_whatever_their_bytes(self):
-        self.assertEqual(self.run_cli(stdin=b"".join(b"set k%04d v%d\n" % (i, i) for i in range(1500)))[0], DONE)
+        self.assert_ok("mset", *(word for i in range(1500) for word in ("k%04d" % i, "v%d" % i)))
         self.assert_ok("-c", r'set "\xff\n" "\x00\xfe"')
         code, exported, err = self.run_cli("export")
         self.assertEqual((code, err, len(exported.splitlines())), (DONE, b"", 1501))

@@ -78,7 +78,7 @@ def command_rows(group: str, entry: str) -> Iterator[Row]:
     usage = usage.replace("[--FLAG...]", " ".join(f"[{flag}]" for flag in flags))
     require((flag.split("=")[0] for flag in flags), [usage])
     yield Row(group, "Command", usage.split(", or: "), summary)
-    subcommands = find(rf"^({name} .*?)  +(.)(.*)", entry) if "SUBCOMMAND" in usage else []
+    subcommands = find(rf"^({name} .*?)  +(.)(.*)", entry) if "SUBCOMMAND" in usage and name != "help" else []
     for line in subcommands:
         yield Row(group, "Command", line[1].split(", "), f"{line[2].upper()}{line[3]}.")
 

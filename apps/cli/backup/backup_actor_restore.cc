@@ -35,7 +35,7 @@ uint64_t IdOfActorFiles(const BackupManifest::Actors& actors) {
 
 absl::StatusOr<BackupApi::ActorRestoreMark> ReadActorRestoreMark(CommandCall call, Patience& patience) {
   absl::StatusOr<BackupApi::ActorRestoreMark> mark;
-  const absl::Status status = patience.Try([&] {
+  absl::Status status = patience.Try([&] {
     mark = call.api.backup().TrackActorRestore({}, patience.left());
     return mark.status();
   });

@@ -27,8 +27,8 @@ std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& tur
   return absl::StrCat(actor, "#", absl::Hex(turn.id_high(), absl::kZeroPad16), "-", turn.id_low());
 }
 
-absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch) {
-  absl::InlinedVector<const std::string*, 2> names;
+absl::InlinedVector<const std::string*, 4> MessagesNeededBy(const pb::TurnBatch& batch) {
+  absl::InlinedVector<const std::string*, 4> names;
   if (!batch.turns().empty()) names.push_back(&batch.turns(0).call().message());
   for (const std::string& name : batch.required_messages()) names.push_back(&name);
   return names;

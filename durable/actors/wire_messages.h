@@ -32,7 +32,7 @@ std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& tur
 // What replaces the name in the IDs of new messages; none if the name itself is short, and safe in an HTTP header.
 std::optional<std::string> ShortNameOf(const std::string& actor);
 // The names of those for which a host must have a handler, or else refuse the batch.
-absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch);
+absl::InlinedVector<const std::string*, 4> MessagesNeededBy(const pb::TurnBatch& batch);
 // As in BatchNeeds.
 inline constexpr uint32_t kAskPriority = 1;
 uint32_t PriorityOf(const pb::TurnBatch& batch);

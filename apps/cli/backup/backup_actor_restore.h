@@ -8,8 +8,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_reader.h"
-#include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
 
 namespace troupe {

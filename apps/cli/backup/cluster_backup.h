@@ -21,8 +21,8 @@
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/backup_writer.h"
 #include "apps/cli/backup/shard_backup.h"
-#include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
 
 namespace troupe {

@@ -9,8 +9,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_format.h"
-#include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/patience.h"
 #include "clients/cpp/backup_api.h"
 #include "clients/cpp/kv_api.h"
 

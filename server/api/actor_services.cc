@@ -75,10 +75,11 @@ absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& 
 
 absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
   if (request.type().empty()) return Need(context, AccessKind::kCall, request.actor());
-  // kCall keeps the reserved types to administrators. The service rejects a request that also names an actor.
+  // kCall keeps the reserved types to administrators.
   const std::string prefix = PrefixOfActorType(request.type());
   absl::Status status = Need(context, AccessKind::kCallPrefix, prefix);
-  return status.ok() ? Need(context, AccessKind::kCall, prefix) : status;
+  if (status.ok()) status = Need(context, AccessKind::kCall, prefix);
+  return status.ok() && !request.actor().empty() ? Need(context, AccessKind::kCall, request.actor()) : status;
 }
 
 // The switch has no default, so that a new kind of frame does not compile until it has a check.

@@ -8,14 +8,16 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AppendRequest(_message.Message):
-    __slots__ = ["messages", "request_id", "topic"]
+    __slots__ = ["idempotency_key", "messages", "request_id", "topic"]
+    IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
+    idempotency_key: str
     messages: _containers.RepeatedCompositeFieldContainer[StoredMessage]
     request_id: _actor_pb2.CallId
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ...) -> None: ...
 
 class AppendResponse(_message.Message):
     __slots__ = ["sequence"]

@@ -27,9 +27,10 @@ class HostRequest(_message.Message):
         types: _containers.RepeatedCompositeFieldContainer[HostRequest.Type]
         def __init__(self, types: _Optional[_Iterable[_Union[HostRequest.Type, _Mapping]]] = ..., client: _Optional[str] = ..., concurrency: _Optional[int] = ...) -> None: ...
     class Type(_message.Message):
-        __slots__ = ["durable", "idle_timeout_ms", "methods", "name", "retry", "schema_version", "turn_timeout_ms"]
+        __slots__ = ["durable", "idle_timeout_ms", "inbox_capacity", "methods", "name", "retry", "schema_version", "turn_timeout_ms"]
         DURABLE_FIELD_NUMBER: _ClassVar[int]
         IDLE_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+        INBOX_CAPACITY_FIELD_NUMBER: _ClassVar[int]
         METHODS_FIELD_NUMBER: _ClassVar[int]
         NAME_FIELD_NUMBER: _ClassVar[int]
         RETRY_FIELD_NUMBER: _ClassVar[int]
@@ -37,12 +38,13 @@ class HostRequest(_message.Message):
         TURN_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
         durable: bool
         idle_timeout_ms: int
+        inbox_capacity: int
         methods: _containers.RepeatedCompositeFieldContainer[HostRequest.Method]
         name: str
         retry: RetryPolicy
         schema_version: int
         turn_timeout_ms: int
-        def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ..., turn_timeout_ms: _Optional[int] = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ...) -> None: ...
+        def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ..., turn_timeout_ms: _Optional[int] = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., inbox_capacity: _Optional[int] = ...) -> None: ...
     DRAIN_FIELD_NUMBER: _ClassVar[int]
     LEFTOVER_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
@@ -54,23 +56,26 @@ class HostRequest(_message.Message):
     def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ..., leftover: _Optional[int] = ...) -> None: ...
 
 class HostResponse(_message.Message):
-    __slots__ = ["accepts_partial_results", "accepts_requests", "invocations", "opened", "passivated"]
+    __slots__ = ["accepts_job_options", "accepts_partial_results", "accepts_requests", "invocations", "opened", "passivated"]
+    ACCEPTS_JOB_OPTIONS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_PARTIAL_RESULTS_FIELD_NUMBER: _ClassVar[int]
     ACCEPTS_REQUESTS_FIELD_NUMBER: _ClassVar[int]
     INVOCATIONS_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
     PASSIVATED_FIELD_NUMBER: _ClassVar[int]
+    accepts_job_options: bool
     accepts_partial_results: bool
     accepts_requests: bool
     invocations: _containers.RepeatedCompositeFieldContainer[Invocation]
     opened: bool
     passivated: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ..., accepts_partial_results: bool = ..., accepts_requests: bool = ...) -> None: ...
+    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ..., accepts_partial_results: bool = ..., accepts_requests: bool = ..., accepts_job_options: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["callers", "json", "message_id", "method", "missed_ticks", "read_only", "reminder", "sender", "traceparent", "tracestate"]
+        __slots__ = ["attempt", "callers", "json", "message_id", "method", "missed_ticks", "read_only", "reminder", "sender", "traceparent", "tracestate"]
+        ATTEMPT_FIELD_NUMBER: _ClassVar[int]
         CALLERS_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
@@ -81,6 +86,7 @@ class Invocation(_message.Message):
         SENDER_FIELD_NUMBER: _ClassVar[int]
         TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
         TRACESTATE_FIELD_NUMBER: _ClassVar[int]
+        attempt: int
         callers: _containers.RepeatedScalarFieldContainer[str]
         json: str
         message_id: str
@@ -91,7 +97,7 @@ class Invocation(_message.Message):
         sender: str
         traceparent: str
         tracestate: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ..., attempt: _Optional[int] = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
@@ -130,21 +136,24 @@ class InvocationResult(_message.Message):
         zone: str
         def __init__(self, name: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., at_ms: _Optional[int] = ..., every_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
     class Send(_message.Message):
-        __slots__ = ["actor", "context_json", "json", "method", "reply_method"]
+        __slots__ = ["actor", "context_json", "json", "method", "reply_method", "timeout_ms"]
         ACTOR_FIELD_NUMBER: _ClassVar[int]
         CONTEXT_JSON_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
         REPLY_METHOD_FIELD_NUMBER: _ClassVar[int]
+        TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
         actor: str
         context_json: str
         json: str
         method: str
         reply_method: str
-        def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ...) -> None: ...
+        timeout_ms: int
+        def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_state", "error", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
+        __slots__ = ["code", "deletes_actor", "deletes_state", "error", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
         CODE_FIELD_NUMBER: _ClassVar[int]
+        DELETES_ACTOR_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         NO_RETRY_FIELD_NUMBER: _ClassVar[int]
@@ -157,6 +166,7 @@ class InvocationResult(_message.Message):
         TELLS_FIELD_NUMBER: _ClassVar[int]
         UNDECODABLE_FIELD_NUMBER: _ClassVar[int]
         code: int
+        deletes_actor: bool
         deletes_state: bool
         error: str
         no_retry: bool
@@ -168,7 +178,7 @@ class InvocationResult(_message.Message):
         state_json: str
         tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         undecodable: bool
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ...) -> None: ...
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

@@ -47,6 +47,28 @@ class GetStateRequest(_message.Message):
     pool: str
     def __init__(self, pool: _Optional[str] = ..., path: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class ListStateKeysRequest(_message.Message):
+    __slots__ = ["page_size", "page_token", "path", "pool"]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    POOL_FIELD_NUMBER: _ClassVar[int]
+    page_size: int
+    page_token: str
+    path: _containers.RepeatedScalarFieldContainer[str]
+    pool: str
+    def __init__(self, pool: _Optional[str] = ..., path: _Optional[_Iterable[str]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ListStateKeysResponse(_message.Message):
+    __slots__ = ["keys", "next_page_token", "version"]
+    KEYS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    keys: _containers.RepeatedScalarFieldContainer[str]
+    next_page_token: str
+    version: int
+    def __init__(self, keys: _Optional[_Iterable[str]] = ..., next_page_token: _Optional[str] = ..., version: _Optional[int] = ...) -> None: ...
+
 class ListStatePoolsRequest(_message.Message):
     __slots__ = ["page_token"]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]

@@ -7,6 +7,32 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class ActorStatus(_message.Message):
+    __slots__ = ["actor", "attempt", "dead_letter_count", "dead_letters", "exists", "idle", "last_error", "queued", "running", "state", "version"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    ATTEMPT_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTER_COUNT_FIELD_NUMBER: _ClassVar[int]
+    EXISTS_FIELD_NUMBER: _ClassVar[int]
+    IDLE_FIELD_NUMBER: _ClassVar[int]
+    LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
+    QUEUED_FIELD_NUMBER: _ClassVar[int]
+    RUNNING_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    attempt: int
+    dead_letter_count: int
+    dead_letters: _containers.RepeatedCompositeFieldContainer[DeadLetterInfo]
+    exists: bool
+    idle: bool
+    last_error: str
+    queued: int
+    running: bool
+    state: StoredPayload
+    version: int
+    def __init__(self, actor: _Optional[str] = ..., exists: bool = ..., version: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., idle: bool = ..., running: bool = ..., queued: _Optional[int] = ..., attempt: _Optional[int] = ..., last_error: _Optional[str] = ..., dead_letter_count: _Optional[int] = ..., dead_letters: _Optional[_Iterable[_Union[DeadLetterInfo, _Mapping]]] = ...) -> None: ...
+
 class DeadLetterInfo(_message.Message):
     __slots__ = ["actor", "error", "failed_ms", "message", "number", "reminder", "sender", "sent_ms"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
@@ -94,6 +120,14 @@ class ForgetTypeResponse(_message.Message):
     FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
     forgotten: bool
     def __init__(self, forgotten: bool = ...) -> None: ...
+
+class GetActorStatusRequest(_message.Message):
+    __slots__ = ["actor", "wait_ms"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    wait_ms: int
+    def __init__(self, actor: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class JournalInfo(_message.Message):
     __slots__ = ["first", "last", "snapshot"]

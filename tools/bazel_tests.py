@@ -9,8 +9,9 @@ from pathlib import Path
 from job import CORES, Job, log_of, say
 from report import report
 
-# Process tests mostly wait, so several share a core. Under a sanitizer tests compute, and each gets a core.
-TESTS_PER_CORE = 3
+# Process tests often wait, so two share a core. With more, those that compute starve and miss their deadlines. Under a
+# sanitizer all tests compute, and each gets a core.
+TESTS_PER_CORE = 2
 BYTES_PER_TEST = 1_024_000_000
 BAZEL = os.environ.get("TROUPE_BAZEL") or "/usr/bin/bazel"
 PROGRESS = r"^\[[\d,]+ / [\d,]+\](?: \d+ / \d+ tests)?"

@@ -212,49 +212,6 @@ class ForgetTest(node.NodeTest):
             node.wait_until("%s sees n3 again" % asked.name, lambda: asked.members().get("n3") == "ALIVE")
 
 
-class ListingTest(node.NodeTest):
-    def assert_answered_or_refused_with_a_hint(self, calls):
-        for call in calls:
-            if call.exception() is not None:
-                self.assertEqual(call.exception().code(), Code.RESOURCE_EXHAUSTED, call.exception().details())
-                self.assertIn(b"RetryInfo", dict(call.exception().trailing_metadata())["grpc-status-details-bin"])
-
-    def test_many_large_values_at_once_are_answered_or_refused_with_a_hint(self):
-        n1, n2 = self.start_cluster(size=2)
-        for i in range(20):
-            n1.kv.Set(kv_pb2.SetRequest(key=b"v%d" % i, value=os.urandom(1 << 20)), timeout=node.DEADLINE)
-        self.assert_answered_or_refused_with_a_hint(
-            [n2.kv.Get.future(kv_pb2.GetRequest(key=b"v%d" % (i % 20)), timeout=node.DEADLINE) for i in range(300)])
-        self.assertLess(peak_memory(n2), 500)
-
-    def test_many_listings_of_small_values_at_once_are_all_whole(self):
-        n1, n2 = self.start_cluster(size=2)
-        calls = [n1.kv.Set.future(kv_pb2.SetRequest(key=b"k%04d" % i, value=b"v"), timeout=node.DEADLINE)
-                 for i in range(1200)]
-        for call in calls:
-            call.result()
-        request = kv_pb2.ListRequest(prefix=b"k", page_size=1000)
-        for call in [n2.kv.List.future(request, timeout=node.DEADLINE) for _ in range(32)]:
-            self.assertEqual([entry.key for entry in call.result().entries], [b"k%04d" % i for i in range(1000)])
-
-    def test_large_values_are_listed_through_any_node(self):
-        n1, n2 = self.start_cluster(size=2)
-        keys = [b"v%03d" % i for i in range(100)]
-        for key in keys:
-            n1.kv.Set(kv_pb2.SetRequest(key=key, value=os.urandom(1 << 20)), timeout=node.DEADLINE)
-        for asked in (n1, n2):
-            # Two at once, each page by page.
-            for key in keys[:6:2]:
-                calls = [asked.kv.List.future(kv_pb2.ListRequest(prefix=b"v", page_size=2), timeout=node.DEADLINE)
-                         for _ in range(2)]
-                for call in calls:
-                    self.assertEqual([entry.key for entry in call.result().entries], keys[:1])
-            # Many at once are answered, or refused with a hint.
-            calls = [asked.kv.List.future(kv_pb2.ListRequest(prefix=b"v"), timeout=node.DEADLINE) for _ in range(32)]
-            self.assert_answered_or_refused_with_a_hint(calls)
-        self.assertLess(peak_memory(n2), 500)
-
-
 class LogTest(node.NodeTest):
     def test_a_log_that_nobody_reads_holds_up_neither_the_node_nor_its_end(self):
         n1 = self.start_node(stderr=self.log_that_nobody_reads())

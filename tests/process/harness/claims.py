@@ -75,7 +75,7 @@ class Result(unittest.TestResult):
 
 
 def timed(case):
-    """Marks a case that allows the programs only a few seconds, which the syncs of other tests can use up.
+    """Marks a case that other tests could starve: it allows only a few seconds, or moves gigabytes within a deadline.
 
     With `timed = True`, process_test runs the marked cases of its file alone, as the target NAME_timed."""
     case.timed = True

@@ -1,6 +1,7 @@
 """Requests at and around the documented limits are served or refused, and cost a bounded amount of memory."""
 
 import argparse
+import os
 import random
 import sys
 
@@ -251,6 +252,7 @@ class LimitsTest(node.NodeTest):
                                 says="including their conditions")
         self.assert_all_shards_commit(nodes[0])
 
+    @claims.timed
     def test_small_requests_about_many_large_values_need_little_memory(self):
         n1 = self.start_node("--memory=256MiB", "--shards=1")
         keys = [b"{t}%d" % i for i in range(300)]
@@ -272,6 +274,7 @@ class LimitsTest(node.NodeTest):
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=keys[-1]), timeout=DEADLINE).value, b"1")
         self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
 
+    @claims.timed
     def test_one_message_of_a_session_needs_little_memory_for_its_answers(self):
         n1 = self.start_node("--memory=256MiB", "--shards=1")
         n1.kv.Set(kv_pb2.SetRequest(key=b"large", value=bytes(MIB)), timeout=DEADLINE)
@@ -288,6 +291,7 @@ class LimitsTest(node.NodeTest):
             self.assertEqual(kinds, [kind] * len(sets))
         self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
 
+    @claims.timed
     def test_purging_a_topic_and_expiring_keys_need_little_memory(self):
         n1 = self.start_node("--memory=256MiB", "--shards=1")
         topics = durable_topics_pb2_grpc.DurableTopicServiceStub(n1.channel)
@@ -306,6 +310,51 @@ class LimitsTest(node.NodeTest):
 
         node.wait_until("all is deleted", lambda: stored() < MIB, deadline=60)
         self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
+
+
+class ListingTest(node.NodeTest):
+    def assert_answered_or_refused_with_a_hint(self, calls):
+        for call in calls:
+            if call.exception() is not None:
+                self.assertEqual(call.exception().code(), Code.RESOURCE_EXHAUSTED, call.exception().details())
+                self.assertIn(b"RetryInfo", dict(call.exception().trailing_metadata())["grpc-status-details-bin"])
+
+    @claims.timed
+    def test_many_large_values_at_once_are_answered_or_refused_with_a_hint(self):
+        n1, n2 = self.start_cluster(size=2)
+        for i in range(20):
+            n1.kv.Set(kv_pb2.SetRequest(key=b"v%d" % i, value=os.urandom(MIB)), timeout=DEADLINE)
+        self.assert_answered_or_refused_with_a_hint(
+            [n2.kv.Get.future(kv_pb2.GetRequest(key=b"v%d" % (i % 20)), timeout=DEADLINE) for i in range(300)])
+        self.assertLess(n2.peak_memory(), 500 * MIB)
+
+    def test_many_listings_of_small_values_at_once_are_all_whole(self):
+        n1, n2 = self.start_cluster(size=2)
+        calls = [n1.kv.Set.future(kv_pb2.SetRequest(key=b"k%04d" % i, value=b"v"), timeout=DEADLINE)
+                 for i in range(1200)]
+        for call in calls:
+            call.result()
+        request = kv_pb2.ListRequest(prefix=b"k", page_size=1000)
+        for call in [n2.kv.List.future(request, timeout=DEADLINE) for _ in range(32)]:
+            self.assertEqual([entry.key for entry in call.result().entries], [b"k%04d" % i for i in range(1000)])
+
+    @claims.timed
+    def test_large_values_are_listed_through_any_node(self):
+        n1, n2 = self.start_cluster(size=2)
+        keys = [b"v%03d" % i for i in range(100)]
+        for key in keys:
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=os.urandom(MIB)), timeout=DEADLINE)
+        for asked in (n1, n2):
+            # Two at once, each page by page.
+            for _ in range(3):
+                calls = [asked.kv.List.future(kv_pb2.ListRequest(prefix=b"v", page_size=2), timeout=DEADLINE)
+                         for _ in range(2)]
+                for call in calls:
+                    self.assertEqual([entry.key for entry in call.result().entries], keys[:1])
+            # Many at once are answered, or refused with a hint.
+            calls = [asked.kv.List.future(kv_pb2.ListRequest(prefix=b"v"), timeout=DEADLINE) for _ in range(32)]
+            self.assert_answered_or_refused_with_a_hint(calls)
+        self.assertLess(n2.peak_memory(), 500 * MIB)
 
 
 if __name__ == "__main__":

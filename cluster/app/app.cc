@@ -19,8 +19,8 @@ bool IsAppMetricName(const std::string& name) {
 
 }  // namespace
 
-absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options) {
-  const auto invalid = [&](const char* option, const char* rule) {
+absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options, bool durable) {
+  const auto invalid = [&](const char* option, const std::string& rule) {
     return absl::InvalidArgumentError(absl::StrCat("the ", option, " of the actor type ", type, " must be ", rule));
   };
   constexpr Duration kZero = absl::ZeroDuration();
@@ -40,6 +40,11 @@ absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& 
   if (std::isnan(retry.backoff_multiplier) || retry.backoff_multiplier < 1) {
     return invalid("backoff multiplier", "at least 1");
   }
+  if (options.inbox_capacity > kMaxInboxCapacity) {
+    return invalid("inbox capacity", absl::StrCat("at most ", kMaxInboxCapacity));
+  }
+  if (options.inbox_capacity != 0 && !durable)
+    return invalid("inbox capacity", "unset: only durable actors have inboxes");
   return absl::OkStatus();
 }
 
@@ -73,7 +78,7 @@ absl::Status App::Validate() const {
   for (const VirtualSpec& type : virtual_types_) {
     if (absl::Status valid = ActorRegistry::CheckName(type.name); !valid.ok()) return valid;
     if (!names.insert(type.name).second) return absl::InvalidArgumentError("two actor types are named " + type.name);
-    if (absl::Status valid = CheckVirtualOptions(type.name, type.options); !valid.ok()) return valid;
+    if (absl::Status valid = CheckVirtualOptions(type.name, type.options, type.durable); !valid.ok()) return valid;
   }
   names.clear();
   for (const MetricSpec& metric : metrics_) {

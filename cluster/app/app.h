@@ -40,6 +40,7 @@ class App {
     std::string name;
     VirtualOptions options;
     std::shared_ptr<const VirtualType> type;
+    bool durable = true;
   };
   struct FlagSpec {
     std::string name;
@@ -77,7 +78,8 @@ class App {
   // to the constructor of each activation.
   template <typename A, typename... Ms, typename... Args>
   App& Virtual(std::string type, VirtualOptions options, Args... args) {
-    virtual_types_.push_back({std::move(type), options, A::template DeclareType<A, Ms...>(std::move(args)...)});
+    virtual_types_.push_back({std::move(type), options, A::template DeclareType<A, Ms...>(std::move(args)...),
+                              A::template kIsDurableClass<A>});
     return *this;
   }
   template <typename A, typename... Ms, typename... Args>

@@ -38,14 +38,19 @@ struct VirtualOptions {
   // For one running handler; at most an hour. A late turn fails with kDeadlineExceeded.
   Duration turn_timeout = absl::Seconds(30);
   RetryPolicy retry = {};
+  // For a durable type: an actor with this many unfinished messages refuses clients' tells. 0 means kMaxInboxCapacity.
+  // With any other value, tells need cluster version 12.
+  uint32_t inbox_capacity = 0;
 };
+
+inline constexpr uint32_t kMaxInboxCapacity = 1024;
 
 // For a turn, and for the pause before a retry.
 inline constexpr Duration kMaxTurnTimeout = absl::Hours(1);
 inline constexpr Duration kMaxRetryPause = absl::Hours(1);
 
 // kInvalidArgument names the option.
-absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options);
+absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options, bool durable = true);
 
 inline constexpr size_t kMaxVirtualIdBytes = 256;
 

@@ -17,13 +17,14 @@ inline constexpr size_t kMaxReminders = 64;
 inline constexpr size_t kMaxReminderNameBytes = 100;
 inline constexpr Duration kMinReminderInterval = absl::Milliseconds(100);
 
-// The messages, events and reply of one turn.
+// The messages, events and reply of one turn. A request with a timeout counts twice, and so does its context.
 inline constexpr size_t kMaxTurnRows = 400;
 inline constexpr size_t kMaxTurnBytes = 768 << 10;
 inline constexpr size_t kMaxTurnTells = 100;
 // The payload of a message in an inbox or outbox. The outcome of a request is limited only by its turn.
 inline constexpr size_t kMaxQueuedPayloadBytes = 512 << 10;
 inline constexpr size_t kMaxRequestContextBytes = 4 << 10;
+inline constexpr Duration kMaxRequestTimeout = absl::Hours(365 * 24);
 // For a message in JSON.
 inline constexpr size_t kMaxMethodNameBytes = 128;
 

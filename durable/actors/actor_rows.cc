@@ -40,6 +40,10 @@ std::string ActorKeys::DeadLetter(uint64_t sequence) const { return NumberedKey(
 std::string ActorKeys::Event(uint64_t sequence) const { return NumberedKey(EventPrefix(), sequence); }
 std::string ActorKeys::Data(uint64_t row) const { return NumberedKey(DataPrefix(), row); }
 
+std::string ActorKeys::Timeout(const pb::RequestDeadline& deadline) const {
+  return NumberedKey(NumberedKey(TimeoutPrefix(), static_cast<uint64_t>(deadline.time_ms())), deadline.request());
+}
+
 std::string ActorKeys::Receipt(const actor::v1::CallId& id) const {
   return absl::StrCat("t", tag_, "r", id.client(), FixedHex(id.sequence()));
 }

@@ -5,6 +5,7 @@
 //                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
 //                          r{NAME}REMINDER       a decimal sequence number: see activation/inbox_overflow.h
+//                          w{NAME}TIMESEQUENCE   QueuedMessage: see activation/timed_requests.h
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
 //                          s{NAME}               empty: the head has a suspension
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
@@ -19,6 +20,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 #define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
@@ -50,11 +52,13 @@ class ActorKeys {
   std::string DeadLetterPrefix() const { return "x" + tag_; }
   std::string EventPrefix() const { return "e" + tag_; }
   std::string DataPrefix() const { return "d" + tag_; }
+  std::string TimeoutPrefix() const { return "w" + tag_; }
   std::string Inbox(uint64_t sequence) const;
   std::string Outbox(uint64_t sequence) const;
   std::string DeadLetter(uint64_t sequence) const;
   std::string Event(uint64_t sequence) const;
   std::string Data(uint64_t row) const;
+  std::string Timeout(const pb::RequestDeadline& deadline) const;
   std::string Receipt(const actor::v1::CallId& id) const;
   std::string Idempotency(const std::string& key) const { return "t" + tag_ + "k" + key; }
   std::string Mark(const std::string& sender) const { return "t" + tag_ + "m" + sender; }
@@ -89,7 +93,7 @@ int64_t TimeOfDueKey(std::string_view key);
 Duration RetentionOfKey(std::string_view key);
 std::optional<std::string> SenderOfMarkKey(std::string_view key);
 
-// False for a head that is kept only for its receipts, or for the numbers of a deleted journal.
+// False for a head that is kept only for its receipts, its open requests, or the numbers of a deleted journal.
 bool HoldsData(const pb::ActorHead& head);
 inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
 // Whether the inbox refuses further messages from other actors.
@@ -101,6 +105,9 @@ inline bool Repeats(const pb::ActorReminder& reminder) {
 inline bool IsUnschedulable(const pb::ActorReminder& reminder) {
   return reminder.has_postponement() && reminder.postponement().until_ms() == reminder.due_ms();
 }
+
+// 0 stands for never.
+inline int64_t EarlierTime(int64_t a, int64_t b) { return a == 0 || b == 0 ? a + b : std::min(a, b); }
 
 struct ActorTime {
   int64_t wall_ms = 0;

@@ -32,8 +32,9 @@ absl::Status SetJsonPayload(actor::v1::Call& call, std::string method, std::stri
   return absl::OkStatus();
 }
 
-std::string OutcomeAsJson(const std::string& context_json, const CallResult& result) {
-  const std::string start = absl::StrCat(R"({"context":)", JsonOrNull(context_json));
+std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out) {
+  const std::string start =
+      absl::StrCat(R"({"context":)", JsonOrNull(context_json), timed_out ? R"(,"timed_out":true)" : "");
   if (result.ok()) return absl::StrCat(start, R"(,"reply":)", JsonOrNull(result->json()), "}");
   const nlohmann::json error = {{"code", absl::StatusCodeToString(result.status().code())},
                                 {"message", CauseOf(result.status())}};

@@ -18,7 +18,7 @@ absl::Status SetJsonPayload(actor::v1::Call& call, std::string method, std::stri
 
 // The argument for the reply method of a worker's request, as host.proto describes it. The context and the reply must
 // be valid JSON. They are copied as they are, so their numbers keep all digits.
-std::string OutcomeAsJson(const std::string& context_json, const CallResult& result);
+std::string OutcomeAsJson(const std::string& context_json, const CallResult& result, bool timed_out);
 
 }  // namespace troupe::durable
 

@@ -58,6 +58,7 @@ const std::string& TurnContext::sender() const { return TurnOf(batch_, turn_).se
 absl::Time TurnContext::Now() const { return absl::FromUnixMillis(batch_.time_ms()); }
 const std::string& TurnContext::reminder() const { return TurnOf(batch_, turn_).reminder(); }
 uint64_t TurnContext::missed_ticks() const { return TurnOf(batch_, turn_).missed_ticks(); }
+uint32_t TurnContext::attempt() const { return durable::AttemptOf(TurnOf(batch_, turn_)); }
 uint64_t TurnContext::version() const { return batch_.version(); }
 
 const std::string& TurnContext::traceparent() const { return TurnOf(batch_, turn_).call().traceparent(); }
@@ -130,6 +131,27 @@ void TurnContext::Request(std::string actor, const Message& message, uint64_t ta
 void TurnContext::Request(std::string actor, JsonMessage message, uint64_t tag) {
   error_.Update(services_.CheckUpgraded(kJsonRequest));
   if (auto* const send = AddSend(JsonCallTo(std::move(actor), std::move(message)))) send->set_tag(tag);
+}
+
+void TurnContext::Request(std::string actor, const Message& message, uint64_t tag, Duration timeout) {
+  Request(std::move(actor), message, tag);
+  SetTimeoutOfLastSend(timeout);
+}
+
+void TurnContext::Request(std::string actor, JsonMessage message, uint64_t tag, Duration timeout) {
+  Request(std::move(actor), std::move(message), tag);
+  SetTimeoutOfLastSend(timeout);
+}
+
+void TurnContext::SetTimeoutOfLastSend(Duration timeout) {
+  if (error_.ok()) error_ = durable::SetRequestTimeout(*effects_.mutable_sends()->rbegin(), timeout, services_);
+}
+
+void TurnContext::DeleteActor() {
+  RequireDurable("DeleteActor to remove", ", or use Passivate");
+  error_.Update(services_.CheckJobOptions("deleting an actor from its handler"));
+  effects_.set_deletes_actor(true);
+  Passivate();
 }
 
 void TurnContext::Tell(std::string actor, const Message& message) {

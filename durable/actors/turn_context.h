@@ -88,6 +88,9 @@ class TurnContext {
   // Unique in the cluster, and the same each time that the message is handled. From cluster version 12 on, a replay
   // keeps it too.
   std::string message_id() const;
+  // 1 plus the failures of this message that count towards its retry policy, which RetryLater and a lost host do not. 1
+  // for an ask, and after a replay. 0 if it is unknown, because the actor's owner still runs release 0.4.
+  uint32_t attempt() const;
   // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
   const std::string& reminder() const;
   uint64_t missed_ticks() const;
@@ -115,6 +118,10 @@ class TurnContext {
   void Request(std::string actor, const Message& message, uint64_t tag);
   // The reply is JSON too. Needs cluster version 11.
   void Request(std::string actor, JsonMessage message, uint64_t tag);
+  // If no reply has arrived within the timeout, of at most 365 days, the one Response has `timed_out`. The target may
+  // still commit the message, and its reply is dropped. Needs cluster version 12.
+  void Request(std::string actor, const Message& message, uint64_t tag, Duration timeout);
+  void Request(std::string actor, JsonMessage message, uint64_t tag, Duration timeout);
   // Sends a message to any virtual actor once the turn has succeeded and, for a durable actor, committed. It arrives at
   // most once, and in no particular order. Needs cluster version 11.
   void Tell(std::string actor, const Message& message);
@@ -122,6 +129,10 @@ class TurnContext {
 
   // Passivates this actor after the turn, if that succeeds. Its next message activates it again.
   void Passivate() { passivates_ = true; }
+  // Removes this actor's state, journal, reminders and dead letters with the turn, including what the turn adds to
+  // them. Its reply and messages are delivered. Waiting messages and the outcomes of its requests reach a fresh actor,
+  // but the ticks of its reminders do not. Needs cluster version 12.
+  void DeleteActor();
 
   // The error with which Request would fail the turn, if any. For a protobuf message, it is also that of Send.
   absl::Status CheckSend(const actor::v1::Call& call) const;
@@ -157,6 +168,7 @@ class TurnContext {
   Future<actor::v1::Reply> AskUntyped(actor::v1::Call call, NestedAskOptions options) const;
   // Null if `call` is an error, which then fails the turn.
   internal::v1::QueuedMessage* AddSend(absl::StatusOr<actor::v1::Call> call);
+  void SetTimeoutOfLastSend(Duration timeout);
   void AddTell(absl::StatusOr<actor::v1::Call> call);
   internal::v1::ActorReminder& AddReminder(std::string name, absl::Time due, const Message* message);
   void RequireDurable(const char* what, const char* alternative = "");

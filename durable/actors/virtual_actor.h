@@ -59,6 +59,7 @@ struct VirtualType {
   std::function<std::unique_ptr<VirtualActor>()> create;
   std::vector<ExposedMessage> messages;
   std::vector<VirtualMethod> methods;  // one for each message
+  uint32_t inbox_capacity = 0;         // the runtime copies it from the VirtualOptions
 };
 
 enum class PassivationReason : uint8_t {
@@ -86,7 +87,9 @@ class VirtualActor {
   // Heap memory besides the durable state, which counts towards the node's budget. Read after each batch of turns.
   virtual size_t MemoryUsage() const { return 0; }
 
-  // Called by App::Virtual.
+  // For App::Virtual.
+  template <typename A>
+  static constexpr bool kIsDurableClass = std::is_base_of_v<DurableActorBase, A>;
   template <typename A, typename... Ms, typename... Args>
   static std::shared_ptr<const VirtualType> DeclareType(Args... args);
 };
@@ -173,7 +176,7 @@ void AddMethods([[maybe_unused]] VirtualType& type, MessageList<Ms...>) {
 template <typename A, typename... Ms, typename... Args>
 std::shared_ptr<const VirtualType> VirtualActor::DeclareType(Args... args) {
   auto type = std::make_shared<VirtualType>();
-  type->durable = std::is_base_of_v<DurableActorBase, A>;
+  type->durable = kIsDurableClass<A>;
   type->instance_bytes = sizeof(A);
   type->create = [args...] { return std::make_unique<A>(args...); };
   internal::AddMethods<A>(*type, MessageList<Ms...>());

@@ -113,6 +113,10 @@ class NodeTurnServices final : public TurnServices {
     return durable::CheckVersionForCall(router_, kActorRequestsVersion, what);
   }
 
+  absl::Status CheckJobOptions(const char* what) override {
+    return durable::CheckVersionForCall(router_, kProgressVersion, what);
+  }
+
   Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {
     return calls_.Route(std::move(call), timeout);
   }
@@ -186,7 +190,9 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
     }
     const durable::TurnRules rules{spec.options.turn_timeout, durable::RetryPolicyToProto(spec.options.retry),
                                    spec.options.idle_timeout};
-    const durable::HostedType hosted{.type = spec.type,
+    const auto type = std::make_shared<VirtualType>(*spec.type);
+    type->inbox_capacity = spec.options.inbox_capacity;
+    const durable::HostedType hosted{.type = type,
                                      .rules = std::make_shared<durable::TurnRules>(rules),
                                      .node = cluster.self().name,
                                      .stats = &parts_->stats.Of(spec.name),
@@ -196,7 +202,7 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
     const SpawnOptions options{.mailbox_capacity = kVirtualMailbox, .dispatch = spec.options.dispatch};
     std::vector<Address<durable::TypeHost>> hosts(kHostsPerType);
     for (Address<durable::TypeHost>& host : hosts) host = cluster.system().Spawn<durable::TypeHost>(options, hosted);
-    parts_->hosts.AddLocal(spec.name, spec.type, std::move(hosts));
+    parts_->hosts.AddLocal(spec.name, type, std::move(hosts));
   }
 }
 

@@ -25,7 +25,7 @@ bool MayGetDataRows(const actor::v1::StoredState& state) {
 uint32_t VersionNeededByHead(const std::string& value) {
   internal::v1::ActorHead head;
   if (!head.ParseFromString(value)) return kActorsVersion;
-  if (head.has_overflow()) return kProgressVersion;
+  if (head.has_overflow() || head.has_requests() || head.keeps_messages()) return kProgressVersion;
   if (head.deleting() || head.journal().purged() < head.journal().deleted() ||
       std::ranges::any_of(head.reminders(), IsNewScheduleForm, &internal::v1::ActorReminder::cron)) {
     return kActorOperationsVersion;
@@ -36,7 +36,7 @@ uint32_t VersionNeededByHead(const std::string& value) {
 uint32_t VersionNeededByMessage(const std::string& value, bool queued) {
   internal::v1::QueuedMessage message;
   if (!message.ParseFromString(value)) return kActorsVersion;
-  if (!message.id().empty()) return kProgressVersion;
+  if (!message.id().empty() || message.has_deadline()) return kProgressVersion;
   return queued && message.has_tag() && !message.call().has_protobuf() ? kActorOperationsVersion : kActorsVersion;
 }
 
@@ -51,6 +51,7 @@ uint32_t VersionNeededByRow(uint32_t kind, std::string_view key, const std::stri
       return value.starts_with('\0') ? kSharedEventRowsVersion : kActorsVersion;
     case 'g':
     case 'r':
+    case 'w':
       return kProgressVersion;
     case 'h':
       return VersionNeededByHead(value);

@@ -10,7 +10,8 @@
 namespace troupe {
 
 // The lowest cluster version that reads the row correctly. `kind` is the SystemKind of an actor's row.
-//   12  an inbox that has overflowed, a message with its own ID, or a table of tombstones
+//   12  an inbox that has overflowed, a message with its own ID, a request with a timeout, an actor that is deleting
+//       itself, or a table of tombstones
 //   11  it is or may lead to a data row, or holds several messages of a topic, a request in JSON, a new form of
 //       schedule or an unfinished deletion
 //   10  any other

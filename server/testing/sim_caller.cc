@@ -32,6 +32,7 @@ absl::Status NodeWasKilled() {
 
 bool HasWork(const durable::pb::ActorHead& head, int64_t now_ms) {
   const auto is_due = [now_ms](const durable::pb::ActorReminder& reminder) { return reminder.due_ms() <= now_ms; };
+  if (head.has_requests() && head.requests().due_ms() <= now_ms) return true;
   return head.inbox().size() > 0 || head.outbox().size() > 0 || std::ranges::any_of(head.reminders(), is_due);
 }
 

@@ -13,6 +13,8 @@ enum class ActorMutant : uint8_t {
   kLostReceipt,  // receipts are not stored
   kNoReadCheck,  // a read-only reply does not wait for a check of the head
   kLostMark,     // the marks of senders are not stored
+  kLateReply,    // a reply is accepted after its request has timed out
+  kKeptTicks,    // the ticks in an overflow outlive a self-deletion
 };
 
 inline ActorMutant planted_actor_mutant = ActorMutant::kNone;

@@ -11,12 +11,14 @@
 #include <iostream>
 
 #include "gtest/gtest.h"
+#include "tests/mutants/activation.h"
 #include "tests/mutants/raft.h"
 #include "tests/mutants/replica.h"
 
 namespace troupe {
 namespace {
 
+[[maybe_unused]] void Plant(durable::ActorMutant bug) { durable::planted_actor_mutant = bug; }
 [[maybe_unused]] void Plant(raft::Mutant bug) { raft::planted_mutant = bug; }
 [[maybe_unused]] void Plant(ReplicaMutant bug) { planted_replica_mutant = bug; }
 

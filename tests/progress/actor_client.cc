@@ -86,6 +86,8 @@ void ActorClient::CheckError(const Call& call, Instant began, const absl::Status
   }
   const bool adds_to_queues = message.kind == PlannedMessage::Kind::kTell || !message.sends.empty();
   if (absl::IsResourceExhausted(error) && adds_to_queues && env_.messages >= env_.queue_limit) return;
+  if (absl::IsResourceExhausted(error) && message.kind == PlannedMessage::Kind::kTell && env_.inbox_capacity != 0)
+    return;
   findings_.Fail("failed call", message.ToString(), " failed in a calm period: ", error.message());
 }
 

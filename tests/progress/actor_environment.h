@@ -32,6 +32,7 @@ struct WorkerShape {
   std::string types = "ab";
   int concurrency = 1;
   bool interrupts = true;  // a cancelled handler returns at once, as a coroutine does and a thread does not
+  int inbox_capacity = 0;
 };
 
 struct ActorEnvironment {
@@ -66,6 +67,9 @@ struct ActorEnvironment {
     drawn.fan_out = std::min(drawn.fan_out, drawn.queue_limit);
     // This keeps a run short.
     drawn.jobs = std::min(drawn.jobs, 25'000 * places / drawn.job_ms);
+    drawn.timeouts_per_mille = OneOf(random, {0, 300, 900});
+    drawn.deletions_per_mille = OneOf(random, {0, 0, 100, 400});
+    drawn.inbox_capacity = OneOf(random, {0, 0, 1, 4});
     return drawn;
   }
 
@@ -76,9 +80,9 @@ struct ActorEnvironment {
   std::string ToString() const {
     std::string text = absl::StrFormat(
         "round trip %d ms, sync %d ms, %d shards, queue limit %d, %d actors, %d messages of up to %d ms, fan-out %d, "
-        "%d%% ask, %d faults, %d jobs of %d ms, workers",
+        "%d%% ask, %d faults, %d jobs of %d ms, %d%% timeouts, %d%% deletions, inbox capacity %d, workers",
         round_trip_ms, sync_ms, shards, queue_limit, actors, messages, handler_ms, fan_out, asks_per_mille / 10, faults,
-        jobs, job_ms);
+        jobs, job_ms, timeouts_per_mille / 10, deletions_per_mille / 10, inbox_capacity);
     for (const WorkerShape& worker : workers) absl::StrAppendFormat(&text, " %s*%d", worker.types, worker.concurrency);
     return text;
   }
@@ -87,6 +91,7 @@ struct ActorEnvironment {
   int sync_ms = 0;
   int shards = 4;
   int queue_limit = 1024;
+  int inbox_capacity = 0;  // every other worker declares twice as much
   std::string types = "ab";
   std::vector<WorkerShape> workers = {};
 
@@ -94,9 +99,11 @@ struct ActorEnvironment {
   int actors = 3;  // at most kMaxCallDepth
   int messages = 0;
   int fan_out = 2;
-  int asks_per_mille = 0;  // the chance that a handler makes a nested ask, and then another
-  int handler_ms = 0;      // the longest
-  int faults = 0;          // fewer than kMaxTurnAttempts, so that none makes a dead letter
+  int asks_per_mille = 0;       // the chance that a handler makes a nested ask, and then another
+  int timeouts_per_mille = 0;   // of the requests
+  int deletions_per_mille = 0;  // of the asks and requests that are sure to get their reply
+  int handler_ms = 0;           // the longest
+  int faults = 0;               // fewer than kMaxTurnAttempts, so that none makes a dead letter
 
   // The backlog. A job is one tell to an actor of its own.
   int jobs = 0;

@@ -75,12 +75,26 @@ PlannedMessage& ActorProgram::Add(Kind kind, int rank, const PlannedMessage* cau
 PlannedMessage& ActorProgram::AddWithWork(Kind kind, int rank, const PlannedMessage* cause) {
   PlannedMessage& message = Add(kind, rank, cause);
   message.time = absl::Milliseconds(env_.handler_ms) / OneOf(random_, {1, 4, 20, 20, 100, 100});
+  DrawOptions(message);
   const int higher = env_.actors - rank - 1;
   while (higher > 0 && message.asks.size() < 2 && random_.PerMille(env_.asks_per_mille)) {
     const int target = rank + 1 + Below(higher);
     message.asks.push_back(&AddWithWork(DrawAskKind(), target, &message));
   }
   return message;
+}
+
+void ActorProgram::DrawOptions(PlannedMessage& message) {
+  Random& random = options_random_;
+  if (message.kind == Kind::kRequest && random.PerMille(env_.timeouts_per_mille)) {
+    // Many of these race with their reply.
+    const Duration usual = message.time + 2 * env_.Step();
+    message.timeout =
+        random.PerMille(200) ? PlannedMessage::kLongTimeout : usual * OneOf(random, {1, 4, 8, 16, 64}) / 4;
+  }
+  // Only its reply can tell the history which turn has deleted the state.
+  const bool replies = message.kind == Kind::kAsk || (message.kind == Kind::kRequest && !message.may_time_out());
+  message.deletes_actor = replies && message.durable() && random.PerMille(env_.deletions_per_mille);
 }
 
 int ActorProgram::DrawDurableRank() {

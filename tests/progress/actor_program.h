@@ -19,12 +19,14 @@ namespace troupe::sim {
 
 struct PlannedMessage {
   enum class Kind { kTell, kJob, kAsk, kRead, kSend, kRequest, kOutcome };
+  static constexpr Duration kLongTimeout = absl::Hours(24);  // no run reaches it
 
   char type() const { return actor[0]; }
   bool durable() const { return type() != ActorEnvironment::kVolatileType; }
   bool writes() const { return durable() && kind != Kind::kRead; }
   bool is_tell() const { return kind == Kind::kTell || kind == Kind::kJob; }
   bool is_ask() const { return kind == Kind::kAsk || kind == Kind::kRead; }
+  bool may_time_out() const { return timeout != absl::ZeroDuration() && timeout < kLongTimeout; }
   std::string ToString() const;
 
   size_t number = 0;
@@ -33,6 +35,8 @@ struct PlannedMessage {
   int rank = 0;
   const PlannedMessage* cause = nullptr;    // whose turn sends it; null for a client's
   const PlannedMessage* outcome = nullptr;  // for a request
+  Duration timeout;                         // likewise; zero for none
+  bool deletes_actor = false;
   // The handler works for half of `time`, makes its asks one by one, and works for the other half.
   Duration time;
   std::vector<const PlannedMessage*> asks;
@@ -56,6 +60,7 @@ class ActorProgram {
 
   PlannedMessage& Add(Kind kind, int rank, const PlannedMessage* cause);
   PlannedMessage& AddWithWork(Kind kind, int rank, const PlannedMessage* cause);
+  void DrawOptions(PlannedMessage& message);
   char TypeOf(int rank) const { return env_.types[rank % env_.types.size()]; }
   int Below(int bound) { return static_cast<int>(random_.Below(bound)); }
   int DrawDurableRank();
@@ -63,6 +68,7 @@ class ActorProgram {
 
   const ActorEnvironment& env_;
   Random random_;
+  Random options_random_ = random_.Split("options");
   std::deque<PlannedMessage> messages_;
 };
 

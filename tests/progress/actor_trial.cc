@@ -107,7 +107,8 @@ class ActorTrial {
     }
   }
 
-  void AddWorker(const WorkerShape& shape) {
+  void AddWorker(WorkerShape shape) {
+    shape.inbox_capacity = env_.inbox_capacity * (workers_.size() % 2 == 0 ? 1 : 2);
     workers_.emplace_back(SimulatedWorker::Env{cluster_, program_, client_, history_, findings_},
                           absl::StrCat("w", workers_.size() + 1), shape);
   }
@@ -262,7 +263,9 @@ class ActorTrial {
            std::ranges::none_of(*heads, [](const auto& entry) { return HasQueued(entry.second); });
   }
 
-  static bool HasQueued(const durable::pb::ActorHead& head) { return head.inbox().size() + head.outbox().size() > 0; }
+  static bool HasQueued(const durable::pb::ActorHead& head) {
+    return head.inbox().size() + head.outbox().size() > 0 || head.has_requests();
+  }
 
   // Returns the messages that have yet to take effect.
   std::vector<const PlannedMessage*> CheckHeads(const Heads& heads) {

@@ -2,7 +2,7 @@
 // through one fault. It checks in virtual time that:
 //
 //   1. Every message takes effect exactly once, in order for each pair of actors, and keeps its ID. Every request has
-//      one outcome. There is no dead letter.
+//      one outcome, also if its timeout races with the reply or either actor deletes itself. There is no dead letter.
 //   2. The work takes no longer than it would one message at a time, and drains end.
 //   3. An instance that has missed a turn, or whose turn was discarded, never runs another.
 //   4. A worker's concurrency is exceeded only while one of its handlers waits in an ask.

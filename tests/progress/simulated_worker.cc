@@ -27,11 +27,12 @@ bool HasCallers(const Invocation& invocation) {
   return std::ranges::any_of(invocation.turns(), [](const auto& turn) { return !turn.callers().empty(); });
 }
 
-HostRequest::Type DeclarationOf(char name) {
+HostRequest::Type DeclarationOf(char name, int inbox_capacity) {
   constexpr uint32_t kHourMs = 3'600'000;
   HostRequest::Type type;
   type.set_name(std::string(1, name));
   type.set_durable(name != ActorEnvironment::kVolatileType);
+  if (type.durable()) type.set_inbox_capacity(inbox_capacity);
   // No timeout may hide a deadlock, or excuse the loss of an instance.
   type.set_turn_timeout_ms(kHourMs);
   type.set_idle_timeout_ms(kHourMs);
@@ -103,7 +104,8 @@ void SimulatedWorker::Connect() {
   request.set_leftover(CountLeftover());
   request.mutable_open()->set_client(name_);
   request.mutable_open()->set_concurrency(shape_.concurrency);
-  for (const char type : shape_.types) *request.mutable_open()->add_types() = DeclarationOf(type);
+  for (const char type : shape_.types)
+    *request.mutable_open()->add_types() = DeclarationOf(type, shape_.inbox_capacity);
   session_ = env_.cluster.node(node_)->virtual_actors().OpenWorker(std::make_shared<Sink>(*this));
   session_->Receive(std::move(request));
   env_.findings.Note(absl::StrCat(stream(), " connects with ", shape_.types, "*", shape_.concurrency));
@@ -190,7 +192,10 @@ void SimulatedWorker::BeginTurn(const RunPtr& run) {
   const Invocation::Turn& turn = run->invocation.turns(run->index);
   const bool is_outcome = turn.method() == "outcome";
   run->message = &env_.program.messages().at(NumberAfter(is_outcome ? "\"context\":" : "", turn.json()));
-  if (is_outcome) {
+  if (turn.attempt() != 1) env_.findings.Fail("attempt", run->message->ToString(), " is in attempt ", turn.attempt());
+  if (is_outcome && turn.json().find("\"timed_out\":true") != std::string::npos) {
+    env_.history.OnTimedOut(*run->message->cause);
+  } else if (is_outcome) {
     const TurnNumber reply = NumberAfter("\"reply\":", turn.json());
     if (reply == 0) env_.findings.Fail("reply", run->message->cause->ToString(), " failed: ", turn.json());
     env_.history.OnAnswered(*run->message->cause, reply);
@@ -230,8 +235,10 @@ void SimulatedWorker::EndTurn(const RunPtr& run) {
     if (message->outcome == nullptr) continue;
     send.set_reply_method("outcome");
     send.set_context_json(absl::StrCat(message->outcome->number));
+    send.set_timeout_ms(absl::ToInt64Milliseconds(message->timeout));
   }
-  if (++run->index == run->invocation.turns_size() || run->slice_is_over) return End(run);
+  done.set_deletes_actor(run->message->deletes_actor);
+  if (++run->index == run->invocation.turns_size() || run->slice_is_over || done.deletes_actor()) return End(run);
   BeginTurn(run);
 }
 

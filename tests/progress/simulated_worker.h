@@ -1,5 +1,5 @@
-// Runs the handlers of an ActorProgram in virtual time, and follows host.proto as the SDKs of release 0.4 do. It checks
-// that the node respects its concurrency.
+// Runs the handlers of an ActorProgram in virtual time, and follows host.proto as the SDKs do. It checks that the node
+// respects its concurrency.
 #ifndef TROUPE_TESTS_PROGRESS_SIMULATED_WORKER_H_
 #define TROUPE_TESTS_PROGRESS_SIMULATED_WORKER_H_
 

@@ -20,12 +20,20 @@ void TurnHistory::OnAnswered(const PlannedMessage& message, TurnNumber reply) {
   if (message.writes() && delivery.reply != 0 && delivery.reply != reply) {
     findings_.Fail("reply", message.ToString(), " got two different replies");
   }
+  if (delivery.timed_out) findings_.Fail("timeout", message.ToString(), " got a reply after its timeout");
   delivery.reply = reply;
   if (message.durable()) return;
   for (auto& [id, instance] : actors_[message.actor].instances) {
     if (id == turns_[reply].instance || instance.created >= *delivery.called) continue;
     instance.replaced = instance.replaced.value_or(findings_.Now());
   }
+}
+
+void TurnHistory::OnTimedOut(const PlannedMessage& request) {
+  Delivery& delivery = deliveries_[request.number];
+  delivery.timed_out = true;
+  if (!request.may_time_out()) findings_.Fail("timeout", request.ToString(), " timed out early");
+  if (delivery.reply != 0) findings_.Fail("timeout", request.ToString(), " timed out after its reply");
 }
 
 TurnNumber TurnHistory::BeginTurn(const PlannedMessage& message, const std::string& id, const InstanceId& instance_id,
@@ -84,7 +92,11 @@ void TurnHistory::CheckVolatileInstance(const Turn& turn, const Instance& instan
 
 std::vector<const PlannedMessage*> TurnHistory::CheckEffects(const std::map<std::string, TurnNumber>& states) {
   std::vector<TurnNumber> committed(program_.messages().size());
-  for (const auto& [actor, state] : states) {
+  std::multimap<std::string, TurnNumber> lives(states.begin(), states.end());
+  for (const PlannedMessage& message : program_.messages()) {
+    if (message.deletes_actor) lives.emplace(message.actor, deliveries_[message.number].reply);
+  }
+  for (const auto& [actor, state] : lives) {
     for (TurnNumber turn = state; turn != 0; turn = turns_[turn].state) {
       const PlannedMessage& message = *turns_.at(turn).message;
       if (std::exchange(committed[message.number], turn) != 0 || message.actor != actor) {
@@ -100,7 +112,7 @@ std::vector<const PlannedMessage*> TurnHistory::CheckEffects(const std::map<std:
     if (message.writes() && committed[message.number] == 0) missing.push_back(&message);
   }
   if (!missing.empty()) return missing;
-  for (const auto& [actor, state] : states) CheckOrder(state, committed);
+  for (const auto& [actor, state] : lives) CheckOrder(state, committed);
   return missing;
 }
 
@@ -119,6 +131,8 @@ void TurnHistory::CheckOrder(TurnNumber state, const std::vector<TurnNumber>& co
   for (TurnNumber turn = state; turn != 0; turn = turns_[turn].state) {
     const PlannedMessage& message = *turns_[turn].message;
     if (message.is_ask()) continue;
+    // A timeout does not come from the target.
+    if (message.kind == PlannedMessage::Kind::kOutcome && deliveries_[message.cause->number].timed_out) continue;
     auto& later = later_by_sender[message.cause == nullptr ? "" : message.cause->actor];
     for (const PlannedMessage* other : later) {
       if (sent_before(*other, message)) findings_.Fail("order", message.ToString(), " overtook ", other->ToString());

@@ -1,7 +1,8 @@
 // Records the calls and turns of an ActorProgram, and checks their effects, order, IDs and instances.
 //
 // Each run of a handler gets a number, which is its reply and the actor's next state. So the stored state leads back
-// through exactly those turns that were committed.
+// through exactly those turns that were committed. If an actor has deleted itself, the reply of that turn leads back
+// through its earlier life.
 #ifndef TROUPE_TESTS_PROGRESS_TURN_HISTORY_H_
 #define TROUPE_TESTS_PROGRESS_TURN_HISTORY_H_
 
@@ -31,6 +32,7 @@ class TurnHistory {
   void OnCalled(const PlannedMessage& message);
   // For a call or a request. A tell's reply is 0.
   void OnAnswered(const PlannedMessage& message, TurnNumber reply);
+  void OnTimedOut(const PlannedMessage& request);
   TurnNumber BeginTurn(const PlannedMessage& message, const std::string& id, const InstanceId& instance,
                        TurnNumber state);
   void EndTurn(TurnNumber turn);
@@ -55,6 +57,7 @@ class TurnHistory {
     std::optional<Instant> called, answered;  // the first time
     std::optional<std::string> id;
     TurnNumber reply = 0;
+    bool timed_out = false;
   };
   struct Instance {
     Instant created;

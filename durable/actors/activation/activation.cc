@@ -14,9 +14,6 @@ namespace {
 // For the shard's clock, which may lag behind the wall clock.
 constexpr Duration kRemovalMargin = absl::Seconds(5);
 
-// 0 stands for never.
-int64_t EarlierTime(int64_t a, int64_t b) { return a == 0 || b == 0 ? a + b : std::min(a, b); }
-
 }  // namespace
 
 void Activation::Load(LoadedActor actor, bool in_process) {
@@ -25,6 +22,12 @@ void Activation::Load(LoadedActor actor, bool in_process) {
   outbox_.Load(std::move(actor.outbox));
   effects_.set_events(std::move(actor.events));
   loaded_ = true;
+}
+
+absl::Status Activation::OnPage(const PageRead& read, std::vector<pb::QueuedMessage> messages) {
+  if (IsInboxKey(read.prefix)) return inbox_.OnPage(std::move(messages));
+  outbox_.requests().OnPage(std::move(messages));
+  return absl::OkStatus();
 }
 
 void Activation::OnCommitted(uint64_t version) {
@@ -46,6 +49,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   if (durable_) {
     record_.set_shortage(shortage);
     inbox_.AdvancePage();
+    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) inbox_.AddTimeout(std::move(outcome));
     outbox_.set_congested(conditions.congested);
     if (shortage.refusal.ok()) effects_.OnDiskSpace();
     if (!shortage.total) outbox_.Advance(now, output.deliveries);
@@ -80,7 +84,8 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
     output.lists_dead_letters = !shortage.total && deletion_.Advance(now);
     Commit(now, output);
   }
-  output.page = inbox_.NextPage();
+  if (std::optional<PageRead> page = inbox_.NextPage()) output.pages.push_back(*std::move(page));
+  if (std::optional<PageRead> page = outbox_.requests().NextPage()) output.pages.push_back(*std::move(page));
   output.reads = record_.TakeReads();
   output.wake_ms = TakeWakeTime(now);
   return output;
@@ -106,15 +111,18 @@ InboxStage Activation::stage(const ActorTime& now) const {
 
 void Activation::CheckInvariants(const ActorTime& now) const {
   turns_.CheckInvariants();
+  outbox_.requests().CheckInvariants(now);
   const pb::ActorHead& head = record_.head();
   const CommitQueue& commits = record_.commits();
   CHECK_EQ(head.inbox().size(), inbox_.queue().items().size() + head.overflow().messages());
   CHECK_EQ(head.outbox().size(), outbox_.queue().items().size());
   CHECK(inbox_.queue().empty() || inbox_.queue().items().rbegin()->first < inbox_.overflow().first());
+  CHECK(!head.deleting() || (!head.has_state() && head.reminders().empty())) << "no turn runs during a deletion";
   CHECK(durable_ || (commits.idle() && inbox_.empty())) << "only a durable actor stores anything";
   CHECK(commits.idle() || commits.in_flight()) << "changes and replies wait only for a commit";
   if (!loaded_ || !commits.idle() || record_.shortage().total) return;
   CHECK((inbox_.empty() && outbox_.queue().empty()) || head.due_ms() != 0) << "a new owner finds all work";
+  CHECK(!head.has_requests() || head.due_ms() != 0) << "a new owner finds all timeouts";
   CHECK(!in_backlog_ || head.due_ms() == kDueForPlace) << "a scan finds the backlog";
   const bool awaits_io = !turns_.idle() || record_.has_fetched() || inbox_.overflow().reading() || deletion_.has_work();
   CHECK(awaits_io || (calls_.empty() && (in_backlog_ || !InboxCanRun(now)))) << record_.name() << " has stalled";
@@ -125,13 +133,14 @@ bool Activation::UpdateDue(const ActorTime& now) {
   const pb::ActorHead& head = record_.head();
   // The head of a deleted journal stays, with its numbers.
   const bool stays = head.journal().last() != 0;
-  if (HoldsData(head) || deletion_.has_work()) {
+  if (HoldsData(head) || head.has_requests() || deletion_.has_work()) {
     if (overdue(now) && waits_for_host(now) && !in_backlog_) return true;
     const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
     const bool has_work = InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work();
     // The row of an actor that is at work does not move back and forth.
     const int64_t at_once = in_backlog_ || (NeedsOnlyPlace() && head.due_ms() != kDueNow) ? kDueForPlace : kDueNow;
-    record_.SetDue(has_work ? at_once : EarlierTime(inbox_retry, NextReminder(head)));
+    const int64_t timer = EarlierTime(NextReminder(head), outbox_.requests().due_ms());
+    record_.SetDue(has_work ? at_once : EarlierTime(inbox_retry, timer));
   } else if (stays && head.receipts().empty()) {
     record_.SetDue(0);
   } else if (commits.changed() || (commits.version() != 0 && !now.IsOlder(head.written(), kReceiptRetention))) {
@@ -169,7 +178,8 @@ bool Activation::waits_for_host(const ActorTime& now) const {
 
 int64_t Activation::NextTimer(const ActorTime& now) const {
   int64_t next = 0;
-  for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms()}) {
+  for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms(),
+                              outbox_.requests().due_ms()}) {
     if (timer > now.wall_ms) next = EarlierTime(next, timer);
   }
   // Also behind an overdue one, since each adds to the backlog.
@@ -195,7 +205,7 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 bool Activation::idle(const ActorTime& now) const {
   const bool inbox_runs = (InboxCanRun(now) && !in_backlog_) || inbox_.overflow().reading();
   const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
-  if (deletion_.has_work()) return false;
+  if (deletion_.has_work() || outbox_.requests().expiring()) return false;
   return loaded_ && calls_.empty() && turns_.idle() && !turns_.loads_rows() && record_.commits().idle() &&
          !inbox_runs && !outbox_runs;
 }

@@ -40,7 +40,7 @@ class Activation {
   struct Output {
     std::optional<pb::TurnBatch> turns;
     bool withdraws = false;  // the batch that was given last
-    std::optional<InboxOverflow::Page> page;
+    std::vector<PageRead> pages;
     std::optional<WriteKeys> commit;
     bool check = false;  // see CommitQueue::BeginCheck
     std::vector<RowRead> reads;
@@ -68,7 +68,7 @@ class Activation {
   void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
     turns_.OnResults(std::move(results), now);
   }
-  absl::Status OnPage(std::vector<pb::QueuedMessage> messages) { return inbox_.OnPage(std::move(messages)); }
+  absl::Status OnPage(const PageRead& read, std::vector<pb::QueuedMessage> messages);
   void OnDeadLetters(std::vector<std::string> keys) { deletion_.OnDeadLetters(std::move(keys)); }
   void OnDelivered(std::string target, absl::Status status) {
     outbox_.OnDelivered(std::move(target), std::move(status));

@@ -2,6 +2,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_ACTOR_RECORD_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_ACTOR_RECORD_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -22,6 +23,13 @@ struct RowRead {
   uint64_t id = 0;
   // Any replica that has this revision may serve it. 0 asks for a linearizable read.
   uint64_t min_revision = 0;
+};
+
+// A linearizable read of numbered rows that hold messages.
+struct PageRead {
+  std::string prefix;
+  uint64_t from = 0;
+  size_t limit = 0;
 };
 
 // What an owner knows of its shard's disks. While they are full, changes that would be refused are not made, since a

@@ -11,7 +11,29 @@ absl::Status DeletedError(const std::string& actor, bool at_host = false) {
   return WithDelivery(ApplicationFailure(absl::AbortedError(actor + " was deleted")), CallError::NOT_DELIVERED);
 }
 
+void MarkDeleted(ActorRecord& record) {
+  record.ClearSuspension();
+  pb::ActorHead& head = record.mutable_head();
+  head.set_deleting(true);
+  head.clear_state();
+  head.clear_reminders();
+  if (head.journal().last() == 0) return;
+  // A projection would take new events for duplicates if their numbers began at 1 again.
+  pb::ActorJournal& journal = *head.mutable_journal();
+  if (!IsPurging(journal)) journal.set_purged(journal.truncated());
+  journal.set_deleted(journal.last());
+  journal.set_truncated(journal.last());
+  journal.set_snapshot(journal.last());
+}
+
 }  // namespace
+
+void BeginSelfDeletion(ActorRecord& record) {
+  MarkDeleted(record);
+  pb::ActorHead& head = record.mutable_head();
+  head.set_keeps_messages(true);
+  if (head.has_overflow()) head.mutable_overflow()->set_cancelled_through(head.inbox().last());
+}
 
 std::optional<CallResult> Deletion::Accept(const pb::OwnerCall& call, const ActorTime& now) {
   ReceiptSearch receipt = FindReceipt(record_, call, now);
@@ -30,18 +52,7 @@ void Deletion::Begin() {
   for (auto ask = calls_.asks().begin(); ask != calls_.asks().end();) {
     ask = calls_.Fail(ask, DeletedError(record_.name(), ask->at_host));
   }
-  record_.ClearSuspension();
-  pb::ActorHead& head = record_.mutable_head();
-  head.set_deleting(true);
-  head.clear_state();
-  head.clear_reminders();
-  if (head.journal().last() == 0) return;
-  // A projection would take new events for duplicates if their numbers began at 1 again.
-  pb::ActorJournal& journal = *head.mutable_journal();
-  if (!IsPurging(journal)) journal.set_purged(journal.truncated());
-  journal.set_deleted(journal.last());
-  journal.set_truncated(journal.last());
-  journal.set_snapshot(journal.last());
+  MarkDeleted(record_);
 }
 
 bool Deletion::Advance(const ActorTime& now) {
@@ -53,18 +64,25 @@ bool Deletion::Advance(const ActorTime& now) {
 bool Deletion::awaits_outbox() const {
   // Without an overflow, the outcomes always fit.
   constexpr size_t kOutboxes = 4;
-  return blocks_calls() && !inbox_.queue().empty() && inbox_.queue().front().has_tag() &&
+  return blocks_calls() && !record_.head().keeps_messages() && !inbox_.queue().empty() &&
+         inbox_.queue().front().has_tag() &&
          record_.head().outbox().size() >= kOutboxes * record_.settings().queue_limit;
+}
+
+bool Deletion::EmptyInbox(const ActorTime& now) {
+  while (!inbox_.queue().empty() && !record_.commits().full() && !awaits_outbox())
+    inbox_.OnHandled(DeletedError(record_.name()), now);
+  return inbox_.empty();
 }
 
 bool Deletion::EmptyQueues(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
-  while (!inbox_.queue().empty() && !commits.full() && !awaits_outbox())
-    inbox_.OnHandled(DeletedError(record_.name()), now);
+  const bool inbox_is_done = record_.head().keeps_messages() ? inbox_.RemoveLoadedTicks() : EmptyInbox(now);
   for (; !dead_letters_.empty() && !commits.full(); dead_letters_.pop_back()) record_.Delete(dead_letters_.back());
-  if (!inbox_.empty() || !dead_letters_.empty()) return false;
+  if (!inbox_is_done || !dead_letters_.empty()) return false;
   if (record_.head().dead_letters() == 0) {
     record_.mutable_head().clear_deleting();
+    record_.mutable_head().clear_keeps_messages();
     return false;
   }
   // The listing must see all earlier writes.

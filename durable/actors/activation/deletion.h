@@ -3,7 +3,7 @@
 // The first commit removes the state and the reminders. The actor then accepts no call until its inbox and its dead
 // letters are gone, too. Its journal is hidden at once, and purged while the actor may already be in use again.
 //
-// Receipts, marks, the outbox and all sequence numbers stay, because other actors and clients rely on them.
+// Receipts, marks, the outbox, open requests and all sequence numbers stay, because actors and clients rely on them.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_DELETION_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_DELETION_H_
 
@@ -19,6 +19,10 @@
 #include "durable/actors/wire_messages.h"
 
 namespace troupe::durable {
+
+// For a turn that deletes its own actor. Deletion continues from there. The waiting calls and messages stay, apart from
+// the ticks, because the handler could not know of them.
+void BeginSelfDeletion(ActorRecord& record);
 
 class Deletion {
  public:
@@ -42,6 +46,7 @@ class Deletion {
 
  private:
   void Begin();
+  bool EmptyInbox(const ActorTime& now);
   bool EmptyQueues(const ActorTime& now);
   void PurgeJournal();
 

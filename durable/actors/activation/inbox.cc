@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/actor_limits.h"
@@ -94,8 +95,9 @@ std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTi
   }
 }
 
-absl::Status Inbox::AdmitMessages() {
-  if (!full()) return record_.AdmitChange(/*adds_data=*/true);
+absl::Status Inbox::AdmitMessages(uint32_t capacity) {
+  static_assert(kMaxInboxCapacity == kMaxQueueMessages);
+  if (!full() && (capacity == 0 || queue_.status().size() < capacity)) return record_.AdmitChange(/*adds_data=*/true);
   return Undelivered(CallError::MAILBOX_FULL, absl::StrCat("the inbox of ", record_.name(), " is full, with ",
                                                            queue_.status().size(), " messages: retry later"));
 }
@@ -115,7 +117,7 @@ std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const Act
   if (receipt.result.has_value()) ++record_.stats().duplicates;
   if (!receipt.is_new()) return std::move(receipt.result);
   if (absl::Status calm = outbox_.CheckCongestion(); !calm.ok() && tell.sender().empty()) return calm;
-  if (absl::Status space = AdmitMessages(); !space.ok()) return space;
+  if (absl::Status space = AdmitMessages(tell.inbox_capacity()); !space.ok()) return space;
   pb::QueuedMessage message;
   *message.mutable_call() = PayloadOf(tell.call());
   if (!tell.sender().empty()) message.set_sender(tell.sender());
@@ -145,7 +147,10 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     }
     if (!space.ok()) return space;
     mark.set_mark(sent.sequence());
+    const bool is_timed_reply = sent.has_deadline() && !sent.has_tag();
+    if (is_timed_reply && !outbox_.requests().Close(sent.deadline())) continue;
     pb::QueuedMessage message = sent;
+    if (is_timed_reply) message.clear_deadline();
     message.mutable_call()->clear_actor();
     message.set_sender(delivery.sender());
     record_.commits().AddTrace(TraceContextOf(message.call()));
@@ -236,6 +241,16 @@ void Inbox::RemoveTicks(const std::string& reminder) {
     const pb::QueuedMessage& message = (next++)->second.message;
     if (message.reminder() == reminder) Remove(message.sequence());
   }
+}
+
+bool Inbox::RemoveLoadedTicks() {
+  for (auto next = queue_.items().begin(); next != queue_.items().end();) {
+    const pb::QueuedMessage& message = (next++)->second.message;
+    if (message.reminder().empty()) continue;
+    if (record_.commits().full()) return false;
+    Remove(message.sequence());
+  }
+  return true;
 }
 
 uint32_t Inbox::starts() const {

@@ -28,7 +28,7 @@ class Inbox {
   void Load(std::vector<pb::QueuedMessage> messages, bool in_process);
   void OnCommitBegun() { committing_ = Current(); }
   void OnCommitted() { committed_ = committing_; }
-  std::optional<InboxOverflow::Page> NextPage() { return overflow_.NextPage(committed_.last); }
+  std::optional<PageRead> NextPage() { return overflow_.NextPage(committed_.last); }
   absl::Status OnPage(std::vector<pb::QueuedMessage> messages) { return overflow_.OnPage(std::move(messages)); }
   void AdvancePage() { overflow_.Advance(); }
 
@@ -39,8 +39,11 @@ class Inbox {
   // Whether a turn may set a reminder. A tick enters even a full inbox, so the limits apply here.
   absl::Status AdmitTicks(bool for_client) const;
   void AddTick(pb::QueuedMessage tick) { Push(std::move(tick)); }
+  void AddTimeout(pb::QueuedMessage outcome) { Push(std::move(outcome)); }
   bool HasTick(const std::string& reminder) const;
   void RemoveTicks(const std::string& reminder);
+  // Removes all ticks from memory, while the open batch has space. Returns whether none is left there.
+  bool RemoveLoadedTicks();
 
   // The first messages, and the others.
   const MessageQueue& queue() const { return queue_; }
@@ -51,6 +54,10 @@ class Inbox {
     return queue_.status().blocked() && queue_.status().stalls() > 0 && outbox_.queue().full();
   }
   bool paused(const ActorTime& now) const { return now.IsWaitingFor(queue_.status().retry_ms()); }
+  // For a message in memory. Only the first can have failed.
+  uint32_t NextAttempt(uint64_t sequence) const {
+    return sequence == queue_.front().sequence() ? queue_.status().failures() + 1 : 1;
+  }
   // Whether the first message has had a turn that failed, or was put off.
   bool failing() const {
     return queue_.status().failures() > 0 || queue_.status().stalls() > 0 || queue_.status().deferrals() > 0;
@@ -101,7 +108,8 @@ class Inbox {
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);
   std::optional<CallResult> AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now);
   std::optional<CallResult> ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now);
-  absl::Status AdmitMessages();
+  // A `capacity` other than 0 lowers the limit.
+  absl::Status AdmitMessages(uint32_t capacity = 0);
   absl::Status AdmitDelivery(const pb::OwnerCall& delivery);
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
   void NoteError(const absl::Status& error);

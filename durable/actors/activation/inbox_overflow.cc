@@ -60,12 +60,12 @@ std::optional<bool> InboxOverflow::TakeTick(const pb::QueuedMessage& tick) {
   return live;
 }
 
-std::optional<InboxOverflow::Page> InboxOverflow::NextPage(uint64_t committed) {
+std::optional<PageRead> InboxOverflow::NextPage(uint64_t committed) {
   if (empty() || reading_ || first() > committed || record_.shortage().total) return std::nullopt;
   const size_t half = (record_.settings().queue_limit + 1) / 2;
   if (queue_.items().size() >= half || queue_.bytes() >= kMaxQueueBytes / 2) return std::nullopt;
   reading_ = true;
-  return Page{first(), std::min<size_t>(half, committed - first() + 1)};
+  return PageRead{record_.keys().InboxPrefix(), first(), std::min<size_t>(half, committed - first() + 1)};
 }
 
 absl::Status InboxOverflow::OnPage(std::vector<pb::QueuedMessage> messages) {
@@ -96,8 +96,9 @@ void InboxOverflow::Advance() {
     pb::InboxOverflow& overflow = *record_.mutable_head().mutable_overflow();
     overflow.set_messages(overflow.messages() - 1);
     overflow.set_bytes(overflow.bytes() - std::min<uint64_t>(overflow.bytes(), message.ByteSizeLong()));
+    const bool cancelled = !message.reminder().empty() && sequence <= overflow.cancelled_through();
     queue_.Add(std::move(message));
-    if (!*live) queue_.Erase(sequence);
+    if (!*live || cancelled) queue_.Erase(sequence);
   }
   page_.shrink_to_fit();
   for (const std::string& key : std::exchange(fetched_, {})) record_.Forget(key);

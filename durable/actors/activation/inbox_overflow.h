@@ -18,11 +18,6 @@ namespace troupe::durable {
 
 class InboxOverflow {
  public:
-  struct Page {
-    uint64_t from = 0;
-    size_t limit = 0;
-  };
-
   InboxOverflow(ActorRecord& record, MessageQueue& queue) : record_(record), queue_(queue) {}
 
   bool empty() const { return stored().messages() == 0; }
@@ -38,7 +33,7 @@ class InboxOverflow {
   void CancelTick(const std::string& reminder);
 
   // The page to read now, if any. The messages up to `committed` are on disk.
-  std::optional<Page> NextPage(uint64_t committed);
+  std::optional<PageRead> NextPage(uint64_t committed);
   absl::Status OnPage(std::vector<pb::QueuedMessage> messages);
   // Moves the page into memory, as far as the rows of its ticks are read and the open batch has space.
   void Advance();

@@ -17,15 +17,16 @@ constexpr size_t kMaxDeliveryMessages = 128;
 constexpr size_t kFullDeliveryBytes = 128 << 10;
 constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
 
-actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result) {
+actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result, bool timed_out = false) {
   actor::v1::Call call;
   if (!request.reply_method().empty()) {
     call.set_message(request.reply_method());
-    call.set_json(OutcomeAsJson(request.context_json(), result));
+    call.set_json(OutcomeAsJson(request.context_json(), result, timed_out));
     return call;
   }
   actor::v1::Response response;
   response.set_tag(request.tag());
+  response.set_timed_out(timed_out);
   response.set_code(result.status().raw_code());
   response.set_error(CauseOf(result.status()));
   if (result.ok()) *response.mutable_reply() = *result;
@@ -34,10 +35,18 @@ actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& r
   return call;
 }
 
+actor::v1::Call TimeoutOutcomeOf(const pb::QueuedMessage& request) {
+  const std::string text = absl::StrCat(request.call().actor(), " has not replied within ",
+                                        absl::FormatDuration(absl::Milliseconds(request.timeout_ms())),
+                                        "; the request may still take effect");
+  return ResponseTo(request, absl::DeadlineExceededError(text), /*timed_out=*/true);
+}
+
 }  // namespace
 
 void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
   message.set_sent_ms(now.wall_ms);
+  if (message.timeout_ms() != 0) requests_.Open(message, TimeoutOutcomeOf(message), now);
   queue_.Push(std::move(message));
 }
 
@@ -46,6 +55,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
   message.set_response(record_.settings().cluster_version >= kProgressVersion);
+  if (request.has_deadline()) *message.mutable_deadline() = request.deadline();
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
   Send(std::move(message), now);
 }

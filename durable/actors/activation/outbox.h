@@ -15,6 +15,7 @@
 #include "absl/status/status.h"
 #include "durable/actors/activation/actor_record.h"
 #include "durable/actors/activation/message_queue.h"
+#include "durable/actors/activation/timed_requests.h"
 #include "durable/actors/wire_messages.h"
 
 namespace troupe::durable {
@@ -43,6 +44,8 @@ class Outbox {
   // The error for a turn that would send while the outbox is full.
   absl::Status CheckSpace() const;
 
+  TimedRequests& requests() { return requests_; }
+  const TimedRequests& requests() const { return requests_; }
   const MessageQueue& queue() const { return queue_; }
   // Whether it has a message that is not waiting for a retry.
   bool active() const;
@@ -56,6 +59,7 @@ class Outbox {
 
   ActorRecord& record_;
   MessageQueue queue_;
+  TimedRequests requests_{record_};
   std::map<std::string, std::vector<uint64_t>> in_flight_;  // the sequence numbers, by target
   std::vector<std::pair<std::string, absl::Status>> finished_;
   std::set<std::string> failed_;  // until retry_ms_

@@ -6,6 +6,7 @@
 
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
+#include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/reminders.h"
 #include "durable/actors/journal_rows.h"
@@ -62,7 +63,7 @@ bool TurnEffects::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   }
   if (!durable_) std::ranges::move(*turn.mutable_tells(), std::back_inserter(record_.commits().ready_tells()));
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));
-  return !undone;
+  return !undone && !turn.deletes_actor();
 }
 
 bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now) {
@@ -91,7 +92,7 @@ bool TurnEffects::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Act
   }
   inbox_.OnHandled(result, now);
   ApplyEffects(turn, now);
-  return true;
+  return !turn.deletes_actor();
 }
 
 bool TurnEffects::AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const {
@@ -119,6 +120,10 @@ void TurnEffects::ApplyEffects(pb::TurnResult& turn, const ActorTime& now) {
   for (pb::QueuedMessage& send : *turn.mutable_sends()) outbox_.Send(std::move(send), now);
   for (actor::v1::Call& tell : *turn.mutable_tells()) record_.commits().TellAfterCommit(std::move(tell));
   UpdateReminders(record_, inbox_, turn);
+  if (turn.deletes_actor()) {
+    BeginSelfDeletion(record_);
+    events_ = {};
+  }
   if (record_.commits().changed()) effects_batch_ = record_.commits().open_batch();
 }
 

@@ -21,13 +21,14 @@ constexpr size_t kFullTurnBatchBytes = 256 << 10;
 // A worker's batch carries a state up to this size in any case, so that each free worker can take it.
 constexpr size_t kSmallStateBytes = 16 << 10;
 
-void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message) {
+void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message, uint32_t attempt) {
   pb::TurnBatch::Turn& turn = *batch.add_turns();
   *turn.mutable_call() = message.call();
   turn.set_sender(message.sender());
   turn.set_sequence(message.sequence());
   turn.set_reminder(message.reminder());
   turn.set_missed_ticks(message.missed_ticks());
+  turn.set_attempt(attempt);
   turn.set_request(message.has_tag());
   if (!message.id().empty()) turn.set_id(message.id());
 }
@@ -196,7 +197,7 @@ bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::
     }
     if (!inbox_.CountStart()) return false;
   }
-  AddQueuedTurn(wire, item.message);
+  AddQueuedTurn(wire, item.message, inbox_.NextAttempt(item.message.sequence()));
   batch.turns.push_back({true, item.message.sequence()});
   return !suspect;
 }

@@ -37,14 +37,21 @@ absl::Status CheckTurnLimit(const std::string& actor, const char* what, size_t a
 
 absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnResult& result) {
   const size_t state_bytes = result.state().protobuf().size();
-  const size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
+  size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
+  // Data rows have limits of their own.
+  size_t bytes = result.ByteSizeLong() - state_bytes - (result.has_rows() ? result.rows().ByteSizeLong() : 0);
+  const char* kinds = "messages and events";
+  for (const internal::v1::QueuedMessage& send : result.sends()) {
+    if (send.timeout_ms() == 0) continue;
+    kinds = "messages, timeouts and events";
+    ++rows;
+    bytes += send.context_json().size();
+  }
   absl::Status status = CheckTurnLimit(actor, "bytes of state", state_bytes, kMaxStateBytes);
-  status.Update(CheckTurnLimit(actor, "messages and events", rows, kMaxTurnRows));
+  status.Update(CheckTurnLimit(actor, kinds, rows, kMaxTurnRows));
   status.Update(CheckTurnLimit(actor, "tells", static_cast<size_t>(result.tells_size()), kMaxTurnTells));
   status.Update(
       CheckTurnLimit(actor, "changes to reminders", static_cast<size_t>(result.reminders_size()), kMaxTurnRows));
-  // Data rows have limits of their own.
-  const size_t bytes = result.ByteSizeLong() - state_bytes - (result.has_rows() ? result.rows().ByteSizeLong() : 0);
   status.Update(CheckTurnLimit(actor, "bytes of messages, events and reply", bytes, kMaxTurnBytes));
   return status;
 }
@@ -182,6 +189,9 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
     status =
         ApplicationFailure(absl::FailedPreconditionError("a const handler may not send messages or change reminders"));
   }
+  if (status.ok() && call.method->read_only && result.deletes_actor()) {
+    status = ApplicationFailure(absl::FailedPreconditionError("a const handler may not delete its actor"));
+  }
   if (status.ok() && durable_ && !read_only) status = CollectEffects(context, result);
   if (status.ok() && !durable_) status = CheckVolatileTurnLimits(context.self(), result);
   if (durable_) stateful().EndTurn(status.ok());
@@ -197,6 +207,12 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
 absl::Status ActorInstance::CollectEffects(const TurnContext& context, internal::v1::TurnResult& result) {
   if (const absl::Status collected = stateful().CollectChanges(result); !collected.ok())
     return ApplicationFailure(collected);
+  if (result.deletes_actor()) {
+    // The events stay until the owner has counted them, because projections may get their numbers.
+    result.clear_state();
+    result.clear_reminders();
+    result.set_deletes_state(true);
+  }
   return CheckTurnLimits(context.self(), result);
 }
 

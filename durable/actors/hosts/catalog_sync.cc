@@ -54,6 +54,7 @@ pb::TypeDeclaration DeclarationOf(const WorkerType& type) {
   pb::TypeDeclaration declaration;
   *declaration.mutable_messages() = DescribePublicMethods(type);
   declaration.set_in_workers(true);
+  declaration.set_inbox_capacity(type.inbox_capacity());
   return declaration;
 }
 
@@ -137,6 +138,7 @@ void CatalogSaver::Handle(CheckBuiltInTypes, Context& context) {
     }
     pb::TypeDeclaration declaration;
     *declaration.mutable_messages() = DescribePublicMessages(*hosts_.FindLocal(type));
+    declaration.set_inbox_capacity(hosts_.FindLocal(type)->inbox_capacity);
     hosts_.catalog().Declare(type, std::move(declaration));
     next = built_in_.erase(next);
   }

@@ -36,6 +36,12 @@ bool TypeCatalog::RunsInWorkers(std::string_view type) const {
   return declaration != nullptr && declaration->in_workers();
 }
 
+uint32_t TypeCatalog::InboxCapacityOf(std::string_view type) const {
+  MutexLock lock(mutex_);
+  const pb::TypeDeclaration* const declaration = Find(type);
+  return declaration == nullptr ? 0 : declaration->inbox_capacity();
+}
+
 std::optional<pb::TypeDeclaration> TypeCatalog::Get(std::string_view type) const {
   MutexLock lock(mutex_);
   const pb::TypeDeclaration* const declaration = Find(type);

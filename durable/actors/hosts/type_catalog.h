@@ -43,6 +43,7 @@ class TypeCatalog {
   // These include this node's unsaved declarations.
   bool Contains(std::string_view type) const;
   bool RunsInWorkers(std::string_view type) const;
+  uint32_t InboxCapacityOf(std::string_view type) const;
   std::optional<pb::TypeDeclaration> Get(std::string_view type) const;
   size_t size() const;
   Declarations All() const;

@@ -177,6 +177,7 @@ absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
   const VirtualType& type = *hosted_.type;
   pb::HostReport report;
   report.set_node(hosted_.node);
+  report.set_inbox_capacity(type.inbox_capacity);
   report.set_active(instances_.Find(query.actor()) != nullptr);
   for (const pb::HostQuery::Payload& payload : query.render()) report.add_json(RenderPayload(type, payload));
   if (!query.has_check()) {

@@ -11,7 +11,6 @@
 #include "durable/actors/hosts/actor_instance.h"
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/hosts/worker_registry.h"
-#include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/json_messages.h"
 
 namespace troupe::durable {
@@ -54,7 +53,7 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
 }
 
 void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
-  if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
+  if (const absl::Status valid = CheckDeclarations(open, *env_.services); !valid.ok()) return End(valid, context);
   self_ = context.self();
   client_ = open.client();
   connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
@@ -66,12 +65,6 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  if (!attached.ok()) return End(attached, context);
                  opened_ = true;
                  UpdateCapacity();  // it is in the table by now
-                 actor::v1::HostResponse response;
-                 response.set_opened(true);
-                 response.set_accepts_partial_results(true);
-                 accepts_requests_ = env_.services->CheckUpgraded("a request").ok();
-                 response.set_accepts_requests(accepts_requests_);
-                 sink_->Send(response.SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
@@ -223,7 +216,7 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     const int i = running.collected++;
     const bool is_last = &reported == &*result.turns().rbegin() && !result.more();
     const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && is_last;
-    const bool passivates = reported.passivate();
+    const bool passivates = reported.passivate() || reported.deletes_actor();
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
     pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
     const auto span = running.spans.find(i);
@@ -255,6 +248,7 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
   Type& type = found->second;
   pb::HostReport report;
   report.set_node(env_.node);
+  report.set_inbox_capacity(type.declared.inbox_capacity());
   report.set_active(type.instances.Find(query.actor()) != nullptr);
   for (const pb::HostQuery::Payload& payload : query.render()) {
     report.add_json(payload.type() == kJsonStateType && IsUtf8(payload.protobuf()) ? payload.protobuf() : "");
@@ -326,12 +320,7 @@ void WorkerHost::FlushSoon(Context& context) {
 void WorkerHost::Flush() {
   flushing_ = false;
   if (!opened_) return;
-  if (!accepts_requests_ && env_.services->CheckUpgraded("a request").ok()) {
-    accepts_requests_ = true;
-    actor::v1::HostResponse response;
-    response.set_accepts_requests(true);
-    sink_->Send(response.SerializeAsString());
-  }
+  if (const std::string news = features_.Update(*env_.services); !news.empty()) sink_->Send(news);
   if (std::exchange(outgoing_bytes_, 0) != 0) sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());
 }
 

@@ -18,6 +18,7 @@
 #include "cluster/tracing/tracer.h"
 #include "durable/actors/hosts/batch_scheduler.h"
 #include "durable/actors/hosts/worker_table.h"
+#include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/lru_table.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/type_stats.h"
@@ -119,8 +120,8 @@ class WorkerHost : public Actor<WorkerHost> {
   size_t outgoing_bytes_ = 0;
   bool flushing_ = false;
   bool opened_ = false;
-  bool accepts_requests_ = false;  // it knows that requests, tells and read-only asks work on every node
-  bool behind_ = false;            // in reading its invocations
+  AnnouncedFeatures features_;
+  bool behind_ = false;  // in reading its invocations
   bool draining_ = false;
 };
 

@@ -28,9 +28,13 @@ constexpr int kMaxTypesOfWorker = 64;
 constexpr int kMaxMethodsOfType = 256;
 constexpr size_t kMaxWorkerNameBytes = 128;
 
-absl::Status CheckDeclaration(const WorkerType& type) {
+absl::Status CheckDeclaration(const WorkerType& type, TurnServices& services) {
   if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
-  if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type)); !valid.ok()) return valid;
+  if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type), type.durable()); !valid.ok()) return valid;
+  if (type.inbox_capacity() != 0) {
+    const absl::Status upgraded = services.CheckJobOptions("an inbox capacity");
+    if (!upgraded.ok()) return {upgraded.code(), CauseOf(upgraded)};
+  }
   std::set<std::string> names;
   for (const WorkerMethod& method : type.methods()) {
     if (!method.name().empty() && method.name().size() <= kMaxMethodNameBytes) names.insert(method.name());
@@ -70,6 +74,10 @@ absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) 
   return SetJsonPayload(call, send.method(), std::move(*send.mutable_json()));
 }
 
+bool ExpectsOutcome(const InvocationResult::Send& send) {
+  return !send.reply_method().empty() || !send.context_json().empty() || send.timeout_ms() != 0;
+}
+
 absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::Send& request, TurnServices& services) {
   if (FindMethod(type, request.reply_method()) == nullptr) {
     return Undelivered(CallError::MALFORMED,
@@ -90,16 +98,18 @@ absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send,
   pb::QueuedMessage& message = *result.add_sends();
   if (absl::Status valid = SetWorkerCall(*message.mutable_call(), send); !valid.ok()) return valid;
   if (absl::Status valid = services.CheckSend(message.call()); !valid.ok()) return valid;
-  if (send.reply_method().empty() && send.context_json().empty()) return absl::OkStatus();
+  if (!ExpectsOutcome(send)) return absl::OkStatus();
   message.set_tag(0);
   message.set_reply_method(send.reply_method());
   message.set_context_json(send.context_json());
-  return CheckWorkerRequest(type, send, services);
+  if (absl::Status valid = CheckWorkerRequest(type, send, services); !valid.ok()) return valid;
+  if (send.timeout_ms() == 0) return absl::OkStatus();
+  return SetRequestTimeout(message, absl::Milliseconds(send.timeout_ms()), services);
 }
 
 absl::Status AddWorkerTells(InvocationResult::Turn& turn, pb::TurnResult& result, TurnServices& services) {
   for (InvocationResult::Send& tell : *turn.mutable_tells()) {
-    if (!tell.reply_method().empty() || !tell.context_json().empty()) {
+    if (ExpectsOutcome(tell)) {
       return Undelivered(CallError::MALFORMED, "a tell has no outcome: use a request");
     }
     actor::v1::Call& call = *result.add_tells();
@@ -137,7 +147,14 @@ absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const
 
 absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch, InvocationResult::Turn& turn,
                               pb::TurnResult& result, TurnServices& services) {
-  result.set_deletes_state(turn.deletes_state());
+  if (turn.deletes_actor()) {
+    TurnContext context(batch, /*turn=*/-1, result, services);
+    context.DeleteActor();
+    if (!context.error().ok()) return context.error();
+    turn.clear_state_json();
+    turn.clear_reminders();
+  }
+  result.set_deletes_state(turn.deletes_state() || turn.deletes_actor());
   if (!turn.state_json().empty()) {
     actor::v1::StoredState& state = *result.mutable_state();
     state.set_type(kJsonStateType);
@@ -160,7 +177,19 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
 
 }  // namespace
 
-absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
+std::string AnnouncedFeatures::Update(TurnServices& services) {
+  if (requests_ && job_options_) return "";
+  actor::v1::HostResponse news;
+  news.set_opened(!std::exchange(opened_, true));
+  news.set_accepts_partial_results(news.opened());
+  news.set_accepts_requests(!requests_ && services.CheckUpgraded("a request").ok());
+  news.set_accepts_job_options(!job_options_ && services.CheckJobOptions("a timeout").ok());
+  requests_ |= news.accepts_requests();
+  job_options_ |= news.accepts_job_options();
+  return news.SerializeAsString();
+}
+
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open, TurnServices& services) {
   if (open.client().size() > kMaxWorkerNameBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a client's name has at most ", kMaxWorkerNameBytes, " bytes"));
   }
@@ -169,7 +198,7 @@ absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
   }
   std::set<std::string> names;
   for (const WorkerType& type : open.types()) {
-    if (absl::Status valid = CheckDeclaration(type); !valid.ok()) return valid;
+    if (absl::Status valid = CheckDeclaration(type, services); !valid.ok()) return valid;
     if (!names.insert(type.name()).second) {
       return absl::InvalidArgumentError("the actor type " + type.name() + " is declared twice");
     }
@@ -180,7 +209,7 @@ absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
 }
 
 VirtualOptions OptionsOf(const WorkerType& type) {
-  VirtualOptions options{.retry = RetryPolicyFromProto(type.retry())};
+  VirtualOptions options{.retry = RetryPolicyFromProto(type.retry()), .inbox_capacity = type.inbox_capacity()};
   if (type.idle_timeout_ms() != 0) options.idle_timeout = absl::Milliseconds(type.idle_timeout_ms());
   if (type.turn_timeout_ms() != 0) options.turn_timeout = absl::Milliseconds(type.turn_timeout_ms());
   return options;
@@ -240,6 +269,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   sent.set_message_id(MessageIdOf(actor, turn));
   *sent.mutable_callers() = turn.callers();
   sent.set_read_only(turn.read_only());
+  sent.set_attempt(AttemptOf(turn));
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
   SetTraceContext(sent, TraceContextOf(turn.call()));
@@ -269,6 +299,9 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   result.mutable_outcome()->mutable_reply()->set_json(turn.reply_json().empty() ? "null" : turn.reply_json());
   if (type.durable() && !read_only) {
     if (absl::Status valid = AddWorkerEffects(type, batch, turn, result, services); !valid.ok()) return valid;
+  } else if (turn.deletes_actor()) {
+    return ApplicationFailure(
+        absl::FailedPreconditionError("only a durable actor's method that is not read-only may delete the actor"));
   } else if (!turn.state_json().empty() || turn.deletes_state() || turn.sends_size() + turn.reminders_size() > 0) {
     return ApplicationFailure(absl::FailedPreconditionError(
         "only a durable actor's method that is not read-only may change state, send messages or set reminders"));

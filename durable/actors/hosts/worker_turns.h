@@ -21,8 +21,20 @@ inline constexpr char kJsonStateType[] = "json";
 // That one worker runs at once.
 inline constexpr size_t kMaxInvocations = 16384;
 
-// INVALID_ARGUMENT says what is wrong.
-absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open);
+// What a worker has been told that it may use. That grows with the cluster's version.
+class AnnouncedFeatures {
+ public:
+  // A serialized HostResponse, or nothing if there is no news. The first has `opened`.
+  std::string Update(TurnServices& services);
+
+ private:
+  bool opened_ = false;
+  bool requests_ = false;
+  bool job_options_ = false;
+};
+
+// INVALID_ARGUMENT says what is wrong, and FAILED_PRECONDITION what needs an upgrade.
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open, TurnServices& services);
 VirtualOptions OptionsOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);
 

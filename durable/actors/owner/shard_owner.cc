@@ -276,13 +276,11 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const ShardCensus::Waiting waiting = ShardCensus::Waiting::Of(head, now.wall_ms, settings.queue_limit);
   if (waiting.any() || has_waiting_actors_) has_waiting_actors_ = census_->SetWaiting(actor->name(), waiting);
   if (output.turns.has_value()) RunTurns(actor, *std::move(output.turns), context);
-  if (output.page.has_value()) {
+  for (const PageRead& read : output.pages) {
     const Instant deadline = context.Now() + kDefaultTimeout;
-    const std::string prefix = actor->activation.record().keys().InboxPrefix();
-    Await(actor,
-          env_.runner.Start(ReadQueue(env_.router, prefix, output.page->from, output.page->limit, deadline), deadline),
-          context, [](Activation& activation, auto page) {
-            return page.ok() ? activation.OnPage(*std::move(page)) : page.status();
+    Await(actor, env_.runner.Start(ReadQueue(env_.router, read.prefix, read.from, read.limit, deadline), deadline),
+          context, [read](Activation& activation, auto page) {
+            return page.ok() ? activation.OnPage(read, *std::move(page)) : page.status();
           });
   }
   if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);

@@ -357,14 +357,14 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
     return std::make_shared<RoutedCall>(*this, std::move(call), timeout, std::move(done))->Attempt(0);
   }
   // A tell is acknowledged before its turn, so a host checks it now. With none to ask, a durable one is queued if
-  // it fits the type's declaration and can be parsed.
+  // it fits the type's declaration and can be parsed. The inbox capacity comes from the same source.
   pb::HostQuery query;
   query.set_actor(call.call().actor());
   *query.mutable_check() = PayloadOf(call.call());
   query.set_from_actor(!call.sender().empty());
   const Instant deadline = router_.executor().Now() + timeout;
-  auto send = [this, deadline, rejection, call = std::move(call),
-               done = std::move(done)](const absl::Status& checked) mutable {
+  auto send = [this, deadline, rejection, call = std::move(call), done = std::move(done)](
+                  const absl::Status& checked, uint32_t inbox_capacity) mutable {
     const CallError::Reason reason = ErrorOfCall(checked).reason();
     const bool invalid = reason == CallError::UNKNOWN_MESSAGE || reason == CallError::MALFORMED;
     if (!checked.ok() && (invalid || !call.durable())) return done(rejection(checked));
@@ -372,6 +372,12 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
       absl::Status valid = CheckDeclaredMethod(hosts_, call);
       valid.Update(CheckJsonPayload(call.call()));
       if (!valid.ok()) return done(rejection(valid));
+      inbox_capacity = hosts_.catalog().InboxCapacityOf(TypeOfActor(call.call().actor()));
+    }
+    if (inbox_capacity != 0 && call.sender().empty()) {
+      const absl::Status upgraded = CheckVersionForCall(router_, kProgressVersion, "a type with an inbox capacity");
+      if (!upgraded.ok()) return done(rejection(upgraded));
+      call.set_inbox_capacity(inbox_capacity);
     }
     std::make_shared<RoutedCall>(*this, std::move(call), deadline - router_.executor().Now(), std::move(done))
         ->Attempt(0);
@@ -379,10 +385,10 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   if (const VirtualType* type = hosts_.FindLocal(TypeOfActor(query.actor()))) {
     // This leaves the payload of an unknown message, for which another node may have a handler.
     const absl::Status decoded = DecodeCall(*type, query.actor(), *query.mutable_check(), query.from_actor()).status();
-    if (ErrorOfCall(decoded).reason() != CallError::UNKNOWN_MESSAGE) return send(decoded);
+    if (ErrorOfCall(decoded).reason() != CallError::UNKNOWN_MESSAGE) return send(decoded, type->inbox_capacity);
   }
   hosts_.Query(std::move(query), timeout / 4).Then([send = std::move(send)](const auto& report) mutable {
-    send(report.status());
+    send(report.status(), report.ok() ? report->inbox_capacity() : 0);
   });
 }
 

@@ -23,6 +23,7 @@ import troupe
 from make_messaging import BIN, HERE, cli, pack, running_node
 
 SHOP, LEDGER, PAYER = "shop:main", "ledger:main", "payer:東京"
+ALARM, WAITER = "alarm:main", "waiter:main"
 JOBS = [f"job:{number}" for number in range(24)]
 QUEUE_LIMIT = 1024
 
@@ -105,11 +106,27 @@ class Recorder:
             wait_until(lambda: all(self.describe(actor)["inbox"]["blocked"] for actor in (SHOP, LEDGER)))
             cli(self.endpoint, "backup", str(self.work / "backup"))
 
+    def record_tick_rows(self, client: troupe.Client) -> None:
+        """Leaves more ticks than memory and the head can hold, behind a message that cancels the last."""
+        for _ in range(50):
+            client.actor(ALARM).tell("set", 64)
+        client.actor(ALARM).tell("cancel", "3200")
+        self.start_worker("alarm")
+        wait_until(lambda: self.describe(ALARM)["inbox"]["size"] == 3201)
+
+    def record_timed_requests(self, client: troupe.Client) -> None:
+        """Their target has no worker. One times out soon after the recording, and one a year later."""
+        self.start_worker("waiter")
+        for seconds in (20, 365 * 86400):
+            client.actor(WAITER).ask("wait", seconds)
+        wait_until(lambda: self.describe(WAITER)["outbox"]["size"] == 0)
+
     def record_format_12(self) -> None:
         with self.node() as client:
             client.actor("crasher:a").tell("crash")
             for _ in range(4):
                 self.start_worker("crasher").wait(60)
+            self.start_worker("alarm", "child")
         with self.node(stop=signal.SIGKILL) as client:
             self.start_worker("shop", "ledger")
             for name in ("kept", "cancelled"):
@@ -124,6 +141,8 @@ class Recorder:
             self.await_size(LEDGER, "inbox", 1503)
             client.actor(SHOP).ask("order", 100)
             self.await_size(LEDGER, "inbox", 1603)
+            self.record_tick_rows(client)
+            self.record_timed_requests(client)
             cli(self.endpoint, "backup", str(self.work / "backup"))
 
 

@@ -7,6 +7,7 @@ import asyncio
 import os
 import pathlib
 import sys
+import time
 
 import troupe
 
@@ -63,6 +64,34 @@ class Ledger:
         ctx.state["ticks"].append([name, ctx.state["booked"]])
 
 
+class Alarm:
+    STATE = {"set": 0, "rung": 0}
+
+    async def set(self, ctx, count):
+        for _ in range(count):
+            ctx.state["set"] += 1
+            ctx.remind(str(ctx.state["set"]), "ring", after=0.001)
+        # They must be due before the next turn needs their space.
+        await asyncio.sleep(0.06)
+
+    cancel = Ledger.cancel
+
+    async def ring(self, ctx):
+        ctx.state["rung"] += 1
+
+
+class Waiter:
+    STATE = {"deadlines": [], "outcomes": []}
+
+    async def wait(self, ctx, seconds):
+        ctx.request("child:awaited", "add", reply_to=self.ended, context=len(ctx.state["deadlines"]), timeout=seconds)
+        ctx.state["deadlines"].append(time.time() + seconds)
+
+    @troupe.on_reply
+    async def ended(self, ctx, outcome):
+        ctx.state["outcomes"].append([outcome.context, "timeout" if outcome.timed_out else outcome.reply])
+
+
 class Payer:
     STATE = []
 
@@ -98,7 +127,8 @@ class Child:
 
 
 def main():
-    classes = {each.__name__.lower(): each for each in (Job, Shop, Ledger, Payer, Crasher, Parent, Child)}
+    hosted = (Job, Shop, Ledger, Alarm, Waiter, Payer, Crasher, Parent, Child)
+    classes = {each.__name__.lower(): each for each in hosted}
     classes["long_job"] = Job
     worker = troupe.Worker()
     # Any failed turn shows as a dead letter.

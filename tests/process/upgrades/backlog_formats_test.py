@@ -1,15 +1,21 @@
 """The work that durable actors have queued in each format completes. formats/make_backlog.py has recorded it."""
 
+import collections
+import json
 import os
 import pathlib
 import tarfile
+import time
 
 import claims
 import node
 import scale_cluster
 from backlogs import Backlog
+from troupe.kv.v1 import backup_pb2
 
 SHOP, LEDGER, PAYER = "shop:main", "ledger:main", "payer:東京"
+ALARM, WAITER = "alarm:main", "waiter:main"
+ACTOR_ROW = 2
 
 
 class FixtureTest(scale_cluster.ScaleTest):
@@ -75,6 +81,36 @@ class BacklogOfFormat12Test(FixtureTest):
         self.assertEqual(self.backlog.describe(LEDGER).inbox.size, 1603)
         self.backlog.start_worker("shop", "ledger")
         self.assert_books(1600, ticks=[["kept", 1500]])
+
+    def actor_rows(self, backup):
+        """The keys and values by their first letter. The manifest must have counted them."""
+        actors = json.loads((backup / "MANIFEST").read_text().splitlines()[0])["actors"]
+        found = collections.defaultdict(dict)
+        for file in actors["files"]:
+            rows = backup_pb2.RestoreSystemRowsRequest.FromString((backup / file["file"]).read_bytes()).rows
+            self.assertEqual(len(rows), int(file["keys"]))
+            for row in rows:
+                if row.kind == ACTOR_ROW:
+                    found[chr(row.key[0])][row.key] = row.value
+        self.assertEqual((int(actors["count"]), int(actors["queued_messages"])), (len(found["h"]), len(found["q"])))
+        return found
+
+    def test_tick_rows_and_timeouts_are_backed_up_and_take_effect_once(self):
+        expired = [deadline < time.time() for deadline in self.backlog.state(WAITER)["deadlines"]]
+        node.wait_until("the timeouts are queued", lambda: self.backlog.describe(WAITER).inbox.size == sum(expired))
+        recorded = self.actor_rows(pathlib.Path(self.directory, "fixture/backup"))
+        self.assertGreater(len(recorded["r"]), 100)
+        self.assertEqual(len(recorded["w"]), 2)
+        self.troupe("backup", os.path.join(self.directory, "again"))
+        again = self.actor_rows(pathlib.Path(self.directory, "again"))
+        self.assertEqual(again["r"], recorded["r"])
+        self.assertEqual(list(again["w"].items()), list(recorded["w"].items())[sum(expired):])
+
+        self.backlog.start_worker("alarm", "waiter", "child")
+        self.assertEqual(self.backlog.final_state(ALARM), {"set": 3200, "rung": 3199})
+        self.assertEqual(self.backlog.final_state("child:awaited"), 2)
+        outcomes = [[number, "timeout" if late else number + 1] for number, late in enumerate(expired)]
+        self.assertEqual(self.backlog.final_state(WAITER)["outcomes"], outcomes)
 
     def test_messages_keep_their_stored_ids(self):
         self.assertTrue(all(each.isascii() for each in self.ids.values()), self.ids)

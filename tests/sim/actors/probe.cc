@@ -13,6 +13,9 @@ namespace {
 template <typename M>
 void AddMessage(const Act::Send& send, const M& message, TurnContext& context) {
   if (send.tell()) return context.Tell(send.actor(), message);
+  if (send.has_timeout_ms()) {
+    return context.Request(send.actor(), message, send.tag(), absl::Milliseconds(send.timeout_ms()));
+  }
   if (send.tag() != 0) return context.Request(send.actor(), message, send.tag());
   context.Send(send.actor(), message);
 }
@@ -64,6 +67,7 @@ class Scripted : public Base {
     world_.runs.push_back(act.append());
     world_.traceparents.push_back(context.traceparent());
     world_.message_ids.push_back(context.message_id());
+    world_.attempts.push_back(context.attempt());
     if (!act.append().empty()) {
       const uint64_t missed = context.missed_ticks();
       Append(missed == 0 ? act.append() : absl::StrCat(act.append(), " missed ", missed));
@@ -73,6 +77,7 @@ class Scripted : public Base {
     for (const Act::Send& send : act.sends()) AddSend(send, context);
     for (const Act::Reminder& reminder : act.reminders()) AddReminder(reminder, context);
     if (act.passivate()) context.Passivate();
+    if (act.deletes()) context.DeleteActor();
     if (act.fail() != 0) return absl::Status(static_cast<absl::StatusCode>(act.fail()), "as scripted");
     if (act.throws()) throw std::runtime_error("as scripted");
     if (act.retry_after_ms() != 0 && act.fragile() && world_.broken) {
@@ -109,6 +114,7 @@ class Scripted : public Base {
   void Handle(const Secret&, TurnContext& context) { Append("secret from " + context.sender()); }
 
   void Handle(const actor::v1::Response& response, TurnContext&) {
+    if (response.timed_out()) return Append(absl::StrCat("timeout ", response.tag()));
     Log reply;
     reply.ParseFromString(response.reply().protobuf());
     Append(absl::StrCat("response ", response.tag(), " ",
@@ -164,15 +170,17 @@ class VolatileLog : public VirtualActor {
 
 App ProbeApp(ProbeWorld* world, const std::string& node) {
   const VirtualOptions& options = world->options;
+  VirtualOptions without_inbox = options;
+  without_inbox.inbox_capacity = 0;
   App app;
   if (world->nodes_without_relay.contains(node)) {
     app.Virtual<Scripted<StoredLog>, Act, Read>("probe", options, world, node);
-    app.Virtual<Scripted<VolatileLog>, Act, Read>("visitor", options, world, node);
+    app.Virtual<Scripted<VolatileLog>, Act, Read>("visitor", without_inbox, world, node);
     return app;
   }
   app.Virtual<Scripted<StoredLog>, Act, Relay, Hold, Read, Internal<Secret>, Internal<actor::v1::Response>>(
       "probe", options, world, node);
-  app.Virtual<Scripted<VolatileLog>, Act, Relay, Read>("visitor", options, world, node);
+  app.Virtual<Scripted<VolatileLog>, Act, Relay, Read>("visitor", without_inbox, world, node);
   return app;
 }
 

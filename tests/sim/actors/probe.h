@@ -37,6 +37,7 @@ struct ProbeWorld {
   std::vector<std::string> runs;
   std::vector<std::string> traceparents;  // one for each run
   std::vector<std::string> message_ids;   // likewise
+  std::vector<uint32_t> attempts;         // likewise
   std::vector<HeldTurn> held;
 
   // These two are read when a node starts.

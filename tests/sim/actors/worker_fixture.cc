@@ -51,6 +51,7 @@ void FakeWorker::Send(std::string_view bytes) {
   CHECK(response.ParseFromString(std::string(bytes)));
   opened |= response.opened();
   accepts_requests |= response.accepts_requests();
+  accepts_job_options |= response.accepts_job_options();
   passivated += response.passivated_size();
   for (const uint64_t instance : response.passivated()) cancelled += static_cast<int>(running_.count(instance));
   for (const uint64_t instance : response.passivated()) instances.erase(instance);

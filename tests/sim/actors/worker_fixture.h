@@ -48,6 +48,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   bool decodes_arguments = true;
   bool opened = false;
   bool accepts_requests = false;
+  bool accepts_job_options = false;
   int invocations = 0;
   int passivated = 0;
   int cancelled = 0;

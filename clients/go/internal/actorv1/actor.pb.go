@@ -1445,7 +1445,10 @@ type Response struct {
 	Code  int32  `protobuf:"varint,2,opt,name=code,proto3" json:"code,omitempty"`
 	Error string `protobuf:"bytes,3,opt,name=error,proto3" json:"error,omitempty"`
 	// Set if the code is OK.
-	Reply         *Reply `protobuf:"bytes,4,opt,name=reply,proto3" json:"reply,omitempty"`
+	Reply *Reply `protobuf:"bytes,4,opt,name=reply,proto3" json:"reply,omitempty"`
+	// The request's timeout has passed, and the code is DEADLINE_EXCEEDED. Unlike after any other error, the target may
+	// have committed the message, or may still do so. Its reply is dropped.
+	TimedOut      bool `protobuf:"varint,5,opt,name=timed_out,json=timedOut,proto3" json:"timed_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1506,6 +1509,13 @@ func (x *Response) GetReply() *Reply {
 		return x.Reply
 	}
 	return nil
+}
+
+func (x *Response) GetTimedOut() bool {
+	if x != nil {
+		return x.TimedOut
+	}
+	return false
 }
 
 // A durable actor's state, as it is stored.
@@ -1832,12 +1842,13 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x120\n" +
 	"\x05error\x18\x03 \x01(\v2\x1a.troupe.actor.v1.CallErrorR\x05errorB\x06\n" +
-	"\x04kind\"t\n" +
+	"\x04kind\"\x91\x01\n" +
 	"\bResponse\x12\x10\n" +
 	"\x03tag\x18\x01 \x01(\x04R\x03tag\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x03 \x01(\tR\x05error\x12,\n" +
-	"\x05reply\x18\x04 \x01(\v2\x16.troupe.actor.v1.ReplyR\x05reply\"W\n" +
+	"\x05reply\x18\x04 \x01(\v2\x16.troupe.actor.v1.ReplyR\x05reply\x12\x1b\n" +
+	"\ttimed_out\x18\x05 \x01(\bR\btimedOut\"W\n" +
 	"\vStoredState\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\rR\aversion\x12\x1a\n" +

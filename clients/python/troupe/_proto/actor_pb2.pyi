@@ -213,16 +213,18 @@ class Reply(_message.Message):
     def __init__(self, node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class Response(_message.Message):
-    __slots__ = ["code", "error", "reply", "tag"]
+    __slots__ = ["code", "error", "reply", "tag", "timed_out"]
     CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     REPLY_FIELD_NUMBER: _ClassVar[int]
     TAG_FIELD_NUMBER: _ClassVar[int]
+    TIMED_OUT_FIELD_NUMBER: _ClassVar[int]
     code: int
     error: str
     reply: Reply
     tag: int
-    def __init__(self, tag: _Optional[int] = ..., code: _Optional[int] = ..., error: _Optional[str] = ..., reply: _Optional[_Union[Reply, _Mapping]] = ...) -> None: ...
+    timed_out: bool
+    def __init__(self, tag: _Optional[int] = ..., code: _Optional[int] = ..., error: _Optional[str] = ..., reply: _Optional[_Union[Reply, _Mapping]] = ..., timed_out: bool = ...) -> None: ...
 
 class ServerFrame(_message.Message):
     __slots__ = ["accepted", "failure", "id", "reply"]

@@ -38,6 +38,11 @@ class VirtualActorApi {
                                                                    absl::Duration /*timeout*/) {
     return absl::UnimplementedError("this VirtualActorApi cannot forget types");
   }
+  // `timeout` includes the request's `wait_ms`.
+  virtual absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& /*request*/,
+                                                                absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("this VirtualActorApi cannot report an actor's status");
+  }
 };
 
 }  // namespace troupe

@@ -66,6 +66,11 @@ absl::StatusOr<actor::v1::ForgetTypeResponse> VirtualActorClient::ForgetType(
   return calls_->Call(&VirtualStub::ForgetType, request, {timeout});
 }
 
+absl::StatusOr<actor::v1::ActorStatus> VirtualActorClient::GetActorStatus(
+    const actor::v1::GetActorStatusRequest& request, absl::Duration timeout) {
+  return calls_->Call(&VirtualStub::GetActorStatus, request, {timeout});
+}
+
 void VirtualActorClient::CancelCalls() { calls_->CancelCalls(); }
 
 }  // namespace troupe

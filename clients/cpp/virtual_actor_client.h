@@ -48,6 +48,8 @@ class VirtualActorClient final : public VirtualActorApi {
                                                              absl::Duration timeout) override;
   absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& request,
                                                            absl::Duration timeout) override;
+  absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& request,
+                                                        absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

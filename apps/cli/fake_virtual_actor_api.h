@@ -51,6 +51,10 @@ class FakeVirtualActorApi final : public VirtualActorApi {
                                                            absl::Duration) override {
     return Parse<actor::v1::ForgetTypeResponse>(Next(request));
   }
+  absl::StatusOr<actor::v1::ActorStatus> GetActorStatus(const actor::v1::GetActorStatusRequest& request,
+                                                        absl::Duration) override {
+    return Parse<actor::v1::ActorStatus>(Next(request));
+  }
 
  private:
   absl::StatusOr<std::string> Next(const google::protobuf::Message& request) {

@@ -11,7 +11,10 @@
 #include "bench/actors/job_worker.h"
 #include "bench/actors/virtual_benchmark.h"
 #include "bench/harness/machine.h"
+#include "bench/harness/report.h"
 #include "clients/cpp/actor_client.h"
+#include "clients/cpp/client.h"
+#include "clients/cpp/virtual_actor_client.h"
 
 namespace troupe::bench {
 namespace {
@@ -77,6 +80,37 @@ class BacklogCluster {
     return absl::OkStatus();
   }
 
+  // One caller alternates between the status of a job and a read of a key. Adds each run's median latencies.
+  absl::Status MeasureStatus() {
+    constexpr size_t kKeys = 256, kValueBytes = 100, kJobStride = 7919;
+    const auto key = [](size_t call) { return absl::StrCat("key:", call % kKeys); };
+    Client store(nodes_.endpoints());
+    VirtualActorClient actors(nodes_.endpoints());
+    absl::Status status;
+    for (size_t i = 0; i < kKeys && status.ok(); ++i)
+      status = store.Set(key(i), std::string(kValueBytes, 'v'), {}, kTimeout).Wait().status();
+    size_t calls = 0;
+    for (int run = 0; run < run_.config.runs; ++run) {
+      std::vector<double> status_ms, get_ms;
+      for (const absl::Time end = absl::Now() + run_.config.seconds; get_ms.empty() || absl::Now() < end; ++calls) {
+        actor::v1::GetActorStatusRequest request;
+        request.set_actor(absl::StrCat("job:", calls * kJobStride % jobs_));
+        const absl::Time begin = absl::Now();
+        status.Update(actors.GetActorStatus(request, kTimeout).status());
+        const absl::Time middle = absl::Now();
+        status.Update(store.Get(key(calls), kTimeout).Wait().status());
+        get_ms.push_back(absl::ToDoubleMilliseconds(absl::Now() - middle));
+        status_ms.push_back(absl::ToDoubleMilliseconds(middle - begin));
+        if (run_.stop) return absl::CancelledError("interrupted");
+        if (!status.ok()) return status;
+      }
+      run_.results.Add("status.p50_ms", SpreadOf(std::move(status_ms)).median, "ms");
+      run_.results.Add("status.get_p50_ms", SpreadOf(std::move(get_ms)).median, "ms");
+    }
+    run_.results.Add("status.jobs_left", static_cast<double>(jobs_ - log_.size()), "jobs");
+    return status;
+  }
+
   TroupeCluster& nodes() { return nodes_; }
 
  private:
@@ -127,6 +161,17 @@ absl::Status MeasureBacklog(const BenchRun& run) {
   if (status.ok()) status = backlog.MeasureShare("backlog.added_worker.share");
   if (status.ok()) status = RestartAll(backlog.nodes());
   return status.ok() ? backlog.MeasureShare("backlog.restarted.share") : status;
+}
+
+absl::Status MeasureStatusUnderBacklog(const BenchRun& run) {
+  constexpr uint32_t kMedium = 4, kLarge = 16;
+  constexpr absl::Duration kTimeForSetup = absl::Seconds(3);
+  const size_t done_meanwhile =
+      (1 + kMedium + kLarge) * ((run.config.runs * run.config.seconds + kTimeForSetup) / kJobLength);
+  BacklogCluster backlog(run);
+  run.results.Compare("status.get_ratio", "status.p50_ms", "status.get_p50_ms");
+  const absl::Status started = backlog.Start((run.config.quick ? 100 : 10'000) + done_meanwhile, kMedium, kLarge);
+  return started.ok() ? backlog.MeasureStatus() : started;
 }
 
 absl::Status MeasureBacklogDrain(const BenchRun& run) {

@@ -23,9 +23,9 @@ absl::Status RestartAll(TroupeCluster& nodes) {
 
 absl::Status RunVirtualBenchmark(const BenchRun& run) {
   const std::vector<BenchRun::Part> parts = {
-      {"ask", MeasureAsks},           {"durable", MeasureDurableWrites},  {"hot", MeasureHotActor},
-      {"memory", MeasureActorMemory}, {"failover", MeasureOwnerFailover}, {"backlog", MeasureBacklog},
-      {"drain", MeasureBacklogDrain}};
+      {"ask", MeasureAsks},           {"durable", MeasureDurableWrites},    {"hot", MeasureHotActor},
+      {"memory", MeasureActorMemory}, {"failover", MeasureOwnerFailover},   {"backlog", MeasureBacklog},
+      {"drain", MeasureBacklogDrain}, {"status", MeasureStatusUnderBacklog}};
   std::vector<std::string> known(parts.size());
   std::ranges::transform(parts, known.begin(), &BenchRun::Part::name);
   for (const std::string& name : run.config.only) {

@@ -31,6 +31,8 @@ absl::Status MeasureOwnerFailover(const BenchRun& run);
 absl::Status MeasureBacklog(const BenchRun& run);
 // How fast 100,000 waiting actors get their turns, compared with 10,000, and the nodes' peak memory.
 absl::Status MeasureBacklogDrain(const BenchRun& run);
+// The latency of GetActorStatus and of a key read, while 10,000 jobs wait.
+absl::Status MeasureStatusUnderBacklog(const BenchRun& run);
 
 // Starts three nodes if there are none. Returns when they are healthy and balanced, and each leads shards.
 absl::Status AwaitSteadyCluster(TroupeCluster& nodes);

@@ -68,6 +68,9 @@ class VirtualSmokeTest(unittest.TestCase):
         self.assertGreater(min(values.values()), 0, values)
         self.assertAlmostEqual(values["ratio"] * values["short.per_s"] / values["long.per_s"], 1, delta=0.01)
 
+    def test_a_status_is_compared_with_a_key_read(self):
+        self.assertGreater(self.measure("status")["get_ratio"], 0)
+
     def test_an_unknown_part_is_a_usage_error(self):
         done = subprocess.run([BENCH, "virtual", "--only=asks"], capture_output=True, text=True, check=False)
         self.assertEqual((done.returncode, done.stdout), (2, ""))

@@ -25,7 +25,11 @@ absl::StatusOr<auth::v1::ListRolesResponse> AuthClient::ListRoles(absl::Duration
 
 absl::StatusOr<auth::v1::Role> AuthClient::UpdateRole(const auth::v1::UpdateRoleRequest& request,
                                                       absl::Duration timeout) {
-  return calls_->Call(&AuthStub::UpdateRole, request, {timeout, RetryIfNotApplied});
+  absl::StatusOr<auth::v1::Role> role = calls_->Call(&AuthStub::UpdateRole, request, {timeout, RetryIfNotApplied});
+  if (!role.ok() || request.grant().manage().empty() || !role->permissions().manage().empty()) return role;
+  return absl::UnimplementedError(
+      "the node runs a release without the permission manage, and has applied only the rest of the change; upgrade all "
+      "nodes, run `troupe upgrade finalize`, and grant it again");
 }
 
 absl::Status AuthClient::DeleteRole(const std::string& name, absl::Duration timeout) {

@@ -109,6 +109,11 @@ uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {
   return count;
 }
 
+bool HasStoredWork(const pb::ActorHead& head, int64_t now_ms) {
+  return head.inbox().size() > 0 || head.outbox().size() > 0 || head.deleting() ||
+         CountOverdueReminders(head, now_ms) > 0;
+}
+
 pb::ActorStamp ActorTime::Stamp() const {
   pb::ActorStamp stamp;
   stamp.set_wall_ms(wall_ms);

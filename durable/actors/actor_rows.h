@@ -95,6 +95,8 @@ inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged()
 // Whether the inbox refuses further messages from other actors.
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);
 uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms);
+// Whether the actor has messages to handle or to deliver, or is being deleted.
+bool HasStoredWork(const pb::ActorHead& head, int64_t now_ms);
 inline bool Repeats(const pb::ActorReminder& reminder) {
   return reminder.interval_ms() > 0 || !reminder.cron().empty();
 }

@@ -41,6 +41,8 @@ struct TypeStats {
   std::atomic<uint64_t> dead_letters = 0;
   // From the turn or call that sent a message until it leaves the inbox.
   AtomicHistogram queue_millis;
+  // A gauge of the calls that wait for an actor to become idle.
+  std::atomic<int64_t> idle_waiters = 0;
 };
 
 // Thread-safe. Entries are never removed.

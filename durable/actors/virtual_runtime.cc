@@ -155,6 +155,7 @@ struct VirtualRuntime::Parts {
   durable::ActorMemory instance_memory;
   std::atomic<uint64_t> next_token;
   durable::TypeStatsTable stats;
+  durable::StatusBudget status_budget;
   const TaskRunner runner{cluster.system(), kVirtualMailbox};
   durable::HostDirectory hosts{cluster, router.routes()};
   durable::TellSender tells{calls};
@@ -242,6 +243,7 @@ durable::HostDirectory& VirtualRuntime::hosts() { return parts_->hosts; }
 durable::OwnerTable& VirtualRuntime::owners() { return parts_->owners; }
 Cluster& VirtualRuntime::cluster() { return parts_->cluster; }
 const durable::TypeStatsTable& VirtualRuntime::stats() const { return parts_->stats; }
+const durable::StatusBudget& VirtualRuntime::status_budget() const { return parts_->status_budget; }
 const TaskRunner& VirtualRuntime::runner() const { return parts_->runner; }
 
 }  // namespace troupe

@@ -19,6 +19,7 @@
 #include "cluster/cluster.h"
 #include "cluster/streams/client_stream.h"
 #include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/owner/status_budget.h"
 #include "durable/actors/owner/virtual_router.h"
 #include "durable/actors/type_stats.h"
 #include "kvstore/replica/commands/shard_listener.h"
@@ -47,6 +48,7 @@ class VirtualRuntime {
   durable::OwnerTable& owners();
   Cluster& cluster();
   const durable::TypeStatsTable& stats() const;
+  const durable::StatusBudget& status_budget() const;
   // Runs the functions of actor_reader.h.
   const TaskRunner& runner() const;
 

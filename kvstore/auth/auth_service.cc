@@ -156,6 +156,10 @@ void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duratio
         router_.CheckClusterVersion(kActorsVersion, "granting publish, subscribe, pool or host");
     if (!supported.ok()) return done(supported);
   }
+  if (!request.grant().manage().empty()) {
+    const absl::Status supported = router_.CheckClusterVersion(kProgressVersion, "granting manage");
+    if (!supported.ok()) return done(supported);
+  }
   // No user has a new role yet.
   const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
   Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },

@@ -24,6 +24,7 @@ bool CoversName(std::string_view name, char separator, const std::vector<std::st
 bool Permissions::CanRead(std::string_view key) const { return admin || StartsWithAny(key, read); }
 bool Permissions::CanWrite(std::string_view key) const { return admin || StartsWithAny(key, write); }
 bool Permissions::CanCall(std::string_view actor) const { return admin || StartsWithAny(actor, call); }
+bool Permissions::CanManage(std::string_view actor) const { return admin || StartsWithAny(actor, manage); }
 bool Permissions::CanPublish(std::string_view topic) const { return admin || CoversName(topic, '.', publish); }
 bool Permissions::CanUsePool(std::string_view name) const { return admin || CoversName(name, '.', pool); }
 bool Permissions::CanHost(std::string_view type) const { return admin || CoversName(type, ':', host); }

@@ -24,12 +24,13 @@ struct Permissions {
   std::vector<std::string> read = {}, write = {}, call = {};
   bool monitor = false;
   bool admin = false;
-  std::vector<std::string> publish = {}, subscribe = {}, pool = {}, host = {};
+  std::vector<std::string> publish = {}, subscribe = {}, pool = {}, host = {}, manage = {};
 
   // Given a prefix, this tells whether all keys with that prefix may be read.
   bool CanRead(std::string_view key) const;
   bool CanWrite(std::string_view key) const;
   bool CanCall(std::string_view actor) const;
+  bool CanManage(std::string_view actor) const;
   bool CanMonitor() const { return monitor || admin; }
 
   // A name counts as ending in its separator, so the prefix "orders." covers "orders" and "orders.eu", but not

@@ -38,6 +38,8 @@ inline constexpr PrefixKind kPrefixKinds[] = {
      &PrefixKind::Row::mutable_pool},
     {"host", &Permissions::host, &v1::Permissions::host, &v1::Permissions::mutable_host, &PrefixKind::Row::host,
      &PrefixKind::Row::mutable_host},
+    {"manage", &Permissions::manage, &v1::Permissions::manage, &v1::Permissions::mutable_manage,
+     &PrefixKind::Row::manage, &PrefixKind::Row::mutable_manage},
 };
 
 }  // namespace troupe::auth

@@ -92,6 +92,8 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return permissions.CanUsePool(access.target) ? absl::OkStatus() : denied("may not use the pool ");
     case AccessKind::kHost:
       return permissions.CanHost(access.target) ? absl::OkStatus() : denied("may not host the actor type ");
+    case AccessKind::kManage:
+      return permissions.CanManage(access.target) ? absl::OkStatus() : denied("may not manage ");
   }
   return denied("may not use ");
 }
@@ -113,6 +115,7 @@ auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode m
   out.mutable_subscribe()->Add(permissions.subscribe.begin(), permissions.subscribe.end());
   out.mutable_pool()->Add(permissions.pool.begin(), permissions.pool.end());
   out.mutable_host()->Add(permissions.host.begin(), permissions.host.end());
+  out.mutable_manage()->Add(permissions.manage.begin(), permissions.manage.end());
   out.set_monitor(permissions.monitor);
   out.set_admin(permissions.admin);
   response.set_tls_mode(TlsModeName(mode));

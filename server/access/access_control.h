@@ -56,6 +56,7 @@ enum class AccessKind {
   kDescribeTopic,
   kPool,
   kHost,
+  kManage,  // an actor, or "TYPE:" for all of a type
 };
 
 struct Access {

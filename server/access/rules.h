@@ -38,6 +38,7 @@ inline constexpr AccessRule kAnyone(AccessRule::Who::kAnyone);
 inline constexpr AccessRule kNode(AccessRule::Who::kNode);
 inline constexpr AccessRule kUser(AccessRule::Who::kUser);
 inline constexpr AccessRule kGranted(AccessRule::Who::kGranted);
+inline constexpr AccessRule kGrantedAction(AccessRule::Who::kGranted, AccessRule::Audit::kAction);
 inline constexpr AccessRule kOwner(AccessRule::Who::kGranted, AccessRule::Audit::kDenials, /*owned=*/true);
 inline constexpr AccessRule kMonitor(AccessRule::Who::kMonitor);
 inline constexpr AccessRule kAdmin(AccessRule::Who::kAdmin);

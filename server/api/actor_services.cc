@@ -65,11 +65,8 @@ absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRe
   return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()) + request.id_prefix());
 }
 
-absl::Status Authorize(const FilterContext& context, actor1::DescribeActorRequest& request) {
-  return Need(context, AccessKind::kCall, request.actor());
-}
-
-absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& request) {
+template <typename Request>
+absl::Status AuthorizeInspection(const FilterContext& context, Request& request) {
   return Need(context, AccessKind::kCall, request.actor());
 }
 
@@ -80,6 +77,18 @@ absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequ
   absl::Status status = Need(context, AccessKind::kCallPrefix, prefix);
   if (status.ok()) status = Need(context, AccessKind::kCall, prefix);
   return status.ok() && !request.actor().empty() ? Need(context, AccessKind::kCall, request.actor()) : status;
+}
+
+// A dead letter may be a message that no client could send, so `call` is not enough. The service rejects a request that
+// names both a type and an actor.
+absl::Status Authorize(const FilterContext& context, actor1::ReplayDeadLettersRequest& request) {
+  return Need(context, AccessKind::kManage,
+              request.type().empty() ? request.actor() : PrefixOfActorType(request.type()));
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::DeleteActorRequest& request) {
+  ScopeRequestId(context, request, /*reads=*/true);
+  return Need(context, AccessKind::kManage, request.actor());
 }
 
 // The switch has no default, so that a new kind of frame does not compile until it has a check.
@@ -174,6 +183,10 @@ std::unique_ptr<RpcStream> OpenHost(const ApiCall& call) {
   return Duplex(call, call.backend.node.virtual_actors(), &VirtualRuntime::OpenWorker);
 }
 
+void ServeActorStatus(const ApiCall& call, const actor1::GetActorStatusRequest& request) {
+  ServiceOf(call.backend, ServiceTag<ActorInspector>()).GetActorStatus(request, call.rpc->timeout(), FinishCall(call));
+}
+
 ApiService ActorRpcs() {
   const RpcMethod calling{
       .calls_actor = true,
@@ -206,22 +219,26 @@ ApiService HostRpcs() {
 ApiService VirtualActorRpcs() {
   const RpcMethod reading{.answers_may_be_large = true};
   const RpcMethod operating{.for_operators = true};
+  const RpcMethod polling{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
+  // Applications make these calls, and must not use up the operators' budget.
+  const RpcMethod managing;
   const std::vector<ApiMethod> rows = {
       // IDs are users' data, as keys are, so the monitor permission shows only the types.
       {"ListTypes", Unary<&ActorInspector::ListTypes>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/virtual/types", kMonitoringRoutes}},
       {"ListVirtualActors", Unary<&ActorInspector::ListVirtualActors, Authorize>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/actors", kInspectionRoutes}},
-      {"DescribeActor", Unary<&ActorInspector::DescribeActor, Authorize>(), allow::kGranted, reading,
+      {"DescribeActor", Unary<&ActorInspector::DescribeActor, AuthorizeInspection>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/describe", kInspectionRoutes}},
-      {"ReadEvents", Unary<&ActorInspector::ReadEvents, Authorize>(), allow::kGranted, reading,
+      {"GetActorStatus", Unary<ServeActorStatus, AuthorizeInspection>(), allow::kGranted, polling,
+       HttpBinding{"GET /api/v1/virtual/status", kInspectionRoutes}},
+      {"ReadEvents", Unary<&ActorInspector::ReadEvents, AuthorizeInspection>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/events", kInspectionRoutes}},
       {"ListDeadLetters", Unary<&ActorInspector::ListDeadLetters, Authorize>(), allow::kGranted, reading,
        HttpBinding{"GET /api/v1/virtual/dead_letters", kInspectionRoutes}},
-      // A dead letter may be a message that no client could send.
-      {"ReplayDeadLetters", Unary<&ActorInspector::ReplayDeadLetters>(), allow::kAdminAction, operating,
+      {"ReplayDeadLetters", Unary<&ActorInspector::ReplayDeadLetters, Authorize>(), allow::kGrantedAction, managing,
        HttpBinding{"POST /api/v1/virtual/replay"}},
-      {"DeleteActor", Unary<&ActorInspector::DeleteActor>(), allow::kAdminAction, operating,
+      {"DeleteActor", Unary<&ActorInspector::DeleteActor, Authorize>(), allow::kGrantedAction, managing,
        HttpBinding{"POST /api/v1/virtual/delete"}},
       {"ForgetType", Unary<&ActorInspector::ForgetType>(), allow::kAdminAction, operating,
        HttpBinding{"POST /api/v1/virtual/forget"}},

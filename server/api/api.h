@@ -77,7 +77,7 @@ struct ApiHandler {
 
 using UrlQuery = std::map<std::string, std::string>;
 
-// Serves a unary RPC over HTTP, with the request's fields as query parameters and the response as JSON.
+// Serves a unary RPC or a long poll over HTTP: the request's fields are query parameters, and the response is JSON.
 struct HttpBinding {
   std::string_view pattern = {};  // such as "GET /api/v1/leases"; empty for none
   // These two keep the behaviour of released routes. By default, a route is audited under its pattern, and rejects a

@@ -12,9 +12,9 @@ function sender(letter) {
   return letter.reminder ? `reminder ${letter.reminder}` : 'a client';
 }
 
-export function deadLetterTable(letters, admin, withActors) {
+export function deadLetterTable(letters, manages, withActors) {
   // A refresh reuses buttons for other rows, so they carry their meaning in attributes.
-  const actions = (which, suffix, actor) => admin && h('span', {class: 'bar'},
+  const actions = (which, suffix, actor) => manages && h('span', {class: 'bar'},
     button(`Replay${suffix}`, {'data-replay': which, 'data-actor': actor}),
     button(`Discard${suffix}…`, {class: 'danger', 'data-discard': which, 'data-actor': actor}));
   const row = (letter) => [withActors ? link('actor', letter.actor) : letter.number,
@@ -22,7 +22,7 @@ export function deadLetterTable(letters, admin, withActors) {
     [h('span', {class: 'bad'}, letter.error), h('div', {class: 'quiet'}, dateTime(letter.failed_ms))],
     actions(letter.number, '', withActors && letter.actor)];
   return [table([withActors ? 'Actor' : 'Number', 'Message', 'Failure', ''], letters.map(row)),
-    admin ? h('p', null, actions('all', ' all')) : quiet('Replaying needs the admin permission.')];
+    manages ? h('p', null, actions('all', ' all')) : quiet('Replaying needs the manage permission.')];
 }
 
 // Handles the buttons in `place`. `scope` is {actor} or {type}. The outcome goes to the status line.

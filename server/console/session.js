@@ -4,6 +4,8 @@ import {ask} from './dom.js';
 const CHECK_INTERVAL = 2000;
 
 export const canMonitor = ({permissions}) => permissions.monitor || permissions.admin;
+// `name` is an actor, or 'TYPE:' for all of a type.
+export const canManage = ({permissions}, name) => permissions.admin || (permissions.manage ?? []).some((each) => name.startsWith(each));
 
 const pause = () => new Promise((resolve) => setTimeout(resolve, CHECK_INTERVAL));
 

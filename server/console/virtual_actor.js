@@ -4,7 +4,7 @@ import {deadLetterActions, deadLetterTable, payload, shortName, undecoded} from 
 import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, jsonBlock, link, number, period, quiet, show, span,
   statusLine, table, tell} from './dom.js';
 import {PACE, STORED_PACE, poll} from './listing.js';
-import {canMonitor} from './session.js';
+import {canManage, canMonitor} from './session.js';
 import {readType} from './virtual.js';
 
 // The events and dead letters that are shown at once.
@@ -46,12 +46,12 @@ function queues({inbox, outbox}) {
 }
 
 // A refresh reuses the button, so it carries the message's number in an attribute.
-function heldUp(inbox, admin) {
+function heldUp(inbox, manages) {
   if (!inbox?.blocked && !(inbox?.failures > 0)) return false;
   return h('p', {class: 'notice', id: 'held-up'},
     h('span', null, h('strong', null, inbox.blocked ? 'The inbox is blocked by ' : 'The inbox is retrying ', shortName(inbox.first_message), ': '),
       inbox.last_error),
-    admin && button('Skip message…', {class: 'danger', 'data-skip': inbox.first_number}));
+    manages && button('Skip message…', {class: 'danger', 'data-skip': inbox.first_number}));
 }
 
 function reminders(actor) {
@@ -88,7 +88,7 @@ function part(id, title, ...below) {
 }
 
 export function virtualActor(place, user, name) {
-  const {admin} = user.permissions;
+  const manages = canManage(user, name);
   const type = name.split(':')[0];
   const top = h('div', null, quiet('Loading…'));
   const deleted = statusLine('deleted');
@@ -100,10 +100,10 @@ export function virtualActor(place, user, name) {
 
   let eventsFrom = null;
   const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters}) => {
-    show(top, [summary(actor), heldUp(actor.inbox, admin)]);
-    remove.hidden = !admin || Number(actor.version) === 0;
+    show(top, [summary(actor), heldUp(actor.inbox, manages)]);
+    remove.hidden = !manages || Number(actor.version) === 0;
     parts.state.draw(state(actor));
-    parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, admin, false),
+    parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, manages, false),
       letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
     parts.reminders.draw(actor.reminders.length > 0 && reminders(actor));
     parts.queues.draw(actor.inbox && actor.outbox && queues(actor));

@@ -3,6 +3,7 @@ import {deadLetterActions, deadLetterTable} from './dead_letters.js';
 import {alarming, api, button, bytes, confirmed, counted, dateTime, figures, h, heading, href, link, mono, number, quiet, show,
   statusLine, table, tell} from './dom.js';
 import {PACE, ROWS, STORED_PACE, listing, poll, readPages} from './listing.js';
+import {canManage} from './session.js';
 import {readType, troubles, workerCount} from './virtual.js';
 
 const TYPING_PAUSE = 250;
@@ -62,6 +63,7 @@ function actorListing(type) {
 
 export function virtualType(place, user, name) {
   const {admin} = user.permissions;
+  const manages = canManage(user, `${name}:`);
   const top = h('div');
   const forgotten = statusLine('forgotten');
   const replayed = statusLine('replayed');
@@ -70,7 +72,7 @@ export function virtualType(place, user, name) {
   const letters = listing('dead-letters', 'Dead letters', STORED_PACE, async (limit) => {
     const rows = (limit / ROWS) * DEAD_LETTERS;
     const {items, more} = await readPages('virtual/dead_letters', 'dead_letters', rows, {type: name, page_size: rows});
-    return {more: more || items.length > rows, content: items.length > 0 ? deadLetterTable(items.slice(0, rows), admin, true)
+    return {more: more || items.length > rows, content: items.length > 0 ? deadLetterTable(items.slice(0, rows), manages, true)
       : quiet(more ? 'None found so far.' : 'No dead letters.')};
   }, replayed);
   place.append(h('section', {id: 'summary'}, heading(h('a', {href: '#virtual'}, 'Actors'), name), top, forgotten),

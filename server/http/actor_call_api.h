@@ -31,6 +31,7 @@ class ActorCallApi {
   ActorCallApi(size_t max_calls, size_t max_bytes) : slots_(max_calls, max_bytes) {}
 
   void Answer(TroupeNode& node, const FilterContext& context, const HttpRequest& request, HttpServer::Respond respond);
+  CallSlots& slots() { return slots_; }
 
  private:
   CallSlots slots_;

@@ -81,6 +81,8 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
   constexpr char kQueuedHelp[] = "Messages in the inbox or outbox of the durable actors that this node has loaded.";
   add(kQueued, kQueuedHelp, stats.inbox_messages, {{"queue", "inbox"}});
   add(kQueued, kQueuedHelp, stats.outbox_messages, {{"queue", "outbox"}});
+  add("troupe_virtual_idle_waiters", "Status calls that wait for actors in the shards that this node leads.",
+      stats.idle_waiters);
   add("troupe_virtual_commits_total", "Commits of durable actors. Several turns may share one.", stats.commits);
   add("troupe_virtual_failed_commits_total", "Commits that failed or had an unknown outcome.", stats.failed_commits);
   add("troupe_virtual_duplicates_total", "Retried calls and deliveries that were not applied again.", stats.duplicates);

@@ -70,6 +70,23 @@ void ServeActorCall(const RouteCall& call) {
   call.backend.actor_calls.Answer(call.node(), context, call.request, call.respond);
 }
 
+// Long polls would use up the few places for running requests. So a route counts as one more type of actor calls.
+void ServeLongPoll(const RouteCall& call) {
+  CallSlots& slots = call.backend.actor_calls.slots();
+  const std::string route(call.route.pattern);
+  if (!slots.Acquire(route, /*payload_bytes=*/0)) {
+    return call.Answer(JsonFailure(
+        absl::ResourceExhaustedError("too many HTTP calls wait at this node; retry shortly, or use an SDK")));
+  }
+  const HttpServer::Respond releasing = [&slots, route, respond = call.respond](std::function<HttpAnswer()> make) {
+    respond([&slots, route, make = std::move(make)] {
+      slots.Release(route, /*payload_bytes=*/0);
+      return make();
+    });
+  };
+  AnswerWithRpc({call.backend, call.route, call.principal, call.request, releasing});
+}
+
 void ServeWebSocket(const RouteCall& call) {
   call.Answer(AnswerWebSocketHandshake(call.request, call.backend.websocket_origins, call.backend.parts->websocket));
 }
@@ -107,7 +124,7 @@ void ServeUnknownVirtual(const RouteCall& call) {
         MethodNotAllowed("POST", name == "replay" ? "dead letters are replayed by POST" : "this needs POST"));
   }
   call.Answer(NoSuchPath(Quoted(name, kMaxQuotedParameterBytes),
-                         "types, actors, describe, events, dead_letters, replay, delete, forget"));
+                         "types, actors, describe, status, events, dead_letters, replay, delete, forget"));
 }
 
 void ServeUnknownMessaging(const RouteCall& call) {
@@ -164,8 +181,10 @@ std::vector<HttpRoute> AllRoutes() {
   std::vector<HttpRoute> routes;
   for (const auto& [path, rpc] : ApiMethods()) {
     if (rpc->http.pattern.empty()) continue;
-    CHECK(rpc->handler.serve_parsed != nullptr && rpc->options.kind == RpcMethod::Kind::kUnary) << path;
-    routes.push_back({rpc->http.pattern, AnswerWithRpc, rpc->rule, {.audited_as = rpc->http.audited_as, .rpc = rpc}});
+    const bool polls = rpc->options.kind == RpcMethod::Kind::kLongPoll;
+    CHECK(rpc->handler.serve_parsed != nullptr && (polls || rpc->options.kind == RpcMethod::Kind::kUnary)) << path;
+    const RouteOptions options{.audited_as = rpc->http.audited_as, .rpc = rpc, .counted = !polls};
+    routes.push_back({rpc->http.pattern, polls ? ServeLongPoll : AnswerWithRpc, rpc->rule, options});
   }
   for (const HttpRoute& route : OwnRoutes()) {
     const bool filtered = route.options.rpc != nullptr || route.options.authorize != nullptr;

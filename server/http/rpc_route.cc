@@ -17,11 +17,16 @@
 namespace troupe {
 namespace {
 
+Duration TimeoutOfRoute(const RpcMethod& method, const HttpRequest& request) {
+  if (method.waits()) return absl::InfiniteDuration();  // the service derives it from the wait
+  return request.Reads() ? kDefaultTimeout : kMaxHttpTimeout;
+}
+
 // A unary call whose response becomes JSON.
 class JsonCall final : public RpcCall {
  public:
-  JsonCall(const HttpRequest& request, HttpServer::Respond respond)
-      : timeout_(request.Reads() ? kDefaultTimeout : kMaxHttpTimeout),
+  JsonCall(const RpcMethod& method, const HttpRequest& request, HttpServer::Respond respond)
+      : timeout_(TimeoutOfRoute(method, request)),
         peer_(request.peer),
         authorization_(request.Header("authorization")),
         respond_(std::move(respond)) {}
@@ -40,7 +45,7 @@ class JsonCall final : public RpcCall {
     respond_([copy] { return JsonAnswer(ToJson(*copy)); });
   }
 
-  // Only streams and long polls use these, and they have no route.
+  // Only streams use these, and they have no route.
   void Send(const google::protobuf::MessageLite&) override {}
   void SendBytes(std::string_view) override {}
   size_t untaken() const override { return 0; }
@@ -89,7 +94,7 @@ void AnswerWithRpc(const RouteCall& call) {
   // The service gets the very message that the filter has checked and completed.
   if (status.ok()) status = ApplyFilter(rpc, {access, call.principal, operation.name}, *request);
 
-  std::shared_ptr<RpcCall> reply = std::make_shared<JsonCall>(call.request, call.respond);
+  std::shared_ptr<RpcCall> reply = std::make_shared<JsonCall>(rpc.options, call.request, call.respond);
   if (rpc.rule.audit != AccessRule::Audit::kDenials) {
     auto record = [&access, operation, principal = call.principal, summary = request->ShortDebugString()](
                       const absl::Status& outcome) { access.RecordCall(principal, operation, summary, outcome); };

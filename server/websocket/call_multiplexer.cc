@@ -22,9 +22,12 @@ constexpr Duration kStreamStallWhileDraining = absl::Milliseconds(500);
 constexpr Duration kTimeoutWhileCutOff = absl::Seconds(1);
 
 bool IsCallToShards(const WebSocketMethods::Method& method) {
-  constexpr std::array kServices = {"/troupe.kv.v1.KvService/", "/troupe.kv.v1.LeaseService/",
-                                    "/troupe.kv.v1.LockService/", "/troupe.messaging.v1.DurableTopicService/",
-                                    "/troupe.messaging.v1.StatePoolService/"};
+  constexpr std::array kServices = {"/troupe.kv.v1.KvService/",
+                                    "/troupe.kv.v1.LeaseService/",
+                                    "/troupe.kv.v1.LockService/",
+                                    "/troupe.messaging.v1.DurableTopicService/",
+                                    "/troupe.messaging.v1.StatePoolService/",
+                                    "/troupe.actor.v1.VirtualActorService/GetActorStatus"};
   return (method.rpc.kind == RpcMethod::Kind::kUnary || method.rpc.kind == RpcMethod::Kind::kLongPoll) &&
          std::ranges::any_of(kServices, [&](const char* service) { return method.path.starts_with(service); });
 }

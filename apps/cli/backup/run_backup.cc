@@ -25,6 +25,7 @@
 #include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "support/text.h"
+#include "troupe/internal/v1/auth_rows.pb.h"
 
 namespace troupe {
 namespace {
@@ -301,6 +302,18 @@ absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, Res
   return absl::OkStatus();
 }
 
+// Nodes of release 0.4 would neither honour, show nor revoke the permission.
+absl::Status CheckRolesFit(const BackupReader::SystemRows& rows, uint32_t cluster_version) {
+  const auto grants_manage = [](const BackupApi::SystemRow& row) {
+    internal::v1::RoleRow role;
+    return row.key.starts_with("{auth}role/") && role.ParseFromString(row.value) && !role.manage().empty();
+  };
+  if (cluster_version >= kProgressVersion || std::ranges::none_of(rows, grants_manage)) return absl::OkStatus();
+  return absl::AlreadyExistsError(
+      absl::StrCat("the backup has a role with --manage, which needs cluster version ", kProgressVersion,
+                   "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
+}
+
 ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const BackupReader::SystemRows& system_rows) {
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
@@ -316,6 +329,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   RestoreRecorder recorder(call, backup.manifest(), patience);
   absl::Status fits = recorder.CheckCluster(*status, *has_keys);
   if (fits.ok()) fits = actors.CheckCluster(status->shards, status->cluster_version, AddsToCluster(call));
+  if (fits.ok()) fits = CheckRolesFit(system_rows, status->cluster_version);
   if (!fits.ok()) return RestoreFailed(call, fits, Printer::Effect::kReads);
   const bool kept_actors = actors.complete();
   // These come first, so that a cluster that cannot take them is left unchanged.

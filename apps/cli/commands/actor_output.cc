@@ -113,6 +113,21 @@ void PrintActorDescription(Printer& print, const actor::v1::DescribeActorRespons
   for (const actor::v1::ReminderInfo& reminder : actor.reminders()) line("Reminder", ReminderText(reminder));
 }
 
+void PrintActorStatus(Printer& print, const actor::v1::ActorStatus& status) {
+  if (print.format() == Format::kJson) {
+    PrintProtoJson(print, status);
+    return;
+  }
+  const auto line = [&](const char* label, const std::string& text) { PrintLabeled(print, label, Harmless(text)); };
+  line("Actor", absl::StrCat(status.actor(), status.exists() ? "" : " (nothing stored)"));
+  line("Status", status.idle() ? "idle" : status.running() ? "running" : "waiting");
+  line("State", status.has_state() ? PayloadText(status.state(), print.format()) : "none");
+  line("Queued", Counted(status.queued(), "message", "messages"));
+  if (status.attempt() != 0) line("Attempt", absl::StrCat(status.attempt()));
+  line("Dead", Counted(status.dead_letter_count(), "dead letter", "dead letters"));
+  if (!status.last_error().empty()) line("Error", status.last_error());
+}
+
 Table ActorTypeTable() {
   return Table({{"TYPE"},
                 {"DURABLE"},

@@ -10,6 +10,7 @@
 namespace troupe {
 
 void PrintActorDescription(Printer& print, const actor::v1::DescribeActorResponse& actor);
+void PrintActorStatus(Printer& print, const actor::v1::ActorStatus& status);
 
 // Each listing has a table. In the table format PrintActorItem adds a row to it, and in the others it prints a line.
 Table ActorTypeTable();

@@ -26,6 +26,7 @@ std::string PermissionFlags(const auth::v1::Permissions& permissions) {
   for (const std::string& prefix : permissions.subscribe()) flags.push_back("--subscribe=" + AsWord(prefix));
   for (const std::string& prefix : permissions.pool()) flags.push_back("--pool=" + AsWord(prefix));
   for (const std::string& prefix : permissions.host()) flags.push_back("--host=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.manage()) flags.push_back("--manage=" + AsWord(prefix));
   return absl::StrJoin(flags, " ");
 }
 
@@ -64,6 +65,7 @@ std::string PermissionsJson(const auth::v1::Permissions& permissions) {
   AddJsonStrings(json, "subscribe", permissions.subscribe());
   AddJsonStrings(json, "pool", permissions.pool());
   AddJsonStrings(json, "host", permissions.host());
+  AddJsonStrings(json, "manage", permissions.manage());
   return json.Bool("monitor", permissions.monitor()).Bool("admin", permissions.admin()).ToString();
 }
 

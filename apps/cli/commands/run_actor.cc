@@ -8,11 +8,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
 #include "apps/cli/commands/actor_output.h"
 #include "apps/cli/commands/actor_types.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/run_actor_changes.h"
 #include "clients/cpp/virtual_actor_api.h"
+#include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -20,6 +22,7 @@ namespace {
 
 constexpr uint64_t kDefaultActorItems = 100;
 constexpr uint64_t kMaxActorItemsInPage = 1000;
+constexpr absl::Duration kLongestStatusPoll = absl::Seconds(20);
 
 // Nothing is stored under a mistyped name either, so an empty answer is checked for that.
 ExitCode NothingStored(CommandCall call, const std::string& name, std::string_view note) {
@@ -154,6 +157,27 @@ ExitCode DescribeVirtualActor(CommandCall call) {
   return ExitCode::kDone;
 }
 
+std::optional<absl::Duration> StatusWaitOf(const Invocation& invocation) {
+  return invocation.Has("--wait") ? ParseDurationWithDays(invocation.ValuesOf("--wait").back()) : absl::ZeroDuration();
+}
+
+ExitCode ShowActorStatus(CommandCall call) {
+  actor::v1::GetActorStatusRequest request;
+  request.set_actor(call.invocation.arguments[0].text);
+  const absl::Time end = absl::Now() + *StatusWaitOf(call.invocation);
+  while (true) {
+    const absl::Duration wait = std::clamp(end - absl::Now(), absl::ZeroDuration(), kLongestStatusPoll);
+    request.set_wait_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(wait)));
+    const auto status = call.virtual_actors->GetActorStatus(request, wait + call.invocation.settings.timeout);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!status.ok()) return ActorRequestFailed(call, status.status(), request.actor());
+    if (!status->idle() && absl::Now() < end) continue;
+    PrintActorStatus(call.print, *status);
+    if (status->idle() || !call.invocation.Has("--wait")) return ExitCode::kDone;
+    return call.print.Error("--wait: the actor still has work", ExitCode::kUnhealthy);
+  }
+}
+
 template <typename Request>
 Request NumberedPageRequest(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
@@ -197,6 +221,7 @@ absl::Status CheckTypeOrActor(Invocation& invocation) {
   }
   if (wanted != "TYPE:ID" && invocation.Has("--from") && NamesType(name)) return wrong("--from is only for TYPE:ID");
   if (invocation.Has("--after") && !NamesType(name)) return wrong("--after is only for a TYPE");
+  if (!StatusWaitOf(invocation).has_value()) return wrong("--wait needs a time, such as 30s or 5m");
   return absl::OkStatus();
 }
 
@@ -217,6 +242,11 @@ Command DefineActor() {
        "print an actor's owner, host, state, queues and reminders",
        {one},
        {"--watch"}},
+      {"status",
+       ShowActorStatus,
+       "print its state and unfinished work, even during a turn",
+       {one},
+       {"--wait", "--watch"}},
       {"events",
        ListActorEvents,
        "print the journal of an event-sourced actor",
@@ -237,6 +267,7 @@ Command DefineActor() {
                     {"--attention", "", "list TYPE: only actors with queued messages, dead letters or errors"},
                     {"--from", "N", "events, dead-letters: start at this number", Argument::Kind::kNumber},
                     {"--discard", "", "replay: delete the dead letters instead"},
+                    {"--wait", "TIME", "status: wait until the actor is idle; exit with 6 after this time"},
                     kWatchFlag},
           .subcommands = subcommands,
           .summary_column = 33,

@@ -360,6 +360,16 @@ TEST_F(ActorCommandsTest, AnAskWithoutAWorkerSaysSo) {
   EXPECT_THAT(Do("ask cart:a get"), HasSubstr("troupe actor list shows the type's workers"));
 }
 
+TEST_F(ActorCommandsTest, StatusWaitsInSeveralPolls) {
+  const std::string busy = R"(actor: "job:1" exists: true running: true queued: 1 attempt: 2 last_error: "boom")";
+  virtual_.answers = {busy, busy, busy, std::string("idle: true")};
+  EXPECT_THAT(Do("actor status job:1"), testing::AllOf(HasSubstr("running"), EndsWith("boom\n||0")));
+  EXPECT_THAT(Do("actor status job:1 --wait=0"), EndsWith("still has work\n|6"));
+  EXPECT_THAT(Do("actor status job:1 --wait=1h -o json"), HasSubstr(R"("idle":true)"));
+  EXPECT_EQ(virtual_.requests.back(), R"(actor: "job:1" wait_ms: 20000)");
+  EXPECT_THAT(Do("actor status job:1 --wait=soon"), EndsWith("|2"));
+}
+
 TEST_F(ActorCommandsTest, CompletesTypesIdsAndTheirMessages) {
   const auto complete = [&](std::string_view line) { return Complete(line, api_, NodeControl::kNone, &virtual_); };
   EXPECT_THAT(complete("actor de").words, ElementsAre("dead-letters", "delete", "describe"));

@@ -62,7 +62,7 @@ ExitCode AuthListRoles(CommandCall call) {
 
 // An unset shell variable or a habit from other systems makes a prefix match more or less than was meant.
 void NoteSurprisingPrefixes(CommandCall call) {
-  for (const char* flag : {"--read", "--write", "--call", "--publish", "--subscribe", "--pool", "--host"}) {
+  for (const char* flag : {"--read", "--write", "--call", "--publish", "--subscribe", "--pool", "--host", "--manage"}) {
     for (const std::string& prefix : call.invocation.ValuesOf(flag)) {
       if (prefix.empty()) call.print.Note(absl::StrCat("note: the empty prefix of ", flag, " matches everything"));
       if (!prefix.ends_with('*') && !prefix.ends_with('#')) continue;
@@ -86,6 +86,7 @@ ExitCode AuthUpdateRole(CommandCall call) {
   for (const std::string& prefix : call.invocation.ValuesOf("--subscribe")) permissions.add_subscribe(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--pool")) permissions.add_pool(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--host")) permissions.add_host(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--manage")) permissions.add_manage(prefix);
   permissions.set_monitor(call.invocation.Has("--monitor"));
   permissions.set_admin(call.invocation.Has("--admin"));
   return ChangeAuth(call, "role", [&] {
@@ -192,8 +193,8 @@ absl::Status CheckAuthInvocation(Invocation& invocation) {
 }  // namespace
 
 Command DefineAuth() {
-  const std::vector<std::string_view> permissions = {"--read", "--write", "--call",    "--publish", "--subscribe",
-                                                     "--pool", "--host",  "--monitor", "--admin"};
+  const std::vector<std::string_view> permissions = {"--read", "--write", "--call",   "--publish", "--subscribe",
+                                                     "--pool", "--host",  "--manage", "--monitor", "--admin"};
   const std::vector<Subcommand> subcommands = {
       {"whoami", AuthWhoAmI, "show the caller and its permissions"},
       {"role list", AuthListRoles, "list the roles"},
@@ -220,6 +221,7 @@ Command DefineAuth() {
                     {"--subscribe", "PREFIX", "role: subscribe to and consume the topics with this prefix"},
                     {"--pool", "PREFIX", "role: use the worker pools and state pools with this prefix"},
                     {"--host", "PREFIX", "role: host the actor types with this prefix"},
+                    {"--manage", "PREFIX", "role: delete the actors with this prefix, and replay their dead letters"},
                     {"--monitor", "", "role: read the status, members, shards, events and metrics"},
                     {"--admin", "", "role: do everything"},
                     {"--role", "ROLE", "user: a role to grant or revoke"},

@@ -105,6 +105,8 @@ class Activation {
   const ActorRecord& record() const { return record_; }
   bool host_has_failed() const { return turns_.backoff().failed(); }
   bool has_turns_at_host() const { return turns_.has_batch(); }
+  bool running() const { return turns_.running(); }
+  bool has_calls() const { return !calls_.empty() || record_.commits().owes_replies(); }
   const InstanceRef& instance() const { return turns_.instance(); }
   bool loaded() const { return loaded_; }
   // The driver must wake an actor that is kInBacklog when its turn has come. Its row is at kDueForPlace.

@@ -56,6 +56,7 @@ class CommitQueue {
   bool changed() const { return open_.changed; }
   bool has_waiters() const { return !open_.waiters.empty(); }
   bool in_flight() const { return flying_.has_value(); }
+  bool owes_replies() const { return has_waiters() || (in_flight() && !flying_->waiters.empty()); }
   const std::vector<std::string>& traces_in_flight() const { return flying_->traces; }
   bool idle() const { return !in_flight() && !changed() && !has_waiters(); }
 

@@ -25,8 +25,10 @@ bool HasReceipt(const pb::OwnerCall& call) {
 void WaitingCalls::Add(WaitingCall call) {
   call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
   call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
-  // Clients cannot crowd out the calls that accepted messages need.
-  const size_t shares = call.call.kind() == pb::OwnerCall::DELIVER || !call.call.callers().empty() ? 2 : 1;
+  // Clients cannot crowd out the calls that accepted messages need, nor a deletion.
+  const pb::OwnerCall::Kind kind = call.call.kind();
+  const size_t shares =
+      kind == pb::OwnerCall::DELIVER || kind == pb::OwnerCall::DELETE || !call.call.callers().empty() ? 2 : 1;
   if (arrivals_.size() + asks_.size() >= shares * kMaxQueueMessages || bytes_ + call.bytes > shares * kMaxQueueBytes) {
     return call.reply(Undelivered(CallError::MAILBOX_FULL,
                                   absl::StrCat("too many calls are waiting for ", record_.name(), ": retry later")));

@@ -124,6 +124,11 @@ bool BatchProgress::OwnerIsBehind() {
   return !closed_ && (!reply_.asked() || !results_.results().empty());
 }
 
+bool BatchProgress::IsRunning() {
+  MutexLock lock(mutex_);
+  return rules_ != nullptr && !ended_;
+}
+
 void BatchProgress::Tick(Instant now, Duration heartbeat) {
   const Duration longest_wait = batch_.resumable() ? kMaxTurnTimeout : kLongestWaitOfRelease03;
   if (now - created_ >= (batch_.max_wait_ms() != 0 ? absl::Milliseconds(batch_.max_wait_ms()) : longest_wait))

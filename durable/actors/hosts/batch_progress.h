@@ -60,6 +60,7 @@ class BatchProgress {
   // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
   void Tick(Instant now, Duration heartbeat);
   bool OwnerIsBehind();
+  bool IsRunning();
 
   // Its host may change the time, turns, state and rows. Others may read the remaining scalars.
   pb::TurnBatch& batch() { return batch_; }

@@ -322,6 +322,7 @@ void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) 
   if (pb::HostReport report; query.progress()) {
     const auto batches = batches_.BatchesOf(query.actor());
     report.set_owner_is_behind(!batches.empty() && std::ranges::max(batches, {}, &BatchProgress::id)->OwnerIsBehind());
+    report.set_running(std::ranges::any_of(batches, &BatchProgress::IsRunning));
     return reply(std::move(report));
   }
   if (const Address<TypeHost> host = LocalHostOf(query.actor()))
@@ -364,6 +365,9 @@ void HostDirectory::DropInstanceHere(const pb::DropInstance& drop) {
   for (const auto& each : workers_.ConnectionsOf(TypeOfActor(drop.actor()))) {
     if (!drop.has_worker() || drop.worker() == each->worker.id().value) each->worker.Tell(drop);
   }
+  if (drop.has_worker() || drop.actor().empty()) return;
+  // A handler that blocks its host's thread would keep that from seeing the message.
+  for (const auto& progress : batches_.BatchesOf(drop.actor())) progress->Abandon("has dropped the deleted actor");
 }
 
 void HostDirectory::ReleaseLocally(const pb::ReleaseOwner& release) {

@@ -22,7 +22,8 @@ constexpr Duration kPassivationInterval = absl::Seconds(1);
 // With one more turn, the results still fit into a frame.
 constexpr size_t kFullResultBytes = 1 << 20;
 
-// A type that the actor accepts may be given by the last part of its name.
+}  // namespace
+
 std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload& payload) {
   actor::v1::Call call;
   call.set_message(payload.type());
@@ -36,8 +37,6 @@ std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload&
   const std::unique_ptr<google::protobuf::Message> message(prototype->New());
   return message->ParseFromString(payload.protobuf()) ? MessageAsJson(*message).value_or("") : "";
 }
-
-}  // namespace
 
 Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress;

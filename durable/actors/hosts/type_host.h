@@ -28,6 +28,10 @@ struct HostedType {
   Tracer* tracer;
 };
 
+// The payload as JSON; empty if this program does not know its type, or cannot parse it.
+// A type that the actor accepts may be given by the last part of its name.
+std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload& payload);
+
 struct PassivationTick {};
 
 class TypeHost : public Actor<TypeHost> {

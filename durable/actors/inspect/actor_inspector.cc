@@ -1,14 +1,20 @@
 #include "durable/actors/inspect/actor_inspector.h"
 
+#include <algorithm>
+#include <cstdint>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "durable/actors/inspect/inspection.h"
+#include "kvstore/keyspace/limits.h"
 
 namespace troupe {
 namespace {
 
 // A request's steps end before its caller's deadline, so that the caller learns which one failed.
 constexpr double kStepsShare = 0.9;
+constexpr double kStatusWaitShare = 0.8;
+constexpr uint32_t kMaxStatusWaitMs = 20'000;
 
 }  // namespace
 
@@ -33,6 +39,26 @@ void ActorInspector::ListVirtualActors(const actor::v1::ListVirtualActorsRequest
 void ActorInspector::DescribeActor(const actor::v1::DescribeActorRequest& request, Duration timeout,
                                    Done<actor::v1::DescribeActorResponse> done) {
   Run(request, timeout, std::move(done));
+}
+
+void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& request, Duration timeout,
+                                    Done<actor::v1::ActorStatus> done) {
+  if (request.wait_ms() > kMaxStatusWaitMs) {
+    return done(absl::InvalidArgumentError(
+        absl::StrCat("wait_ms is at most ", kMaxStatusWaitMs, "; repeat the call to wait longer")));
+  }
+  const durable::StatusBudget& budget = runtime_.status_budget();
+  ReadReservation place = (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1);
+  if (place == nullptr) {
+    return done(absl::ResourceExhaustedError("this node has too many status calls in flight: retry later"));
+  }
+  const Duration wait = absl::Milliseconds(request.wait_ms());
+  timeout = TimeoutOf(timeout == absl::InfiniteDuration() ? wait + kDefaultTimeout : timeout);
+  actor::v1::GetActorStatusRequest bounded;
+  bounded.set_actor(request.actor());
+  bounded.set_wait_ms(static_cast<uint32_t>(
+      absl::ToInt64Milliseconds(std::clamp(kStatusWaitShare * timeout, absl::ZeroDuration(), wait))));
+  Run(bounded, timeout, Holding<actor::v1::ActorStatus>(std::move(place), std::move(done)));
 }
 
 void ActorInspector::ReadEvents(const actor::v1::ReadEventsRequest& request, Duration timeout,

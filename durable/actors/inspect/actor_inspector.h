@@ -26,6 +26,9 @@ class ActorInspector {
                          Done<actor::v1::ListVirtualActorsResponse> done);
   void DescribeActor(const actor::v1::DescribeActorRequest& request, Duration timeout,
                      Done<actor::v1::DescribeActorResponse> done);
+  // An infinite timeout stands for the default one, after the request's wait.
+  void GetActorStatus(const actor::v1::GetActorStatusRequest& request, Duration timeout,
+                      Done<actor::v1::ActorStatus> done);
   void ReadEvents(const actor::v1::ReadEventsRequest& request, Duration timeout,
                   Done<actor::v1::ReadEventsResponse> done);
   void ListDeadLetters(const actor::v1::ListDeadLettersRequest& request, Duration timeout,

@@ -9,9 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
-#include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_reader.h"
-#include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/inspect/inspection.h"
 #include "kvstore/keyspace/cluster_version.h"
 
@@ -19,30 +17,6 @@ namespace troupe::durable {
 namespace {
 
 namespace api = actor::v1;
-
-// For a StoredState or an Event.
-template <typename Stored>
-api::StoredPayload StoredPayloadOf(const Stored& stored) {
-  api::StoredPayload payload;
-  payload.set_type(stored.type());
-  payload.set_schema_version(stored.version());
-  payload.set_size_bytes(static_cast<uint32_t>(stored.protobuf().size()));
-  payload.set_protobuf(stored.protobuf());
-  if (stored.type() == kJsonStateType && IsUtf8(stored.protobuf())) payload.set_json(stored.protobuf());
-  return payload;
-}
-
-// Fails if the actor has nothing stored and its type is unknown.
-Task<StoredHead> ReadHeadOfKnownType(Inspection inspection, std::string name) {
-  absl::StatusOr<StoredHead> stored =
-      co_await ReadHead(inspection.router, name, inspection.deadline, inspection.memory.get());
-  if (!stored.ok()) co_return stored.status();
-  if (stored->version == 0) {
-    const absl::Status known = co_await CheckTypeKnown(inspection, name);
-    if (!known.ok()) co_return known;
-  }
-  co_return *std::move(stored);
-}
 
 void DescribeHead(const pb::ActorHead& head, api::DescribeActorResponse& response) {
   response.set_written_ms(head.written().wall_ms());

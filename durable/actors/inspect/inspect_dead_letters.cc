@@ -76,23 +76,6 @@ Task<std::vector<pb::QueuedMessage>> ReadDeadLetters(const Inspection& inspectio
   return ReadQueue(inspection.router, ActorKeys(name).DeadLetterPrefix(), from, limit, inspection.deadline, memory);
 }
 
-void AddDeadLetter(const std::string& name, const pb::QueuedMessage& letter, api::ListDeadLettersResponse& response) {
-  api::DeadLetterInfo& info = *response.add_dead_letters();
-  info.set_actor(name);
-  info.set_number(letter.sequence());
-  info.set_sender(letter.sender());
-  info.set_reminder(letter.reminder());
-  info.set_sent_ms(letter.sent_ms());
-  info.set_error(letter.error());
-  info.set_failed_ms(letter.failed_ms());
-  const api::Call& call = letter.call();
-  api::StoredPayload& payload = *info.mutable_message();
-  payload.set_type(call.message());
-  payload.set_size_bytes(static_cast<uint32_t>(call.protobuf().size() + call.json().size()));
-  payload.set_protobuf(call.protobuf());
-  payload.set_json(call.json());
-}
-
 Task<api::ListDeadLettersResponse> ListLettersOfActor(Inspection inspection, api::ListDeadLettersRequest request) {
   const std::string& name = request.actor();
   if (absl::Status valid = inspection.CheckActor(name); !valid.ok()) co_return valid;
@@ -108,7 +91,7 @@ Task<api::ListDeadLettersResponse> ListLettersOfActor(Inspection inspection, api
       co_await ReadDeadLetters(inspection, name, letters->back().sequence() + 1, /*limit=*/1, &memory);
   if (!following.ok()) co_return following.status();
   if (!following->empty()) response.set_next(following->front().sequence());
-  for (const pb::QueuedMessage& letter : *letters) AddDeadLetter(name, letter, response);
+  for (const pb::QueuedMessage& letter : *letters) *response.add_dead_letters() = DescribeDeadLetter(name, letter);
   co_return response;
 }
 
@@ -122,7 +105,7 @@ Task<api::ListDeadLettersResponse> ListLettersOfType(Inspection inspection, api:
   for (const PageEntry& row : page->entries) {
     pb::QueuedMessage letter;
     if (!letter.ParseFromString(row.record.value)) co_return UnparsableRow(row.key);
-    AddDeadLetter(ActorOfKey(row.key).value_or(""), letter, response);
+    *response.add_dead_letters() = DescribeDeadLetter(ActorOfKey(row.key).value_or(""), letter);
   }
   cursor->MovePast(*page, inspection);
   response.set_next_page_token(cursor->Token(inspection));

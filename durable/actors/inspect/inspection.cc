@@ -8,6 +8,7 @@
 #include "cluster/app/actor_registry.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
+#include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
@@ -64,6 +65,35 @@ Task<absl::Status> CheckTypeKnown(Inspection inspection, std::string name) {
   (co_await hosts.catalog().Reload(inspection.HostTimeout())).IgnoreError();
   const absl::Status known = hosts.IsDurable(TypeOfActor(name)).status();
   co_return known.ok() ? known : absl::Status(known.code(), CauseOf(known));
+}
+
+Task<StoredHead> ReadHeadOfKnownType(Inspection inspection, std::string name) {
+  absl::StatusOr<StoredHead> stored =
+      co_await ReadHead(inspection.router, name, inspection.deadline, inspection.memory.get());
+  if (!stored.ok()) co_return stored.status();
+  if (stored->version == 0) {
+    const absl::Status known = co_await CheckTypeKnown(inspection, name);
+    if (!known.ok()) co_return known;
+  }
+  co_return *std::move(stored);
+}
+
+actor::v1::DeadLetterInfo DescribeDeadLetter(const std::string& name, const pb::QueuedMessage& letter) {
+  actor::v1::DeadLetterInfo info;
+  info.set_actor(name);
+  info.set_number(letter.sequence());
+  info.set_sender(letter.sender());
+  info.set_reminder(letter.reminder());
+  info.set_sent_ms(letter.sent_ms());
+  info.set_error(letter.error());
+  info.set_failed_ms(letter.failed_ms());
+  const actor::v1::Call& call = letter.call();
+  actor::v1::StoredPayload& payload = *info.mutable_message();
+  payload.set_type(call.message());
+  payload.set_size_bytes(static_cast<uint32_t>(call.protobuf().size() + call.json().size()));
+  payload.set_protobuf(call.protobuf());
+  payload.set_json(call.json());
+  return info;
 }
 
 pb::HostQuery QueryForJson(const std::string& name, const std::vector<actor::v1::StoredPayload*>& payloads) {

@@ -11,6 +11,9 @@
 #include "absl/status/status.h"
 #include "actor/base/time.h"
 #include "actor/message/task.h"
+#include "cluster/remote/wire_format.h"
+#include "durable/actors/hosts/worker_turns.h"
+#include "durable/actors/loaded_actor.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/service/read_memory.h"
 #include "kvstore/service/router.h"
@@ -56,6 +59,22 @@ void TrimToPageBytes(std::vector<Row>& rows) {
 
 // Tells a misspelled type from an actor that has stored nothing. `name` is a type or one of its actors.
 Task<absl::Status> CheckTypeKnown(Inspection inspection, std::string name);
+// Fails if the actor has nothing stored and its type is unknown.
+Task<StoredHead> ReadHeadOfKnownType(Inspection inspection, std::string name);
+
+// For a StoredState or an Event.
+template <typename Stored>
+actor::v1::StoredPayload StoredPayloadOf(const Stored& stored) {
+  actor::v1::StoredPayload payload;
+  payload.set_type(stored.type());
+  payload.set_schema_version(stored.version());
+  payload.set_size_bytes(static_cast<uint32_t>(stored.protobuf().size()));
+  payload.set_protobuf(stored.protobuf());
+  if (stored.type() == kJsonStateType && IsUtf8(stored.protobuf())) payload.set_json(stored.protobuf());
+  return payload;
+}
+
+actor::v1::DeadLetterInfo DescribeDeadLetter(const std::string& name, const pb::QueuedMessage& letter);
 
 // For the payloads that have no JSON yet.
 pb::HostQuery QueryForJson(const std::string& name, const std::vector<actor::v1::StoredPayload*>& payloads);
@@ -72,6 +91,8 @@ Task<actor::v1::ListVirtualActorsResponse> Inspect(Inspection inspection, actor:
 Task<actor::v1::DescribeActorResponse> Inspect(Inspection inspection, actor::v1::DescribeActorRequest request);
 Task<actor::v1::ReadEventsResponse> Inspect(Inspection inspection, actor::v1::ReadEventsRequest request);
 Task<actor::v1::DeleteActorResponse> Inspect(Inspection inspection, actor::v1::DeleteActorRequest request);
+// inspect_status.cc
+Task<actor::v1::ActorStatus> Inspect(Inspection inspection, actor::v1::GetActorStatusRequest request);
 // inspect_dead_letters.cc
 Task<actor::v1::ListDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ListDeadLettersRequest request);
 Task<actor::v1::ReplayDeadLettersResponse> Inspect(Inspection inspection, actor::v1::ReplayDeadLettersRequest request);

@@ -16,7 +16,6 @@
 #include "durable/actors/owner/virtual_router.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/keyspace/slots.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/task_runner.h"
@@ -86,6 +85,8 @@ ActorTime ShardOwner::TimeOf(Context& context) const {
 
 void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context) {
   if (!*leads_) return reply(NotOwnerError());
+  if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
+  if (call.kind() == pb::OwnerCall::AWAIT_IDLE) return AwaitIdle(call, std::move(reply), context);
   if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
     context.self().Forward(GateCall{std::move(call)}, std::move(reply));
     return;
@@ -95,7 +96,8 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
     hold = gate_.Admit(context.Now());
     if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
   }
-  if (table_.busy().size() >= kMaxBusyActors) {
+  const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
+  if (table_.busy().size() >= kMaxBusyActors && !cancels) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
   }
@@ -303,6 +305,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
     env_.tells.Send(actor->name(), std::move(tell), actor->activation.record().stats());
   }
   if (output.wake_ms != 0) Handle(DueChanged{{ActorKeys(actor->name()).Due(output.wake_ms)}}, context);
+  waiters_.ReleaseIfIdle(actor->activation, now);
   if (actor->activation.idle(now)) {
     if (actor->activation.overdue(now) && actor->stage != InboxStage::kInBacklog)
       ArrangeWake(*actor, hosts, now, context);
@@ -451,34 +454,13 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
     env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(actor->name());
+  waiters_.Release(actor->name());  // its last commit may have succeeded
   if (actor->woken && *leads_) {
     const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
     WakeLater(actor->name(), lasting ? kSlowWakeDelay : kWakeRetryPause, context);
   }
   DrainBacklog(TypeOfActor(actor->name()), context);
   if (!*leads_ && table_.busy().empty()) context.Stop();
-}
-
-Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context) {
-  const auto aborted = [this](const char* why) {
-    return ApplicationFailure(absl::AbortedError(absl::StrCat("the pause of deliveries to shard ", shard_, " ", why)));
-  };
-  const bool pauses = gate.call.kind() == pb::OwnerCall::PAUSE;
-  const Duration duration = std::min(absl::Milliseconds(gate.call.pause_ms()), kMaxDeliveryPause);
-  if (!(pauses ? gate_.Pause(gate.call.number(), context.Now(), duration)
-               : gate_.Resume(gate.call.number(), context.Now()))) {
-    co_return reply(aborted(pauses ? "is one too many" : "has expired, or its leader has changed"));
-  }
-  while (pauses && !gate_.drained() && reply.awaited()) co_await context.Sleep(absl::Milliseconds(2));
-  // This write proves that the term lasts, and follows every commit whose outcome is unknown.
-  const WriteKeys barrier = Barrier();
-  const absl::StatusOr<std::vector<WriteOutcome>> written = co_await env_.router.WriteLocally(barrier, kDefaultTimeout);
-  if (written.ok() && *leads_) co_return reply(actor::v1::Reply());
-  reply(aborted("could not be confirmed by a quorum"));
-}
-
-WriteKeys ShardOwner::Barrier() const {
-  return OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
 }
 
 void ShardOwner::OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context) {
@@ -509,6 +491,7 @@ void ShardOwner::EvictCached(Context& context) {
 }
 
 void ShardOwner::Handle(ResignShard, Context& context) {
+  waiters_.ReleaseAll();
   for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
   if (!*leads_ && table_.busy().empty()) context.Stop();
 }

@@ -19,6 +19,7 @@
 #include "durable/actors/owner/congestion.h"
 #include "durable/actors/owner/delivery_gate.h"
 #include "durable/actors/owner/due_window.h"
+#include "durable/actors/owner/idle_waiters.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
 #include "durable/actors/wire_messages.h"
@@ -109,6 +110,11 @@ class ShardOwner : public Actor<ShardOwner> {
   WriteKeys Barrier() const;
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
 
+  // shard_owner_status.cc
+  actor::v1::Reply ReportActivity(const std::string& name, Context& context) const;
+  void AwaitIdle(const pb::OwnerCall& call, Reply<actor::v1::Reply> reply, Context& context);
+  void SweepWaiters(Context& context);
+
   const OwnerEnv& env_;
   const ShardId shard_;
   const std::shared_ptr<const std::atomic<bool>> leads_;
@@ -121,6 +127,8 @@ class ShardOwner : public Actor<ShardOwner> {
   size_t waking_ = 0;
   std::map<std::string, Backlog, std::less<>> backlogs_;  // by type
   Congestion congestion_;
+  IdleWaiters waiters_{env_.stats};
+  size_t waiter_reads_ = 0;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;
   // The actors that may have nested asks which need further ticks.
@@ -128,6 +136,7 @@ class ShardOwner : public Actor<ShardOwner> {
   // The shard's clock at the latest load.
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;
+  bool sweeps_waiters_ = false;
   bool drains_backlog_ = false;
   bool has_waiting_actors_ = false;
   bool has_run_turns_ = false;

@@ -37,7 +37,11 @@ class InspectionTest(node.NodeTest):
             self.assertEqual(code, 200, body)
             return json.loads(body)
 
-        node.wait_until("the message is a dead letter", lambda: describe().dead_letters == 1)
+        node.wait_until("the message is given up", lambda: get("status", actor=name, wait_ms=20_000)["idle"])
+        self.assertEqual(describe().dead_letters, 1)
+        status = service.GetActorStatus(virtual_pb2.GetActorStatusRequest(actor=name), timeout=node.DEADLINE)
+        self.assertEqual((json.loads(status.state.json), len(status.dead_letters)), ({"value": str(LARGEST)}, 1))
+        self.assertIn("overflow", status.last_error)
         (counter,) = get("types")["types"]
         self.assertEqual(
             (counter["name"], [(host["node"], host["active"]) for host in counter["hosts"]]),
@@ -75,6 +79,7 @@ class InspectionTest(node.NodeTest):
             (route("describe"), 400, "use TYPE:ID"),
             (route("describe", actor=b"counter:\xff"), 400, "actor must be UTF-8"),
             (route("describe", actor="cuonter:a"), 404, "cuonter"),
+            (route("status", actor="counter:a", wait_ms=20_001), 400, "wait_ms is at most"),
             (route("events", actor="counter:a", **{"from": -1}), 400, "from must be a number"),
             (route("actors", kind="counter"), 400, "page_size, page_token, sorted, type"),
             (route("actors", type="counter:"), 400, "is not a type"),
@@ -93,11 +98,13 @@ class InspectionAccessTest(HttpsCase):
         self.start()
         self.n1.actors.Ask(add("counter:acme/1", 1), timeout=node.DEADLINE)
         tokens = {
-            name: self.user(name, grant)
-            for name, grant in (
+            name: self.user(name, *grants)
+            for name, *grants in (
                 ("tenant", "--call=counter:acme/"),
                 ("teller", "--call=counter:"),
                 ("caller", "--call="),
+                ("manager", "--call=counter:", "--manage=counter:"),
+                ("janitor", "--manage=counter:acme/"),
                 ("watcher", "--monitor"),
                 ("boss", "--admin"),
             )
@@ -106,7 +113,8 @@ class InspectionAccessTest(HttpsCase):
             name: virtual_pb2_grpc.VirtualActorServiceStub(self.connect(self.n1, token=token))
             for name, token in tokens.items()
         }
-        tellers = {"teller", "caller", "boss"}
+        tellers = {"teller", "caller", "manager", "boss"}
+        managers = {"manager", "boss"}
         cases = [
             ("ListTypes", "types", {}, {"watcher", "boss"}),
             ("ListVirtualActors", "actors", {"type": "counter"}, tellers),
@@ -119,13 +127,15 @@ class InspectionAccessTest(HttpsCase):
                 tellers | {"tenant"},
             ),
             ("ListDeadLetters", "dead_letters", {"type": "counter"}, tellers),
-            ("ReplayDeadLetters", "replay", {"actor": "counter:acme/1", "all": True}, {"boss"}),
-            ("ReplayDeadLetters", "replay", {"type": "counter", "all": True}, {"boss"}),
-            ("DeleteActor", "delete", {"actor": "counter:acme/2"}, {"boss"}),
+            ("ReplayDeadLetters", "replay", {"actor": "counter:acme/1", "all": True}, managers | {"janitor"}),
+            ("ReplayDeadLetters", "replay", {"type": "counter", "all": True}, managers),
+            ("DeleteActor", "delete", {"actor": "counter:acme/2"}, managers | {"janitor"}),
+            ("DeleteActor", "delete", {"actor": "counter:other/2"}, managers),
             ("ForgetType", "forget", {"type": "cart"}, {"boss"}),
         ]
         for method, path in (
             ("DescribeActor", "describe"),
+            ("GetActorStatus", "status"),
             ("ReadEvents", "events"),
             ("ListDeadLetters", "dead_letters"),
         ):
@@ -137,16 +147,19 @@ class InspectionAccessTest(HttpsCase):
             for name, token in tokens.items():
                 with self.subTest(url=url, user=name):
                     code = getattr(services[name], method).future(request, timeout=node.DEADLINE).code()
-                    status = self.https(url, "POST" if allowed == {"boss"} else "GET", token=token)[0]
+                    status = self.https(url, "POST" if path in ("replay", "delete", "forget") else "GET", token=token)[0]
                     self.assertEqual(
                         (code, status),
                         (grpc.StatusCode.OK, 200) if name in allowed else (grpc.StatusCode.PERMISSION_DENIED, 403),
                     )
         skip = virtual_pb2.ReplayDeadLettersRequest(actor="counter:acme/1", skip=1)
         for name, service in services.items():
-            expected = grpc.StatusCode.NOT_FOUND if name == "boss" else grpc.StatusCode.PERMISSION_DENIED
+            may_skip = name in managers | {"janitor"}
+            expected = grpc.StatusCode.NOT_FOUND if may_skip else grpc.StatusCode.PERMISSION_DENIED
             self.assertEqual(service.ReplayDeadLetters.future(skip, timeout=node.DEADLINE).code(), expected, name)
-        # The name that is checked must be the one that is read.
+        # The name that is checked must be the one that is used.
+        mixed = route("replay", type="counter:acme/", actor="counter:other/1", all="true")
+        self.assertEqual(self.https(mixed, "POST", token=tokens["janitor"])[0], 400)
         both = route("describe", actor="counter:other/1") + "&actor=counter:acme/1"
         self.assertEqual(self.https(both, token=tokens["tenant"])[0], 400)
         for operation in ("POST /api/v1/virtual/replay", "/troupe.actor.v1.VirtualActorService/ReplayDeadLetters"):

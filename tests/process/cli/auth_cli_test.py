@@ -54,7 +54,7 @@ class AuthCliTest(tls_cluster.TlsTest):
         self.assertEqual(json.loads(self.run_cli(*as_bob, TROUPE_TOKEN=token).stdout), {
             "user": "bob", "authenticated_by": "token", "tls_mode": "required",
             "permissions": {"read": ["app/", "b/"], "write": ["app/"], "call": [], "publish": [], "subscribe": [],
-                            "pool": [], "host": [], "monitor": True, "admin": False}})
+                            "pool": [], "host": [], "manage": [], "monitor": True, "admin": False}})
         self.assertEqual(self.admin(n1, "auth", "token", "revoke", token), f"OK  revoked token {token_id}\n")
         self.assertIn("revoked", self.run_cli(*as_bob, code=REFUSED, TROUPE_TOKEN=token).stderr)
         n1.stop()
@@ -73,7 +73,7 @@ class AuthCliTest(tls_cluster.TlsTest):
         listed = json.loads(self.auth(n1, "role", "list", "-o", "json").stdout.splitlines()[-1])
         self.assertEqual(listed["permissions"], {"read": ["\x1b[2J\t"], "write": [], "write_base64": ["/w=="],
                                                  "call": [""], "publish": [], "subscribe": [], "pool": [], "host": [],
-                                                 "monitor": False, "admin": False})
+                                                 "manage": [], "monitor": False, "admin": False})
         self.auth(n1, "user", "add", "bob", "--role=odd,monitor")
         self.assertEqual(self.auth(n1, "user", "list").stdout, "admin\tadmin\t0\nbob\tmonitor,odd\t0\n")
 

@@ -55,6 +55,7 @@ class FormatsTest(node.NodeTest):
         # The roles of older fixtures must have gained no permission for messaging.
         expected = node.read_text(os.path.join(root, "auth.jsonl"))
         added = "" if '"publish"' in expected else '"publish":[],"subscribe":[],"pool":[],"host":[],'
+        added += "" if '"manage"' in expected else '"manage":[],'
         self.assertEqual(listed, expected.replace('"monitor":', added + '"monitor":'))
 
     def test_format_8_keeps_its_lease_its_lock_and_its_history(self):

@@ -1,0 +1,204 @@
+// Reports an actor's status, and waits until it is idle.
+//
+// The owner says what is in progress, and a linearizable read then gives the rest. In this order, work that the owner
+// no longer has is in the rows. The state is read by the node that serves the client, within its memory for reads, and
+// is not kept during a wait.
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/hosts/type_host.h"
+#include "durable/actors/inspect/inspection.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/leases/budgeted_reads.h"
+
+namespace troupe::durable {
+namespace {
+
+namespace api = actor::v1;
+
+constexpr uint32_t kDeadLettersInStatus = 10;
+constexpr int kMaxStatusReads = 3;
+// For what only a host's node knows. The status does without it afterwards.
+constexpr Duration kStatusHostWait = absl::Milliseconds(500);
+// A larger payload would hold up the task runner, which also loads actors.
+constexpr size_t kMaxRenderedInPlace = 64 << 10;
+
+struct StatusReading {
+  api::ActorStatus status;
+  bool has_stored_work = false;
+};
+
+Future<api::Reply> AskOwnerAbout(const Inspection& inspection, const std::string& name, pb::OwnerCall::Kind kind,
+                                 Instant deadline, uint64_t version = 0) {
+  pb::OwnerCall call;
+  call.set_kind(kind);
+  call.mutable_call()->set_actor(name);
+  call.set_number(version);
+  return inspection.runtime.router().Route(std::move(call), deadline - inspection.Now());
+}
+
+// Nothing was changed, so no outcome is unknown.
+absl::Status StatusFailure(const absl::Status& error) {
+  return {absl::IsUnknown(error) ? absl::StatusCode::kUnavailable : error.code(), CauseOf(error)};
+}
+
+StatusReading StatusOfHead(const std::string& name, const StoredHead& stored, const pb::ActorActivity& activity) {
+  const pb::ActorHead& head = stored.head;
+  StatusReading reading{.has_stored_work = HasStoredWork(head, activity.wall_ms())};
+  api::ActorStatus& status = reading.status;
+  status.set_actor(name);
+  status.set_exists(HoldsData(head));
+  status.set_version(stored.version);
+  status.set_idle(!reading.has_stored_work && !activity.has_calls());
+  if (head.has_state()) *status.mutable_state() = StoredPayloadOf(head.state());
+  status.set_queued(head.inbox().size() + CountOverdueReminders(head, activity.wall_ms()));
+  if (status.queued() > 0) status.set_attempt(head.inbox().failures() + 1);
+  status.set_dead_letter_count(head.deleting() ? 0 : head.dead_letters());
+  for (const std::string* error : {&head.inbox().error(), &head.suspension().error(), &head.outbox().error()}) {
+    if (status.last_error().empty()) status.set_last_error(*error);
+  }
+  return reading;
+}
+
+Task<std::string> ReadNewestLetterError(Inspection inspection, std::string name) {
+  ScanShard scan = ScanOfActorRows(ActorKeys(name).DeadLetterPrefix(), std::nullopt, /*limit=*/1);
+  scan.request.range.reverse = true;
+  ResultMemory memory{.auxiliary = true};
+  const ShardId shard = inspection.runtime.router().ShardOf(name);
+  const absl::StatusOr<ScanResult> page =
+      co_await ScanWithinBudget(inspection.router, shard, scan, inspection.deadline, memory);
+  if (!page.ok()) co_return page.status();
+  pb::QueuedMessage letter;
+  for (const KeyRecord& row : page->entries) {
+    if (!letter.ParseFromString(row.record.value)) co_return UnparsableRow(row.key);
+  }
+  co_return letter.error();
+}
+
+Task<absl::Status> AddOldestLetters(Inspection inspection, api::ActorStatus& status) {
+  const std::string prefix = ActorKeys(status.actor()).DeadLetterPrefix();
+  const size_t limit = std::min(status.dead_letter_count(), kDeadLettersInStatus);
+  ResultMemory memory{.auxiliary = true};
+  absl::StatusOr<std::vector<pb::QueuedMessage>> letters =
+      co_await ReadQueue(inspection.router, prefix, /*from=*/0, limit, inspection.deadline, &memory);
+  if (!letters.ok()) co_return letters.status();
+  if (status.last_error().empty() && letters->size() == status.dead_letter_count())
+    status.set_last_error(letters->back().error());
+  TrimToPageBytes(*letters);
+  for (const pb::QueuedMessage& letter : *letters)
+    *status.add_dead_letters() = DescribeDeadLetter(status.actor(), letter);
+  co_return absl::OkStatus();
+}
+
+Task<StatusReading> ReadStoredStatus(Inspection inspection, std::string name, pb::ActorActivity activity) {
+  const absl::StatusOr<ReadReservation> place = co_await inspection.runtime.status_budget().reads.Reserve(
+      StatusBudget::kBytesOfRead, inspection.router.executor(), inspection.deadline);
+  if (!place.ok()) co_return place.status();
+  for (int reads = 1;; ++reads) {
+    const absl::StatusOr<StoredHead> stored = co_await ReadHeadOfKnownType(inspection, name);
+    if (!stored.ok()) co_return stored.status();
+    StatusReading reading = StatusOfHead(name, *stored, activity);
+    if (reading.status.dead_letter_count() == 0) co_return reading;
+    const absl::Status added = co_await AddOldestLetters(inspection, reading.status);
+    if (!added.ok()) co_return added;
+    // A replay or a deletion has come between the two reads.
+    if (reading.status.dead_letters().empty() && reads < kMaxStatusReads) continue;
+    if (!reading.status.last_error().empty()) co_return reading;
+    const absl::StatusOr<std::string> error = co_await ReadNewestLetterError(inspection, name);
+    if (!error.ok()) co_return error.status();
+    reading.status.set_last_error(*error);
+    co_return reading;
+  }
+}
+
+// An owner learns only after a while that a batch has begun. The host's node answers even if the handler blocks.
+Future<pb::HostReport> AskWhetherRunning(const Inspection& inspection, const std::string& name,
+                                         const pb::ActorActivity& activity) {
+  if (activity.sent_to().empty()) {
+    pb::HostReport known;
+    known.set_running(activity.running());
+    return ResolvedFuture<pb::HostReport>(std::move(known));
+  }
+  pb::HostQuery query;
+  query.set_actor(name);
+  query.set_progress(true);
+  return inspection.runtime.hosts().QueryNode(activity.sent_to(), std::move(query),
+                                              std::min(inspection.HostTimeout(), kStatusHostWait));
+}
+
+Task<StatusReading> ReadActorStatus(Inspection inspection, std::string name) {
+  const CallResult reply = co_await AskOwnerAbout(inspection, name, pb::OwnerCall::ACTIVITY, inspection.deadline);
+  if (!reply.ok()) co_return StatusFailure(reply.status());
+  pb::ActorActivity activity;
+  if (!activity.ParseFromString(reply->protobuf())) co_return absl::InternalError("the owner's reply is malformed");
+  Future<pb::HostReport> progress = AskWhetherRunning(inspection, name, activity);
+  absl::StatusOr<StatusReading> reading = co_await ReadStoredStatus(inspection, name, activity);
+  if (!reading.ok()) co_return reading.status();
+  api::ActorStatus& status = reading->status;
+  if (status.queued() > 0 || activity.has_calls()) {
+    const absl::StatusOr<pb::HostReport> report = co_await std::move(progress);
+    status.set_running(report.ok() && report->running());
+    if (status.running()) status.set_exists(true);
+  }
+  co_return *std::move(reading);
+}
+
+// Only the actors of C++ types store protobuf. Their hosts may be blocked, so this node converts what it can.
+Task<> AddJsonToStatus(Inspection inspection, api::ActorStatus& status) {
+  std::vector<api::StoredPayload*> payloads;
+  if (status.has_state()) payloads.push_back(status.mutable_state());
+  for (api::DeadLetterInfo& letter : *status.mutable_dead_letters()) payloads.push_back(letter.mutable_message());
+  std::erase_if(payloads, [](const api::StoredPayload* payload) { return !payload->json().empty(); });
+  HostDirectory& hosts = inspection.runtime.hosts();
+  if (payloads.empty() || hosts.catalog().RunsInWorkers(TypeOfActor(status.actor()))) co_return;
+  const pb::HostQuery query = QueryForJson(status.actor(), payloads);
+  const VirtualType* const type = hosts.FindLocal(TypeOfActor(status.actor()));
+  if (type != nullptr && query.ByteSizeLong() <= kMaxRenderedInPlace) {
+    for (int i = 0; i < query.render_size(); ++i) payloads[i]->set_json(RenderPayload(*type, query.render(i)));
+    co_return;
+  }
+  Future<pb::HostReport> pending = hosts.Query(query, std::min(inspection.HostTimeout(), kStatusHostWait));
+  const absl::StatusOr<pb::HostReport> report = co_await std::move(pending);
+  if (report.ok()) SetJson(*report, payloads);
+}
+
+}  // namespace
+
+Task<api::ActorStatus> Inspect(Inspection inspection, api::GetActorStatusRequest request) {
+  const std::string& name = request.actor();
+  absl::Status valid = inspection.CheckActor(name);
+  valid.Update(inspection.router.CheckClusterVersion(kProgressVersion, "an actor's status"));
+  if (!valid.ok()) co_return valid;
+  if (!inspection.runtime.hosts().IsDurable(TypeOfActor(name)).value_or(true)) {
+    co_return absl::FailedPreconditionError(QuotedExcerpt(name) +
+                                            " is not durable, so it has no status; ask it instead");
+  }
+  const Instant wait_end = inspection.Now() + absl::Milliseconds(request.wait_ms());
+  while (true) {
+    uint64_t version_with_work = 0;
+    {
+      absl::StatusOr<StatusReading> reading = co_await ReadActorStatus(inspection, name);
+      if (!reading.ok()) co_return reading.status();
+      if (reading->status.idle() || inspection.Now() >= wait_end) {
+        co_await AddJsonToStatus(inspection, reading->status);
+        co_return std::move(reading->status);
+      }
+      if (reading->has_stored_work) version_with_work = reading->status.version();
+    }
+    inspection.memory->reservation = nullptr;
+    const CallResult woken =
+        co_await AskOwnerAbout(inspection, name, pb::OwnerCall::AWAIT_IDLE, wait_end, version_with_work);
+    // The wait ends by timing out. If the owner cannot be reached, the next reading says so.
+    if (absl::IsResourceExhausted(woken.status())) co_return StatusFailure(woken.status());
+  }
+}
+
+}  // namespace troupe::durable

@@ -147,7 +147,8 @@ class InspectionAccessTest(HttpsCase):
             for name, token in tokens.items():
                 with self.subTest(url=url, user=name):
                     code = getattr(services[name], method).future(request, timeout=node.DEADLINE).code()
-                    status = self.https(url, "POST" if path in ("replay", "delete", "forget") else "GET", token=token)[0]
+                    verb = "POST" if path in ("replay", "delete", "forget") else "GET"
+                    status = self.https(url, verb, token=token)[0]
                     self.assertEqual(
                         (code, status),
                         (grpc.StatusCode.OK, 200) if name in allowed else (grpc.StatusCode.PERMISSION_DENIED, 403),

@@ -300,6 +300,7 @@ TEST_F(ListingRoundTripsTest, Inspection) {
   EXPECT_EQ(Trips(entry().app_host().router(), &CallRouter::Lookup, "actor: 'counter:0'"), 0);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::ListTypes), 2);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::DescribeActor, "actor: 'counter:0'"), 3);
+  EXPECT_EQ(Trips(*inspector_, &ActorInspector::GetActorStatus, "actor: 'counter:0'"), 3);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::ReadEvents, "actor: 'counter:0'"), 4);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::DeleteActor, "actor: 'counter:0'"), 5);
   EXPECT_EQ(Trips(*inspector_, &ActorInspector::ForgetType, "type: 'gone'"), 7);

@@ -30,12 +30,6 @@ absl::Status NodeWasKilled() {
   return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, "the node that took the call was killed");
 }
 
-bool HasWork(const durable::pb::ActorHead& head, int64_t now_ms) {
-  const auto is_due = [now_ms](const durable::pb::ActorReminder& reminder) { return reminder.due_ms() <= now_ms; };
-  if (head.has_requests() && head.requests().due_ms() <= now_ms) return true;
-  return head.inbox().size() > 0 || head.outbox().size() > 0 || std::ranges::any_of(head.reminders(), is_due);
-}
-
 }  // namespace
 
 template <typename R, typename Send>
@@ -142,7 +136,8 @@ std::optional<std::map<std::string, uint64_t>> SimCaller::VersionsIfIdle() {
     for (const std::string& actor : page->actors) {
       const auto stored = ReadOnce<durable::StoredHead>(
           [&](Router& router, Instant deadline) { return durable::ReadHead(router, actor, deadline); });
-      if (!stored.ok() || HasWork(stored->head, absl::ToUnixMillis(simulation_.WallTime()))) return std::nullopt;
+      if (!stored.ok() || durable::HasStoredWork(stored->head, absl::ToUnixMillis(simulation_.WallTime())))
+        return std::nullopt;
       versions[actor] = stored->version;
     }
     token = page->next_token;

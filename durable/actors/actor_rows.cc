@@ -40,6 +40,10 @@ std::string ActorKeys::DeadLetter(uint64_t sequence) const { return NumberedKey(
 std::string ActorKeys::Event(uint64_t sequence) const { return NumberedKey(EventPrefix(), sequence); }
 std::string ActorKeys::Data(uint64_t row) const { return NumberedKey(DataPrefix(), row); }
 
+std::string ActorKeys::Timeout(const pb::RequestDeadline& deadline) const {
+  return NumberedKey(NumberedKey(TimeoutPrefix(), static_cast<uint64_t>(deadline.time_ms())), deadline.request());
+}
+
 std::string ActorKeys::Receipt(const actor::v1::CallId& id) const {
   return absl::StrCat("t", tag_, "r", id.client(), FixedHex(id.sequence()));
 }
@@ -107,6 +111,11 @@ uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {
   uint32_t count = 0;
   for (const pb::ActorReminder& reminder : head.reminders()) count += reminder.due_ms() <= now_ms ? 1 : 0;
   return count;
+}
+
+bool HasStoredWork(const pb::ActorHead& head, int64_t now_ms) {
+  return head.inbox().size() > 0 || head.outbox().size() > 0 || head.deleting() ||
+         CountOverdueReminders(head, now_ms) > 0 || (head.has_requests() && head.requests().due_ms() <= now_ms);
 }
 
 pb::ActorStamp ActorTime::Stamp() const {

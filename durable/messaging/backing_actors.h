@@ -56,10 +56,11 @@ class BackingActors {
     return AskThrough(node_.runtime, type_, name, std::move(request), timeout);
   }
 
-  // The same for a request that readers may be waiting for.
+  // The same for a request that readers may be waiting for. `call` may have a request ID and an idempotency key.
   template <typename M>
-  void Write(const std::string& name, const M& request, Duration timeout, Done<ResultOf<M>> done) const {
-    Ask(name, request, timeout)
+  void Write(const std::string& name, const M& request, Duration timeout, Done<ResultOf<M>> done,
+             actor::v1::Call call = {}) const {
+    AskThrough(node_.runtime, type_, name, request, timeout, std::move(call))
         .Then([notifier = notifier_, name, done = std::move(done)](absl::StatusOr<ResultOf<M>> response) mutable {
           if (response.ok()) notifier.Tell(NoteLocalWrite{name});
           done(std::move(response));
@@ -88,8 +89,7 @@ class BackingActors {
  private:
   template <typename M>
   static Future<ResultOf<M>> AskThrough(VirtualRuntime& runtime, const std::string& type, const std::string& name,
-                                        M request, Duration timeout) {
-    actor::v1::Call call;
+                                        M request, Duration timeout, actor::v1::Call call = {}) {
     if constexpr (requires { request.request_id(); }) {
       if (request.has_request_id()) *call.mutable_request_id() = request.request_id();
       // A retry must have the same payload, but may acknowledge more.

@@ -17,6 +17,7 @@ TROUPE_REPLY(troupe::messaging::v1::DescribeTopicRequest, troupe::messaging::v1:
 TROUPE_REPLY(troupe::messaging::v1::AppendRequest, troupe::messaging::v1::AppendResponse);
 TROUPE_REPLY(troupe::messaging::v1::CommitCursorRequest, troupe::messaging::v1::CommitCursorResponse);
 TROUPE_REPLY(troupe::messaging::v1::DeleteConsumerRequest, troupe::messaging::v1::DeleteConsumerResponse);
+TROUPE_REPLY(troupe::internal::v1::KeyedAppend, troupe::messaging::v1::AppendResponse);
 TROUPE_REPLY(troupe::internal::v1::LocateFetch, troupe::internal::v1::FetchRange);
 
 TROUPE_REPLY(troupe::messaging::v1::CreateStatePoolRequest, troupe::messaging::v1::CreateStatePoolResponse);
@@ -24,6 +25,7 @@ TROUPE_REPLY(troupe::messaging::v1::SetStatePoolQuotaRequest, troupe::messaging:
 TROUPE_REPLY(troupe::messaging::v1::DeleteStatePoolRequest, troupe::messaging::v1::DeleteStatePoolResponse);
 TROUPE_REPLY(troupe::messaging::v1::UpdateStateRequest, troupe::messaging::v1::UpdateStateResponse);
 TROUPE_REPLY(troupe::messaging::v1::GetStateRequest, troupe::internal::v1::PoolReading);
+TROUPE_REPLY(troupe::messaging::v1::ListStateKeysRequest, troupe::messaging::v1::ListStateKeysResponse);
 TROUPE_REPLY(troupe::internal::v1::ReadPoolUpTo, troupe::internal::v1::PoolReading);
 
 #endif  // TROUPE_DURABLE_MESSAGING_BACKING_MESSAGES_H_

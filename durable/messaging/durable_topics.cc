@@ -1,5 +1,7 @@
 #include "durable/messaging/durable_topics.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <cstdint>
 #include <optional>
@@ -12,6 +14,7 @@
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
+#include "durable/actors/actor_limits.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/topic_actor.h"
 #include "durable/messaging/topic_retention.h"
@@ -163,6 +166,32 @@ Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest 
   }
 }
 
+// The receipts of idempotency keys outlive a deletion, so each incarnation of a topic has keys of its own. The result
+// is stored, so this mapping must not change.
+std::string KeyInIncarnation(const std::string& key, uint64_t incarnation) {
+  const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
+  return absl::StrCat(incarnation, ":", absl::Hex(hash.high64), absl::Hex(hash.low64, absl::kZeroPad16));
+}
+
+void AppendToIncarnation(const BackingActors& topics, api::AppendRequest request, uint64_t incarnation,
+                         Duration timeout, Done<api::AppendResponse> done) {
+  actor::v1::Call call;
+  if (request.has_request_id()) *call.mutable_request_id() = request.request_id();
+  call.set_idempotency_key(KeyInIncarnation(request.idempotency_key(), incarnation));
+  pb::KeyedAppend append;
+  append.set_incarnation(incarnation);
+  append.mutable_request()->mutable_messages()->Swap(request.mutable_messages());
+  auto explain = [done = std::move(done)](absl::StatusOr<api::AppendResponse> response) mutable {
+    const CallError error = CallErrorOf(response.status()).value_or(CallError());
+    if (error.reason() == CallError::DUPLICATE && error.delivery() == CallError::NOT_DELIVERED) {
+      response = Undelivered(CallError::DUPLICATE,
+                             "this idempotency key was used for other messages: repeat those, or use a new key");
+    }
+    done(std::move(response));
+  };
+  topics.Write(request.topic(), append, timeout, std::move(explain), std::move(call));
+}
+
 bool IsDeletedTopic(const std::string& state) {
   api::TopicInfo topic;
   return topic.ParseFromString(state) && !TopicExists(topic);
@@ -221,7 +250,26 @@ void DurableTopics::ListTopics(const api::ListTopicsRequest& request, Duration t
 }
 
 void DurableTopics::Append(const api::AppendRequest& request, Duration timeout, Done<api::AppendResponse> done) const {
+  if (!request.idempotency_key().empty()) return AppendOnce(request, timeout, std::move(done));
   topics_.Write(request.topic(), request, timeout, std::move(done));
+}
+
+void DurableTopics::AppendOnce(const api::AppendRequest& request, Duration timeout,
+                               Done<api::AppendResponse> done) const {
+  if (request.idempotency_key().empty() || request.idempotency_key().size() > kMaxIdempotencyKeyBytes) {
+    return done(MalformedRequest(absl::StrCat("an idempotency key has 1 to ", kMaxIdempotencyKeyBytes, " bytes")));
+  }
+  const absl::Status version = topics_.CheckVersion(kProgressVersion, "an append with an idempotency key");
+  if (!version.ok()) return done(version);
+  const Instant deadline = topics_.executor().Now() + timeout;
+  topics_.Ask(request.topic(), pb::LocateFetch(), timeout)
+      .Then([topics = topics_, append = request, deadline, traceparent = std::string(TraceScope::Current()),
+             done = std::move(done)](const absl::StatusOr<pb::FetchRange>& range) mutable {
+        if (!range.ok()) return done(range.status());
+        const TraceScope scope(traceparent);
+        AppendToIncarnation(topics, std::move(append), range->incarnation(), deadline - topics.executor().Now(),
+                            std::move(done));
+      });
 }
 
 void DurableTopics::Fetch(const api::FetchRequest& request, Duration timeout, Done<api::FetchResponse> done) const {

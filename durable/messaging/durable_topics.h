@@ -31,6 +31,8 @@ class DurableTopics {
                   Done<messaging::v1::ListTopicsResponse> done) const;
   void Append(const messaging::v1::AppendRequest& request, Duration timeout,
               Done<messaging::v1::AppendResponse> done) const;
+  void AppendOnce(const messaging::v1::AppendRequest& request, Duration timeout,
+                  Done<messaging::v1::AppendResponse> done) const;
   // The wait ends early enough to reply within `timeout`.
   void Fetch(const messaging::v1::FetchRequest& request, Duration timeout,
              Done<messaging::v1::FetchResponse> done) const;

@@ -17,8 +17,8 @@ std::string StoredPoolKey(const std::string& key) {
   return absl::StrCat("\xff", absl::Hex(hash.high64, absl::kZeroPad16), absl::Hex(hash.low64, absl::kZeroPad16));
 }
 
-uint64_t HashOfMember(const PoolNode& object, const std::string& stored_key) {
-  return XXH3_64bits_withSeed(stored_key.data(), stored_key.size(), object.id());
+uint64_t HashOfMember(uint64_t object_id, const std::string& stored_key) {
+  return XXH3_64bits_withSeed(stored_key.data(), stored_key.size(), object_id);
 }
 
 uint32_t BucketOfHash(uint64_t hash, uint32_t buckets) {

@@ -29,7 +29,7 @@ inline constexpr size_t kMaxPoolReadBytes = 2 << 20;
 inline constexpr size_t kMaxPlainKeyBytes = 256;
 
 std::string StoredPoolKey(const std::string& key);
-uint64_t HashOfMember(const PoolNode& object, const std::string& stored_key);
+uint64_t HashOfMember(uint64_t object_id, const std::string& stored_key);
 uint32_t BucketOfHash(uint64_t hash, uint32_t buckets);
 inline uint64_t PoolRowOf(const PoolNode& node, uint32_t index) { return node.id() << 24 | index; }
 

@@ -19,6 +19,12 @@ absl::StatusOr<std::string> ReadPoolValue(const internal::v1::StoredPool& pool, 
 // The same for a node of any size.
 absl::StatusOr<std::string> PrintPoolNode(const PoolNode& node, durable::TurnRows& rows);
 
+// Null if there is no value at the path. The result may point into `bucket`.
+absl::StatusOr<const PoolNode*> FindPoolNode(const PoolNode& root, const JsonPath& path, durable::TurnRows& rows,
+                                             PoolNode& bucket);
+// Empty for a long key whose rows are damaged.
+std::string KeyOfMember(const PoolNode& member, durable::TurnRows& rows);
+
 }  // namespace troupe
 
 #endif  // TROUPE_DURABLE_MESSAGING_POOL_READER_H_

@@ -96,7 +96,7 @@ PoolNode& PoolTree::LoadBucket(const PoolNode& object, uint32_t index) {
 
 PoolNode& PoolTree::HolderOf(PoolNode& object, const std::string& stored_key) {
   if (object.rows() == 0) return object;
-  return LoadBucket(object, BucketOfHash(HashOfMember(object, stored_key), object.rows()));
+  return LoadBucket(object, BucketOfHash(HashOfMember(object.id(), stored_key), object.rows()));
 }
 
 PoolNode* PoolTree::Find(PoolNode& object, const std::string& key) {

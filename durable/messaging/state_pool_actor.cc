@@ -21,6 +21,7 @@
 #include "durable/messaging/json_document.h"
 #include "durable/messaging/json_input.h"
 #include "durable/messaging/pool_garbage.h"
+#include "durable/messaging/pool_keys.h"
 #include "durable/messaging/pool_reader.h"
 
 namespace troupe {
@@ -144,6 +145,15 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     return size_only;
   }
 
+  absl::StatusOr<api::ListStateKeysResponse> Handle(const api::ListStateKeysRequest& request,
+                                                    const Context& context) const {
+    if (!StatePoolExists(state())) return Missing(context);
+    durable::TurnRows rows = RowsOf(context);
+    absl::StatusOr<api::ListStateKeysResponse> page = ListPoolKeys(state(), request, rows);
+    rows.CacheReads();
+    return page;
+  }
+
   pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context& context) const {
     RowsOf(context);  // or the cache would miss this batch, and start over
     pb::ProbedVersion probed;
@@ -217,8 +227,8 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
 void AddStatePoolActor(App& app) {
   app.Virtual<StatePoolActor, Internal<api::CreateStatePoolRequest>, Internal<api::SetStatePoolQuotaRequest>,
               Internal<api::DeleteStatePoolRequest>, Internal<api::UpdateStateRequest>, Internal<pb::PurgePool>,
-              Internal<api::GetStateRequest>, Internal<pb::ReadPoolUpTo>, Internal<pb::ProbeVersion>>(
-      kStatePoolActorType, VirtualOptions{.dispatch = Dispatch()});
+              Internal<api::GetStateRequest>, Internal<pb::ReadPoolUpTo>, Internal<api::ListStateKeysRequest>,
+              Internal<pb::ProbeVersion>>(kStatePoolActorType, VirtualOptions{.dispatch = Dispatch()});
 }
 
 }  // namespace troupe

@@ -160,6 +160,13 @@ void StatePools::GetState(const api::GetStateRequest& request, Duration timeout,
              deadline + kPoolTaskMargin, Holding<api::StateValue>(memory, std::move(done)));
 }
 
+void StatePools::ListStateKeys(const api::ListStateKeysRequest& request, Duration timeout,
+                               Done<api::ListStateKeysResponse> done) const {
+  const absl::Status version = pools_.CheckVersion(kProgressVersion, "listing the keys of a state pool");
+  if (!version.ok()) return done(version);
+  pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
+}
+
 void StatePools::UpdateState(const api::UpdateStateRequest& request, Duration timeout,
                              Done<api::UpdateStateResponse> done) const {
   pools_.Write(request.pool(), request, timeout, std::move(done));

@@ -40,6 +40,8 @@ class StatePools {
                       Done<messaging::v1::ListStatePoolsResponse> done) const;
   void GetState(const messaging::v1::GetStateRequest& request, Duration timeout,
                 Done<messaging::v1::StateValue> done) const;
+  void ListStateKeys(const messaging::v1::ListStateKeysRequest& request, Duration timeout,
+                     Done<messaging::v1::ListStateKeysResponse> done) const;
   void UpdateState(const messaging::v1::UpdateStateRequest& request, Duration timeout,
                    Done<messaging::v1::UpdateStateResponse> done) const;
   // The watch ends soon after the result is released.

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -86,6 +87,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     if (TopicExists(state())) return response;
     api::TopicInfo& topic = mutable_state();
     topic.set_topic(context.id());
+    topic.set_incarnation(topic.last());
     topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
     topic.set_max_age_ms(request.max_age_ms());
     topic.set_max_bytes(request.max_bytes());
@@ -168,6 +170,12 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     return response;
   }
 
+  absl::StatusOr<api::AppendResponse> Handle(pb::KeyedAppend append, Context& context) {
+    // The topic was deleted during the call.
+    if (append.incarnation() != state().incarnation()) return Missing(context);
+    return Handle(std::move(*append.mutable_request()), context);
+  }
+
   absl::StatusOr<api::CommitCursorResponse> Handle(const api::CommitCursorRequest& request, Context& context) {
     if (request.consumer().empty() || request.consumer().size() > kMaxConsumerNameBytes) {
       return absl::InvalidArgumentError(absl::StrCat("a consumer's name has 1 to ", kMaxConsumerNameBytes, " bytes"));
@@ -217,6 +225,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     const api::TopicInfo::Consumer& consumer = FindConsumer(request.consumer());
     pb::FetchRange range = RangeOfFetch(state().first(), state().last(), consumer.next());
     range.set_rewinds(consumer.rewinds());
+    range.set_incarnation(state().incarnation());
     return range;
   }
 
@@ -302,7 +311,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 void AddTopicActor(App& app) {
   app.Virtual<TopicActor, Internal<api::CreateTopicRequest>, Internal<api::UpdateTopicRequest>,
               Internal<api::DeleteTopicRequest>, Internal<pb::PurgeTopic>, Internal<api::AppendRequest>,
-              Internal<api::CommitCursorRequest>, Internal<api::DeleteConsumerRequest>,
+              Internal<pb::KeyedAppend>, Internal<api::CommitCursorRequest>, Internal<api::DeleteConsumerRequest>,
               Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>, Internal<pb::ProbeVersion>>(
       kTopicActorType, VirtualOptions{.dispatch = Dispatch()});
 }

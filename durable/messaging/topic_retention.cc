@@ -54,6 +54,7 @@ messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic) {
   const messaging::v1::TopicInfo::Index& index = topic.index();
   if (index.begin() == topic.first() && index.end() == topic.last() + 1) topic.set_bytes(index.bytes());
   topic.clear_index();
+  topic.clear_incarnation();
   return topic;
 }
 

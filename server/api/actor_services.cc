@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
 #include "cluster/app/call_error.h"
@@ -42,21 +41,13 @@ namespace actor1 = actor::v1;
 // An empty type lists the actors of all types.
 std::string PrefixOfActorType(const std::string& type) { return type.empty() ? "" : type + ":"; }
 
-// Without this, a user could read another's reply by guessing its key, or use the key first. The result is stored, so
-// this mapping must not change.
-void ScopeIdempotencyKey(const Principal& principal, actor::v1::Call& call) {
-  const std::string& key = call.idempotency_key();
-  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
-  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(principal, absl::StrCat(key.size(), ":", key))));
-}
-
 absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {
   return NeedForCall(context, AccessKind::kCall, request.actor());
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
   ScopeRequestId(context, request, /*reads=*/true);
-  ScopeIdempotencyKey(context.principal, request);
+  ScopeIdempotencyKey(context.principal, *request.mutable_idempotency_key());
   return NeedForCall(context, AccessKind::kCall, request.actor());
 }
 

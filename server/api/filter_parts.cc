@@ -3,6 +3,9 @@
 #include <glog/logging.h>
 #include <openssl/evp.h>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "durable/actors/actor_limits.h"
 #include "proto/call_status.h"
 
 namespace troupe {
@@ -35,6 +38,11 @@ std::string ScopedDigest(const Principal& principal, const std::string& id) {
   unsigned int size = 0;
   CHECK_EQ(EVP_Digest(scope.data(), scope.size(), digest, &size, sha256, nullptr), 1);
   return {reinterpret_cast<const char*>(digest), size};
+}
+
+void ScopeIdempotencyKey(const Principal& principal, std::string& key) {
+  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
+  key = absl::WebSafeBase64Escape(ScopedDigest(principal, absl::StrCat(key.size(), ":", key)));
 }
 
 }  // namespace troupe

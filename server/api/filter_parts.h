@@ -22,6 +22,10 @@ absl::Status NeedForStream(const FilterContext& context, AccessKind kind, const 
 // The SHA-256 of `id` and the caller's name.
 std::string ScopedDigest(const Principal& principal, const std::string& id);
 
+// Without this, a user could read another's reply by guessing its key, or use the key first. The result is stored, so
+// this mapping must not change.
+void ScopeIdempotencyKey(const Principal& principal, std::string& key);
+
 // A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
 // its own, and separate ones for the writes that may show a value. A retry maps to the same ID on every node.
 template <typename Request>

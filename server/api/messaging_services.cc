@@ -64,6 +64,11 @@ absl::Status AuthorizeTopicOwner(const FilterContext& context, Request& request)
   return status.ok() ? NeedForCall(context, AccessKind::kSubscribe, request.topic()) : status;
 }
 
+absl::Status Authorize(const FilterContext& context, messaging1::AppendRequest& request) {
+  ScopeIdempotencyKey(context.principal, *request.mutable_idempotency_key());
+  return AuthorizeProducer(context, request);
+}
+
 absl::Status Authorize(const FilterContext& context, messaging1::DescribeTopicRequest& request) {
   return NeedForCall(context, AccessKind::kDescribeTopic, request.topic());
 }
@@ -163,7 +168,8 @@ ApiService DurableTopicRpcs() {
       {"UpdateTopic", Unary<&DurableTopics::UpdateTopic, AuthorizeTopicOwner>(), allow::kGranted, reading},
       {"DeleteTopic", Unary<&DurableTopics::DeleteTopic, AuthorizeTopicOwner>(), allow::kGranted},
       {"DescribeTopic", Unary<&DurableTopics::DescribeTopic, Authorize>(), allow::kGranted, reading},
-      {"Append", Unary<&DurableTopics::Append, AuthorizeProducer>(), allow::kGranted},
+      {"Append", Unary<&DurableTopics::Append, Authorize>(), allow::kGranted},
+      {"AppendOnce", Unary<&DurableTopics::AppendOnce, Authorize>(), allow::kGranted},
       {"Fetch", Unary<ServeFetch, Authorize>(), allow::kGranted, polling},
       {"CommitCursor", Unary<&DurableTopics::CommitCursor, AuthorizeConsumer>(), allow::kGranted},
       {"DeleteConsumer", Unary<&DurableTopics::DeleteConsumer, AuthorizeConsumer>(), allow::kGranted},
@@ -174,13 +180,15 @@ ApiService DurableTopicRpcs() {
 }
 
 ApiService StatePoolRpcs() {
+  const RpcMethod reading{.answers_may_be_large = true};
   const RpcMethod watching{.kind = RpcMethod::Kind::kSubscription};
   const std::vector<ApiMethod> rows = {
       {"CreateStatePool", Unary<&StatePools::CreateStatePool, AuthorizePoolChange>(), allow::kGranted},
       {"SetStatePoolQuota", Unary<&StatePools::SetStatePoolQuota, AuthorizePoolChange>(), allow::kGranted},
       {"DeleteStatePool", Unary<&StatePools::DeleteStatePool, AuthorizePoolChange>(), allow::kGranted},
       {"UpdateState", Unary<&StatePools::UpdateState, AuthorizePoolChange>(), allow::kGranted},
-      {"GetState", Unary<&StatePools::GetState, AuthorizePoolUse>(), allow::kGranted, {.answers_may_be_large = true}},
+      {"GetState", Unary<&StatePools::GetState, AuthorizePoolUse>(), allow::kGranted, reading},
+      {"ListStateKeys", Unary<&StatePools::ListStateKeys, AuthorizePoolUse>(), allow::kGranted, reading},
       {"WatchState", Unary<ServeWatchState, AuthorizePoolUse>(), allow::kGranted, watching},
       {"ListStatePools",
        Unary<&StatePools::ListStatePools>(),

@@ -9,7 +9,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/reserved_types.h"
 #include "durable/actors/retry_policy.h"
 
 namespace troupe::durable {
@@ -122,8 +124,10 @@ void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::Turn
                   const ActorTime& now) {
   pb::ActorHead& head = record.mutable_head();
   std::string bytes = outcome.SerializeAsString();
+  // What a topic has refused, it may accept once its limits are raised.
   const bool transient =
-      outcome.has_failure() && IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code()));
+      outcome.has_failure() && (IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code())) ||
+                                TypeOfActor(record.name()) == kTopicActorType);
   const ReceiptId by =
       call.call().idempotency_key().empty() || transient ? ReceiptId::kRequestId : ReceiptId::kIdempotencyKey;
   if (by == ReceiptId::kRequestId) {

@@ -28,9 +28,8 @@
 #include "clients/cpp/actor_client.h"
 #include "clients/cpp/auth_client.h"
 #include "clients/cpp/client.h"
-#include "clients/cpp/messaging_client.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "clients/cpp/placement_client.h"
-#include "clients/cpp/pubsub_client.h"
 #include "clients/cpp/trace_client.h"
 #include "clients/cpp/virtual_actor_client.h"
 #include "support/text.h"
@@ -46,7 +45,6 @@ struct CliClients {
         placement(endpoints, options),
         auth(endpoints, options),
         virtual_actors(endpoints, options),
-        pubsub(endpoints, options),
         messaging(endpoints, options) {}
 
   void CancelCalls() {
@@ -55,12 +53,11 @@ struct CliClients {
     placement.CancelCalls();
     auth.CancelCalls();
     virtual_actors.CancelCalls();
-    pubsub.CancelCalls();
     messaging.CancelCalls();
   }
 
   CommandClients With(CommandTracer* tracer) {
-    return {keys, actors, placement, &auth, &keys, &virtual_actors, &pubsub, tracer, &messaging};
+    return {keys, actors, placement, &auth, &keys, &virtual_actors, tracer, &messaging};
   }
 
   Client keys;
@@ -68,7 +65,6 @@ struct CliClients {
   PlacementClient placement;
   AuthClient auth;
   VirtualActorClient virtual_actors;
-  PubSubClient pubsub;
   MessagingClient messaging;
 };
 

@@ -1,7 +1,6 @@
 #include "clients/cpp/actor_client.h"
 
 #include <glog/logging.h>
-#include <google/protobuf/wrappers.pb.h>
 #include <grpcpp/alarm.h>
 
 #include <algorithm>
@@ -40,18 +39,6 @@ struct ActorAttempt {
   std::optional<RpcAttempt> attempt;
   bool is_health_check = false;  // it asks about the node of the attempt before it
 };
-
-// The wrappers have the encoding of grpc.health.v1's messages, whose generated code could clash with a program's own.
-RpcAttempt::Rpc MajorityCheck(absl::Time deadline) {
-  auto service = std::make_unique<google::protobuf::StringValue>();
-  service->set_value("troupe.majority");
-  return {"/grpc.health.v1.Health/Check", std::move(service), std::make_unique<google::protobuf::Int32Value>(),
-          deadline};
-}
-
-bool SaysServing(const RpcAttempt::Rpc& check) {
-  return static_cast<const google::protobuf::Int32Value&>(*check.response).value() == 1;
-}
 
 struct PendingActorCall {
   // Makes the request of one attempt, and the place for its response.

@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "clients/cpp/actor_api.h"
 #include "clients/cpp/internal/calls/retrying_calls.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/request_id.h"
@@ -17,6 +20,80 @@ VirtualActorClient::VirtualActorClient(std::vector<std::string> endpoints, Clien
                                              "an earlier release, which lacks this call")) {}
 
 VirtualActorClient::~VirtualActorClient() = default;
+
+absl::StatusOr<actor::v1::ActorStatus> VirtualActorClient::StatusOf(const std::string& actor, absl::Duration timeout) {
+  actor::v1::GetActorStatusRequest request;
+  request.set_actor(actor);
+  return calls_->Call(&VirtualStub::GetActorStatus, request, OwnerFailover(timeout));
+}
+
+absl::StatusOr<actor::v1::ActorStatus> VirtualActorClient::WaitUntilIdle(const std::string& actor,
+                                                                         absl::Duration timeout) {
+  actor::v1::GetActorStatusRequest request;
+  request.set_actor(actor);
+  const std::stop_token cancel = calls_->CancelToken();
+  const absl::Time deadline = absl::Now() + timeout;
+  RetryBackoff backoff;
+  std::string cause;
+  for (absl::Duration left = timeout; left > absl::ZeroDuration(); left = deadline - absl::Now()) {
+    const absl::Duration wait = std::min(left, kLongestPoll);
+    auto status = calls_->Poll(&VirtualStub::GetActorStatus, request, wait, std::min(left - wait, kTimeout), cancel);
+    if (status.ok() ? status->idle() : !IsRetryable(status.status())) return status;
+    if (status.ok()) backoff = {};
+    if (!absl::IsDeadlineExceeded(status.status())) cause = std::string(status.status().message());
+    const absl::Duration pause = std::min(backoff.PauseAfter(status.status()), deadline - absl::Now());
+    if (!PauseUnlessCancelled(pause, cancel)) return absl::CancelledError("cancelled");
+  }
+  return absl::DeadlineExceededError(absl::StrCat(actor, " was not reported idle within ",
+                                                  absl::FormatDuration(timeout), cause.empty() ? "" : ": ", cause));
+}
+
+absl::StatusOr<bool> VirtualActorClient::Delete(const std::string& actor, absl::Duration timeout) {
+  actor::v1::DeleteActorRequest request;
+  request.set_actor(actor);
+  const auto response = DeleteActor(request, timeout);
+  if (!response.ok()) return response.status();
+  return response->deleted();
+}
+
+absl::StatusOr<uint32_t> VirtualActorClient::Replay(const std::string& actor, absl::Duration timeout) {
+  actor::v1::ReplayDeadLettersRequest request;
+  request.set_actor(actor);
+  request.set_all(true);
+  const auto response = ReplayDeadLetters(request, timeout);
+  if (!response.ok()) return response.status();
+  return response->count();
+}
+
+absl::Status VirtualActorClient::ForEachActor(const std::string& type,
+                                              const std::function<bool(const std::string&)>& each,
+                                              absl::Duration timeout) {
+  if (type.empty()) return absl::InvalidArgumentError("the type is empty; ListVirtualActors lists all types");
+  actor::v1::ListVirtualActorsRequest request;
+  request.set_type(type);
+  request.set_page_size(1000);
+  do {
+    const auto page = calls_->Call(&VirtualStub::ListVirtualActors, request, OwnerFailover(timeout));
+    if (!page.ok() || !std::all_of(page->actors().begin(), page->actors().end(), std::cref(each))) return page.status();
+    request.set_page_token(page->next_page_token());
+  } while (!request.page_token().empty());
+  return absl::OkStatus();
+}
+
+absl::Status VirtualActorClient::ForEachDeadLetter(const std::string& actor_or_type,
+                                                   const std::function<bool(const actor::v1::DeadLetterInfo&)>& each,
+                                                   absl::Duration timeout) {
+  actor::v1::ListDeadLettersRequest request;
+  ActorApi::IsVirtual(actor_or_type) ? request.set_actor(actor_or_type) : request.set_type(actor_or_type);
+  do {
+    const auto page = calls_->Call(&VirtualStub::ListDeadLetters, request, OwnerFailover(timeout));
+    if (!page.ok() || !std::all_of(page->dead_letters().begin(), page->dead_letters().end(), std::cref(each)))
+      return page.status();
+    request.set_from(page->next());
+    request.set_page_token(page->next_page_token());
+  } while (request.from() != 0 || !request.page_token().empty());
+  return absl::OkStatus();
+}
 
 absl::StatusOr<actor::v1::ListTypesResponse> VirtualActorClient::ListTypes(absl::Duration timeout) {
   return calls_->Call(&VirtualStub::ListTypes, {}, {timeout});

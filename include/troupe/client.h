@@ -9,6 +9,7 @@
 #include "clients/cpp/client_options.h"
 #include "clients/cpp/lease_keeper.h"
 #include "clients/cpp/lock_keeper.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "clients/cpp/placement_client.h"
 #include "clients/cpp/virtual_actor_client.h"
 

@@ -18,7 +18,6 @@ class AuthApi;
 class CommandTracer;
 class CoordinationApi;
 class MessagingClient;
-class PubSubClient;
 class VirtualActorApi;
 
 // Tables and messages cut a key or value to this length.
@@ -32,7 +31,6 @@ struct CommandClients {
   AuthApi* auth = nullptr;
   CoordinationApi* coordination = nullptr;
   VirtualActorApi* virtual_actors = nullptr;
-  PubSubClient* pubsub = nullptr;
   CommandTracer* tracer = nullptr;
   MessagingClient* messaging = nullptr;
 };

@@ -9,8 +9,10 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/messaging_input.h"
-#include "clients/cpp/messaging_client.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "support/text.h"
+#include "troupe/messaging/v1/state_pools.pb.h"
+#include "troupe/messaging/v1/worker_pools.pb.h"
 
 namespace troupe {
 namespace {
@@ -78,21 +80,42 @@ ExitCode PrintStatePools(CommandCall call) {
   return ExitCode::kDone;
 }
 
+// The arguments after the pool's name.
+StatePath PathInPool(const Invocation& invocation) {
+  StatePath path;
+  for (size_t i = 1; i < invocation.arguments.size(); ++i) path.push_back(invocation.arguments[i].text);
+  return path;
+}
+
+ExitCode PrintPoolKeys(CommandCall call) {
+  Printer& print = call.print;
+  const auto print_key = [&](const std::string& key) {
+    if (print.format() == Format::kJson) {
+      print.Line(JsonObject().Text("key", key).ToString());
+    } else {
+      print.Line(print.format() == Format::kRaw ? key : Escaped(key));
+    }
+    return !print.interrupted() && print.console().out.good();
+  };
+  const StatePoolRef pool = call.messaging->state_pool(call.invocation.arguments[0].text);
+  const absl::Status listed = pool.ForEachKey(PathInPool(call.invocation), print_key, call.invocation.settings.timeout);
+  if (print.interrupted()) return print.Interrupted();
+  return listed.ok() ? ExitCode::kDone : MessagingFailed(print, listed);
+}
+
 ExitCode PrintPoolState(CommandCall call) {
-  const std::vector<Word>& arguments = call.invocation.arguments;
-  messaging::v1::GetStateRequest request;
-  request.set_pool(arguments[0].text);
-  for (size_t i = 1; i < arguments.size(); ++i) request.add_path(arguments[i].text);
-  const auto value = call.messaging->GetState(request, call.invocation.settings.timeout);
+  const std::string& pool = call.invocation.arguments[0].text;
+  const auto value =
+      call.messaging->state_pool(pool).Get(PathInPool(call.invocation), call.invocation.settings.timeout);
   if (!value.ok()) return MessagingFailed(call.print, value.status());
-  const bool found = !value->json().empty();
+  const bool found = !value->json.empty();
   if (call.print.format() == Format::kJson) {
     JsonObject json;
-    json.Text("pool", request.pool()).Number("version", value->version()).Bool("found", found);
-    if (found) json.Raw("value", HarmlessJson(value->json()));
+    json.Text("pool", pool).Number("version", value->version).Bool("found", found);
+    if (found) json.Raw("value", HarmlessJson(value->json));
     call.print.Line(json.ToString());
   } else if (found) {
-    call.print.Line(HarmlessJson(value->json()));
+    call.print.Line(HarmlessJson(value->json));
   } else {
     call.print.Note("the pool has no value at this path");
   }
@@ -104,7 +127,7 @@ ExitCode SetPoolQuota(CommandCall call) {
   const std::string& pool = arguments[0].text;
   const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(arguments[1].text);
   if (!bytes.ok()) return UsageError(call, bytes.status().message());
-  const absl::Status set = call.messaging->SetStatePoolQuota(pool, *bytes, call.invocation.settings.timeout);
+  const absl::Status set = call.messaging->state_pool(pool).SetQuota(*bytes, call.invocation.settings.timeout);
   if (!set.ok()) return MessagingFailed(call.print, set, "pool states");
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Text("pool", pool).Number("quota_bytes", *bytes).ToString());
@@ -122,13 +145,14 @@ Command DefinePool() {
       {"workers", PrintWorkerPools, "print the worker pools, with their workers and tasks"},
       {"states", PrintStatePools, "print the state pools, with their versions and sizes"},
       {"get", PrintPoolState, "print a state pool's JSON document, or the value at a path of keys", {{"POOL"}, keys}},
+      {"keys", PrintPoolKeys, "print the keys of an object of any size, in no particular order", {{"POOL"}, keys}},
       {"quota", SetPoolQuota, "change the largest size of a state pool's document, up to 64MiB", {{"POOL"}, {"SIZE"}}},
   };
   return {
       .name = "pool",
       .usage = "SUBCOMMAND [POOL [KEY...]]",
       .subcommands = subcommands,
-      .summary_column = 25,
+      .summary_column = 26,
       .summary = "list pools, read a state pool or set its quota",
       .details = "get exits with 1 if there is no such pool or value. With -o json, it adds the version.",
       .examples = "pool workers\npool states -o json\npool get game.lobby players ada\npool quota game.lobby 16MiB"};

@@ -10,8 +10,9 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/signal_trap.h"
 #include "clients/cpp/kv_api.h"
-#include "clients/cpp/pubsub_client.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "support/text.h"
+#include "troupe/messaging/v1/pubsub.pb.h"
 
 namespace troupe {
 namespace {
@@ -44,10 +45,8 @@ ExitCode PublishFailed(Printer& print, const absl::Status& status) {
   return code;
 }
 
-ExitCode PublishWithoutAck(CommandCall call, messaging::v1::TopicMessage message) {
-  messaging::v1::PublishRequest request;
-  *request.add_messages() = std::move(message);
-  const absl::Status status = call.pubsub->Publish(request, call.invocation.settings.timeout);
+ExitCode PublishWithoutAck(CommandCall call, const PubSubMessage& message) {
+  const absl::Status status = call.messaging->Publish(message, call.invocation.settings.timeout);
   if (!status.ok()) return PublishFailed(call.print, status);
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Bool("ok", true).ToString());
@@ -57,68 +56,56 @@ ExitCode PublishWithoutAck(CommandCall call, messaging::v1::TopicMessage message
   return ExitCode::kDone;
 }
 
-ExitCode PublishWithAck(CommandCall call, messaging::v1::TopicMessage message) {
-  messaging::v1::PublishAckedRequest request;
-  *request.mutable_message() = std::move(message);
-  request.set_max_attempts(static_cast<uint32_t>(call.invocation.NumberOf("--attempts", 0)));
-  const auto acked = call.pubsub->PublishAcked(request, call.invocation.settings.timeout);
+ExitCode PublishWithAck(CommandCall call, const PubSubMessage& message) {
+  PublishAckedOptions options{.retry_unanswered = false};
+  options.max_attempts = static_cast<uint32_t>(call.invocation.NumberOf("--attempts", options.max_attempts));
+  const auto acked = call.messaging->PublishAcked(message, options, call.invocation.settings.timeout);
   if (!acked.ok()) return PublishFailed(call.print, acked.status());
   if (call.print.format() == Format::kJson) {
     JsonObject json;
-    json.Bool("ok", true).Number("acknowledged", acked->acknowledged()).Number("attempts", acked->attempts());
+    json.Bool("ok", true).Number("acknowledged", acked->subscriptions).Number("attempts", acked->attempts);
     call.print.Line(json.ToString());
   } else {
-    call.print.Ok(absl::StrCat("acknowledged by ", Counted(acked->acknowledged(), "subscriber", "subscribers"),
-                               " after ", Counted(acked->attempts(), "attempt", "attempts")));
+    call.print.Ok(absl::StrCat("acknowledged by ", Counted(acked->subscriptions, "subscriber", "subscribers"),
+                               " after ", Counted(acked->attempts, "attempt", "attempts")));
   }
   return ExitCode::kDone;
 }
 
-class TopicMessagePrinter final : public SubscriptionListener {
- public:
-  TopicMessagePrinter(Printer& print, std::string pattern, uint64_t count, std::stop_token drain)
-      : print_(print), pattern_(std::move(pattern)), drain_(std::move(drain)), left_(count == 0 ? UINT64_MAX : count) {}
+std::string TopicMessageLine(Format format, const PubSubMessage& message) {
+  if (format == Format::kTable) return absl::StrCat(Escaped(message.topic), "  ", Quoted(message.data));
+  if (format != Format::kJson) return absl::StrCat(Escaped(message.topic), "\t", Escaped(message.data));
+  JsonObject json;
+  json.Text("topic", message.topic).Bytes("data", message.data);
+  if (!message.to.empty()) json.Text("to", message.to);
+  if (!message.id.empty()) json.Text("id", message.id);
+  return json.ToString();
+}
 
-  void OnOpened() override {
-    print_.Note(std::exchange(established_, true) ? "reconnected" : "established: subscribed to " + Quoted(pattern_));
-  }
-
-  absl::Status OnMessage(const messaging::v1::TopicMessage& message) override {
-    print_.Line(Line(message));
-    --left_;
-    if (print_.console().out.flush()) return absl::OkStatus();
+absl::Status PrintTopicMessages(CommandCall call, const std::string& pattern, SubscribeOptions options) {
+  Printer& print = call.print;
+  const uint64_t count = call.invocation.NumberOf("--count", 0);
+  uint64_t left = count == 0 ? UINT64_MAX : count;
+  bool established = false;
+  options.done = [&] { return left == 0 || OutputClosed(print.console()); };
+  options.on_open = [&] {
+    print.Note(std::exchange(established, true) ? "reconnected" : "established: subscribed to " + Quoted(pattern));
+  };
+  options.on_gap = [&](uint64_t dropped) {
+    print.Note(dropped == 0 ? "gap: messages may have been lost"
+                            : absl::StrCat("gap: ", Counted(dropped, "message was", "messages were"), " dropped"));
+  };
+  options.on_disconnect = [&](const absl::Status& cause) {
+    print.Note("reconnecting: " + FailureText(cause, Effect::kReads));
+  };
+  const auto handler = [&](const PubSubMessage& message) {
+    print.Line(TopicMessageLine(print.format(), message));
+    --left;
+    if (print.console().out.flush()) return absl::OkStatus();
     return absl::UnavailableError("the subscriber cannot write its output");
-  }
-
-  void OnGap(uint64_t dropped) override {
-    print_.Note(dropped == 0 ? "gap: messages may have been lost"
-                             : absl::StrCat("gap: ", Counted(dropped, "message was", "messages were"), " dropped"));
-  }
-
-  void OnDisconnected(const absl::Status& cause) override {
-    print_.Note("reconnecting: " + FailureText(cause, Effect::kReads));
-  }
-
-  bool Done() override { return left_ == 0 || OutputClosed(print_.console()); }
-  std::stop_token DrainToken() override { return drain_; }
-
- private:
-  std::string Line(const messaging::v1::TopicMessage& message) const {
-    if (print_.format() == Format::kTable) return absl::StrCat(Escaped(message.topic()), "  ", Quoted(message.data()));
-    if (print_.format() != Format::kJson) return absl::StrCat(Escaped(message.topic()), "\t", Escaped(message.data()));
-    JsonObject json;
-    json.Text("topic", message.topic()).Bytes("data", message.data());
-    if (!message.to().empty()) json.Text("to", message.to());
-    if (!message.id().empty()) json.Text("id", message.id());
-    return json.ToString();
-  }
-
-  Printer& print_;
-  const std::string pattern_;
-  const std::stop_token drain_;
-  uint64_t left_;
-  bool established_ = false;
-};
+  };
+  return call.messaging->Subscribe(pattern, handler, options, call.invocation.settings.timeout);
+}
 
 void PrintSubscription(Printer& print, Table& table,
                        const messaging::v1::ListSubscriptionsResponse::Subscription& row) {
@@ -148,12 +135,9 @@ static ExitCode RunPublish(CommandCall call) {
   }
   auto [data, code] = ValueOf(call, invocation.arguments[1]);
   if (code != ExitCode::kDone) return code;
-  messaging::v1::TopicMessage message;
-  message.set_topic(invocation.arguments[0].text);
-  message.set_data(std::move(data));
-  message.set_to(NameInFlag(invocation, "--to"));
-  if (invocation.Has("--ack")) return PublishWithAck(call, std::move(message));
-  return PublishWithoutAck(call, std::move(message));
+  const PubSubMessage message{
+      .topic = invocation.arguments[0].text, .data = std::move(data), .to = NameInFlag(invocation, "--to")};
+  return invocation.Has("--ack") ? PublishWithAck(call, message) : PublishWithoutAck(call, message);
 }
 
 Command DefinePublish() {
@@ -180,18 +164,18 @@ static ExitCode RunSubscribe(CommandCall call) {
   const Invocation& invocation = call.invocation;
   if (HasEmptyName(invocation, "--group")) return UsageError(call, "--group is empty");
   if (HasEmptyName(invocation, "--client")) return UsageError(call, "--client is empty");
-  messaging::v1::SubscribeRequest::Open open;
-  open.set_pattern(invocation.arguments[0].text);
-  open.set_group(NameInFlag(invocation, "--group"));
-  open.set_client(NameInFlag(invocation, "--client"));
-  HintAtWildcard(call.print, open.pattern());
+  const std::string& pattern = invocation.arguments[0].text;
+  HintAtWildcard(call.print, pattern);
 
   const SignalTrap trap(call.print.console(), invocation.settings.timeout);
   std::stop_source drain, cancel;
   const std::stop_callback on_signal(
       trap.stop(), [&] { (trap.exit_code() == static_cast<ExitCode>(128 + SIGTERM) ? drain : cancel).request_stop(); });
-  TopicMessagePrinter printer(call.print, open.pattern(), invocation.NumberOf("--count", 0), drain.get_token());
-  const absl::Status status = call.pubsub->Subscribe(open, printer, invocation.settings.timeout, cancel.get_token());
+  const absl::Status status = PrintTopicMessages(call, pattern,
+                                                 {.group = NameInFlag(invocation, "--group"),
+                                                  .client = NameInFlag(invocation, "--client"),
+                                                  .drain = drain.get_token(),
+                                                  .cancel = cancel.get_token()});
   if (trap.stop().stop_requested()) return trap.exit_code();
   return status.ok() ? ExitCode::kDone : call.print.Failed(status, Effect::kReads);
 }
@@ -215,7 +199,7 @@ Command DefineSubscribe() {
 }
 
 static ExitCode RunSubscriptions(CommandCall call) {
-  const auto listed = call.pubsub->ListSubscriptions(call.invocation.settings.timeout);
+  const auto listed = call.messaging->ListSubscriptions(call.invocation.settings.timeout);
   if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
   Table table({{"NODE"}, {"PATTERN"}, {"GROUP"}, {"CLIENT"}, {"DELIVERED", true}, {"DROPPED", true}, {"QUEUED", true}});
   for (const auto& row : listed->subscriptions()) PrintSubscription(call.print, table, row);

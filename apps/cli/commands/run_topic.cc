@@ -11,9 +11,10 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
-#include "clients/cpp/messaging_client.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
+#include "troupe/messaging/v1/durable_topics.pb.h"
 
 namespace troupe {
 namespace {
@@ -89,7 +90,7 @@ ExitCode ListDurableTopics(CommandCall call) {
 ExitCode DescribeDurableTopic(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
   Printer& print = call.print;
-  const auto topic = call.messaging->DescribeTopic(name, call.invocation.settings.timeout);
+  const auto topic = call.messaging->topic(name).Describe(call.invocation.settings.timeout);
   if (!topic.ok()) return MessagingFailed(print, topic.status());
   if (print.format() == Format::kJson) {
     print.Line(TopicJson(*topic));
@@ -128,15 +129,15 @@ ExitCode PrintTopicChange(Printer& print, const std::string& name, const absl::S
 }
 
 // The limits that the flags give.
-absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocation& invocation) {
-  messaging::v1::UpdateTopicRequest limits;
+absl::StatusOr<TopicLimits> RetentionOfFlags(const Invocation& invocation) {
+  TopicLimits limits;
   for (const std::string& text : invocation.ValuesOf("--max-messages")) {
     uint64_t count = 0;
     if (!absl::SimpleAtoi(text, &count) || count == 0) {
       return absl::InvalidArgumentError(
           "--max-messages must be a whole number of at least 1; every topic has this limit");
     }
-    limits.set_max_messages(count);
+    limits.max_messages = count;
   }
   for (const std::string& text : invocation.ValuesOf("--max-age")) {
     const absl::Duration age = ParseTtl(text).value_or(absl::ZeroDuration());
@@ -144,7 +145,7 @@ absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocat
       return absl::InvalidArgumentError(absl::StrCat("--max-age: ", Quoted(text, kMaxShownValueBytes),
                                                      " is not none or a time from 1s to 100 years, as in 90s or 7d"));
     }
-    limits.set_max_age_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(age)));
+    limits.max_age = age;
   }
   for (const std::string& text : invocation.ValuesOf("--max-bytes")) {
     const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(text);
@@ -152,28 +153,24 @@ absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocat
       return absl::InvalidArgumentError(
           absl::StrCat("--max-bytes: ", bytes.status().message(), "; for no limit, write none"));
     }
-    limits.set_max_bytes(bytes.value_or(0));
+    limits.max_bytes = bytes.value_or(0);
   }
   return limits;
 }
 
 ExitCode SetTopicRetention(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
-  absl::StatusOr<messaging::v1::UpdateTopicRequest> limits = RetentionOfFlags(call.invocation);
+  absl::StatusOr<TopicLimits> limits = RetentionOfFlags(call.invocation);
   if (!limits.ok()) return UsageError(call, limits.status().message());
   const absl::Duration timeout = call.invocation.settings.timeout;
   if (call.invocation.subcommand->name == "create") {
-    messaging::v1::CreateTopicRequest request;
-    request.set_topic(name);
-    request.set_max_messages(limits->max_messages());
-    request.set_max_age_ms(limits->max_age_ms());
-    request.set_max_bytes(limits->max_bytes());
-    const absl::StatusOr<bool> created = call.messaging->CreateTopic(request, timeout);
+    const absl::StatusOr<bool> created = call.messaging->topic(name).Create(*limits, timeout);
     return PrintTopicChange(call.print, name, created, "created", "exists already");
   }
-  if (limits->ByteSizeLong() == 0) return UsageError(call, "update needs --max-messages, --max-age or --max-bytes");
-  limits->set_topic(name);
-  const absl::StatusOr<TopicInfo> topic = call.messaging->UpdateTopic(*limits, timeout);
+  if (!limits->max_messages && !limits->max_age && !limits->max_bytes) {
+    return UsageError(call, "update needs --max-messages, --max-age or --max-bytes");
+  }
+  const absl::StatusOr<TopicInfo> topic = call.messaging->topic(name).Update(*limits, timeout);
   if (!topic.ok()) return MessagingFailed(call.print, topic.status(), "topic describe");
   if (call.print.format() == Format::kJson) {
     call.print.Line(TopicJson(*topic));
@@ -185,7 +182,7 @@ ExitCode SetTopicRetention(CommandCall call) {
 
 ExitCode DeleteDurableTopic(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
-  const absl::StatusOr<bool> deleted = call.messaging->DeleteTopic(name, call.invocation.settings.timeout);
+  const absl::StatusOr<bool> deleted = call.messaging->topic(name).Delete(call.invocation.settings.timeout);
   return PrintTopicChange(call.print, name, deleted, "deleted", "does not exist");
 }
 
@@ -215,7 +212,7 @@ Command DefineTopic() {
        RunTopicAppend,
        "append up to 100 messages, or else each line of stdin",
        {topic, messages},
-       {"--subject"}},
+       {"--subject", "--idempotency-key"}},
       {"read", RunTopicRead, "print the messages: sequence number, time, subject and data", {topic}, reading},
   };
   return {
@@ -226,6 +223,7 @@ Command DefineTopic() {
                 {"--max-age", "TIME", "create, update: delete messages after TIME, as in 90s or 7d; or none"},
                 {"--max-bytes", "SIZE", "create, update: keep at most SIZE, as in 512MiB; or none"},
                 {"--subject", "SUBJECT", "append: the messages' subject, such as eu.created"},
+                {"--idempotency-key", "KEY", "append: for 24 hours, a repeat with this key appends nothing"},
                 {"--from", "N", "read: start at this sequence number (default the oldest)", Argument::Kind::kNumber},
                 {"--consumer", "NAME", "read: start at this consumer's cursor, and move it past what is printed"},
                 {"--filter", "PATTERN", "read: only messages whose subjects match, such as 'eu.*'"},

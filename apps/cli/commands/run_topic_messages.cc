@@ -13,18 +13,19 @@
 #include "absl/time/time.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/messaging_input.h"
-#include "clients/cpp/messaging_client.h"
+#include "clients/cpp/messaging/messaging_client.h"
 #include "support/text.h"
+#include "troupe/messaging/v1/durable_topics.pb.h"
 
 namespace troupe {
 namespace {
 
 // Those of an append and a fetch.
-constexpr int kAppendBatchMessages = 100;
+constexpr size_t kAppendBatchMessages = 100;
 constexpr size_t kAppendBatchBytes = 512 << 10;
 constexpr uint64_t kFetchBatchMessages = 1000;
 // From this length on, a repeated wait costs the cluster no read. A closed pipe is noticed after it.
-constexpr uint32_t kFollowWaitMs = 6000;
+constexpr absl::Duration kFollowWait = absl::Seconds(6);
 
 std::string LastValueOf(const Invocation& invocation, std::string_view flag) {
   return invocation.Has(flag) ? invocation.ValuesOf(flag).back() : "";
@@ -32,8 +33,11 @@ std::string LastValueOf(const Invocation& invocation, std::string_view flag) {
 
 class TopicAppender {
  public:
-  explicit TopicAppender(CommandCall call) : call_(call), subject_(LastValueOf(call.invocation, "--subject")) {
-    request_.set_topic(call.invocation.arguments[0].text);
+  explicit TopicAppender(CommandCall call)
+      : call_(call), name_(call.invocation.arguments[0].text), subject_(LastValueOf(call.invocation, "--subject")) {
+    if (call.invocation.Has("--idempotency-key")) {
+      options_.idempotency_key = LastValueOf(call.invocation, "--idempotency-key");
+    }
   }
 
   // All or none.
@@ -60,7 +64,7 @@ class TopicAppender {
  private:
   ExitCode TryAppendLines(std::istream& in) {
     // A byte limit of the topic may be below that of a batch.
-    const auto topic = call_.messaging->DescribeTopic(request_.topic(), call_.invocation.settings.timeout);
+    const auto topic = call_.messaging->topic(name_).Describe(call_.invocation.settings.timeout);
     if (!topic.ok()) return MessagingFailed(call_.print, topic.status());
     const size_t max_bytes =
         std::min<uint64_t>(kAppendBatchBytes, topic->max_bytes() == 0 ? UINT64_MAX : topic->max_bytes());
@@ -72,7 +76,7 @@ class TopicAppender {
       if (bytes_ + length + subject_.size() > max_bytes) status = Flush();
       if (!status.ok()) break;
       Add({line.data(), length});
-      if (request_.messages_size() == kAppendBatchMessages || in.rdbuf()->in_avail() <= 0) status = Flush();
+      if (records_.size() == kAppendBatchMessages || in.rdbuf()->in_avail() <= 0) status = Flush();
       if (call_.print.interrupted()) return call_.print.Interrupted();
     }
     const int cause = errno;
@@ -88,20 +92,19 @@ class TopicAppender {
 
   void Add(std::string data) {
     bytes_ += data.size() + subject_.size();
-    messaging::v1::StoredMessage& message = *request_.add_messages();
-    message.set_subject(subject_);
-    message.set_data(std::move(data));
+    records_.push_back({std::move(data), subject_});
   }
 
   absl::Status Flush() {
-    if (request_.messages().empty()) return absl::OkStatus();
-    const absl::StatusOr<uint64_t> first = call_.messaging->Append(request_, call_.invocation.settings.timeout);
+    if (records_.empty()) return absl::OkStatus();
+    const absl::StatusOr<uint64_t> first =
+        call_.messaging->topic(name_).AppendAll(records_, options_, call_.invocation.settings.timeout);
     if (!first.ok()) return first.status();
-    const auto count = static_cast<uint64_t>(request_.messages_size());
+    const uint64_t count = records_.size();
     if (count_ == 0) first_ = *first;
     last_ = *first + count - 1;
     count_ += count;
-    request_.clear_messages();
+    records_.clear();
     bytes_ = 0;
     return absl::OkStatus();
   }
@@ -111,7 +114,7 @@ class TopicAppender {
   ExitCode PrintSummary() const {
     if (call_.print.format() == Format::kJson) {
       JsonObject json;
-      json.Text("topic", request_.topic()).Number("appended", count_);
+      json.Text("topic", name_).Number("appended", count_);
       if (count_ > 0) json.Number("first", first_).Number("last", last_);
       call_.print.Line(json.ToString());
     } else {
@@ -123,51 +126,30 @@ class TopicAppender {
   }
 
   const CommandCall call_;
+  const std::string name_;
   const std::string subject_;
+  TopicAppendOptions options_;
   // The batch that is not appended yet.
-  messaging::v1::AppendRequest request_;
+  std::vector<TopicRecord> records_;
   size_t bytes_ = 0;
   uint64_t count_ = 0;
   uint64_t first_ = 0;
   uint64_t last_ = 0;
 };
 
-std::string StoredMessageLine(Format format, const messaging::v1::StoredMessage& message) {
-  if (format == Format::kRaw) return message.data();
+std::string StoredMessageLine(Format format, const TopicRecord& message) {
+  if (format == Format::kRaw) return message.data;
   if (format == Format::kJson) {
     JsonObject json;
-    json.Number("sequence", message.sequence()).Raw("time_ms", absl::StrCat(message.time_ms()));
-    return json.Text("subject", message.subject()).Bytes("data", message.data()).ToString();
+    json.Number("sequence", message.sequence).Raw("time_ms", absl::StrCat(absl::ToUnixMillis(message.time)));
+    return json.Text("subject", message.subject).Bytes("data", message.data).ToString();
   }
-  const std::string time =
-      absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(message.time_ms()), absl::UTCTimeZone());
+  const std::string time = absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", message.time, absl::UTCTimeZone());
   if (format == Format::kPlain) {
-    return absl::StrCat(message.sequence(), "\t", time, "\t", Escaped(message.subject()), "\t",
-                        Escaped(message.data()));
+    return absl::StrCat(message.sequence, "\t", time, "\t", Escaped(message.subject), "\t", Escaped(message.data));
   }
-  const std::string subject = message.subject().empty() ? "" : Escaped(message.subject()) + "  ";
-  return absl::StrCat(message.sequence(), "  ", time, "  ", subject, Quoted(message.data()));
-}
-
-// Moves the consumer's cursor past a batch, and says where the next fetch begins.
-absl::Status CommitBatch(CommandCall call, const messaging::v1::FetchResponse& batch,
-                         messaging::v1::FetchRequest& fetch) {
-  fetch.set_from(batch.next());
-  if (fetch.consumer().empty()) return absl::OkStatus();
-  if (batch.has_cursor()) fetch.set_if_cursor(batch.cursor());
-  if (batch.next() <= batch.cursor()) return absl::OkStatus();
-  messaging::v1::CommitCursorRequest commit;
-  commit.set_topic(fetch.topic());
-  commit.set_consumer(fetch.consumer());
-  commit.set_next(batch.next());
-  if (batch.has_cursor()) commit.set_if_cursor(batch.cursor());
-  if (batch.has_rewinds()) commit.set_if_rewinds(batch.rewinds());
-  const auto committed = call.messaging->CommitCursor(commit, call.invocation.settings.timeout);
-  if (!committed.ok() || !committed->has_cursor()) return committed.status();
-  // It is another if the consumer was rewound meanwhile.
-  fetch.set_from(committed->cursor());
-  fetch.set_if_cursor(committed->cursor());
-  return absl::OkStatus();
+  const std::string subject = message.subject.empty() ? "" : Escaped(message.subject) + "  ";
+  return absl::StrCat(message.sequence, "  ", time, "  ", subject, Quoted(message.data));
 }
 
 }  // namespace
@@ -175,6 +157,9 @@ absl::Status CommitBatch(CommandCall call, const messaging::v1::FetchResponse& b
 ExitCode RunTopicAppend(CommandCall call) {
   TopicAppender appender(call);
   if (call.invocation.arguments.size() > 1) return appender.AppendArguments();
+  if (call.invocation.Has("--idempotency-key")) {
+    return UsageError(call, "--idempotency-key needs MESSAGE, since the lines of stdin make several appends");
+  }
   std::istream* const in = std::exchange(call.print.console().values, nullptr);
   if (in == nullptr) return UsageError(call, "append needs MESSAGE here, since standard input cannot be read");
   return appender.AppendLines(*in);
@@ -186,38 +171,37 @@ ExitCode RunTopicRead(CommandCall call) {
   if (invocation.Has("--from") && invocation.Has("--consumer")) {
     return UsageError(call, "--from and --consumer exclude each other");
   }
-  messaging::v1::FetchRequest fetch;
-  fetch.set_topic(invocation.arguments[0].text);
-  fetch.set_from(invocation.NumberOf("--from", 0));
-  fetch.set_consumer(LastValueOf(invocation, "--consumer"));
-  fetch.set_filter(LastValueOf(invocation, "--filter"));
+  const DurableTopicRef topic = call.messaging->topic(invocation.arguments[0].text);
+  TopicFetch fetch{.from = invocation.NumberOf("--from", 0),
+                   .consumer = LastValueOf(invocation, "--consumer"),
+                   .filter = LastValueOf(invocation, "--filter")};
   uint64_t last = UINT64_MAX;
   if (invocation.Has("--follow")) {
-    fetch.set_wait_ms(kFollowWaitMs);
+    fetch.wait = kFollowWait;
   } else {
     // Otherwise a busy topic would have no end.
-    const auto topic = call.messaging->DescribeTopic(fetch.topic(), invocation.settings.timeout);
-    if (!topic.ok()) return MessagingFailed(print, topic.status());
-    last = topic->last();
+    const auto info = topic.Describe(invocation.settings.timeout);
+    if (!info.ok()) return MessagingFailed(print, info.status());
+    last = info->last();
   }
   const uint64_t limit = invocation.NumberOf("--limit", 0);
   for (uint64_t left = limit == 0 ? UINT64_MAX : limit; left > 0;) {
-    fetch.set_max_messages(static_cast<uint32_t>(std::min(left, kFetchBatchMessages)));
-    const auto batch = call.messaging->Fetch(fetch, invocation.settings.timeout);
+    fetch.max_messages = static_cast<uint32_t>(std::min(left, kFetchBatchMessages));
+    const auto batch = topic.Fetch(fetch, invocation.settings.timeout);
     if (print.interrupted()) return print.Interrupted();
     if (!batch.ok()) return MessagingFailed(print, batch.status());
-    if (batch->skipped() > 0) {
-      print.Note(absl::StrCat("gap: ", Counted(batch->skipped(), "message was", "messages were"), " deleted"));
+    if (batch->skipped > 0) {
+      print.Note(absl::StrCat("gap: ", Counted(batch->skipped, "message was", "messages were"), " deleted"));
     }
-    for (const auto& message : batch->messages()) print.Line(StoredMessageLine(print.format(), message));
-    left -= std::min(left, static_cast<uint64_t>(batch->messages_size()));
+    for (const auto& message : batch->records) print.Line(StoredMessageLine(print.format(), message));
+    left -= std::min<uint64_t>(left, batch->records.size());
     // A cursor must not pass what was not printed.
     if (print.interrupted()) return print.Interrupted();
     if (!print.console().out.flush() || OutputClosed(print.console())) break;
-    if (const absl::Status committed = CommitBatch(call, *batch, fetch); !committed.ok()) {
+    if (const absl::Status committed = topic.Commit(*batch, fetch, invocation.settings.timeout); !committed.ok()) {
       return MessagingFailed(print, committed, "topic describe");
     }
-    if (batch->next() > last) break;
+    if (batch->next > last) break;
   }
   return ExitCode::kDone;
 }

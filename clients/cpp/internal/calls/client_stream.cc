@@ -13,14 +13,15 @@ namespace troupe {
 namespace {
 
 constexpr absl::Duration kStreamHeartbeat = absl::Seconds(2);
-// How often a bidirectional stream checks whether to send a heartbeat or to drain.
 constexpr absl::Duration kStreamTick = absl::Milliseconds(100);
 
 }  // namespace
 
 ClientStream::ClientStream(std::shared_ptr<grpc::Channel> channel, grpc::ClientContext& context, const Proto& request,
                            Options options)
-    : options_(std::move(options)), context_(context), last_heartbeat_(absl::Now()) {
+    : options_(std::move(options)),
+      context_(context),
+      sender_(std::make_shared<Sender>(options_.heartbeat == nullptr ? nullptr : this)) {
   const absl::Time deadline = absl::FromChrono(context.deadline());
   context.set_deadline(std::chrono::system_clock::time_point::max());
   // The headers leave with the request, so StartCall completes nothing.
@@ -28,44 +29,28 @@ ClientStream::ClientStream(std::shared_ptr<grpc::Channel> channel, grpc::ClientC
   stream_ =
       grpc::TemplatedGenericStub<Proto, Proto>(std::move(channel)).PrepareCall(&context, options_.method, &queue_);
   stream_->StartCall(nullptr);
-  const MutexLock lock(mutex_);
-  closed_ = options_.heartbeat == nullptr;
+  const bool bidirectional = options_.heartbeat != nullptr;
   Step step;
-  stream_->Write(request, closed_ ? grpc::WriteOptions().set_last_message() : grpc::WriteOptions(), &step);
+  stream_->Write(request, bidirectional ? grpc::WriteOptions() : grpc::WriteOptions().set_last_message(), &step);
   Await(step, deadline);
-  if (closed_) return;
-  heartbeats_ = std::jthread([this](const std::stop_token& stop) {
-    while (PauseUnlessCancelled(kStreamTick, stop)) {
-      const MutexLock tick_lock(mutex_);
-      SendHeartbeatIfDue();
-    }
-  });
+  if (bidirectional) heartbeats_ = std::jthread([this](const std::stop_token& stop) { SendHeartbeats(stop); });
 }
 
 bool ClientStream::Read(Proto& response, absl::Time deadline) {
-  const MutexLock lock(mutex_);
   Step step;
   stream_->Read(&response, &step);
-  ended_ = !Await(step, deadline, /*keep_alive=*/!closed_);
+  ended_ = !Await(step, deadline);
+  has_read_ = true;
   return !ended_;
-}
-
-void ClientStream::Write(const Proto& request) {
-  const MutexLock lock(mutex_);
-  Send(request);
 }
 
 grpc::Status ClientStream::Finish(Proto& unwanted) {
   heartbeats_ = {};
   const absl::Time deadline = absl::Now() + options_.max_silence;
   if (!ended_ && options_.heartbeat == nullptr) context_.TryCancel();
-  {
-    const MutexLock lock(mutex_);
-    CloseSendingSide();
-  }
+  sender_->Close();
   while (!ended_) Read(unwanted, deadline);
 
-  const MutexLock lock(mutex_);
   grpc::Status status;
   Step step;
   stream_->Finish(&status, &step);
@@ -73,46 +58,77 @@ grpc::Status ClientStream::Finish(Proto& unwanted) {
   return timed_out_ ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded") : status;
 }
 
-// Cancels the stream at the deadline. A write may be awaited within the wait for a read, and may see that complete.
-bool ClientStream::Await(Step& step, absl::Time deadline, bool keep_alive) {
-  while (true) {
-    if (keep_alive && options_.drain.stop_requested()) CloseSendingSide();
-    if (keep_alive) SendHeartbeatIfDue();
-    if (step.has_value()) return *step;
-    const absl::Time until = keep_alive ? std::min(deadline, absl::Now() + kStreamTick) : deadline;
+// Cancels the stream at the deadline.
+bool ClientStream::Await(Step& step, absl::Time deadline) {
+  while (!Poll(step, deadline)) {
+    deadline = absl::Now() + kDownloadCheck;
+    if (options_.progresses != nullptr && options_.progresses()) continue;
+    timed_out_ = true;
+    context_.TryCancel();
+  }
+  return *step;
+}
+
+// A reader and a writer may wait at once. One of them polls the queue, and completes the steps of both.
+bool ClientStream::Poll(Step& step, absl::Time until) {
+  const MutexLock lock(mutex_);
+  for (bool late = false; !step.has_value() && !late;) {
+    if (polling_) {
+      const absl::Duration left = std::min(until - absl::Now(), kStreamHeartbeat);
+      polled_.WaitUntil(mutex_, std::chrono::steady_clock::now() + absl::ToChronoNanoseconds(left));
+      late = left <= absl::ZeroDuration();
+      continue;
+    }
     void* tag = nullptr;
     bool ok = false;
-    if (queue_.AsyncNext(&tag, &ok, absl::ToChronoTime(until)) == grpc::CompletionQueue::GOT_EVENT) {
-      *static_cast<Step*>(tag) = ok;
-      if (tag == &step) return ok;
-    } else if (until == deadline && options_.progresses != nullptr && options_.progresses()) {
-      deadline = absl::Now() + kDownloadCheck;
-    } else if (until == deadline) {
-      timed_out_ = true;
-      context_.TryCancel();
-      deadline = absl::InfiniteFuture();
+    polling_ = true;
+    {
+      const MutexUnlock unlock(mutex_);
+      late = queue_.AsyncNext(&tag, &ok, absl::ToChronoTime(until)) != grpc::CompletionQueue::GOT_EVENT;
     }
+    polling_ = false;
+    if (!late) *static_cast<Step*>(tag) = ok;
+    polled_.NotifyAll();
+  }
+  return step.has_value();
+}
+
+// On a slow link, a large write may take as long as the node's heartbeats arrive.
+void ClientStream::AwaitWrite(Step& step) {
+  do {
+    has_read_ = false;
+  } while (!Poll(step, absl::Now() + options_.max_silence) && has_read_);
+  Await(step, absl::Now());
+}
+
+void ClientStream::SendHeartbeats(const std::stop_token& stop) {
+  for (absl::Time last = absl::Now(); PauseUnlessCancelled(kStreamTick, stop);) {
+    if (options_.on_tick != nullptr) options_.on_tick(*sender_);
+    if (absl::Now() - last < kStreamHeartbeat) continue;
+    last = absl::Now();
+    sender_->Write(*options_.heartbeat);
   }
 }
 
-void ClientStream::Send(const Proto& request) {
-  if (closed_ || ended_) return;
+void ClientStream::Sender::Write(const Proto& request) {
+  const MutexLock lock(mutex_);
+  if (stream_ == nullptr || stream_->ended_) return;
   Step step;
-  stream_->Write(request, &step);
-  Await(step, absl::Now() + options_.max_silence);
+  stream_->stream_->Write(request, &step);
+  stream_->AwaitWrite(step);
 }
 
-void ClientStream::SendHeartbeatIfDue() {
-  if (absl::Now() - last_heartbeat_ < kStreamHeartbeat) return;
-  last_heartbeat_ = absl::Now();
-  Send(*options_.heartbeat);
-}
-
-void ClientStream::CloseSendingSide() {
-  if (std::exchange(closed_, true) || ended_) return;
-  Step step;
-  stream_->WritesDone(&step);
-  Await(step, absl::Now() + options_.max_silence);
+void ClientStream::Sender::Close() {
+  {
+    const MutexLock lock(mutex_);
+    if (ClientStream* const open = std::exchange(stream_, nullptr); open != nullptr && !open->ended_) {
+      Step step;
+      open->stream_->WritesDone(&step);
+      open->AwaitWrite(step);
+    }
+  }
+  // Only now, or a handler that gives up could still send its error as a result.
+  closed_.request_stop();
 }
 
 }  // namespace troupe

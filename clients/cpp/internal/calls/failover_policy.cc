@@ -20,6 +20,7 @@ constexpr absl::Duration kMaxBackoff = absl::Seconds(1);
 // A pause is cut short to leave this much time, so that a call does not give up long before its deadline.
 constexpr absl::Duration kTimeAfterLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kMaxHedgeDelay = absl::Seconds(2);
+constexpr absl::Duration kMaxFirstOwnerAttempt = absl::Seconds(2);
 constexpr size_t kMaxHedgedAttempts = 3;
 constexpr int kMaxReconnects = 5;
 
@@ -94,6 +95,17 @@ Recovery RetryIfTransient(const absl::Status& error) {
           .disconnect = absl::IsDeadlineExceeded(error)};
 }
 
+FailoverOptions OwnerFailover(absl::Duration timeout) {
+  const auto rule = [](const absl::Status& error) {
+    return absl::IsUnimplemented(error) ? RetryOrSkipOlder(error) : RetryIfTransient(error);
+  };
+  FailoverOptions options{.timeout = timeout, .rule = rule, .urgent = true, .large_reply = true};
+  if (timeout * options.first_share > kMaxFirstOwnerAttempt) {
+    options.first_share = absl::FDivDuration(kMaxFirstOwnerAttempt, timeout);
+  }
+  return options;
+}
+
 FailoverPolicy::FailoverPolicy(FailoverOptions options, absl::Time now)
     : options_(std::move(options)),
       held_until_(now + options_.hold),
@@ -109,7 +121,7 @@ absl::Time FailoverPolicy::Begin(size_t nodes, absl::Time now) {
   ++attempts_;
   ++running_;
   next_time_ = absl::InfiniteFuture();
-  const bool shares = (nodes_ > 1 || options_.urgent) &&
+  const bool shares = options_.first_share < 1 && (nodes_ > 1 || options_.urgent) &&
                       options_.rule(absl::DeadlineExceededError("")).retry == Recovery::kUntilDeadline;
   attempt_begin_ = now;
   attempt_end_ = shares ? std::min(deadline_, std::max(now, held_until_) + share_) : deadline_;

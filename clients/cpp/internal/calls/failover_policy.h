@@ -88,7 +88,8 @@ struct FailoverOptions {
   absl::Duration timeout;
   FailoverRule rule = nullptr;
   // If the rule retries timeouts until the deadline, the first attempt gets only this part of the timeout, so that a
-  // frozen node cannot use up all of it. The share doubles with each attempt that runs out of time.
+  // frozen node cannot use up all of it. The share doubles with each attempt that runs out of time. With 1, an
+  // attempt has all of the time.
   double first_share = 1.0 / 3;
   // For a long poll: the node may hold the call for this long, and the timeout begins afterwards.
   absl::Duration hold = {};
@@ -104,7 +105,13 @@ struct FailoverOptions {
   bool urgent = false;
   // An attempt outlasts its share while its reply is arriving. Only for unary calls.
   bool large_reply = false;
+  // For unary calls that may rightly take long: an attempt ends early if its node fails this check.
+  enum { kUnchecked, kAnswers, kInMajority } health = kUnchecked;
 };
+
+// For calls to the owner of a durable actor, topic or state pool that are safe to repeat. A node that hangs or is cut
+// off may hold a call, so an attempt gets only a part of the timeout. Nodes that lack the method are skipped.
+FailoverOptions OwnerFailover(absl::Duration timeout);
 
 // Not thread-safe.
 class FailoverPolicy {

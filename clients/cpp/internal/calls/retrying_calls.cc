@@ -1,11 +1,20 @@
 #include "clients/cpp/internal/calls/retrying_calls.h"
 
+#include <grpcpp/impl/codegen/client_unary_call.h>
+
 #include <thread>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/internal/calls/rpc_attempt.h"
 
 namespace troupe {
+namespace {
+
+// Also the timeout of a check in a call's first attempt. Later ones get more, in case that the link is merely slow.
+constexpr absl::Duration kHealthCheckInterval = absl::Seconds(1);
+
+}  // namespace
 
 RetryingCalls::TooOld RetryingCalls::NodeRuns(const char* release) {
   return [release](const std::string&) {
@@ -33,8 +42,9 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
     Connection used;  // stays empty if no node is reached
     const auto send = [&](const Connection& connection, grpc::ClientContext* context) {
       used = connection;
-      if (!options.large_reply || end == policy.deadline()) return rpc(connection, context);
-      return RunWhileDownloading(rpc, connection, *context, policy.deadline());
+      const bool supervised =
+          options.health != FailoverOptions::kUnchecked || (options.large_reply && end < policy.deadline());
+      return supervised ? RunSupervised(rpc, connection, *context, options, policy) : rpc(connection, context);
     };
     absl::Status status =
         connections_.Send(send, absl::Ceil(end - now, absl::Milliseconds(1)), *cancel, options.urgent);
@@ -52,21 +62,43 @@ absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions opti
   }
 }
 
-grpc::Status RetryingCalls::RunWhileDownloading(const Connection::Rpc& rpc, const Connection& connection,
-                                                grpc::ClientContext& context, absl::Time limit) const {
+grpc::Status RetryingCalls::RunSupervised(const Connection::Rpc& rpc, const Connection& connection,
+                                          grpc::ClientContext& context, const FailoverOptions& options,
+                                          const FailoverPolicy& policy) const {
   const absl::Time due = absl::FromChrono(context.deadline());
-  context.set_deadline(absl::ToChronoTime(limit));
+  context.set_deadline(absl::ToChronoTime(policy.deadline()));
   bool gave_up = false;
   std::jthread timer([&](const std::stop_token& done) {
-    for (absl::Duration pause = due - absl::Now(); !gave_up && PauseUnlessCancelled(pause, done);
-         pause = kDownloadCheck) {
-      gave_up = !IsDownloading(connection);
+    const auto pause = [&] { return std::min(due - absl::Now(), kHealthCheckInterval); };
+    while (!gave_up && PauseUnlessCancelled(pause(), done) && absl::Now() < due) {
+      if (options.health == FailoverOptions::kUnchecked) continue;
+      const bool needs_majority = options.health == FailoverOptions::kInMajority;
+      gave_up = !IsHealthy(connection, needs_majority, kHealthCheckInterval * policy.attempts(), done);
     }
+    while (!gave_up && IsDownloading(connection) && PauseUnlessCancelled(kDownloadCheck, done)) continue;
+    gave_up = !done.stop_requested();
     if (gave_up) context.TryCancel();
   });
   const grpc::Status status = rpc(connection, &context);
   timer = {};  // joins it
   return gave_up && !status.ok() ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded") : status;
+}
+
+bool RetryingCalls::IsHealthy(const Connection& connection, bool needs_majority, absl::Duration timeout,
+                              const std::stop_token& cancel) const {
+  // A node that is cut off sends its clients away. Behind a load balancer, another one would answer the check.
+  if (connection.channel->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_READY) return !needs_majority;
+  // With one address, the ConnectionWatchdog finds out whether a new connection would do better.
+  if (connections_.known().addresses().size() == 1) return true;
+  const RpcAttempt::Rpc check = MajorityCheck(absl::Now() + timeout);
+  grpc::ClientContext context;
+  context.set_deadline(absl::ToChronoTime(check.deadline));
+  const std::stop_callback on_cancel(cancel, [&] { context.TryCancel(); });
+  const grpc::Status status = grpc::internal::BlockingUnaryCall(
+      connection.channel.get(), {check.method.c_str(), grpc::internal::RpcMethod::NORMAL_RPC}, &context, *check.request,
+      check.response.get());
+  // On a slow link, the check waits behind a large request or reply.
+  return status.ok() ? !needs_majority || SaysServing(check) : connections_.HasReceived(connection, timeout);
 }
 
 void RetryingCalls::CancelCalls() {

@@ -4,6 +4,8 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -13,6 +15,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "absl/time/clock.h"
 #include "actor/base/mutex.h"
 #include "clients/cpp/client_target.h"
 #include "clients/cpp/internal/calls/failover_policy.h"
@@ -22,6 +25,7 @@ namespace troupe {
 
 // How often an overdue wait checks whether its message is still arriving.
 inline constexpr absl::Duration kDownloadCheck = absl::Milliseconds(250);
+inline constexpr absl::Duration kLongestPoll = absl::Seconds(20);
 
 class RetryingCalls {
  public:
@@ -51,6 +55,24 @@ class RetryingCalls {
     return response;
   }
 
+  // A long poll at an owner. Each attempt asks for what is left of `wait`, and the timeout begins afterwards.
+  template <typename Stub, typename Request, typename Response>
+  absl::StatusOr<Response> Poll(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                                std::type_identity_t<Request> request, absl::Duration wait, absl::Duration timeout,
+                                std::optional<std::stop_token> cancel = {}) {
+    FailoverOptions options = OwnerFailover(timeout);
+    options.hold = std::clamp(wait, absl::ZeroDuration(), kLongestPoll);
+    if (wait > absl::ZeroDuration()) options.health = FailoverOptions::kInMajority;
+    const absl::Time until = absl::Now() + options.hold;
+    Response response;
+    const auto rpc = [&](const Connection& connection, grpc::ClientContext* context) {
+      request.set_wait_ms(static_cast<uint32_t>(std::max<int64_t>(0, absl::ToInt64Milliseconds(until - absl::Now()))));
+      return (Stub(connection.channel).*method)(context, request, &response);
+    };
+    if (absl::Status status = Run(rpc, std::move(options), std::move(cancel)); !status.ok()) return status;
+    return response;
+  }
+
   // Cancels the calls in flight, and stops the tokens that were given out. Later calls are not affected.
   void CancelCalls();
   // For an operation that consists of several calls.
@@ -60,9 +82,12 @@ class RetryingCalls {
   bool IsDownloading(const Connection& connection) const { return connections_.IsDownloading(connection); }
 
  private:
-  // Extends the deadline of `context` to `limit`, but gives up after the original one as soon as nothing is arriving.
-  grpc::Status RunWhileDownloading(const Connection::Rpc& rpc, const Connection& connection,
-                                   grpc::ClientContext& context, absl::Time limit) const;
+  // Extends the deadline of `context` to that of the call. It gives up after the original one as soon as nothing is
+  // arriving, and before it if the node fails the health check of `options`.
+  grpc::Status RunSupervised(const Connection::Rpc& rpc, const Connection& connection, grpc::ClientContext& context,
+                             const FailoverOptions& options, const FailoverPolicy& policy) const;
+  bool IsHealthy(const Connection& connection, bool needs_majority, absl::Duration timeout,
+                 const std::stop_token& cancel) const;
 
   const FailoverRule rule_;
   const TooOld too_old_;

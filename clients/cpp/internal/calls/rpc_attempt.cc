@@ -1,5 +1,6 @@
 #include "clients/cpp/internal/calls/rpc_attempt.h"
 
+#include <google/protobuf/wrappers.pb.h>
 #include <grpcpp/generic/generic_stub.h>
 
 #include <utility>
@@ -60,6 +61,18 @@ absl::Status RpcAttempt::status() const {
   if (connect_timed_out_) return absl::DeadlineExceededError("no connection in time");
   if (status_.ok() && !has_response_) return absl::InternalError("the response is missing or malformed");
   return ToAbsl(status_);
+}
+
+// The wrappers have the encoding of grpc.health.v1's messages, whose generated code could clash with a program's own.
+RpcAttempt::Rpc MajorityCheck(absl::Time deadline) {
+  auto service = std::make_unique<google::protobuf::StringValue>();
+  service->set_value("troupe.majority");
+  return {"/grpc.health.v1.Health/Check", std::move(service), std::make_unique<google::protobuf::Int32Value>(),
+          deadline};
+}
+
+bool SaysServing(const RpcAttempt::Rpc& check) {
+  return static_cast<const google::protobuf::Int32Value&>(*check.response).value() == 1;
 }
 
 }  // namespace troupe

@@ -68,6 +68,10 @@ class RpcAttempt {
   bool has_response_ = false;
 };
 
+// Asks a node whether it is in contact with a majority. Release 0.4 answers NOT_FOUND.
+RpcAttempt::Rpc MajorityCheck(absl::Time deadline);
+bool SaysServing(const RpcAttempt::Rpc& check);
+
 }  // namespace troupe
 
 #endif  // TROUPE_CLIENTS_CPP_INTERNAL_CALLS_RPC_ATTEMPT_H_

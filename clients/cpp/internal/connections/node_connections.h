@@ -57,6 +57,9 @@ class NodeConnections {
   bool IsDownloading(const Connection& connection) const {
     return channels_->watchdog().IsDownloading(connection.channel);
   }
+  bool HasReceived(const Connection& connection, absl::Duration time) const {
+    return channels_->watchdog().HasReceived(connection.channel, time);
+  }
   const KnownNodes& known() const { return known_; }
 
  private:

@@ -65,6 +65,22 @@ absl::StatusOr<uint32_t> VirtualActorClient::Replay(const std::string& actor, ab
   return response->count();
 }
 
+absl::StatusOr<actor::v1::ReplayDeadLettersResponse> VirtualActorClient::ReplayType(const std::string& type,
+                                                                                    absl::Duration timeout) {
+  actor::v1::ReplayDeadLettersRequest request;
+  request.set_type(type);
+  request.set_all(true);
+  actor::v1::ReplayDeadLettersResponse sums;
+  do {
+    const auto page = ReplayDeadLetters(request, timeout);
+    if (!page.ok()) return page.status();
+    sums.set_count(sums.count() + page->count());
+    sums.set_skipped(sums.skipped() + page->skipped());
+    request.set_page_token(page->next_page_token());
+  } while (!request.page_token().empty());
+  return sums;
+}
+
 absl::Status VirtualActorClient::ForEachActor(const std::string& type,
                                               const std::function<bool(const std::string&)>& each,
                                               absl::Duration timeout) {

@@ -43,6 +43,9 @@ class VirtualActorClient final : public VirtualActorApi {
   absl::StatusOr<bool> Delete(const std::string& actor, absl::Duration timeout = kTimeout);
   // Moves all dead letters of the actor back into its inbox, and returns their number.
   absl::StatusOr<uint32_t> Replay(const std::string& actor, absl::Duration timeout = kTimeout);
+  // The same for all actors of a type. The timeout is for each page, and the result has the sums.
+  absl::StatusOr<actor::v1::ReplayDeadLettersResponse> ReplayType(const std::string& type,
+                                                                  absl::Duration timeout = kTimeout);
   // These two fetch pages, each within the timeout, until `each` returns false. Names have the form TYPE:ID.
   absl::Status ForEachActor(const std::string& type, const std::function<bool(const std::string&)>& each,
                             absl::Duration timeout = kTimeout);

@@ -207,7 +207,7 @@ Command DefineTopic() {
       {"describe", DescribeDurableTopic, "print a topic's size and limits, and its consumers' cursors", {topic}},
       {"create", SetTopicRetention, "create a topic; if it exists, leave it and exit with 1", {topic}, limits},
       {"update", SetTopicRetention, "change the given limits, and delete the messages beyond them", {topic}, limits},
-      {"delete", DeleteDurableTopic, "delete a topic with its messages and consumers", {topic}},
+      {"delete", DeleteDurableTopic, "delete a topic and its consumers; exit with 1 if there is none", {topic}},
       {"append",
        RunTopicAppend,
        "append up to 100 messages, or else each line of stdin",
@@ -227,12 +227,12 @@ Command DefineTopic() {
                 {"--from", "N", "read: start at this sequence number (default the oldest)", Argument::Kind::kNumber},
                 {"--consumer", "NAME", "read: start at this consumer's cursor, and move it past what is printed"},
                 {"--filter", "PATTERN", "read: only messages whose subjects match, such as 'eu.*'"},
-                {"--limit", "N", "read: exit after N messages", Argument::Kind::kNumber},
+                {"--limit", "N", "read: exit after N messages; with --consumer, use this instead of head",
+                 Argument::Kind::kNumber},
                 {"--follow", "", "read: keep printing new messages until Ctrl-C"}},
       .subcommands = subcommands,
       .summary_column = 34,
       .summary = "manage durable topics, append messages and read them",
-      .details = "Exits with 1 if there is no such topic. With --consumer, use --limit instead of a pipe to head.",
       .examples = "topic read orders --consumer=billing --follow -o json"};
 }
 

@@ -1,5 +1,6 @@
 #include "clients/cpp/messaging/durable_topic.h"
 
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "clients/cpp/internal/messaging/handler_pool.h"
 #include "clients/cpp/internal/messaging/messaging_calls.h"
@@ -119,7 +120,11 @@ absl::Status DurableTopicRef::Consume(const std::string& consumer, const Handler
     if (batch->skipped > 0) options.on_gap(batch->skipped);
     absl::Status handled = HandleRecords(*batch, handler, options.stop);
     absl::Status committed = Commit(*batch, fetch, timeout);
-    if (!handled.ok()) return handled;
+    if (!handled.ok()) {
+      if (committed.ok()) return handled;
+      return {handled.code(),
+              absl::StrCat(handled.message(), "; earlier records may come again: ", committed.message())};
+    }
     while (outlasts(committed)) committed = Commit(*batch, fetch, timeout);
     if (!committed.ok()) return committed;
   }

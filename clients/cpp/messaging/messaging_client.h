@@ -71,7 +71,7 @@ struct SubscribeOptions {
   std::string client = {};
   // How many handlers may run at once, up to 4,096. Above 1, they run on threads of the subscription.
   uint32_t concurrency = 1;
-  // Handles the messages of each topic one at a time, in their order.
+  // Handles the messages of each topic one at a time, in their order. A gap is reported after all earlier ones.
   bool ordered = false;
   // Unsubscribes, handles the messages that were on their way, and ends with OK. Those that need an acknowledgement are
   // left out, and their publisher delivers them again.

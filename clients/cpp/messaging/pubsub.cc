@@ -52,9 +52,9 @@ class ResumingSubscription final
     if (response.opened()) {
       const bool resumed = MarkOpen();
       options_.on_open();
-      if (resumed) options_.on_gap(0);
+      if (resumed) ReportGap(0);
     }
-    if (response.has_gap()) options_.on_gap(response.gap().dropped());
+    if (response.has_gap()) ReportGap(response.gap().dropped());
     for (int i = 0; !options_.cancel.stop_requested() && !options_.done(); ++i) {
       if (i == response.messages_size()) return true;
       Dispatch(*response.mutable_messages(i), stream.sender());
@@ -72,6 +72,12 @@ class ResumingSubscription final
   // No acknowledgement can be sent afterwards.
   void Drain(ClientStream::Sender& sender) override {
     if (unacknowledged_ == 0) sender.Close();
+  }
+
+  void ReportGap(uint64_t dropped) {
+    // Otherwise older messages could overwrite what the program reloads.
+    if (options_.ordered) pool_.AwaitIdle();
+    options_.on_gap(dropped);
   }
 
   void Dispatch(messaging::v1::TopicMessage& wire, const std::shared_ptr<ClientStream::Sender>& sender) {

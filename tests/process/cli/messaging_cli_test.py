@@ -1,6 +1,7 @@
 """The commands topic and pool."""
 
 import json
+import subprocess
 
 import claims
 import cli_jobs
@@ -95,6 +96,19 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         self.assertEqual(follower.process.wait(node.DEADLINE), 0)
         self.assertEqual(self.objects("topic", "list")[0]["consumers"], [{"name": "c", "next": 1207, "lag": 0}])
 
+    def test_an_append_with_a_key_is_made_once(self):
+        self.cli("topic", "create", "log")
+        for _ in range(2):
+            self.assertEqual(self.objects("topic", "append", "log", "a", "--idempotency-key=k")[0]["first"], 1)
+        self.cli("topic", "append", "log", "b", "--idempotency-key=k", code=REFUSED, says="use a new key")
+
+    def test_the_cpp_example_continues_at_its_cursor(self):
+        example = [f"{node.RUNFILES}/apps/examples/order_events", self.n1.address]
+        for run in (1, 2):
+            output = subprocess.check_output(example, text=True, timeout=node.DEADLINE)
+            self.assertEqual(output, f'invoice for order 17\nOK {{"billed":{run}}}\n')
+        self.assertEqual(self.objects("topic", "list")[0]["consumers"], [{"name": "billing", "next": 3, "lag": 0}])
+
     def test_pools_are_listed_and_read(self):
         workers = worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel)
         waiting = workers.Submit.future(worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{}] * 3))
@@ -121,6 +135,9 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         )
         self.assertEqual(self.cli("pool", "get", "name1", "nobody", code=NO, says="no value"), "")
         self.cli("pool", "get", "absent", code=NO, says="absent")
+        self.assertEqual(self.objects("pool", "keys", "name1", "players"), [{"key": "ada"}, {"key": "odd"}])
+        self.assertEqual(self.cli("pool", "keys", "name1", "nobody"), "")
+        self.cli("pool", "keys", "name1", "players", "ada", code=REFUSED, says="not an object")
         self.assertEqual(self.objects("pool", "quota", "name1", "64MiB"), [{"pool": "name1", "quota_bytes": 64 << 20}])
         self.assertIn(64 << 20, [pool["quota_bytes"] for pool in self.objects("pool", "states")])
         self.cli("pool", "quota", "name1", "10", code=REFUSED, says="remove values first")
@@ -140,6 +157,7 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
             ("topic read a --from=1 --consumer=c", "exclude each other"),
             ("topic read a --consumer=", "--consumer is empty"),
             ("topic append a b --follow", "--follow: not a flag of topic append"),
+            ("topic append a --idempotency-key=k", "needs MESSAGE"),
             ("pool quota a", "pool quota: SIZE is missing"),
             ("pool list", "needs one of workers, states, get"),
             ("pool get", "pool get: POOL is missing"),

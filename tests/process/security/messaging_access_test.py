@@ -140,6 +140,7 @@ class MessagingAccessTest(HttpsCase):
         for method, request, allowed in (
             ("CreateTopic", topics_pb2.CreateTopicRequest(topic="log"), {"producer", "owner"}),
             ("Append", appending("log"), {"producer", "owner"}),
+            ("AppendOnce", appending("log", idempotency_key="k"), {"producer", "owner"}),
             ("Fetch", topics_pb2.FetchRequest(**cursor), {"consumer", "owner"}),
             ("CommitCursor", topics_pb2.CommitCursorRequest(next=2, **cursor), {"consumer", "owner"}),
             ("DeleteConsumer", topics_pb2.DeleteConsumerRequest(**cursor), {"consumer", "owner"}),
@@ -175,6 +176,7 @@ class MessagingAccessTest(HttpsCase):
             (bob.states.UpdateState, state_pools_pb2.UpdateStateRequest, {"operations": [{"remove": True}]}),
             (bob.states.SetStatePoolQuota, state_pools_pb2.SetStatePoolQuotaRequest, {"quota_bytes": 99}),
             (bob.states.GetState, state_pools_pb2.GetStateRequest, {}),
+            (bob.states.ListStateKeys, state_pools_pb2.ListStateKeysRequest, {}),
             (watch, state_pools_pb2.GetStateRequest, {}),
             (bob.states.DeleteStatePool, state_pools_pb2.DeleteStatePoolRequest, {}),
         ):
@@ -190,6 +192,9 @@ class MessagingAccessTest(HttpsCase):
         self.assertEqual(
             [user.topics.Append(appending("log", request_id=same)).sequence for user in users * 2], [1, 2] * 2
         )
+        keyed = appending("log", idempotency_key="k")
+        self.assertEqual([user.topics.AppendOnce(keyed).sequence for user in users], [3, 4])
+        self.assertEqual([user.topics.Append(keyed).sequence for user in users], [3, 4])
         add = state_pools_pb2.UpdateStateRequest(
             pool="sums", operations=[{"path": "n", "add_json": "1"}], request_id=same
         )

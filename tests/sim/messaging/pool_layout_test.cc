@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <nlohmann/json.hpp>
 #include <string>
@@ -17,6 +18,7 @@
 #include "durable/actors/turn_rows.h"
 #include "durable/messaging/json_document.h"
 #include "durable/messaging/pool_garbage.h"
+#include "durable/messaging/pool_keys.h"
 #include "durable/messaging/pool_reader.h"
 
 namespace troupe {
@@ -76,6 +78,26 @@ class PoolOverRows {
       return json.status();
     }).IgnoreError();
     return json.value_or(absl::StatusCodeToString(json.status().code()));
+  }
+  // How often each key of the root is listed. `between` runs after each page.
+  absl::StatusOr<std::map<std::string, int>> Keys(uint32_t page_size, const std::function<void()>& between) {
+    std::map<std::string, int> listed;
+    messaging::v1::ListStateKeysRequest request;
+    request.set_page_size(page_size);
+    do {
+      absl::StatusOr<messaging::v1::ListStateKeysResponse> page;
+      absl::Status status = Run([&](const internal::v1::StoredPool& state, durable::TurnRows& rows) {
+        page = ListPoolKeys(state, request, rows);
+        return page.status();
+      });
+      if (!status.ok()) return status;
+      EXPECT_LE(page->keys_size(), static_cast<int>(page_size));
+      EXPECT_LE(touched_.bytes, 512U << 10);
+      for (const std::string& key : page->keys()) ++listed[key];
+      request.set_page_token(page->next_page_token());
+      between();
+    } while (!request.page_token().empty());
+    return listed;
   }
   void Purge(size_t max_rows) {
     Run([&](internal::v1::StoredPool& state, durable::TurnRows& rows) {
@@ -328,6 +350,50 @@ TEST(PoolLayoutTest, WhatCannotBeCommittedOrReadBackIsRefusedAndDamageIsReported
   EXPECT_TRUE(pool.Remove({"wide"}).ok());
   pool.PurgeAll();
   EXPECT_EQ(pool.rows(), 0);
+}
+
+ModelJson ObjectWithKeys(size_t count, const std::string& prefix = "") {
+  ModelJson object = ModelJson::object();
+  for (size_t i = 0; i < count; ++i) object[absl::StrCat(prefix, i)] = "a value of some size, such as a player's";
+  return object;
+}
+
+void ExpectListedOnce(const ModelJson& object, std::map<std::string, int> listed) {
+  for (const auto& member : object.items()) ASSERT_EQ(listed[member.key()], 1) << member.key();
+}
+
+TEST(PoolKeysTest, PagesHaveABoundedCostForManyKeysAndForLongOnes) {
+  for (const ModelJson& object : {ObjectWithKeys(20'000), ObjectWithKeys(30, std::string(40'000, 'k'))}) {
+    PoolOverRows pool;
+    ASSERT_TRUE(pool.Set({}, object).ok());
+    ExpectListedOnce(object, pool.Keys(10'000, [] {}).value());
+  }
+}
+
+TEST(PoolKeysTest, ALastingKeyIsListedOnceWhileTheObjectGrowsShrinksAndIsReplaced) {
+  for (const size_t count : {2U, 9U, 60U, 150U}) {
+    const ModelJson lasting = ObjectWithKeys(count);
+    PoolOverRows pool;
+    ASSERT_TRUE(pool.Set({}, lasting).ok());
+    int page = 0;
+    const auto change = [&] {
+      PoolUpdate update;
+      if (++page % 7 == 0) AddOperation(update, {}).set_set_json(lasting.dump());
+      for (int i = 0; i < 40; ++i) {
+        PoolUpdate::Operation& operation = AddOperation(update, {absl::StrCat("passing", i)});
+        page % 2 == 0 ? operation.set_remove(true) : operation.set_set_json(ModelJson(std::string(200, 'x')).dump());
+      }
+      ASSERT_TRUE(pool.Update(update).ok());
+    };
+    ExpectListedOnce(lasting, pool.Keys(static_cast<uint32_t>(1 + count / 4), change).value());
+  }
+}
+
+TEST(PoolKeysTest, APageTokenDoesNotGrowWithoutLimit) {
+  PoolOverRows pool;
+  const auto replace = [&] { ASSERT_TRUE(pool.Set({}, ObjectWithKeys(200)).ok()); };
+  replace();
+  EXPECT_TRUE(absl::IsAborted(pool.Keys(1, replace).status()));
 }
 
 }  // namespace

@@ -72,7 +72,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
     def started(ctx: troupe.Context, order: Json) -> Callable[..., None]:
         step = functools.partial(c.event, tag=order.get("tag", ""))
-        step(step="started", id=ctx.message_id)
+        step(step="started", id=ctx.message_id, attempt=ctx.attempt)
         return step
 
     def crash(order: Json) -> None:
@@ -143,15 +143,26 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         def clear(self, ctx: troupe.Context) -> None:
             ctx.delete_state()
 
+        def destroy(self, ctx: troupe.Context, order: Json) -> int:
+            if order.get("to"):
+                self.forward(ctx, order)
+            ctx.delete_actor()
+            if order.get("fail"):
+                self.fail(ctx, 0)
+            return self._add(ctx, 0)
+
         def request(self, ctx: troupe.Context, order: Json) -> None:
             argument, context = order.get("arg", ...), order.get("context", ...)
+            timeout = Command(order).seconds("timeout_ms")
             for _ in range(order.get("times", 1)):
-                ctx.request(order["to"], order["method"], argument, reply_to=self.replied, context=context)
+                ctx.request(
+                    order["to"], order["method"], argument, reply_to=self.replied, context=context, timeout=timeout
+                )
 
         @troupe.on_reply
         def replied(self, ctx: troupe.Context, outcome: troupe.Outcome) -> None:
             result = {"failure": describe(outcome.error)} if outcome.error else {"reply": outcome.reply}
-            c.event(step="replied", sender=ctx.sender, context=outcome.context, **result)
+            c.event(step="replied", sender=ctx.sender, context=outcome.context, timed_out=outcome.timed_out, **result)
             self._add(ctx, 1)
 
         def notify(self, ctx: troupe.Context, order: Json) -> None:
@@ -240,6 +251,7 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         state={"count": 0} if c["durable"] else None,
         schema_version=c["schema_version"],
         typed=c.get("typed", False),
+        inbox_capacity=c.get("inbox_capacity"),
         turn_timeout=c.seconds("turn_timeout_ms"),
         retry=troupe.RetryPolicy(
             max_attempts=policy.get("max_attempts") or None,
@@ -289,6 +301,17 @@ def state_change(c: Command) -> Any:
     return troupe.Add(c["value"]) if c["op"] == "add" else troupe.Remove()
 
 
+def dead_letter(letter: troupe.DeadLetter) -> Json:
+    message = {"method": letter.method, "arg": letter.argument}
+    return {"actor": letter.actor, "number": str(letter.number), "error": letter.error, **message}
+
+
+def actor_status(status: troupe.ActorStatus) -> Json:
+    names = ("exists", "state", "idle", "running", "queued", "attempt", "last_error", "dead_letter_count")
+    letters = [dead_letter(each) for each in status.dead_letters]
+    return {name: getattr(status, name) for name in names} | {"dead_letters": letters}
+
+
 class Driver:
     """The method `do_OP` runs the command OP."""
 
@@ -326,6 +349,9 @@ class Driver:
         iterator, step = (iter(items), next) if self.blocking else (aiter(items), anext)
         while (item := await self.invoke(step, iterator, None)) is not None:
             yield item
+
+    async def collect(self, c: Command, method: Callable[..., Any], *args: Any) -> list[Any]:
+        return [each async for each in self.iterate(method(*args, timeout=c.seconds("timeout_ms")))]
 
     def follow(self, c: Command, stream: Any, on_item: Callable[[Any], None] | None = None) -> None:
         """Reports the items of a feed, and the error that ends a feed or a service."""
@@ -473,6 +499,30 @@ class Driver:
     async def do_tell(self, c: Command) -> None:
         await self.call(c, self.client.actor(c["actor"]).tell, c["method"], c.get("arg", ...))
 
+    async def do_status(self, c: Command) -> Json:
+        return actor_status(await self.call(c, self.client.actor(c["actor"]).status))
+
+    async def do_wait_idle(self, c: Command) -> Json:
+        return actor_status(await self.call(c, self.client.actor(c["actor"]).wait_idle))
+
+    async def do_actor_delete(self, c: Command) -> Json:
+        return {"deleted": await self.call(c, self.client.actor(c["actor"]).delete)}
+
+    async def do_actor_list(self, c: Command) -> Json:
+        return {"actors": await self.collect(c, self.client.list_actors, c["type"])}
+
+    async def do_dead_letters(self, c: Command) -> Json:
+        if "actor" in c:
+            letters = await self.collect(c, self.client.actor(c["actor"]).dead_letters)
+        else:
+            letters = await self.collect(c, self.client.dead_letters, c["type"])
+        return {"dead_letters": [dead_letter(each) for each in letters]}
+
+    async def do_replay(self, c: Command) -> Json:
+        if "actor" in c:
+            return {"count": await self.call(c, self.client.actor(c["actor"]).replay_dead_letters)}
+        return {"count": await self.call(c, self.client.replay_dead_letters, c["type"])}
+
     async def do_host(self, c: Command) -> None:
         worker = counter_worker(c, self.client, self.blocking)
         self.follow(c, await self.call(c, self.client.host, worker, concurrency=c.get("concurrency")))
@@ -492,14 +542,24 @@ class Driver:
         return {"acknowledged": receipt.acknowledged, "attempts": receipt.attempts}
 
     async def do_subscribe(self, c: Command) -> None:
+        loop = asyncio.get_running_loop()
+
+        def exists(key: bytes) -> bool:
+            return bool(asyncio.run_coroutine_threadsafe(self.invoke(self.client.get, key), loop).result())
+
         def handle(message: troupe.Message) -> None:
             c.event(topic=message.topic, data=message.data, id=message.id)
+            while "hold" in c and exists(c["hold"].encode() + message.data):
+                time.sleep(0.05)
             time.sleep(c.seconds("ms") or 0)
+            if "hold" in c:
+                c.event(done=True, topic=message.topic, data=message.data)
             c["reject"] -= 1
             if c["reject"] >= 0:
                 raise troupe.FailedPreconditionError("refused")
 
         options = {"group": c.get("group", ""), "name": c.get("client"), "on_gap": lambda _: c.event(gap=True)}
+        options |= {name: c[name] for name in ("concurrency", "ordered") if name in c}
         self.follow(c, await self.call(c, self.client.subscribe, c["pattern"], handle, **options))
 
     async def do_topic_create(self, c: Command) -> Json:
@@ -514,7 +574,8 @@ class Driver:
 
     async def do_append(self, c: Command) -> Json:
         messages = [(each["subject"], each.data("data")) for each in c["messages"]]
-        return {"sequence": str(await self.call(c, self.client.topic(c["topic"]).append_all, messages))}
+        append, key = self.client.topic(c["topic"]).append_all, c.get("idempotency_key", "")
+        return {"sequence": str(await self.call(c, append, messages, idempotency_key=key))}
 
     async def do_fetch(self, c: Command) -> Json:
         fetch = self.client.topic(c["topic"]).fetch
@@ -540,6 +601,33 @@ class Driver:
 
         task = self.tasks.create_task(report())
         self.closers[c["id"]] = close
+
+    async def do_take(self, c: Command) -> Json:
+        topic = self.client.topic(c["topic"])
+        sequences: list[str] = []
+
+        def handle(item: troupe.Record | troupe.Gap) -> bool:
+            if len(sequences) == c["count"]:
+                if c.get("fail"):
+                    raise InterruptedError
+                return False
+            if isinstance(item, troupe.Record):
+                sequences.append(str(item.sequence))
+            return True
+
+        def take_in_thread() -> None:
+            for item in topic.consume(c["consumer"]):
+                if not handle(item):
+                    break
+
+        async def take_async() -> None:
+            async for item in topic.consume(c["consumer"]):
+                if not handle(item):
+                    break
+
+        with contextlib.suppress(InterruptedError):
+            await self.invoke(take_in_thread if self.blocking else take_async)
+        return {"sequences": sequences}
 
     async def do_work(self, c: Command) -> None:
         async def handle(task: troupe.Task) -> bytes:
@@ -575,6 +663,9 @@ class Driver:
     async def do_state_get(self, c: Command) -> Json:
         state = await self.call(c, self.client.state_pool(c["pool"]).get, tuple(c["path"]))
         return {"version": str(state.version), "value": state.value}
+
+    async def do_state_keys(self, c: Command) -> Json:
+        return {"keys": await self.collect(c, self.client.state_pool(c["pool"]).keys, tuple(c["path"]))}
 
     async def do_state_update(self, c: Command) -> Json:
         changes = [(tuple(each["path"]), state_change(each)) for each in c["operations"]]

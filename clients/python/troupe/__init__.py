@@ -11,7 +11,9 @@ from ._context import Context, Outcome
 from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Tls
 from ._elections import Holder
+from ._encoding import Duration
 from ._kv import AsyncWatch, Changes, Entry, Event
+from ._management import ActorStatus, DeadLetter
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import Add, AsyncStatePool, Remove, State, Update
 from ._streams import AsyncFeed, AsyncService
@@ -42,6 +44,7 @@ __all__ = [
     "AbortedError",
     "AccessError",
     "Actor",
+    "ActorStatus",
     "Add",
     "AsyncActor",
     "AsyncClient",
@@ -61,9 +64,11 @@ __all__ = [
     "ClosedError",
     "Code",
     "Context",
+    "DeadLetter",
     "DeadlineExceededError",
     "Delete",
     "DoNotRetryError",
+    "Duration",
     "Entry",
     "Event",
     "FailedPreconditionError",

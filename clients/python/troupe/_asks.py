@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable, Coroutine
 from typing import Any
 
+from ._encoding import Duration
 from ._proto import actor_pb2
 from .errors import ClosedError, UnknownOutcomeError
 
@@ -20,7 +21,7 @@ class Asker:
 
     ask: Callable[[actor_pb2.Call, float], Coroutine[Any, Any, str]]
     # Checks a timeout, and replaces None by the default.
-    budget: Callable[[float | None], float]
+    budget: Callable[[Duration | None], float]
 
 
 class Asks:
@@ -39,7 +40,7 @@ class Asks:
         for future in running:
             future.cancel()
 
-    def ask(self, call: actor_pb2.Call, timeout: float | None, decode: Callable[[str], Any]) -> Any:
+    def ask(self, call: actor_pb2.Call, timeout: Duration | None, decode: Callable[[str], Any]) -> Any:
         """Returns a coroutine in a thread that runs an event loop, and otherwise blocks."""
         budget = self._asker.budget(timeout)
         try:

@@ -5,7 +5,7 @@ import time
 from collections.abc import Iterable
 
 from ._connection import Connection, Rpc, time_left
-from ._encoding import BadValueError, Data, to_bytes, to_millis
+from ._encoding import BadValueError, Data, Duration, to_bytes, to_millis
 from ._proto import kv_pb2
 from ._retry import UNANSWERED, Failure, Retry
 from .errors import (
@@ -33,7 +33,7 @@ class Put:
     key: Data
     value: Data
     _: dataclasses.KW_ONLY
-    ttl: float | None = None
+    ttl: Duration | None = None
     if_exists: bool | None = None
     if_version: int | None = None
     if_value: Data | None = None
@@ -70,7 +70,7 @@ def batch_key(key: Data, field: str) -> bytes:
 
 
 async def get_each(
-    connection: Connection, keys: list[bytes], timeout: float | None
+    connection: Connection, keys: list[bytes], timeout: Duration | None
 ) -> list[kv_pb2.KeyResult | TroupeError]:
     deadline = time.monotonic() + connection.budget(timeout)
     if not keys:
@@ -110,7 +110,7 @@ def _write(write: Put | Delete, field: str) -> kv_pb2.BatchWriteRequest.Write:
 
 
 async def write_each(
-    connection: Connection, writes: Iterable[Put | Delete], timeout: float | None
+    connection: Connection, writes: Iterable[Put | Delete], timeout: Duration | None
 ) -> list[int | TroupeError]:
     """While a shard has not answered, the whole request is retried. Its ID keeps the others from applying it twice."""
     request = kv_pb2.BatchWriteRequest(
@@ -147,7 +147,7 @@ async def write_each(
     return [results[i] for i in range(len(request.writes))]
 
 
-async def delete_range(connection: Connection, prefix: bytes, all_keys: bool, timeout: float | None) -> int:
+async def delete_range(connection: Connection, prefix: bytes, all_keys: bool, timeout: Duration | None) -> int:
     if not prefix and not all_keys:
         raise InvalidArgumentError("an empty prefix would delete all keys; pass all_keys=True if you mean that")
     budget = connection.budget(timeout)

@@ -1,19 +1,21 @@
 """The asyncio client."""
 
+import asyncio
 import math
 import os
 import time
-from collections.abc import Callable, Sequence
-from typing import Self
+from collections.abc import AsyncIterator, Callable, Sequence
+from typing import Any, Self
 
-from . import _coordination, _elections, _host, _pubsub
+from . import _coordination, _elections, _host, _management, _pubsub
 from ._actors import AsyncActor
 from ._connection import Connection
 from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Credentials, FileName, Tls
 from ._elections import Holder
-from ._encoding import Data, to_bytes, to_millis
+from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds
 from ._kv import KeyValue
+from ._management import DeadLetter, S
 from ._proto import pubsub_pb2
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import AsyncStatePool
@@ -30,7 +32,7 @@ class AsyncClient(KeyValue):
     `endpoints` are HOST:PORT addresses, as a list or joined by commas. It starts at a random one, or with
     `spread=False` at the first. Without endpoints, it uses $TROUPE_ENDPOINT, or else 127.0.0.1:7101, and the CLI's
     variables for TLS and tokens. `timeout` is the default for each call, including its retries. `name` is the address
-    for direct messages, and appears in listings. All durations are in seconds.
+    for direct messages, and appears in listings. A duration is a number of seconds or a timedelta.
     """
 
     def __init__(
@@ -39,7 +41,7 @@ class AsyncClient(KeyValue):
         *,
         tls: Tls | None = None,
         token: str | None = None,
-        timeout: float = 10.0,
+        timeout: Duration = 10.0,
         name: str = "",
         token_file: FileName | None = None,
         spread: bool = True,
@@ -49,13 +51,19 @@ class AsyncClient(KeyValue):
             credentials = Credentials.from_environment(tls, token, token_file)
         else:
             credentials = Credentials(tls, token, token_file)
-        super().__init__(Connection(endpoints, credentials, timeout, spread))
+        super().__init__(Connection(endpoints, credentials, to_seconds(timeout, "timeout"), spread))
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)
 
     async def close(self) -> None:
-        """Ends all calls, feeds and services at once. Leases are no longer renewed, and expire."""
-        await self._connection.close()
+        """Ends all calls, feeds and services at once. Leases are no longer renewed, and expire.
+
+        It first commits what consumer loops have handled.
+        """
+        try:
+            await asyncio.gather(*(flush() for flush in self._connection.consumer_flushes))
+        finally:
+            await self._connection.close()
 
     async def __aenter__(self) -> Self:
         return self
@@ -63,19 +71,19 @@ class AsyncClient(KeyValue):
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def lease(self, ttl: float, *, keep_alive: bool = True, timeout: float | None = None) -> AsyncLease:
+    async def lease(self, ttl: Duration, *, keep_alive: bool = True, timeout: Duration | None = None) -> AsyncLease:
         """Grants a lease, which is renewed in the background unless `keep_alive` is false."""
-        return await _coordination.grant(self._connection, ttl, keep_alive, timeout)
+        return await _coordination.grant(self._connection, to_seconds(ttl, "ttl"), keep_alive, timeout)
 
     async def lock(
         self,
         name: Data,
         *,
-        wait: float = math.inf,
-        ttl: float = 10.0,
+        wait: Duration = math.inf,
+        ttl: Duration = 10.0,
         lease: AsyncLease | None = None,
         value: Data = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncLock:
         """Raises DeadlineExceededError if the lock is still taken after `wait`. Without `lease`, it gets its own.
 
@@ -83,18 +91,34 @@ class AsyncClient(KeyValue):
         """
         if lease and not isinstance(lease, AsyncLease):
             raise InvalidArgumentError("lease must be what client.lease() returned, so that its loss can be noticed")
-        name, value, give_up = to_bytes(name, "name"), to_bytes(value, "value"), time.monotonic() + max(wait, 0)
+        name, value = to_bytes(name, "name"), to_bytes(value, "value")
+        give_up = time.monotonic() + max(to_seconds(wait, "wait"), 0)
         budget = self._connection.budget(timeout)
         holder = lease or await self.lease(ttl, timeout=timeout)
         return await AsyncLock(self._connection, name, holder, not lease)._acquire(value, give_up, budget)
 
-    async def observe(self, name: Data, *, timeout: float | None = None) -> AsyncFeed[Holder]:
+    async def observe(self, name: Data, *, timeout: Duration | None = None) -> AsyncFeed[Holder]:
         """Gives the lock's holder now and after each change, through any outage. It may skip one that did not last."""
         return await _elections.observe(self._connection, to_bytes(name, "name"), timeout)
 
-    def actor(self, type: str, id: str | None = None) -> AsyncActor:
-        """Refers to the virtual actor `type:id`, or without an ID to the actor of that name."""
-        return AsyncActor(self._connection, type if id is None else f"{type}:{id}")
+    def actor(self, type: str, id: str | None = None, *, state_type: type[S] | None = None) -> AsyncActor[S]:
+        """Refers to the virtual actor `type:id`, or without an ID to the actor of that name.
+
+        Its status has the state as a `state_type`, or else as plain JSON.
+        """
+        return AsyncActor(self._connection, type if id is None else f"{type}:{id}", state_type or Any)
+
+    def list_actors(self, type: str, *, timeout: Duration | None = None) -> AsyncIterator[str]:
+        """Yields "type:id" for each actor that has stored data, in no order. `timeout` applies to each page."""
+        return _management.actors_of_type(self._connection, type, timeout)
+
+    def dead_letters(self, type: str, *, timeout: Duration | None = None) -> AsyncIterator[DeadLetter]:
+        """Yields those of all actors of a type. `timeout` applies to each page."""
+        return _management.dead_letters_of_type(self._connection, type, timeout)
+
+    async def replay_dead_letters(self, type: str, *, timeout: Duration | None = None) -> int:
+        """Queues those of all actors of a type again, and returns their number. It is not atomic."""
+        return await _management.replay_type(self._connection, type, timeout)
 
     async def host(
         self,
@@ -102,7 +126,7 @@ class AsyncClient(KeyValue):
         *,
         threads: int | None = None,
         concurrency: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncService:
         """Runs the worker's actors in the background: `concurrency` at a time, of which `threads` are not `async`.
 
@@ -112,7 +136,7 @@ class AsyncClient(KeyValue):
         return await _host.serve(self._connection, host, timeout)
 
     async def publish(
-        self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: float | None = None
+        self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: Duration | None = None
     ) -> None:
         """Delivers at most once, in the order of the calls. With `to`, only clients of that name get the message."""
         await self._publisher.publish(
@@ -127,8 +151,8 @@ class AsyncClient(KeyValue):
         to: str = "",
         id: str = "",
         max_attempts: int = 5,
-        backoff: float = 0.1,
-        timeout: float | None = None,
+        backoff: Duration = 0.1,
+        timeout: Duration | None = None,
     ) -> Receipt:
         """Waits for the subscribers. Raises NotFoundError if there is none, and AbortedError if one keeps rejecting."""
         message = pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data, "data"), to=to, id=id)
@@ -145,13 +169,19 @@ class AsyncClient(KeyValue):
         group: str = "",
         name: str | None = None,
         on_gap: Callable[[Gap], object] | None = None,
-        timeout: float | None = None,
+        concurrency: int = 1,
+        ordered: bool = False,
+        timeout: Duration | None = None,
     ) -> AsyncSubscription:
-        """Calls `handler` with one message at a time. Returning acknowledges the message, and raising rejects it."""
-        return await _pubsub.subscribe(self._connection, self._opening(pattern, group, name), handler, on_gap, timeout)
+        """Calls `handler` with each message. Returning acknowledges the message, and raising rejects it.
+
+        Up to `concurrency` handlers run at once. With `ordered`, those of one topic run one at a time, in order.
+        """
+        opening = self._opening(pattern, group, name)
+        return await _pubsub.subscribe(self._connection, opening, handler, on_gap, concurrency, ordered, timeout)
 
     async def listen(
-        self, pattern: str, *, group: str = "", name: str | None = None, timeout: float | None = None
+        self, pattern: str, *, group: str = "", name: str | None = None, timeout: Duration | None = None
     ) -> AsyncListener:
         """Like `subscribe`, but as an iterator. The caller acknowledges messages with `Message.ack`."""
         return await _pubsub.listen(self._connection, self._opening(pattern, group, name), timeout)

@@ -6,12 +6,13 @@ import math
 import random
 import time
 import weakref
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
 from ._callers import calling_as
 from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
+from ._encoding import Duration, to_seconds
 from ._fork import keep_forever, on_fork
 from ._proto import kv_pb2
 from ._relay import RelayedChannel
@@ -50,6 +51,8 @@ _CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 _MAX_RETRY_TIME = 60.0
 SPARE_INTERVAL = 0.25
 SPARE_LIFETIME = 3.0
+# The cluster version that has actor status, inbox capacities, idempotent appends and key listings.
+JOBS_VERSION = 12
 
 
 @dataclasses.dataclass(frozen=True)
@@ -121,6 +124,8 @@ class Connection:
         self._tasks: set[asyncio.Task[None]] = set()
         # The `stop` methods of the services that run handlers.
         self.service_stops: set[Callable[[], Awaitable[None]]] = set()
+        # For each consumer loop: what commits its progress, and its topic and consumer.
+        self.consumer_flushes: dict[Callable[[], Awaitable[None]], tuple[str, str]] = {}
         self._watchdog = Watchdog(len(self.endpoints), self._serves, self.spawn)
 
     @classmethod
@@ -132,8 +137,8 @@ class Connection:
             keep_forever(*connection._tasks)
             connection._start_over()
 
-    def budget(self, timeout: float | None) -> float:
-        budget = self.timeout if timeout is None else timeout
+    def budget(self, timeout: Duration | None) -> float:
+        budget = self.timeout if timeout is None else to_seconds(timeout, "timeout")
         if not budget > 0:
             raise InvalidArgumentError(f"the timeout must be a positive number of seconds, not {budget}")
         return budget
@@ -266,7 +271,7 @@ class Connection:
         except StatusError as status:
             raise UnavailableError(status.message) from None
 
-    async def require_version(self, version: int, feature: str, timeout: float | None) -> float:
+    async def require_version(self, version: int, feature: str, timeout: Duration | None) -> float:
         """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""
         deadline = time.monotonic() + self.budget(timeout)
         if self._cluster_version < version:
@@ -278,14 +283,23 @@ class Connection:
         return time_left(deadline)
 
     async def write(
-        self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0, check: Check[R] | None = None
+        self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0, check: Check[R] | None = None
     ) -> R:
         """Calls with a new request ID."""
         with self._ids.assign(request.request_id):
             return await self.call(rpc, request, timeout, hold=hold, check=check)
 
+    async def pages(self, rpc: Rpc[R], request: Any, timeout: Duration | None) -> AsyncIterator[R]:
+        """Follows `next_page_token`. `timeout` applies to each page."""
+        while True:
+            page: Any = await self.call(rpc, request, timeout)
+            yield page
+            if not page.next_page_token:
+                return
+            request.page_token = page.next_page_token
+
     async def call(
-        self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0, check: Check[R] | None = None
+        self, rpc: Rpc[R], request: Any, timeout: Duration | None, *, hold: float = 0, check: Check[R] | None = None
     ) -> R:
         """`hold` is the time that a healthy node may take on purpose before it answers."""
         budget = self.budget(timeout)

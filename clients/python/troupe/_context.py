@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._actors import new_call, reply_decoder
 from ._asks import Asks
-from ._encoding import to_millis, to_text
+from ._encoding import Duration, to_millis, to_seconds, to_text
 from ._proto import host_pb2
 from ._shapes import Shape, to_argument
 from ._streams import log
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
 else:
     S, R, C = TypeVar("S"), TypeVar("R"), TypeVar("C")
 
+_MAX_REQUEST_TIMEOUT = 365 * 86400
+
 
 @dataclasses.dataclass(frozen=True)
 class Outcome(Generic[R, C]):
@@ -33,10 +35,16 @@ class Outcome(Generic[R, C]):
     context: C
     reply: R | None = None
     error: TroupeError | None = None
+    # The request's own timeout has passed. `error` is set too, but the target may still commit.
+    timed_out: bool = False
 
 
 def decode_outcome(reply: Shape, context: Shape, value: Any, field: str) -> Outcome:
     match value:
+        case {"timed_out": True, "error": {"message": str(message)}}:
+            # DeadlineExceededError would promise that nothing was done.
+            error = TroupeError(message, code=Code.DEADLINE_EXCEEDED)
+            return Outcome(context.decode(value.get("context"), "context"), error=error, timed_out=True)
         case {"error": {"code": str(code), "message": str(message)}}:
             error = error_for(Code.__members__.get(code, Code.UNKNOWN), message)
             return Outcome(context.decode(value.get("context"), "context"), error=error)
@@ -61,7 +69,7 @@ class Context(Generic[S]):
         # "type:id", and the ID alone.
         self.actor: str = invocation.actor
         self.id: str = invocation.actor.partition(":")[2]
-        # A dataclass or JSON value, which the method may change or replace. None if the actor is not durable.
+        # A typed or JSON value, which the method may change or replace. None if the actor is not durable.
         self.state: S = actor_type.decode_state(state)
         # Grows with each commit, so it can serve as a fencing token.
         self.version: int = invocation.version
@@ -70,6 +78,8 @@ class Context(Generic[S]):
         self.sender: str = turn.sender
         # The same each time that the message is handled, so it can serve as an idempotency key for other systems.
         self.message_id: str = turn.message_id
+        # Counts from 1, again after a replay. RetryLaterError uses up none. 0 before cluster version 12.
+        self.attempt: int = turn.attempt
         self.reminder: str = turn.reminder
         self.missed_ticks: int = turn.missed_ticks
         # The W3C trace context, or empty. Calls that the method makes inherit it.
@@ -85,35 +95,55 @@ class Context(Generic[S]):
 
     @property
     def cancelled(self) -> bool:
-        """True once the turn is abandoned, as after its time limit. Its effects will be discarded."""
+        """True once the turn is abandoned, as at its time limit or by a deletion. Its effects will be discarded."""
         return self._cancelled.is_set()
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
+    def wait_cancelled(self, timeout: Duration | None = None) -> bool:
         """Blocks for up to `timeout` seconds, and returns `cancelled`. An async method gets CancelledError instead."""
-        return self._cancelled.wait(timeout)
+        return self._cancelled.wait(to_seconds(timeout, "timeout"))
 
     def delete_state(self) -> None:
         """Deletes the stored state. `state` has its initial value again."""
         self.state = self._type.decode_state(self._type.initial_state)
         self._effects_for("delete_state").deletes_state = True
 
+    def delete_actor(self) -> None:
+        """Deletes the state, reminders and dead letters when this turn commits, including those that it sets.
+
+        Its reply and sends are delivered. Messages that still wait meet a fresh actor.
+        """
+        self._effects_for("delete_actor").deletes_actor = True
+
     def send(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
         self._effects_for("send").sends.add(actor=actor, method=method, json=to_argument(argument))
 
     def request(
-        self, actor: str, method: str, argument: Any = ..., *, reply_to: str | Callable[..., Any], context: Any = ...
+        self,
+        actor: str,
+        method: str,
+        argument: Any = ...,
+        *,
+        reply_to: str | Callable[..., Any],
+        context: Any = ...,
+        timeout: Duration | None = None,
     ) -> None:
         """Like `send`, and a later turn gets the reply or error exactly once, as an Outcome with this `context`.
 
-        `reply_to` is a method of this actor that is marked `on_reply`, or its name.
+        `reply_to` is a method of this actor that is marked `on_reply`, or its name. After `timeout`, the outcome is
+        `timed_out`. The target may then still commit, and its reply is dropped.
         """
         name = reply_to if isinstance(reply_to, str) else getattr(reply_to, "__name__", "")
         if name not in self._type.methods or not self._type.methods[name].takes_outcome:
             raise InvalidArgumentError(f"reply_to must be a method that is marked @troupe.on_reply, not {name!r:.130}")
-        payload, context_json = to_argument(argument), to_argument(context, "context")
-        sends = self._effects_for("request").sends
-        sends.add(actor=actor, method=method, json=payload, reply_method=name, context_json=context_json)
+        self._effects_for("request").sends.add(
+            actor=actor,
+            method=method,
+            json=to_argument(argument),
+            reply_method=name,
+            context_json=to_argument(context, "context"),
+            timeout_ms=to_millis(timeout, "timeout", _MAX_REQUEST_TIMEOUT),
+        )
 
     def tell(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to any virtual actor at most once, if this turn succeeds."""
@@ -126,7 +156,7 @@ class Context(Generic[S]):
         argument: Any = ...,
         *,
         idempotency_key: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
         reply_type: Any = Any,
     ) -> Any:
         """Returns another actor's reply. An async method awaits this, and a plain one blocks. A cycle fails at once.
@@ -151,9 +181,9 @@ class Context(Generic[S]):
         method: str,
         argument: Any = ...,
         *,
-        after: float | None = None,
+        after: Duration | None = None,
         at: datetime.datetime | None = None,
-        every: float | None = None,
+        every: Duration | None = None,
         cron: str | None = None,
         zone: str = "",
     ) -> None:
@@ -168,13 +198,13 @@ class Context(Generic[S]):
         if not method:
             raise InvalidArgumentError("a reminder needs a method; use cancel_reminder to remove one")
         if after is not None:
-            at = self.time + datetime.timedelta(seconds=after)
+            at = self.time + datetime.timedelta(seconds=to_seconds(after, "after"))
         self._effects_for("remind").reminders.add(
             name=name,
             method=method,
             json=to_argument(argument),
             at_ms=None if at is None else round(at.timestamp() * 1000),
-            every_ms=None if every is None else to_millis(every),
+            every_ms=None if every is None else to_millis(every, "every"),
             cron=cron,
             zone=zone,
         )

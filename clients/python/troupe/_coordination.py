@@ -9,7 +9,7 @@ import time
 from typing import Self
 
 from ._connection import SPARE_INTERVAL, SPARE_LIFETIME, Connection, Rpc
-from ._encoding import to_millis
+from ._encoding import Duration, to_millis, to_seconds
 from ._fork import Owner
 from ._proto import coordination_pb2 as pb
 from ._proto import kv_pb2
@@ -75,17 +75,17 @@ class Claim:
         """False once it has ended, or may soon because the cluster has not confirmed it in time."""
         return self._time_left() > 0
 
-    async def wait_lost(self, timeout: float | None = None) -> bool:
+    async def wait_lost(self, timeout: Duration | None = None) -> bool:
         """Returns True when `alive` becomes false, or False after `timeout`."""
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(timeout):
+            async with asyncio.timeout(to_seconds(timeout, "timeout")):
                 if self.alive:
                     await self._lost.wait()
         return not self.alive
 
-    def _block_until_lost(self, timeout: float | None) -> bool:
+    def _block_until_lost(self, timeout: Duration | None) -> bool:
         """It does not depend on the event loop, which may be the reason for the loss."""
-        give_up = math.inf if timeout is None else _now() + timeout
+        give_up = math.inf if timeout is None else _now() + to_seconds(timeout, "timeout")
         while (left := min(self._time_left(), give_up - _now())) > 0:
             self._lost_for_threads.wait(left)
         return not self.alive
@@ -161,7 +161,7 @@ class AsyncLease(Claim):
         self._orphans: dict[bytes, AsyncLock] = {}
         self._keep(ttl / 3 if keep_alive else math.inf)
 
-    async def revoke(self, *, timeout: float | None = None) -> bool:
+    async def revoke(self, *, timeout: Duration | None = None) -> bool:
         """Ends the lease, and returns whether it still existed."""
         self._owner.check()
         self._lose()
@@ -181,7 +181,7 @@ class AsyncLease(Claim):
         await connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=self.id), timeout)
 
 
-async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: float | None) -> AsyncLease:
+async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: Duration | None) -> AsyncLease:
     left = connection.budget(timeout)
     give_up, lease = _now() + left, 0
     while left > 0:
@@ -225,7 +225,7 @@ class AsyncLock(Claim):
         self._foreign_token = 0
         self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=_new_request_id())
 
-    async def release(self, *, timeout: float | None = None) -> None:
+    async def release(self, *, timeout: Duration | None = None) -> None:
         self._owner.check()
         super()._lose()
         self.lease._dependents.discard(self)
@@ -331,7 +331,7 @@ class AsyncLock(Claim):
             del self.lease._places[self._queue]
             self._place.set()
 
-    async def _poll(self, hold: float, timeout: float | None) -> bool:
+    async def _poll(self, hold: float, timeout: Duration | None) -> bool:
         self._request.wait_ms = math.ceil(hold * 1000)
         response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold)
         self.key, token = response.entry.key, response.entry.token
@@ -349,7 +349,7 @@ class AsyncLock(Claim):
         # Under the old ID, the cluster would only repeat that it has not joined.
         self._request.request_id.CopyFrom(_new_request_id())
 
-    async def _settle(self, timeout: float | None) -> None:
+    async def _settle(self, timeout: Duration | None) -> None:
         """Releases the lease's place if a node has shown it to be this attempt's."""
         budget = self._connection.budget(timeout)
         deadline = time.monotonic() + budget
@@ -361,7 +361,7 @@ class AsyncLock(Claim):
             request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
             await self._connection.call(_RELEASE, request, max(0.001, deadline - time.monotonic()))
 
-    async def _leave(self, timeout: float | None) -> None:
+    async def _leave(self, timeout: Duration | None) -> None:
         await (self.lease.revoke(timeout=timeout) if self._owns_lease else self._settle(timeout))
         self._free_place()
 

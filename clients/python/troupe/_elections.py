@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 
 from ._connection import Connection, Rpc
+from ._encoding import Duration
 from ._proto import coordination_pb2 as pb
 from ._retry import pauses
 from ._streams import AsyncFeed, Background, log
@@ -28,7 +29,7 @@ class Holder:
         return not self.token
 
 
-async def observe(connection: Connection, name: bytes, timeout: float | None) -> AsyncFeed[Holder]:
+async def observe(connection: Connection, name: bytes, timeout: Duration | None) -> AsyncFeed[Holder]:
     feed: AsyncFeed[Holder] = AsyncFeed()
     request = pb.ObserveLockRequest(name=name)
 

@@ -3,11 +3,13 @@
 import datetime
 import json
 import math
-from typing import Any
+from typing import Any, SupportsFloat, overload
 
 from .errors import InvalidArgumentError
 
 Data = bytes | str
+# A number is in seconds.
+Duration = float | datetime.timedelta
 
 _MAX_DEPTH = 512
 _MAX_SHOWN_STEPS = 12
@@ -130,12 +132,29 @@ def from_json(text: str, field: str) -> Any:
         raise InvalidArgumentError(f"{field} is not valid JSON: {error}") from None
 
 
-def to_millis(seconds: float | None, field: str = "a duration", most: float = 1e15) -> int:
+@overload
+def to_seconds(duration: Duration, field: str) -> float: ...
+@overload
+def to_seconds(duration: None, field: str) -> None: ...
+def to_seconds(duration: Duration | None, field: str) -> float | None:
+    if duration is None or isinstance(duration, int | float):
+        return duration
+    if isinstance(duration, datetime.timedelta):
+        return duration.total_seconds()
+    if isinstance(duration, SupportsFloat):
+        return float(duration)
+    raise BadValueError(f"{field} must be seconds or a timedelta, not {duration!r:.40}")
+
+
+def to_time(millis: int) -> datetime.datetime:
+    return datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + datetime.timedelta(milliseconds=millis)
+
+
+def to_millis(duration: Duration | None, field: str = "a duration", most: float = 1e15) -> int:
     """Rounds up, because 0 means "never" or "the default" in requests."""
-    if seconds is None:
+    if duration is None:
         return 0
-    if isinstance(seconds, datetime.timedelta):
-        raise BadValueError(f"{field} must be a number of seconds, not a timedelta; use its total_seconds()")
+    seconds = to_seconds(duration, field)
     if not 0 < seconds <= most:
         limit = f" up to {most:,.0f}" if most < 1e15 else ""
         raise InvalidArgumentError(f"{field} must be a positive number of seconds{limit}, not {seconds}")

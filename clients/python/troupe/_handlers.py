@@ -75,7 +75,7 @@ class Handlers:
 
 
 class Job(Occupant):
-    """Work that calls handlers one after another: an invocation, a task, or the messages of a subscription."""
+    """Work that calls handlers one after another: an invocation, a task, or a message of a subscription."""
 
     def __init__(self, handlers: Handlers, *, urgent: bool = False) -> None:
         """An urgent job is exempt from the limits."""

@@ -11,9 +11,9 @@ from typing import Any, Protocol
 from . import _actors
 from ._asks import Asker, Asks
 from ._callers import calling_as
-from ._connection import Connection, Rpc
+from ._connection import JOBS_VERSION, Connection, Rpc
 from ._context import Context
-from ._encoding import BadValueError, from_json, to_count, to_json, to_millis
+from ._encoding import BadValueError, Duration, from_json, to_count, to_json, to_millis
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
 from ._places import current_occupant
@@ -61,6 +61,7 @@ class _Session:
     passivations: Passivations
     accepts_partial_results: bool = False
     accepts_requests: bool = False
+    accepts_job_options: bool = False
 
 
 def _too_old(feature: str) -> TroupeError:
@@ -135,13 +136,15 @@ class _Invocation:
                     return
                 outcome = await self._outcome(turn, state)
                 self._result.turns.append(outcome)
-                state = self._type.initial_state if outcome.deletes_state else outcome.state_json or state
+                deletes = outcome.deletes_state or outcome.deletes_actor
+                state = self._type.initial_state if deletes else outcome.state_json or state
                 # The passivation hook must not see the state of a turn that the node has given up.
                 if not self._job.cancelled.is_set():
                     self._instance.remember(self._wire, state)
                 size += outcome.ByteSize()
                 overdue = self._overdue or time.monotonic() >= overdue_at
-                if overdue or size >= _ENOUGH_RESULT_BYTES or outcome.passivate or (outcome.code and turn.message_id):
+                leaves = outcome.passivate or outcome.deletes_actor
+                if overdue or size >= _ENOUGH_RESULT_BYTES or leaves or (outcome.code and turn.message_id):
                     break
             self._complete = True
         finally:
@@ -198,7 +201,7 @@ class _Invocation:
 
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state
-        if (new_state := self._type.encode_state(context.state, unchanged)) != unchanged:
+        if not outcome.deletes_actor and (new_state := self._type.encode_state(context.state, unchanged)) != unchanged:
             outcome.state_json, outcome.deletes_state = new_state, False
         self._check_effects(turn.method, method, outcome)
         if reply is not None:
@@ -225,7 +228,8 @@ class _Invocation:
             raise asyncio.CancelledError
 
     def _check_effects(self, name: str, method: Method, effects: pb.InvocationResult.Turn) -> None:
-        stores = effects.state_json or effects.deletes_state or effects.sends or effects.reminders
+        deletes = effects.deletes_state or effects.deletes_actor
+        stores = effects.state_json or deletes or effects.sends or effects.reminders
         if (method.read_only and (stores or effects.tells)) or (stores and not self._type.declaration.durable):
             cause = "it is read-only" if method.read_only else "its type is declared without state="
             raise FailedPreconditionError(f"{name!r} cannot change state, send or set reminders: {cause}")
@@ -233,6 +237,10 @@ class _Invocation:
             effects.tells or effects.passivate or any(each.reply_method for each in effects.sends)
         ):
             raise _too_old("ctx.request, ctx.tell and ctx.passivate")
+        if not self._session.accepts_job_options and (
+            effects.deletes_actor or any(each.timeout_ms for each in effects.sends)
+        ):
+            raise _too_old("ctx.delete_actor and the timeout of ctx.request")
 
 
 class Host:
@@ -276,6 +284,7 @@ class Host:
             async for response in stream:
                 session.accepts_partial_results |= response.accepts_partial_results
                 session.accepts_requests |= response.accepts_requests
+                session.accepts_job_options |= response.accepts_job_options
                 for number in response.passivated:
                     if instance := instances.pop(number, None):
                         self.passivations.drop(instance)
@@ -316,5 +325,7 @@ def asker_of(connection: Connection) -> Asker:
     return Asker(functools.partial(_actors.ask, connection), connection.budget)
 
 
-async def serve(connection: Connection, host: Host, timeout: float | None) -> AsyncService:
+async def serve(connection: Connection, host: Host, timeout: Duration | None) -> AsyncService:
+    if any(each.inbox_capacity for each in host.request.open.types):
+        timeout = await connection.require_version(JOBS_VERSION, "inbox_capacity", timeout)
     return await start(connection, _HOST, host.request, host.consume, timeout, host.close, host.passivations.finished)

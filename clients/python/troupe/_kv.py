@@ -7,7 +7,7 @@ from typing import Any, Literal
 
 from ._batches import BATCH_GET, Delete, Put, batch_key, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
-from ._encoding import Data, to_bytes, to_millis
+from ._encoding import Data, Duration, to_bytes, to_millis
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
 from ._scan import scan_responses
@@ -115,7 +115,7 @@ class KeyValue:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
 
-    async def get(self, key: Data, *, timeout: float | None = None) -> Entry | None:
+    async def get(self, key: Data, *, timeout: Duration | None = None) -> Entry | None:
         """A linearizable read. Returns None if the key does not exist."""
         request = kv_pb2.GetRequest(key=to_bytes(key, "key"))
         try:
@@ -123,7 +123,7 @@ class KeyValue:
         except NotFoundError:
             return None
 
-    async def get_many(self, keys: Iterable[Data], *, timeout: float | None = None) -> list[Entry | None]:
+    async def get_many(self, keys: Iterable[Data], *, timeout: Duration | None = None) -> list[Entry | None]:
         """Reads up to 1,000 keys at one point in time. Returns an entry or None for each, in their order."""
         request = kv_pb2.BatchGetRequest(keys=_keys(keys), atomic=True)
         if not request.keys:
@@ -134,7 +134,7 @@ class KeyValue:
         return [_entry(key, result) if result.exists else None for key, result in results]
 
     async def batch_get(
-        self, keys: Iterable[Data], *, timeout: float | None = None
+        self, keys: Iterable[Data], *, timeout: Duration | None = None
     ) -> list[Entry | TroupeError | None]:
         """Reads up to 1,000 keys of any size, each by itself. Returns an entry, None or an error for each."""
         wanted = _keys(keys)
@@ -144,7 +144,7 @@ class KeyValue:
         ]
 
     async def batch_write(
-        self, writes: Iterable[Put | Delete], *, timeout: float | None = None
+        self, writes: Iterable[Put | Delete], *, timeout: Duration | None = None
     ) -> list[int | TroupeError]:
         """Applies up to 1,000 writes with up to 2 MiB, each by itself. Raises only if the whole batch has failed.
 
@@ -157,12 +157,12 @@ class KeyValue:
         key: Data,
         value: Data,
         *,
-        ttl: float | None = None,
+        ttl: Duration | None = None,
         lease: int = 0,
         if_exists: bool | None = None,
         if_version: int | None = None,
         if_value: Data | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> int:
         """Returns the key's new version. Raises FailedPreconditionError if the condition does not hold."""
         request = kv_pb2.SetRequest(
@@ -181,7 +181,7 @@ class KeyValue:
         if_exists: bool | None = None,
         if_version: int | None = None,
         if_value: Data | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> bool:
         """Returns whether the key existed."""
         request = kv_pb2.DeleteRequest(
@@ -189,19 +189,21 @@ class KeyValue:
         )
         return (await self._connection.write(_DELETE, request, timeout)).deleted
 
-    async def delete_prefix(self, prefix: Data, *, all_keys: bool = False, timeout: float | None = None) -> int:
+    async def delete_prefix(self, prefix: Data, *, all_keys: bool = False, timeout: Duration | None = None) -> int:
         """Deletes the keys that begin with `prefix`, and returns their number. An empty prefix needs `all_keys`.
 
         It is not atomic, and spares keys that are written meanwhile. `timeout` applies to the whole deletion.
         """
         return await delete_range(self._connection, to_bytes(prefix, "prefix"), all_keys, timeout)
 
-    async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, timeout: float | None = None) -> int:
+    async def increment(
+        self, key: Data, by: int = 1, *, ttl: Duration | None = None, timeout: Duration | None = None
+    ) -> int:
         """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""
         request = kv_pb2.IncrementRequest(key=to_bytes(key, "key"), by=by, ttl_ms=to_millis(ttl))
         return (await self._connection.write(_INCREMENT, request, timeout)).value
 
-    async def set_ttl(self, key: Data, ttl: float | None, *, timeout: float | None = None) -> int:
+    async def set_ttl(self, key: Data, ttl: Duration | None, *, timeout: Duration | None = None) -> int:
         """Returns the key's new version. With None, the key no longer expires."""
         request = kv_pb2.SetTtlRequest(key=to_bytes(key, "key"), ttl_ms=to_millis(ttl))
         return (await self._connection.write(_SET_TTL, request, timeout)).version
@@ -215,7 +217,7 @@ class KeyValue:
         reverse: bool = False,
         keys_only: bool = False,
         page_size: int = 1000,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncIterator[Entry]:
         """Yields the keys in byte order. It is not a snapshot, and `timeout` applies to each page.
 
@@ -245,7 +247,7 @@ class KeyValue:
         reverse: bool = False,
         keys_only: bool = False,
         snapshot: bool = False,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncIterator[Entry]:
         """Like `list`, but streams the keys. With `snapshot`, all are of one point in time.
 
@@ -271,7 +273,7 @@ class KeyValue:
         success: Sequence[Operation] = (),
         failure: Sequence[Operation] = (),
         *,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> TxnResult:
         """Atomically runs `success` if all comparisons hold, and otherwise `failure`. It takes any keys."""
         request = kv_pb2.TxnRequest(compare=compare, success=success, failure=failure)
@@ -287,7 +289,7 @@ class KeyValue:
         initial_state: bool = False,
         keys_only: bool = False,
         cursor: str = "",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> AsyncWatch:
         """Returns once the watch sees all later writes. No event is missed or repeated when it reconnects."""
         request = coordination_pb2.WatchRequest(

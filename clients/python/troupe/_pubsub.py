@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import dataclasses
+import functools
 import math
 import time
 import uuid
@@ -10,6 +11,8 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._connection import Connection, Rpc
+from ._dispatcher import Dispatcher
+from ._encoding import Duration, to_count, to_seconds
 from ._fork import Owner, keep_forever
 from ._handlers import Handlers, Job, describe
 from ._proto import pubsub_pb2 as pb
@@ -36,6 +39,7 @@ _ERROR_MARGIN = 0.1
 # How long a subscription that stops waits for the node to take its last acknowledgements.
 _FLUSH_TIME = 1.0
 _MAX_OWED_ACKS = 4096
+_MAX_CONCURRENCY = 1024
 
 
 @dataclasses.dataclass(frozen=True)
@@ -92,7 +96,7 @@ class Publisher:
         self._sender: asyncio.Task[None] | None = None
         self._owner = Owner()
 
-    async def publish(self, message: pb.TopicMessage, timeout: float | None) -> None:
+    async def publish(self, message: pb.TopicMessage, timeout: Duration | None) -> None:
         budget = self._connection.budget(timeout)
         if not self._owner.here:
             keep_forever(self._queue)
@@ -161,7 +165,7 @@ def _finish(batch: list[_Pending], error: TroupeError | None) -> None:
             each.result.set_result(error)
 
 
-async def publish_acked(connection: Connection, request: pb.PublishAckedRequest, timeout: float | None) -> Receipt:
+async def publish_acked(connection: Connection, request: pb.PublishAckedRequest, timeout: Duration | None) -> Receipt:
     # Each node would assign another ID, and subscribers could not recognize a retry.
     request.message.id = request.message.id or uuid.uuid4().hex
     response = await connection.call(_PUBLISH_ACKED, request, timeout, hold=math.inf)
@@ -200,7 +204,7 @@ class _Acks:
 
 
 class AsyncSubscription(AsyncService):
-    """A subscription. `stop` lets the running handler finish, and drops the messages that wait for it."""
+    """A subscription. `stop` lets the running handlers finish, and drops the messages that wait for one."""
 
     _acks: _Acks
 
@@ -209,51 +213,62 @@ class AsyncSubscription(AsyncService):
         connection: Connection,
         opening: pb.SubscribeRequest.Open,
         deliver: Callable[[Message | Gap], Awaitable[None]],
-        timeout: float | None,
+        dispatcher: Dispatcher,
+        timeout: Duration | None,
     ) -> None:
-        super().__init__(connection, _SUBSCRIBE, pb.SubscribeRequest(open=opening), self._consume, timeout)
+        request = pb.SubscribeRequest(open=opening)
+        super().__init__(connection, _SUBSCRIBE, request, self._consume, timeout, dispatcher.finished)
         self._deliver = deliver
         self._resubscribed = self._dropping = False
-        # Held during a delivery, and fair.
-        self._turn = asyncio.Lock()
+        self._dispatcher = dispatcher
+        self._task.add_done_callback(lambda _: dispatcher.cancel())
 
-    async def stop(self, grace: float = 30.0) -> None:
+    async def stop(self, grace: Duration = 30.0) -> None:
+        grace = to_seconds(grace, "grace")
         self._dropping = True
         await super().stop(grace)
 
-    async def drain(self, grace: float = 30.0) -> None:
+    async def drain(self, grace: Duration = 30.0) -> None:
         """Unsubscribes, and then handles all messages that have arrived, for up to `grace` seconds.
 
         Messages of `publish_acked` whose handler has not started are left to the publisher's next attempt.
         """
 
         async def hand_over(_: Stream[Any]) -> None:
-            self._acks.leave(grace)
+            self._acks.leave(seconds)
             await asyncio.wait([self._task])
 
-        await self._end(hand_over, grace)
+        seconds = to_seconds(grace, "grace")
+        await self._end(hand_over, seconds)
 
     async def _wind_down(self, stream: Stream[Any]) -> None:
-        async with self._turn:
-            stream.finish()
+        await self._dispatcher.finished()
+        stream.finish()
         await asyncio.wait([self._task], timeout=_FLUSH_TIME)
 
     async def _consume(self, stream: Stream[pb.SubscribeResponse]) -> None:
-        self._acks = _Acks(stream)
-        if self._resubscribed:
-            await self._hand_over(Gap(0))
-        self._resubscribed = True
-        async for response in stream:
-            if response.HasField("gap"):
-                await self._hand_over(Gap(response.gap.dropped))
-            for wire in response.messages:
-                if not (wire.ack_token and self._acks.leaving):
-                    await self._hand_over(self._acks.expect(wire))
+        async def deliver(wire: pb.TopicMessage) -> None:
+            if not self._dropping and not (wire.ack_token and acks.leaving):
+                await self._deliver(acks.expect(wire))
 
-    async def _hand_over(self, item: Message | Gap) -> None:
-        async with self._turn:
+        async def report_gap(dropped: int) -> None:
             if not self._dropping:
-                await self._deliver(item)
+                await self._deliver(Gap(dropped))
+
+        acks = self._acks = _Acks(stream)
+        if self._resubscribed:
+            await self._dispatcher.submit(functools.partial(report_gap, 0))
+        self._resubscribed = True
+        try:
+            async for response in stream:
+                if response.HasField("gap"):
+                    await self._dispatcher.submit(functools.partial(report_gap, response.gap.dropped))
+                for wire in response.messages:
+                    if not self._dropping:
+                        await self._dispatcher.submit(functools.partial(deliver, wire), wire.topic, len(wire.data))
+        finally:
+            # The messages that still wait can no longer be acknowledged.
+            acks.leaving = True
 
 
 class AsyncListener(AsyncFeed[Message | Gap]):
@@ -278,9 +293,10 @@ class AsyncListener(AsyncFeed[Message | Gap]):
         await super().close()
 
 
-async def listen(connection: Connection, opening: pb.SubscribeRequest.Open, timeout: float | None) -> AsyncListener:
+async def listen(connection: Connection, opening: pb.SubscribeRequest.Open, timeout: Duration | None) -> AsyncListener:
     feed = AsyncListener()
-    return feed._fed_by(await AsyncSubscription(connection, opening, feed._put, timeout)._started(runs_handlers=False))
+    subscription = AsyncSubscription(connection, opening, feed._put, Dispatcher(connection), timeout)
+    return feed._fed_by(await subscription._started(runs_handlers=False))
 
 
 async def subscribe(
@@ -288,19 +304,20 @@ async def subscribe(
     opening: pb.SubscribeRequest.Open,
     handler: Callable[[Message], object],
     on_gap: Callable[[Gap], object] | None,
-    timeout: float | None,
+    concurrency: int,
+    ordered: bool,
+    timeout: Duration | None,
 ) -> AsyncSubscription:
-    handlers = Handlers(concurrency=1, threads=1)
-    job = Job(handlers)
+    handlers = Handlers(to_count(concurrency, "concurrency", _MAX_CONCURRENCY), threads=concurrency)
 
     async def deliver(item: Message | Gap) -> None:
         try:
             if isinstance(item, Message):
                 with trace(item.traceparent):
-                    await job.call(handler, item)
+                    await Job(handlers).call(handler, item)
                 item.ack()
             elif on_gap:
-                await job.call(on_gap, item)
+                await Job(handlers).call(on_gap, item)
             else:
                 log.warning("the subscription to %r has lost messages: %r", opening.pattern, item)
         except Exception as error:
@@ -308,6 +325,8 @@ async def subscribe(
             if isinstance(item, Message):
                 item.reject(cause)
 
-    subscription = AsyncSubscription(connection, opening, deliver, timeout)
+    subscription = AsyncSubscription(
+        connection, opening, deliver, Dispatcher(connection, concurrency, ordered), timeout
+    )
     subscription._task.add_done_callback(lambda _: handlers.close())
     return await subscription._started()

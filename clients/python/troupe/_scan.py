@@ -6,7 +6,7 @@ import time
 from collections.abc import AsyncGenerator, AsyncIterator
 
 from ._connection import Connection, Rpc
-from ._encoding import to_millis
+from ._encoding import Duration, to_millis
 from ._fork import Owner
 from ._proto import kv_pb2
 from ._retry import pauses
@@ -20,7 +20,7 @@ _SLOW_READER = "; a busy node ends a scan that is left unread for 30 s"
 
 
 async def scan_responses(
-    connection: Connection, request: kv_pb2.ScanRequest, timeout: float | None
+    connection: Connection, request: kv_pb2.ScanRequest, timeout: Duration | None
 ) -> AsyncGenerator[kv_pb2.ScanResponse, None]:
     """Resumes after the last key when a stream breaks. `timeout` applies to each wait for entries, with its retries."""
     budget, owner = connection.budget(timeout), Owner()

@@ -1,20 +1,29 @@
 """Converts between JSON values and annotated types, such as dataclasses. What does not fit is refused."""
 
+import contextlib
 import dataclasses
+import decimal
 import enum
 import functools
 import itertools
 import json
+import re
 import types
 import typing
+import zoneinfo
 from collections.abc import Callable, Iterable
 from typing import Any
 
 from ._encoding import BadValueError, Unfit, to_json
+from ._equality import is_model, require_equal
+from ._text_forms import TEXT_FORMS, text_type
 
 _NONE = type(None)
 _SCALARS: dict[Any, set[type]] = {str: {str}, int: {int}, float: {float, int}, bool: {bool}, _NONE: {_NONE}}
-_SUPPORTED = "use str, int, float, bool, None, Any, Literal, enums, dataclasses, lists, tuples or dicts with str keys"
+_SUPPORTED = (
+    "use str, int, float, bool, None, Any, Literal, datetime, date, UUID, Decimal, bytes, enums, dataclasses, "
+    "Pydantic 2 models, lists, tuples, or dicts whose keys are strings in JSON"
+)
 
 
 class Shape:
@@ -23,6 +32,8 @@ class Shape:
     name = "a JSON value"
     # The Python types of the JSON values that it loads.
     kinds: frozenset[type] = frozenset({str, int, float, bool, _NONE, list, dict})
+    # The fields of a class, by their keys in JSON.
+    members: dict[str, "Shape"] = {}
 
     def decode(self, value: Any, field: str) -> Any:
         """`value` is parsed JSON, and `field` is its name in errors."""
@@ -41,13 +52,29 @@ class Shape:
         """Whether `dump` is meant for the outermost level of this value."""
         return True
 
+    def reads(self, value: Any) -> bool:
+        """Whether `load` is meant for this JSON value, judged by its type and its tags."""
+        if isinstance(value, dict) and any(
+            not tag.reads(value[key]) for key, tag in self.tags().items() if key in value
+        ):
+            return False
+        return type(value) in self.kinds
+
+    def tags(self) -> dict[str, "Shape"]:
+        """The fields that can tell classes apart in a union."""
+        return {key: each for key, each in self.members.items() if isinstance(each, _Choice)}
+
     def _require(self, fits: bool, value: Any) -> None:
         if not fits:
-            short = isinstance(value, str | float | None) or (isinstance(value, int) and value.bit_length() <= 64)
-            raise Unfit(f"must be {self.name}, not " + (f"{value!r:.40}" if short else type(value).__name__))
+            raise Unfit(f"must be {self.name}, not {_shown(value)}")
 
 
 ANY = Shape()
+
+
+def _shown(value: Any) -> str:
+    short = isinstance(value, str | float | None) or (isinstance(value, int) and value.bit_length() <= 64)
+    return f"{value!r:.40}" if short else type(value).__name__
 
 
 def _converted(convert: Callable[[Any], Any], value: Any, field: str) -> Any:
@@ -59,7 +86,7 @@ def _converted(convert: Callable[[Any], Any], value: Any, field: str) -> Any:
         raise BadValueError(f"{field} is nested too deeply, or refers to a value that contains it") from None
 
 
-def _member(convert: Callable[[Any], Any], container: object, key: object, item: Any) -> Any:
+def member(convert: Callable[[Any], Any], container: object, key: object, item: Any) -> Any:
     try:
         return convert(item)
     except Unfit as unfit:
@@ -86,9 +113,9 @@ class _Choice(Shape):
 
     def __init__(self, choices: Iterable[Any]) -> None:
         # The type is part of the key, because 1 equals True.
-        self._choices = {(type(stored), stored): each for each in choices for stored in [self._stored(each)]}
-        self.kinds = frozenset(kind for kind, _ in self._choices)
-        self.name = "one of " + ", ".join(map(repr, self._choices.values()))[:200]
+        self.choices = {(type(stored), stored): each for each in choices for stored in [self._stored(each)]}
+        self.kinds = frozenset(kind for kind, _ in self.choices)
+        self.name = "one of " + ", ".join(map(repr, self.choices.values()))[:200]
 
     @staticmethod
     def _stored(choice: Any) -> Any:
@@ -98,15 +125,18 @@ class _Choice(Shape):
         return stored
 
     def load(self, value: Any) -> Any:
-        self._require(type(value) in self.kinds and (type(value), value) in self._choices, value)
-        return self._choices[type(value), value]
+        self._require(self.reads(value), value)
+        return self.choices[type(value), value]
 
     def dump(self, value: Any) -> Any:
         self._require(self.holds(value), value)
         return self._stored(value)
 
     def holds(self, value: Any) -> bool:
-        return any(type(value) is type(each) and value == each for each in self._choices.values())
+        return any(type(value) is type(each) and value == each for each in self.choices.values())
+
+    def reads(self, value: Any) -> bool:
+        return type(value) in self.kinds and (type(value), value) in self.choices
 
 
 class _Sequence(Shape):
@@ -118,11 +148,11 @@ class _Sequence(Shape):
 
     def load(self, value: Any) -> Any:
         self._require(isinstance(value, list), value)
-        return self._cls([_member(shape.load, value, i, item) for i, (item, shape) in self._pairs(value)])
+        return self._cls([member(shape.load, value, i, item) for i, (item, shape) in self._pairs(value)])
 
     def dump(self, value: Any) -> Any:
         self._require(self.holds(value), value)
-        return [_member(shape.dump, value, i, item) for i, (item, shape) in self._pairs(value)]
+        return [member(shape.dump, value, i, item) for i, (item, shape) in self._pairs(value)]
 
     def holds(self, value: Any) -> bool:
         return isinstance(value, self._cls)
@@ -133,42 +163,105 @@ class _Sequence(Shape):
         return enumerate(zip(value, itertools.cycle(self._items)))
 
 
+class _Text(Shape):
+    """A type that JSON holds as a string."""
+
+    kinds = frozenset({str})
+
+    def __init__(self, cls: type) -> None:
+        self.cls, self.name, self._form = cls, cls.__name__, TEXT_FORMS[cls]
+        self._pattern = re.compile(self._form.pattern, re.ASCII)
+
+    def load(self, value: Any) -> Any:
+        if not self.reads(value):
+            raise Unfit(f"must be {self.name}, as a string like {self._form.example!r}, not {_shown(value)}")
+        try:
+            return self._form.read(value)
+        except (ValueError, ArithmeticError, zoneinfo.ZoneInfoNotFoundError, OSError) as error:
+            raise Unfit(f"is not a valid {self.name}: {error}") from None
+
+    def dump(self, value: Any) -> Any:
+        self._require(self.holds(value), value)
+        text = self._form.write(value)
+        require_equal(value, self.load(text))
+        return text
+
+    def holds(self, value: Any) -> bool:
+        return text_type(value) is self.cls
+
+    def reads(self, value: Any) -> bool:
+        return isinstance(value, str) and bool(self._pattern.fullmatch(value))
+
+
+def _rekeyed(convert: Callable[[Any], Any], value: dict[Any, Any]) -> dict[Any, Any]:
+    try:
+        converted = {convert(key): item for key, item in value.items()}
+    except Unfit as unfit:
+        raise Unfit(f"has a key that {unfit.problem}") from None
+    if len(converted) < len(value):
+        raise Unfit("has two keys that would become one")
+    return converted
+
+
 class _Dict(Shape):
     name = "a dict"
     kinds = frozenset({dict})
 
-    def __init__(self, item: Shape) -> None:
-        self._item = item
+    def __init__(self, item: Shape, key: Shape | None = None) -> None:
+        self._item, self._key, self.members = item, key, {}
 
     def load(self, value: Any) -> Any:
         self._require(self.holds(value), value)
-        return {key: _member(self._item.load, value, key, item) for key, item in value.items()}
+        loaded = {key: member(self.members.get(key, self._item).load, value, key, item) for key, item in value.items()}
+        return _rekeyed(self._key.load, loaded) if self._key else loaded
 
     def dump(self, value: Any) -> Any:
         self._require(self.holds(value), value)
-        return {key: _member(self._item.dump, value, key, item) for key, item in value.items()}
+        items = (_rekeyed(self._key.dump, value) if self._key else value).items()
+        return {key: member(self.members.get(key, self._item).dump, value, key, item) for key, item in items}
 
     def holds(self, value: Any) -> bool:
         return isinstance(value, dict)
 
 
+def _distinct(first: Shape, second: Shape) -> bool:
+    """Whether JSON tells their values apart."""
+    if not first.kinds & second.kinds or (isinstance(first, _Scalar) and isinstance(second, _Scalar)):
+        return True
+    if isinstance(first, _Text) and isinstance(second, _Text):
+        return {first.cls, second.cls} != {bytes, decimal.Decimal}
+    for choice, other in ((first, second), (second, first)):
+        if isinstance(choice, _Choice):
+            return not any(other.reads(stored) for _, stored in choice.choices)
+    tags = second.tags()
+    return any(key in tags and _distinct(tag, tags[key]) for key, tag in first.tags().items())
+
+
 class _Union(Shape):
-    def __init__(self, members: list[Shape]) -> None:
-        self._members = members
-        self.name = " or ".join(each.name for each in members)
-        self.kinds = frozenset().union(*(each.kinds for each in members))
-        for first, second in itertools.combinations(members, 2):
-            if first.kinds & second.kinds and not (isinstance(first, _Scalar) and isinstance(second, _Scalar)):
+    def __init__(self, options: list[Shape]) -> None:
+        self._options = options
+        self.name = " or ".join(each.name for each in options)
+        self.kinds = frozenset().union(*(each.kinds for each in options))
+        for first, second in itertools.combinations(options, 2):
+            if not _distinct(first, second):
                 raise TypeError(f"JSON cannot tell {first.name} from {second.name}; give each a field of its own")
 
     def load(self, value: Any) -> Any:
-        self._require(type(value) in self.kinds, value)
-        return next(each for each in self._members if type(value) in each.kinds).load(value)
+        options = [each for each in self._options if type(value) in each.kinds]
+        # A single one explains best what is wrong.
+        if len(options) > 1:
+            options = [each for each in options if each.reads(value)]
+        if len(options) > 1 and isinstance(value, dict):
+            raise Unfit(f"lacks the field that tells {options[0].name} from {options[1].name}")
+        self._require(bool(options), value)
+        return options[0].load(value)
 
     def dump(self, value: Any) -> Any:
-        member = next((each for each in self._members if each.holds(value)), ANY)
-        self._require(member is not ANY, value)
-        return member.dump(value)
+        self._require(self.holds(value), value)
+        return next(each for each in self._options if each.holds(value)).dump(value)
+
+    def holds(self, value: Any) -> bool:
+        return any(each.holds(value) for each in self._options)
 
 
 class _Record(Shape):
@@ -180,12 +273,12 @@ class _Record(Shape):
         self._cls, self.name = cls, cls.__name__
         seen[cls] = self
         self._fields = {each.name: each for each in dataclasses.fields(cls)}
-        self._shapes = {}
+        self.members = {}
         nested = {name: each for name, each in vars(cls).items() if isinstance(each, type)}
         hints = resolve(cls, self.name, {self.name: cls, **nested})
         for name in self._fields:
             try:
-                self._shapes[name] = _build(hints[name], seen)
+                self.members[name] = _build(hints[name], seen)
             except TypeError as error:
                 raise TypeError(f"{self.name}.{name}: {error}") from None
         self._required = [
@@ -200,7 +293,7 @@ class _Record(Shape):
             raise Unfit(f"has the field {min(unknown)!r:.40}, which {self.name} lacks")
         if missing := [name for name in self._required if name not in value]:
             raise Unfit(f"lacks the field {missing[0]!r}, which has no default in {self.name}")
-        loaded = {name: _member(self._shapes[name].load, value, name, item) for name, item in value.items()}
+        loaded = {name: member(self.members[name].load, value, name, item) for name, item in value.items()}
         try:
             record = self._cls(**{name: item for name, item in loaded.items() if self._fields[name].init})
         except (TypeError, ValueError, AssertionError) as error:
@@ -215,7 +308,7 @@ class _Record(Shape):
         for name in getattr(value, "__dict__", {}).keys() - self._fields.keys():
             if not isinstance(getattr(self._cls, name, None), functools.cached_property):
                 raise Unfit(f"has the attribute {name!r:.40}, which is not a field of {self.name}")
-        return {name: _member(shape.dump, value, name, getattr(value, name)) for name, shape in self._shapes.items()}
+        return {name: member(shape.dump, value, name, getattr(value, name)) for name, shape in self.members.items()}
 
     def holds(self, value: Any) -> bool:
         # A subclass would read back as its base.
@@ -230,12 +323,41 @@ def resolve(annotated: Any, name: str, local_names: dict[str, Any]) -> dict[str,
         raise TypeError(f"cannot read the annotations of {name}: {error}; define it earlier in the module") from None
 
 
+def _needs_conversion(hint: Any) -> bool:
+    if isinstance(hint, type) and (hint in TEXT_FORMS or is_model(hint) or typing.is_typeddict(hint)):
+        return True
+    return any(map(_needs_conversion, typing.get_args(hint)))
+
+
+def _typed_dict(cls: type, seen: dict[type, Shape]) -> Shape:
+    """Its items are plain JSON and unchecked, except models and the types that JSON holds as strings."""
+    shape = seen[cls] = _Dict(ANY)
+    with contextlib.suppress(NameError):
+        for key, hint in typing.get_type_hints(cls).items():
+            if _needs_conversion(hint) and (item := try_build(hint, seen)):
+                shape.members[key] = item
+    return shape
+
+
+def try_build(hint: Any, seen: dict[type, Shape]) -> Shape | None:
+    known = len(seen)
+    try:
+        return _build(hint, seen)
+    except TypeError:
+        # The attempt may have left unfinished shapes.
+        while len(seen) > known:
+            seen.popitem()
+        return None
+
+
 def _build(hint: Any, seen: dict[type, Shape]) -> Shape:
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     if hint in (Any, object) or (origin in (typing.Union, types.UnionType) and Any in arguments):
         return ANY
     if isinstance(hint, typing.NewType):
         return _build(hint.__supertype__, seen)
+    if origin is typing.Annotated:
+        return _build(arguments[0], seen)
     if hint is None or hint in _SCALARS:
         return _Scalar(hint or _NONE)
     if origin is typing.Literal:
@@ -245,8 +367,18 @@ def _build(hint: Any, seen: dict[type, Shape]) -> Shape:
     if origin in (list, tuple):
         items = [_build(each, seen) for each in arguments if each is not ...]
         return _Sequence(origin, items or [ANY], fixed=origin is tuple and len(items) == len(arguments) > 0)
-    if (origin is dict and arguments[:1] in ((), (str,))) or typing.is_typeddict(hint):
-        return _Dict(_build(arguments[1], seen) if origin is dict and arguments else ANY)
+    if origin is dict and arguments[:1] in ((), (str,)):
+        return _Dict(_build(arguments[1], seen) if arguments else ANY)
+    if origin is dict and (key := _build(arguments[0], seen)).kinds == {str}:
+        return _Dict(_build(arguments[1], seen), key)
+    if typing.is_typeddict(hint):
+        return seen.get(hint) or _typed_dict(hint, seen)
+    if hint in TEXT_FORMS:
+        return _Text(hint)
+    if is_model(hint):
+        from ._models import Model
+
+        return seen.get(hint) or Model(hint, seen)
     if isinstance(hint, type) and issubclass(hint, enum.Enum) and not issubclass(hint, enum.Flag):
         return _Choice(hint)
     if isinstance(hint, type) and dataclasses.is_dataclass(hint):
@@ -260,18 +392,25 @@ def shape_of(hint: Any) -> Shape:
     return _build(hint, {})
 
 
-def is_record(value: Any) -> bool:
-    return dataclasses.is_dataclass(value) and not isinstance(value, type | dict | list | tuple)
+def is_typed(value: Any) -> bool:
+    """Whether it is not plain JSON, but of a class that has a shape."""
+    if isinstance(value, type | dict | list | tuple):
+        return False
+    return dataclasses.is_dataclass(value) or is_model(type(value)) or text_type(value) is not None
+
+
+def _plain_key(key: Any) -> Any:
+    return _plain(key) if text_type(key) or isinstance(key, enum.Enum) else key
 
 
 def _plain(value: Any) -> Any:
     if isinstance(value, dict):
-        return {key: _member(_plain, value, key, item) for key, item in value.items()}
+        return {key: member(_plain, value, key, item) for key, item in _rekeyed(_plain_key, value).items()}
     if isinstance(value, list | tuple):
-        return [_member(_plain, value, i, item) for i, item in enumerate(value)]
-    if not is_record(value) and not isinstance(value, enum.Enum):
+        return [member(_plain, value, i, item) for i, item in enumerate(value)]
+    if not is_typed(value) and not isinstance(value, enum.Enum):
         return value
-    cls: Any = type(value)
+    cls: Any = text_type(value) or type(value)
     try:
         shape = shape_of(cls)
     except TypeError as error:
@@ -280,7 +419,7 @@ def _plain(value: Any) -> Any:
 
 
 def to_message(value: Any, field: str) -> str:
-    """Like `to_json`, but an argument or a reply may also contain dataclasses and enums."""
+    """Like `to_json`, but an argument or a reply may also contain typed values and enums."""
     try:
         return to_json(value, field)
     except BadValueError:
@@ -293,7 +432,12 @@ def to_argument(value: Any, field: str = "argument") -> str:
     return "" if value is ... else to_message(value, field)
 
 
-def check_reads_back(shape: Shape, text: str, field: str) -> None:
-    """A constructor may refuse or change what was assigned to a field later."""
-    if shape.encode(shape.decode(json.loads(text), field), field) != text:
-        raise BadValueError(f"{field} would not read back as it was written, because a constructor changes it")
+def read_back(shape: Shape, value: Any, text: str, field: str) -> str:
+    """Returns `text`, the encoded value, as its reader would write it: a model makes 1.0 of 1.
+
+    A constructor may refuse or change what was assigned to a field later, which raises here.
+    """
+    read = shape.decode(json.loads(text), field)
+    if (rewritten := shape.encode(read, field)) != text:
+        _converted(functools.partial(require_equal, value), read, field)
+    return rewritten

@@ -2,11 +2,11 @@
 
 import dataclasses
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncIterator, Iterable, Mapping
 from typing import Any
 
-from ._connection import Connection, Rpc
-from ._encoding import INTEGERS_OF_64_BITS, to_json, to_text
+from ._connection import JOBS_VERSION, Connection, Rpc
+from ._encoding import INTEGERS_OF_64_BITS, Duration, to_json, to_text
 from ._proto import state_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncFeed, Stream, start
@@ -16,6 +16,7 @@ _CREATE = Rpc(_SERVICE + "CreateStatePool", pb.CreateStatePoolResponse, Retry.WR
 _SET_QUOTA = Rpc(_SERVICE + "SetStatePoolQuota", pb.SetStatePoolQuotaResponse, Retry.WRITE)
 _DELETE = Rpc(_SERVICE + "DeleteStatePool", pb.DeleteStatePoolResponse, Retry.WRITE)
 _GET = Rpc(_SERVICE + "GetState", pb.StateValue)
+_KEYS = Rpc(_SERVICE + "ListStateKeys", pb.ListStateKeysResponse)
 _UPDATE = Rpc(_SERVICE + "UpdateState", pb.UpdateStateResponse, Retry.WRITE)
 _WATCH = Rpc(_SERVICE + "WatchState", pb.StateValue)
 
@@ -83,7 +84,7 @@ class AsyncStatePool:
         self._name = name
 
     async def create(
-        self, initial: dict[str, Any] | None = None, *, quota_bytes: int = 0, timeout: float | None = None
+        self, initial: dict[str, Any] | None = None, *, quota_bytes: int = 0, timeout: Duration | None = None
     ) -> bool:
         """Returns False, and changes nothing, if the pool exists. The quota is 512 KiB by default, and up to 64 MiB."""
         document = "" if initial is None else to_json(initial, "initial", INTEGERS_OF_64_BITS)
@@ -92,25 +93,36 @@ class AsyncStatePool:
             timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "a quota above 512 KiB", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
 
-    async def set_quota(self, quota_bytes: int, *, timeout: float | None = None) -> int:
+    async def set_quota(self, quota_bytes: int, *, timeout: Duration | None = None) -> int:
         """Returns the new quota, for which 0 means 512 KiB. Raises OutOfRangeError if the document is larger."""
         request = pb.SetStatePoolQuotaRequest(pool=self._name, quota_bytes=quota_bytes)
         timeout = await self._connection.require_version(_LARGE_POOLS_VERSION, "changing a pool's quota", timeout)
         return (await self._connection.write(_SET_QUOTA, request, timeout)).quota_bytes
 
-    async def delete(self, *, timeout: float | None = None) -> bool:
+    async def delete(self, *, timeout: Duration | None = None) -> bool:
         return (await self._connection.write(_DELETE, pb.DeleteStatePoolRequest(pool=self._name), timeout)).deleted
 
-    async def get(self, path: Path = "", *, timeout: float | None = None) -> State:
+    async def get(self, path: Path = "", *, timeout: Duration | None = None) -> State:
         """Raises OutOfRangeError if the value exceeds 2 MiB."""
         return _state(await self._connection.call(_GET, pb.GetStateRequest(pool=self._name, path=_keys(path)), timeout))
+
+    async def keys(self, path: Path = "", *, timeout: Duration | None = None) -> AsyncIterator[str]:
+        """Yields the keys of the object at `path`, whatever its size. A missing path has none.
+
+        It is not a snapshot, but a key that exists throughout comes once. `timeout` applies to each page.
+        """
+        request = pb.ListStateKeysRequest(pool=self._name, path=_keys(path))
+        timeout = await self._connection.require_version(JOBS_VERSION, "listing a pool's keys", timeout)
+        async for page in self._connection.pages(_KEYS, request, timeout):
+            for key in page.keys:
+                yield key
 
     async def update(
         self,
         changes: Mapping[str, Any] | Iterable[tuple[Path, Any]],
         *,
         if_version: int = 0,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Update:
         """Applies all changes in order, or none. Each is a path with a JSON value, Add(n) or Remove()."""
         pairs = changes.items() if isinstance(changes, Mapping) else changes
@@ -119,7 +131,7 @@ class AsyncStatePool:
         response = await self._connection.write(_UPDATE, request, timeout)
         return Update(response.version, [json.loads(each) if each else None for each in response.sums_json])
 
-    async def watch(self, path: Path = "", *, timeout: float | None = None) -> AsyncFeed[State]:
+    async def watch(self, path: Path = "", *, timeout: Duration | None = None) -> AsyncFeed[State]:
         """Gives the value now and after changes; a slow reader skips some.
 
         It ends with NotFoundError after a deletion, and with OutOfRangeError once the value exceeds 2 MiB.

@@ -11,6 +11,7 @@ from typing import Any, Generic, Self, TypeVar
 
 from ._channel import Channel, Metadata, StatusError
 from ._connection import Connection, Rpc
+from ._encoding import Duration, to_seconds
 from ._fork import Owner
 from ._retry import classify, pauses
 from .errors import ClosedError, Code, TroupeError, UnavailableError
@@ -156,7 +157,7 @@ class AsyncService(Background):
         rpc: Rpc[R],
         request: Any,
         consume: Callable[[Stream[R]], Awaitable[None]],
-        timeout: float | None,
+        timeout: Duration | None,
         finish: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
         """`consume` is called with each stream, and may change `request` for the next. `finish` follows the last.
@@ -180,9 +181,9 @@ class AsyncService(Background):
         super().__init__(connection, lambda: self._run(deadline))
         self._task.add_done_callback(lambda _: self._established.set())
 
-    async def stop(self, grace: float = 30.0) -> None:
+    async def stop(self, grace: Duration = 30.0) -> None:
         """First lets the running handlers finish, for up to `grace` seconds. In one of them, it does not wait."""
-        await self._end(self._wind_down, grace)
+        await self._end(self._wind_down, to_seconds(grace, "grace"))
 
     async def __aenter__(self) -> Self:
         return self
@@ -207,6 +208,8 @@ class AsyncService(Background):
                         await wind_down(self._stream)
                     elif self._draining:
                         await asyncio.wait([self._task])
+                    elif self._finish:
+                        await self._finish()
             except TimeoutError:
                 log.warning("%s has stopped with unfinished work after %g s", self._name, grace)
             finally:
@@ -365,7 +368,7 @@ async def start(
     rpc: Rpc[R],
     request: Any,
     consume: Callable[[Stream[R]], Awaitable[None]],
-    timeout: float | None,
+    timeout: Duration | None,
     on_end: Callable[[], None] = lambda: None,
     finish: Callable[[], Awaitable[None]] | None = None,
 ) -> AsyncService:
@@ -388,10 +391,10 @@ class AsyncFeed(Generic[T]):
         await self._service.stop()
         self._items.clear()
 
-    async def receive(self, timeout: float | None = None) -> T | None:
+    async def receive(self, timeout: Duration | None = None) -> T | None:
         """Returns the next item, or None once the feed is closed. Raises TimeoutError if none comes in time."""
         self._service._owner.check()
-        async with asyncio.timeout(timeout):
+        async with asyncio.timeout(to_seconds(timeout, "timeout")):
             while not self._items:
                 if self._service._task.done():
                     await self._service.wait()

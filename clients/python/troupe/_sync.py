@@ -1,5 +1,6 @@
 """The blocking client. Each method runs its asyncio counterpart on an event loop in a background thread."""
 
+import contextlib
 import functools
 import inspect
 import math
@@ -10,15 +11,16 @@ from ._actors import AsyncActor
 from ._client import AsyncClient
 from ._coordination import AsyncLease, AsyncLock, Claim
 from ._credentials import FileName, Tls
-from ._encoding import Data
+from ._encoding import Data, Duration, to_seconds
 from ._kv import AsyncWatch, Changes
 from ._loop import check_thread, run
+from ._management import ActorStatus, S
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message
 from ._state_pools import AsyncStatePool
 from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker_pools import AsyncPool
-from .errors import DeadlineExceededError, UnknownOutcomeError
+from .errors import DeadlineExceededError, TroupeError, UnknownOutcomeError
 
 A = TypeVar("A")
 C = TypeVar("C", bound=Claim)
@@ -31,7 +33,7 @@ _DEFAULT_GRACE = 30.0
 
 def _time_limit(aio: Any, arguments: dict[str, Any]) -> float:
     """The time that a call with these keyword arguments may take."""
-    limit: float = aio._connection.budget(arguments.get("timeout")) + arguments.get("wait", 0)
+    limit: float = aio._connection.budget(arguments.get("timeout")) + to_seconds(arguments.get("wait", 0), "wait")
     return limit
 
 
@@ -65,8 +67,13 @@ def _feeding(
 
 
 def _iterating(
-    method: Callable[Concatenate[A, P], AsyncIterator[T]],
+    method: Callable[Concatenate[A, P], AsyncIterator[T]], *, closing: bool = False
 ) -> Callable[Concatenate[_Facade[Any], P], Iterator[T]]:
+    """With `closing`, leaving the loop waits for the generator's cleanup, which otherwise runs in the background."""
+
+    async def close(items: Any) -> None:
+        await items.aclose()
+
     async def step(items: AsyncIterator[T]) -> T | None:
         return await anext(items, None)
 
@@ -76,8 +83,15 @@ def _iterating(
     def call(self: _Facade[Any], /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
         items = method(self.aio, *args, **kwargs)
         limit = _time_limit(self.aio, kwargs) if timed else math.inf
-        while (item := run(step(items), limit)) is not None:
-            yield item
+        try:
+            while (item := run(step(items), limit)) is not None:
+                yield item
+        except GeneratorExit:
+            if closing:
+                # The garbage collector may get here on the event loop's thread, or while the interpreter exits.
+                with contextlib.suppress(RuntimeError, TroupeError):
+                    run(close(items), _time_limit(self.aio, {}))
+            raise
 
     return call
 
@@ -100,8 +114,8 @@ class Service(_Scoped[AsyncService]):
     def wait(self) -> None:
         run(self.aio.wait())
 
-    def stop(self, grace: float = _DEFAULT_GRACE) -> None:
-        run(self.aio.stop(grace), grace)
+    def stop(self, grace: Duration = _DEFAULT_GRACE) -> None:
+        run(self.aio.stop(grace), to_seconds(grace, "grace"))
 
     def _exit_time(self) -> float:
         return _DEFAULT_GRACE
@@ -112,14 +126,15 @@ class Subscription(Service):
 
     aio: AsyncSubscription
 
-    def drain(self, grace: float = _DEFAULT_GRACE) -> None:
-        run(self.aio.drain(grace), grace)
+    def drain(self, grace: Duration = _DEFAULT_GRACE) -> None:
+        run(self.aio.drain(grace), to_seconds(grace, "grace"))
 
 
 class Feed(_Scoped[AsyncFeed[T]]):
     """See AsyncFeed."""
 
-    def receive(self, timeout: float | None = None) -> T | None:
+    def receive(self, timeout: Duration | None = None) -> T | None:
+        timeout = to_seconds(timeout, "timeout")
         try:
             return run(self.aio.receive(timeout), math.inf if timeout is None else timeout, self.aio._put_back)
         except (DeadlineExceededError, UnknownOutcomeError) as error:
@@ -162,7 +177,7 @@ class _Claim(_Scoped[C]):
     def alive(self) -> bool:
         return self.aio.alive
 
-    def wait_lost(self, timeout: float | None = None) -> bool:
+    def wait_lost(self, timeout: Duration | None = None) -> bool:
         check_thread()
         return self.aio._block_until_lost(timeout)
 
@@ -187,11 +202,22 @@ class Lock(_Claim[AsyncLock]):
         self.key, self.token, self.lease = aio.key, aio.token, Lease(aio.lease)
 
 
-class Actor(_Facade[AsyncActor]):
+class Actor(_Facade[AsyncActor[S]]):
     """See AsyncActor."""
 
     ask = _blocking(AsyncActor.ask)
     tell = _blocking(AsyncActor.tell)
+    delete = _blocking(AsyncActor.delete)
+    dead_letters = _iterating(AsyncActor.dead_letters)
+    replay_dead_letters = _blocking(AsyncActor.replay_dead_letters)
+
+    def status(self, *, timeout: Duration | None = None) -> ActorStatus[S]:
+        limit = self.aio._connection.budget(timeout)
+        return run(self.aio.status(timeout=limit), limit)
+
+    def wait_idle(self, timeout: Duration | None = None) -> ActorStatus[S]:
+        limit = self.aio._connection.budget(timeout)
+        return run(self.aio.wait_idle(limit), limit)
 
 
 class Topic(_Facade[AsyncTopic]):
@@ -206,7 +232,7 @@ class Topic(_Facade[AsyncTopic]):
     fetch = _blocking(AsyncTopic.fetch)
     commit = _blocking(AsyncTopic.commit)
     delete_consumer = _blocking(AsyncTopic.delete_consumer)
-    consume = _iterating(AsyncTopic.consume)
+    consume = _iterating(AsyncTopic.consume, closing=True)
 
 
 class Pool(_Facade[AsyncPool]):
@@ -224,6 +250,7 @@ class StatePool(_Facade[AsyncStatePool]):
     set_quota = _blocking(AsyncStatePool.set_quota)
     delete = _blocking(AsyncStatePool.delete)
     get = _blocking(AsyncStatePool.get)
+    keys = _iterating(AsyncStatePool.keys)
     update = _blocking(AsyncStatePool.update)
     watch = _feeding(AsyncStatePool.watch)
 
@@ -237,7 +264,7 @@ class Client(_Scoped[AsyncClient]):
         *,
         tls: Tls | None = None,
         token: str | None = None,
-        timeout: float = 10.0,
+        timeout: Duration = 10.0,
         name: str = "",
         token_file: FileName | None = None,
         spread: bool = True,
@@ -272,6 +299,9 @@ class Client(_Scoped[AsyncClient]):
     watch = _wrapping(AsyncClient.watch, Watch)
     lease = _wrapping(AsyncClient.lease, Lease)
     observe = _feeding(AsyncClient.observe)
+    list_actors = _iterating(AsyncClient.list_actors)
+    dead_letters = _iterating(AsyncClient.dead_letters)
+    replay_dead_letters = _blocking(AsyncClient.replay_dead_letters)
     host = _wrapping(AsyncClient.host, Service)
     publish = _blocking(AsyncClient.publish)
     publish_acked = _blocking(AsyncClient.publish_acked)
@@ -282,18 +312,18 @@ class Client(_Scoped[AsyncClient]):
         self,
         name: Data,
         *,
-        wait: float = math.inf,
-        ttl: float = 10.0,
+        wait: Duration = math.inf,
+        ttl: Duration = 10.0,
         lease: Lease | None = None,
         value: Data = b"",
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> Lock:
         holder = lease.aio if isinstance(lease, Lease) else lease
         limit = _time_limit(self.aio, {"timeout": timeout, "wait": wait})
         return Lock(run(self.aio.lock(name, wait=wait, ttl=ttl, lease=holder, value=value, timeout=timeout), limit))
 
-    def actor(self, type: str, id: str | None = None) -> Actor:
-        return Actor(self.aio.actor(type, id))
+    def actor(self, type: str, id: str | None = None, *, state_type: type[S] | None = None) -> Actor[S]:
+        return Actor(self.aio.actor(type, id, state_type=state_type))
 
     def topic(self, name: str) -> Topic:
         return Topic(self.aio.topic(name))

@@ -1,17 +1,26 @@
 """Durable topics."""
 
+import asyncio
+import contextlib
 import dataclasses
 import datetime
 import math
-from collections.abc import AsyncIterator, Iterable
+from collections.abc import AsyncGenerator, Iterable
 
-from ._connection import Connection, Rpc
-from ._encoding import Data, to_bytes, to_millis, to_text
+from ._connection import JOBS_VERSION, Connection, Rpc
+from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
 from ._retry import Retry
 from ._streams import log
-from .errors import DeadlineExceededError, InvalidArgumentError, UnavailableError, UnknownOutcomeError
+from .errors import (
+    ClosedError,
+    DeadlineExceededError,
+    InvalidArgumentError,
+    TroupeError,
+    UnavailableError,
+    UnknownOutcomeError,
+)
 
 _SERVICE = "/troupe.messaging.v1.DurableTopicService/"
 _CREATE = Rpc(_SERVICE + "CreateTopic", pb.CreateTopicResponse, Retry.WRITE)
@@ -19,6 +28,7 @@ _UPDATE = Rpc(_SERVICE + "UpdateTopic", pb.TopicInfo, Retry.WRITE)
 _DELETE = Rpc(_SERVICE + "DeleteTopic", pb.DeleteTopicResponse, Retry.WRITE)
 _DESCRIBE = Rpc(_SERVICE + "DescribeTopic", pb.TopicInfo)
 _APPEND = Rpc(_SERVICE + "Append", pb.AppendResponse, Retry.WRITE)
+_APPEND_ONCE = Rpc(_SERVICE + "AppendOnce", pb.AppendResponse, Retry.WRITE)
 _FETCH = Rpc(_SERVICE + "Fetch", pb.FetchResponse)
 _COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
 _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, Retry.WRITE)
@@ -64,8 +74,8 @@ def _info(wire: pb.TopicInfo) -> TopicInfo:
     return TopicInfo(wire.first, wire.last, wire.max_messages, consumers, wire.max_age_ms / 1000, wire.max_bytes, size)
 
 
-def _age(seconds: float | None) -> int | None:
-    return None if seconds is None else to_millis(seconds or None, "max_age")
+def _age(age: Duration | None) -> int | None:
+    return None if age is None else to_millis(age or None, "max_age")
 
 
 def _limit(count: int | None, field: str) -> int | None:
@@ -75,8 +85,62 @@ def _limit(count: int | None, field: str) -> int | None:
 
 
 def _record(wire: pb.StoredMessage) -> Record:
-    appended = datetime.datetime.fromtimestamp(wire.time_ms / 1000, datetime.UTC)
-    return Record(wire.sequence, appended, wire.subject, wire.data)
+    return Record(wire.sequence, to_time(wire.time_ms), wire.subject, wire.data)
+
+
+class _Progress:
+    """How far one consumer loop has come. Its commits never undo what another client has done to the cursor."""
+
+    def __init__(self, connection: Connection, topic: str, consumer: str) -> None:
+        self._connection, self._topic, self._consumer = connection, topic, consumer
+        self._committing = asyncio.Lock()
+        # All records before this one are handled. 0 if there is nothing to commit.
+        self.position = 0
+        # As last seen.
+        self.cursor: int | None = None
+        self.rewinds: int | None = None
+
+    async def begin(self) -> None:
+        """Python closes an async generator some time after a `break`, so an earlier loop may not have committed yet."""
+        flushes, name = self._connection.consumer_flushes, (self._topic, self._consumer)
+        await asyncio.gather(*(flush() for flush, each in flushes.items() if each == name))
+        flushes[self._flush] = name
+
+    def end(self) -> asyncio.Task[None] | None:
+        """Starts the last commit, unless the client is closed or this is the child of a fork."""
+        flushes = self._connection.consumer_flushes
+        if self._flush in flushes:
+            with contextlib.suppress(ClosedError):
+                task = self._connection.spawn(self._flush())
+                task.add_done_callback(lambda _: flushes.pop(self._flush))
+                return task
+        return None
+
+    async def commit(self) -> int:
+        """Returns where to continue, which is not `position` if another client has moved the cursor."""
+        async with self._committing:
+            position = self.position
+            if position in (0, self.cursor):
+                return position
+            request = pb.CommitCursorRequest(
+                topic=self._topic,
+                consumer=self._consumer,
+                next=position,
+                if_cursor=self.cursor,
+                if_rewinds=self.rewinds,
+            )
+            response = await self._connection.write(_COMMIT, request, None)
+            if response.HasField("cursor") and response.cursor != position:
+                return response.cursor
+            self.cursor = position
+            return position
+
+    async def _flush(self) -> None:
+        try:
+            async with asyncio.timeout(self._connection.timeout):
+                await self.commit()
+        except (TroupeError, TimeoutError) as error:
+            log.warning("the consumer %r of %r may get records again: %r", self._consumer, self._topic, error)
 
 
 class AsyncTopic:
@@ -87,7 +151,7 @@ class AsyncTopic:
         self._name = name
 
     async def create(
-        self, *, max_messages: int = 0, max_age: float = 0, max_bytes: int = 0, timeout: float | None = None
+        self, *, max_messages: int = 0, max_age: Duration = 0, max_bytes: int = 0, timeout: Duration | None = None
     ) -> bool:
         """Returns False, and changes nothing, if the topic exists.
 
@@ -107,9 +171,9 @@ class AsyncTopic:
         self,
         *,
         max_messages: int | None = None,
-        max_age: float | None = None,
+        max_age: Duration | None = None,
         max_bytes: int | None = None,
-        timeout: float | None = None,
+        timeout: Duration | None = None,
     ) -> TopicInfo:
         """Changes the limits that are given, and deletes the messages beyond them. 0 restores a limit's default."""
         request = pb.UpdateTopicRequest(
@@ -121,24 +185,35 @@ class AsyncTopic:
         timeout = await self._connection.require_version(_RETENTION_VERSION, "changing a topic's retention", timeout)
         return _info(await self._connection.write(_UPDATE, request, timeout))
 
-    async def delete(self, *, timeout: float | None = None) -> bool:
+    async def delete(self, *, timeout: Duration | None = None) -> bool:
         return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
 
-    async def describe(self, *, timeout: float | None = None) -> TopicInfo:
+    async def describe(self, *, timeout: Duration | None = None) -> TopicInfo:
         return _info(await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout))
 
-    async def append(self, data: Data, *, subject: str = "", timeout: float | None = None) -> int:
-        """Returns the message's sequence number, once it is committed."""
-        return await self.append_all([(subject, data)], timeout=timeout)
+    async def append(
+        self, data: Data, *, subject: str = "", idempotency_key: str = "", timeout: Duration | None = None
+    ) -> int:
+        """Returns the message's sequence number, once it is committed.
 
-    async def append_all(self, messages: Iterable[tuple[str, Data]], *, timeout: float | None = None) -> int:
+        For 24 hours, a repeat with the same `idempotency_key` appends nothing, and returns the same number.
+        """
+        return await self.append_all([(subject, data)], idempotency_key=idempotency_key, timeout=timeout)
+
+    async def append_all(
+        self, messages: Iterable[tuple[str, Data]], *, idempotency_key: str = "", timeout: Duration | None = None
+    ) -> int:
         """Atomically appends up to 100 pairs of subject and data, and returns the first sequence number."""
         stored = [
             pb.StoredMessage(subject=to_text(subject, "subject"), data=to_bytes(data, "data"))
             for subject, data in messages
         ]
-        request = pb.AppendRequest(topic=self._name, messages=stored)
-        return (await self._connection.write(_APPEND, request, timeout)).sequence
+        key = to_text(idempotency_key, "idempotency_key")
+        request = pb.AppendRequest(topic=self._name, messages=stored, idempotency_key=key)
+        if not key:
+            return (await self._connection.write(_APPEND, request, timeout)).sequence
+        timeout = await self._connection.require_version(JOBS_VERSION, "an append with an idempotency key", timeout)
+        return (await self._connection.call(_APPEND_ONCE, request, timeout)).sequence
 
     async def fetch(
         self,
@@ -147,10 +222,11 @@ class AsyncTopic:
         consumer: str = "",
         filter: str = "",
         max_messages: int = 0,
-        wait: float = 0,
-        timeout: float | None = None,
+        wait: Duration = 0,
+        timeout: Duration | None = None,
     ) -> Batch:
         """Reads from `start`, or else from the consumer's cursor. Waits up to `wait` seconds (20 at most) for any."""
+        wait = to_seconds(wait, "wait")
         request = pb.FetchRequest(
             topic=self._name,
             consumer=consumer,
@@ -162,47 +238,59 @@ class AsyncTopic:
         response = await self._connection.call(_FETCH, request, wait + self._connection.budget(timeout), hold=wait)
         return Batch([_record(each) for each in response.messages], response.next, response.skipped)
 
-    async def commit(self, consumer: str, next: int, *, rewind: bool = False, timeout: float | None = None) -> None:
+    async def commit(self, consumer: str, next: int, *, rewind: bool = False, timeout: Duration | None = None) -> None:
         """Sets the sequence number at which the consumer continues. It moves backwards only with `rewind`."""
         request = pb.CommitCursorRequest(topic=self._name, consumer=consumer, next=next, rewind=rewind)
         await self._connection.write(_COMMIT, request, timeout)
 
-    async def delete_consumer(self, consumer: str, *, timeout: float | None = None) -> bool:
+    async def delete_consumer(self, consumer: str, *, timeout: Duration | None = None) -> bool:
         request = pb.DeleteConsumerRequest(topic=self._name, consumer=consumer)
         return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted
 
-    async def consume(self, consumer: str, *, filter: str = "", max_messages: int = 0) -> AsyncIterator[Record | Gap]:
-        """Yields each record at least once, through any outage. The cursor is committed after each whole batch.
+    async def consume(
+        self, consumer: str, *, filter: str = "", max_messages: int = 0
+    ) -> AsyncGenerator[Record | Gap, None]:
+        """Yields each record at least once, through any outage. It commits after each batch, and when it is left.
 
-        If another client moves the cursor, it continues there after the current batch.
+        A record counts as handled once the loop asks for the next. Python does not tell a `break` from an exception,
+        so the record at which the loop is left comes again. If another client moves the cursor, the loop continues
+        there after the current batch.
         """
+        # The first fetch does not wait, because a rewind can only end one that knows the cursor.
         fetch = pb.FetchRequest(topic=self._name, consumer=consumer, filter=filter, max_messages=max_messages)
-        position = 0
-        # As last seen. The first fetch does not wait, because a rewind can only end one that knows the cursor.
-        cursor: int | None = None
-        rewinds: int | None = None
+        progress = _Progress(self._connection, self._name, consumer)
+        await progress.begin()
+        try:
+            while True:
+                batch = await self._next_batch(fetch, progress)
+                fetch.wait_ms = round(_CONSUMER_POLL * 1000)
+                if batch.skipped:
+                    yield Gap(batch.skipped)
+                for message in batch.messages:
+                    progress.position = message.sequence
+                    yield _record(message)
+                progress.position = batch.next
+        except BaseException as cause:
+            # A cancellation does not wait for the commit.
+            if (committing := progress.end()) and isinstance(cause, GeneratorExit):
+                await asyncio.wait([committing])
+            raise
+
+    async def _next_batch(self, fetch: pb.FetchRequest, progress: _Progress) -> pb.FetchResponse:
         while True:
             try:
-                if position and position != cursor:
-                    commit = pb.CommitCursorRequest(
-                        topic=self._name, consumer=consumer, next=position, if_cursor=cursor, if_rewinds=rewinds
-                    )
-                    committed = await self._connection.write(_COMMIT, commit, None)
-                    position = cursor = committed.cursor if committed.HasField("cursor") else position
-                setattr(fetch, "from", position)
-                if cursor is not None:
-                    fetch.if_cursor = cursor
+                if progress.position:
+                    progress.position = progress.cursor = await progress.commit()
+                setattr(fetch, "from", progress.position)
+                if progress.cursor is not None:
+                    fetch.if_cursor = progress.cursor
                 budget = _CONSUMER_POLL + self._connection.budget(None)
                 batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
             except (UnavailableError, DeadlineExceededError, UnknownOutcomeError) as error:
-                log.info("the consumer %r of %r tries again: %r", consumer, self._name, error)
+                log.info("the consumer %r of %r tries again: %r", fetch.consumer, self._name, error)
                 continue
-            fetch.wait_ms = round(_CONSUMER_POLL * 1000)
+            progress.position = 0
             if batch.HasField("cursor"):
-                cursor = batch.cursor
-            rewinds = batch.rewinds if batch.HasField("rewinds") else None
-            if batch.skipped:
-                yield Gap(batch.skipped)
-            for message in batch.messages:
-                yield _record(message)
-            position = batch.next
+                progress.cursor = batch.cursor
+            progress.rewinds = batch.rewinds if batch.HasField("rewinds") else None
+            return batch

@@ -11,32 +11,33 @@ from collections.abc import Callable
 from typing import Any, TypeVar
 
 from ._context import Outcome, decode_outcome
-from ._encoding import BadValueError, normalize, to_count, to_millis
+from ._encoding import BadValueError, Duration, normalize, to_count, to_millis
 from ._proto import host_pb2
-from ._shapes import ANY, Shape, check_reads_back, is_record, resolve, shape_of
+from ._shapes import ANY, Shape, is_typed, read_back, resolve, shape_of
 from .errors import InvalidArgumentError
 
 C = TypeVar("C", bound=type)
 F = TypeVar("F", bound=Callable[..., Any])
 
 _HOUR = 3600
+MAX_INBOX_CAPACITY = 1024
 
 
 @dataclasses.dataclass(frozen=True, kw_only=True)
 class RetryPolicy:
     """How a queued message is retried after a failed turn. It becomes a dead letter at either limit.
 
-    Without a limit, it has 5 attempts. Times are in seconds, and None stands for the default.
+    Without a limit, it has 5 attempts. None stands for the default.
     """
 
     # Including the first.
     max_attempts: int | None = None
     # Since the first failure.
-    max_duration: float | None = None
+    max_duration: Duration | None = None
     # The first pause (0.1), its growth (4), and the longest pause (60). A pause is at most an hour.
-    initial_backoff: float | None = None
+    initial_backoff: Duration | None = None
     multiplier: float | None = None
-    max_backoff: float | None = None
+    max_backoff: Duration | None = None
 
     def __post_init__(self) -> None:
         self._wire()
@@ -44,14 +45,16 @@ class RetryPolicy:
     def _wire(self) -> host_pb2.RetryPolicy:
         if self.multiplier is not None and not 1 <= self.multiplier < math.inf:
             raise InvalidArgumentError(f"multiplier must be at least 1, not {self.multiplier}")
-        if self.initial_backoff and self.max_backoff and self.max_backoff < self.initial_backoff:
+        first = to_millis(self.initial_backoff, "initial_backoff", _HOUR)
+        longest = to_millis(self.max_backoff, "max_backoff", _HOUR)
+        if 0 < longest < first:
             raise InvalidArgumentError("max_backoff must be at least initial_backoff")
         return host_pb2.RetryPolicy(
             max_attempts=0 if self.max_attempts is None else to_count(self.max_attempts, "max_attempts", 2**32 - 1),
             max_duration_ms=to_millis(self.max_duration, "max_duration"),
-            initial_backoff_ms=to_millis(self.initial_backoff, "initial_backoff", _HOUR),
+            initial_backoff_ms=first,
             backoff_multiplier=self.multiplier,
-            max_backoff_ms=to_millis(self.max_backoff, "max_backoff", _HOUR),
+            max_backoff_ms=longest,
         )
 
 
@@ -129,9 +132,12 @@ class ActorType:
             if self.state_shape is ANY and state == json.loads(unchanged):
                 return unchanged
             raise
-        if self.state_shape is not ANY and text != unchanged:
-            check_reads_back(self.state_shape, text, "state")
-        return text
+        if self.state_shape is ANY or text == unchanged:
+            return text
+        # Reading a set may reorder it, which is no change.
+        if len(text) == len(unchanged) and text == self.normalize_state(unchanged):
+            return unchanged
+        return read_back(self.state_shape, state, text, "state")
 
 
 def _accepts(function: Callable[..., Any], arguments: int) -> bool:
@@ -192,17 +198,19 @@ class Worker:
         state: Any = None,
         schema_version: int = 1,
         migrate: Callable[[Any, int], Any] | None = None,
-        idle_timeout: float | None = None,
-        turn_timeout: float | None = None,
+        idle_timeout: Duration | None = None,
+        turn_timeout: Duration | None = None,
         retry: RetryPolicy | None = None,
         typed: bool | None = None,
+        inbox_capacity: int | None = None,
     ) -> Callable[[C], C]:
         """Declares a class as an actor type. Each public method takes a Context, and at most one argument.
 
-        With an initial `state`, a dataclass or JSON value, the actor is durable. `migrate(state, version)` converts
-        the JSON that was stored with a lower `schema_version`. `turn_timeout` limits one running method: 30 s by
-        default, and at most an hour. With `typed`, which is the default if the state is a dataclass, arguments are
-        checked and converted by their annotations.
+        With an initial `state`, such as a dataclass, Pydantic model or JSON value, the actor is durable.
+        `migrate(state, version)` converts the JSON that was stored with a lower `schema_version`. `turn_timeout` limits
+        one running method: 30 s by default, and at most an hour. With `typed`, which is the default for a state that is
+        not plain JSON, arguments are checked and converted by their annotations. Tells are refused while an actor has
+        `inbox_capacity` unfinished messages: 1,024 by default and at most.
         """
 
         def declare(cls: C) -> C:
@@ -216,21 +224,24 @@ class Worker:
                 turn_timeout_ms=to_millis(turn_timeout, "turn_timeout", _HOUR),
                 retry=retry._wire() if retry else None,
             )
+            if inbox_capacity is not None:
+                if state is None:
+                    raise InvalidArgumentError("inbox_capacity applies only to a durable type; declare it with state=")
+                declaration.inbox_capacity = to_count(inbox_capacity, "inbox_capacity", MAX_INBOX_CAPACITY)
             methods = {}
             hooks = _hook(cls, "on_activate"), _hook(cls, "on_passivate")
             for key, function in inspect.getmembers(cls, inspect.isfunction):
                 if key.startswith("_") or key in hooks or isinstance(inspect.getattr_static(cls, key), staticmethod):
                     continue
-                method = _method(function, f"{cls.__name__}.{key}", is_record(state) if typed is None else typed)
+                method = _method(function, f"{cls.__name__}.{key}", is_typed(state) if typed is None else typed)
                 methods[key] = method
                 declaration.methods.add(
                     name=key, read_only=method.read_only, internal=hasattr(function, "_troupe_internal")
                 )
             if isinstance(state, type):
                 raise BadValueError(f"state must be an initial value, such as {state.__name__}(), and not a class")
-            shape = shape_of(state.__class__) if is_record(state) else ANY
-            initial = shape.encode(state, "state")
-            check_reads_back(shape, initial, "state")
+            shape = shape_of(state.__class__) if is_typed(state) else ANY
+            initial = read_back(shape, state, shape.encode(state, "state"), "state")
             self._types[name] = ActorType(declaration, cls, methods, initial, migrate, shape, *hooks)
             return cls
 

@@ -7,7 +7,7 @@ import uuid
 from collections.abc import Awaitable, Callable, Iterable
 
 from ._connection import Connection, Rpc
-from ._encoding import Data, to_bytes
+from ._encoding import Data, Duration, to_bytes, to_seconds
 from ._handlers import Handlers, Job, describe, process_name
 from ._proto import worker_pools_pb2 as pb
 from ._retry import Retry
@@ -38,9 +38,9 @@ class Task:
         """True once the worker has lost its connection or stopped, so that the task goes to another."""
         return self._cancelled.is_set()
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
+    def wait_cancelled(self, timeout: Duration | None = None) -> bool:
         """Blocks for up to `timeout` seconds, and returns `cancelled`. An async handler gets CancelledError instead."""
-        return self._cancelled.wait(timeout)
+        return self._cancelled.wait(to_seconds(timeout, "timeout"))
 
 
 TaskHandler = Callable[[Task], Data | None | Awaitable[Data | None]]
@@ -54,14 +54,14 @@ class AsyncPool:
         self._name = name
         self._client_name = client_name
 
-    async def submit(self, data: Data, *, timeout: float | None = None) -> bytes:
+    async def submit(self, data: Data, *, timeout: Duration | None = None) -> bytes:
         """Returns the task's result, or raises the error of its handler."""
         (result,) = await self.submit_all([data], timeout=timeout)
         if isinstance(result, TroupeError):
             raise result
         return result
 
-    async def submit_all(self, tasks: Iterable[Data], *, timeout: float | None = None) -> list[bytes | TroupeError]:
+    async def submit_all(self, tasks: Iterable[Data], *, timeout: Duration | None = None) -> list[bytes | TroupeError]:
         """Returns the result or error of each task, in order. Takes up to 1,000 tasks and 2 MiB."""
         wire = [pb.PoolTask(data=to_bytes(data, f"tasks[{i}]"), id=uuid.uuid4().hex) for i, data in enumerate(tasks)]
         if not wire:
@@ -71,7 +71,7 @@ class AsyncPool:
         return [error_for(r.code, r.error, "APPLICATION") if r.code else r.data for r in response.results]
 
     async def serve(
-        self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: float | None = None
+        self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: Duration | None = None
     ) -> AsyncService:
         """Runs up to `size` tasks at a time in the background. Returns once the worker has joined the pool."""
         handlers = Handlers(max(size, 1), max(size, 1))

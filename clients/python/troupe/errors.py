@@ -1,5 +1,6 @@
 """The errors that calls raise, and that handlers may raise to fail with a status code."""
 
+import datetime
 import enum
 
 
@@ -113,7 +114,9 @@ class RetryLaterError(TroupeError):
 
     code = Code.UNAVAILABLE
 
-    def __init__(self, delay: float, message: str = "") -> None:
+    def __init__(self, delay: float | datetime.timedelta, message: str = "") -> None:
+        if isinstance(delay, datetime.timedelta):
+            delay = delay.total_seconds()
         # An error here would use up the attempt, and the delay often comes from another service.
         delay = min(delay, 3600) if delay > 0.001 else 0.001
         super().__init__(message or f"try again in {delay:g} s")

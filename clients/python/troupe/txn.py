@@ -3,7 +3,7 @@
 import dataclasses
 from typing import Literal, TypeAlias
 
-from ._encoding import Data, to_bytes, to_millis
+from ._encoding import Data, Duration, to_bytes, to_millis
 from ._proto import kv_pb2
 
 Compare: TypeAlias = kv_pb2.TxnRequest.Compare
@@ -44,7 +44,7 @@ def get(key: Data) -> Operation:
     return Operation(get={"key": to_bytes(key, "key")})
 
 
-def put(key: Data, value: Data, *, ttl: float | None = None, lease: int = 0) -> Operation:
+def put(key: Data, value: Data, *, ttl: Duration | None = None, lease: int = 0) -> Operation:
     return Operation(
         put={"key": to_bytes(key, "key"), "value": to_bytes(value, "value"), "ttl_ms": to_millis(ttl), "lease": lease}
     )

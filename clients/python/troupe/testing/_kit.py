@@ -8,11 +8,12 @@ from collections.abc import Callable, Coroutine
 from typing import Any, Literal, Protocol, Self, TypeVar
 
 from .._actors import new_call, reply_decoder
+from .._encoding import Duration, to_time
 from .._loop import run
 from .._proto import actor_pb2, host_pb2
 from .._worker import ActorType, Worker
 from ..errors import ClosedError, InvalidArgumentError, TroupeError
-from ._durations import Duration, to_seconds
+from ._durations import to_seconds
 
 R = TypeVar("R")
 
@@ -62,10 +63,6 @@ class DeadLetter:
     # Empty for a client and a reminder.
     sender: str
     error: str
-
-
-def to_time(millis: int) -> datetime.datetime:
-    return datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + datetime.timedelta(milliseconds=millis)
 
 
 def type_of(actor: str) -> str:

@@ -13,7 +13,7 @@ class Link:
         self._host = host
         self._responses: asyncio.Queue[pb.HostResponse | None] = asyncio.Queue()
         self._results: dict[int, asyncio.Future[pb.InvocationResult]] = {}
-        self._responses.put_nowait(pb.HostResponse(opened=True, accepts_requests=True))
+        self._responses.put_nowait(pb.HostResponse(opened=True, accepts_requests=True, accepts_job_options=True))
         self._consumer = asyncio.create_task(host.consume(self))
 
     def send(self, request: pb.HostRequest) -> None:

@@ -8,16 +8,16 @@ from collections.abc import Coroutine
 from typing import Any, TypeVar
 
 from .._asks import Asker
-from .._encoding import to_millis
+from .._encoding import Duration, to_millis, to_time
 from .._host import Host
 from .._proto import actor_pb2
 from .._proto import host_pb2 as pb
 from .._streams import log
-from .._worker import Worker
+from .._worker import MAX_INBOX_CAPACITY, Worker
 from ..errors import Code, TroupeError, UnknownOutcomeError, error_for
 from . import _rules
-from ._durations import Duration, to_seconds
-from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, to_time, type_of
+from ._durations import to_seconds
+from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, sent_by, type_of
 from ._link import Link
 from ._rules import refusal
 from ._stored import Message, Receipt, Result, StoredActor
@@ -25,7 +25,6 @@ from ._stored import Message, Receipt, Result, StoredActor
 R = TypeVar("R")
 
 _MAX_CALL_DEPTH = 16
-_MAX_INBOX_MESSAGES = 1024
 _MAX_KEY_BYTES = 256
 _DEFAULT_IDLE_MS = 120_000
 _DEFAULT_TURN_MS = 30_000
@@ -139,6 +138,7 @@ class _LocalRuntime:
             if actor.idle_at <= self._now:
                 self._passivate(actor)
             self._fire_reminders(actor)
+            self._expire_requests(actor)
         await asyncio.sleep(0)
 
     async def state(self, actor: str) -> tuple[str, int]:
@@ -227,7 +227,7 @@ class _LocalRuntime:
     async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
         turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
         number = _rules.digest(call.idempotency_key) if call.idempotency_key else next(self._numbers)
-        turn.message_id = _rules.message_id(actor.name, number)
+        turn.message_id, turn.attempt = _rules.message_id(actor.name, number), 1
         async with actor.busy:
             try:
                 if result := self._receipt(actor, call, "ask"):
@@ -252,7 +252,7 @@ class _LocalRuntime:
         # Without a worker, only a client's tell is checked, against the methods of the last one.
         if type_of(actor.name) in self._hosted or not turn.sender:
             self._declared_method(actor, turn)
-        if len(actor.inbox) >= _MAX_INBOX_MESSAGES:
+        if len(actor.inbox) >= (self._declared[type_of(actor.name)].inbox_capacity or MAX_INBOX_CAPACITY):
             raise refusal("MAILBOX_FULL", f"the inbox of {actor.name} is full, with {len(actor.inbox)} messages")
         self._enqueue(actor, turn)
 
@@ -260,8 +260,24 @@ class _LocalRuntime:
         self, actor: StoredActor, turn: pb.Invocation.Turn, request: pb.InvocationResult.Send | None = None
     ) -> None:
         turn.message_id = turn.message_id or _rules.message_id(actor.name, next(self._numbers))
-        actor.inbox.append(Message(turn, request))
+        message = Message(turn, request)
+        actor.inbox.append(message)
         self._queued[actor.name] = actor
+        if request:
+            self._actor(turn.sender).requests[message] = self._now + (request.timeout_ms or math.inf), actor.name
+
+    def _conclude(self, message: Message, result: Result) -> None:
+        """If it is a request, its sender gets the first outcome."""
+        if message.request and message in (sender := self._actor(message.turn.sender)).requests:
+            _, target = sender.requests.pop(message)
+            outcome = message.outcome(result)
+            self._enqueue(sender, pb.Invocation.Turn(method=message.request.reply_method, json=outcome, sender=target))
+
+    def _expire_requests(self, actor: StoredActor) -> None:
+        for message, (deadline, target) in list(actor.requests.items()):
+            if deadline <= self._now:
+                error = error_for(Code.DEADLINE_EXCEEDED, f"{target} has not replied in time, but may still commit")
+                self._conclude(message, Result(error=error, timed_out=True))
 
     def _fire_reminders(self, actor: StoredActor) -> None:
         for tick in actor.due_ticks(self._now):
@@ -280,6 +296,7 @@ class _LocalRuntime:
                 return
             # It is out of the inbox meanwhile, where its own turn could cancel it as a tick.
             message, stays = actor.inbox.popleft(), True
+            message.turn.attempt = message.failures + 1
             try:
                 result = await self._run(actor, message.turn, reply_is_stored=actor.durable)
                 stays = self._is_retried(actor, message, result)
@@ -287,10 +304,8 @@ class _LocalRuntime:
                 if stays:
                     actor.inbox.appendleft(message)
                     self._queued[actor.name] = actor
-            if message.request and not stays:
-                outcome = message.outcome(result)
-                turn = pb.Invocation.Turn(method=message.request.reply_method, json=outcome, sender=actor.name)
-                self._enqueue(self._actor(message.turn.sender), turn)
+            if not stays:
+                self._conclude(message, result)
 
     def _is_retried(self, actor: StoredActor, message: Message, result: Result) -> bool:
         if not result.error or not actor.durable:
@@ -323,7 +338,7 @@ class _LocalRuntime:
         except TroupeError as error:
             return Result(error=error, sends=effects.sends)
         self._deliver(actor, effects)
-        if effects.passivate:
+        if effects.passivate or effects.deletes_actor:
             self._passivate(actor)
         return Result(effects.reply_json or "null")
 

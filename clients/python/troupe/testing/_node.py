@@ -12,8 +12,9 @@ import time
 from collections.abc import Sequence
 from typing import Self
 
+from .._encoding import Duration
 from .._fork import Owner
-from ._durations import Duration, to_seconds
+from ._durations import to_seconds
 
 
 def _find_program() -> str:

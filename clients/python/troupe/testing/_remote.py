@@ -4,26 +4,24 @@ import asyncio
 import time
 from collections.abc import Sequence
 
-from .. import _actors
+from .. import _actors, _management
 from .._connection import Connection, Rpc
+from .._encoding import Duration, to_time
 from .._host import Host, HostStream, asker_of, serve
 from .._proto import actor_pb2
 from .._proto import virtual_pb2 as pb
-from .._retry import Retry
 from .._streams import AsyncService
 from .._sync import Client
 from .._worker import Worker
 from ..errors import InvalidArgumentError, TroupeError
-from ._durations import Duration, to_seconds
-from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, parse, to_time, type_of
+from ._durations import to_seconds
+from ._kit import DeadLetter, Kit, Reminder, Sent, Unhandled, type_of
 from ._node import Node
 from ._traffic import Tap, Traffic
 
 _SERVICE = "/troupe.actor.v1.VirtualActorService/"
 _LIST_TYPES = Rpc(_SERVICE + "ListTypes", pb.ListTypesResponse)
 _DESCRIBE = Rpc(_SERVICE + "DescribeActor", pb.DescribeActorResponse)
-_DEAD_LETTERS = Rpc(_SERVICE + "ListDeadLetters", pb.ListDeadLettersResponse)
-_REPLAY = Rpc(_SERVICE + "ReplayDeadLetters", pb.ReplayDeadLettersResponse, Retry.WRITE)
 
 _POLL = 0.005
 _STEP = 0.025
@@ -154,19 +152,13 @@ class _NodeRuntime:
         ]
 
     async def dead_letters(self, actor: str) -> list[DeadLetter]:
-        request, letters = pb.ListDeadLettersRequest(actor=actor), []
-        while True:
-            page = await self._connection.call(_DEAD_LETTERS, request, None)
-            for each in page.dead_letters:
-                letters.append(DeadLetter(each.message.type, parse(each.message.json), each.sender, each.error))
-            if not page.next:
-                return letters
-            setattr(request, "from", page.next)
+        letters = _management.dead_letters(self._connection, actor, None)
+        return [DeadLetter(each.method, each.argument, each.sender, each.error) async for each in letters]
 
     async def replay(self, actor: str) -> int:
-        response = await self._connection.call(_REPLAY, pb.ReplayDeadLettersRequest(actor=actor, all=True), None)
+        count = await _management.replay(self._connection, actor, None)
         self._traffic.involved.add(actor)
-        return response.count
+        return count
 
     async def _stop_hosts(self) -> None:
         hosts, self._hosts = self._hosts, []

@@ -30,11 +30,12 @@ class Result:
     retry_after: int = 0
     no_retry: bool = False
     undecodable: bool = False
+    timed_out: bool = False
     # What a turn that was undone would have sent.
     sends: Sequence[pb.InvocationResult.Send] = ()
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class Message:
     turn: pb.Invocation.Turn
     # Set if it is a request.
@@ -80,6 +81,8 @@ class Message:
             member = '"error":' + json.dumps({"code": result.error.code.name, "message": str(result.error)})
         else:
             member = f'"reply":{result.reply}'
+        if result.timed_out:
+            member += ',"timed_out":true'
         return f'{{"context":{self.request.context_json or "null"},{member}}}'
 
 
@@ -117,6 +120,8 @@ class StoredActor:
         self.reminders: dict[str, Scheduled] = {}
         self.dead_letters: list[tuple[pb.Invocation.Turn, str]] = []
         self.receipts: dict[str, Receipt] = {}
+        # Its requests that have no outcome yet, each with its deadline and target.
+        self.requests: dict[Message, tuple[float, str]] = {}
         # Its object in a worker, or 0, and when that is passivated.
         self.instance = 0
         self.idle_at = math.inf
@@ -124,12 +129,16 @@ class StoredActor:
 
     def next_timer(self) -> float:
         retry = self.inbox[0].retry_at if self.inbox else math.inf
-        return min(retry, self.idle_at, *(each.due for each in self.reminders.values()))
+        deadlines = (deadline for deadline, _ in self.requests.values())
+        return min(retry, self.idle_at, *deadlines, *(each.due for each in self.reminders.values()))
 
     def commit(self, turn: pb.InvocationResult.Turn, schema_version: int, now: int) -> None:
         """Changes nothing if it raises."""
         self._change_reminders(turn.reminders, now)
-        if turn.state_json or turn.deletes_state:
+        if turn.deletes_actor:
+            self.reminders, self.dead_letters = {}, []
+            self.inbox = collections.deque(each for each in self.inbox if not each.turn.reminder)
+        if turn.state_json or turn.deletes_state or turn.deletes_actor:
             self.state, self.schema_version = turn.state_json, schema_version if turn.state_json else 0
         self.version += 1
 

@@ -108,6 +108,7 @@ class Tap:
                 invocation, turns = self._running[result.id] if result.more else self._running.pop(result.id)
                 self._traffic.changes += 1
                 for outcome in result.turns:
-                    if self._traffic.on_result(invocation.actor, turns.pop(0), outcome) and outcome.passivate:
+                    accepted = self._traffic.on_result(invocation.actor, turns.pop(0), outcome)
+                    if accepted and (outcome.passivate or outcome.deletes_actor):
                         self._leaving[invocation.instance] = time.monotonic() + _MAX_DELAY
         self._stream.send(request)

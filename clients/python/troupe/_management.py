@@ -1,0 +1,214 @@
+"""The status, dead letters, listing and deletion of durable actors. None of these needs a turn or a worker."""
+
+import asyncio
+import dataclasses
+import datetime
+import json
+import time
+from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from ._connection import JOBS_VERSION, Connection, Rpc, time_left
+from ._encoding import Duration, from_json, to_millis, to_text, to_time
+from ._proto import virtual_pb2 as pb
+from ._retry import Retry, pauses
+from ._shapes import Shape
+from .errors import (
+    Code,
+    DeadlineExceededError,
+    InvalidArgumentError,
+    OverloadedError,
+    TroupeError,
+    UnavailableError,
+    UnknownOutcomeError,
+)
+
+if TYPE_CHECKING:
+    import typing_extensions
+
+    S = typing_extensions.TypeVar("S", default=Any)
+else:
+    S = TypeVar("S")
+
+_SERVICE = "/troupe.actor.v1.VirtualActorService/"
+_STATUS = Rpc(_SERVICE + "GetActorStatus", pb.ActorStatus)
+_LIST = Rpc(_SERVICE + "ListVirtualActors", pb.ListVirtualActorsResponse)
+_DELETE = Rpc(_SERVICE + "DeleteActor", pb.DeleteActorResponse, Retry.WRITE)
+_DEAD_LETTERS = Rpc(_SERVICE + "ListDeadLetters", pb.ListDeadLettersResponse)
+_REPLAY = Rpc(_SERVICE + "ReplayDeadLetters", pb.ReplayDeadLettersResponse, Retry.WRITE)
+
+_LONG_POLL = 10.0
+# The last long poll ends this much before the deadline, since a call that times out makes the client change nodes.
+_ANSWER_TIME = 0.1
+_PAGE_SIZE = 1000
+
+
+@dataclasses.dataclass(frozen=True)
+class DeadLetter:
+    """A queued message that its actor has failed to handle."""
+
+    actor: str
+    # Identifies it among the actor's dead letters.
+    number: int
+    method: str
+    # A JSON value, None without an argument, or bytes if it cannot be shown as JSON.
+    argument: Any
+    # The actor or the reminder that sent it. Both are empty for a client's message.
+    sender: str
+    reminder: str
+    error: str
+    sent: datetime.datetime
+    failed: datetime.datetime
+
+
+@dataclasses.dataclass(frozen=True)
+class ActorStatus(Generic[S]):
+    actor: str
+    # Whether it has a state, work, reminders or dead letters. False for a deleted actor, and for one never used.
+    exists: bool
+    # As committed, and not migrated. None until a turn changes it; bytes if it is protobuf that no host can convert.
+    state: S | None
+    schema_version: int
+    # Grows with each commit.
+    version: int
+    # It has no work left. Dead letters are not work, nor are reminders that are not due.
+    idle: bool
+    running: bool
+    # The unfinished messages, including one that is running.
+    queued: int
+    # The first of them is in this attempt, or waits for it. 0 if there is none.
+    attempt: int
+    # Why that message has failed or cannot run, or else the error of the newest dead letter.
+    last_error: str
+    dead_letter_count: int
+    # The oldest ones, at most 10.
+    dead_letters: list[DeadLetter]
+
+
+def _dead_letter(wire: pb.DeadLetterInfo) -> DeadLetter:
+    try:
+        argument = json.loads(wire.message.json)
+    except (ValueError, RecursionError):
+        # That may be why it is a dead letter, and must not hide the others.
+        argument = wire.message.json.encode() or wire.message.protobuf or None
+    return DeadLetter(
+        actor=wire.actor,
+        number=wire.number,
+        method=wire.message.type,
+        argument=argument,
+        sender=wire.sender,
+        reminder=wire.reminder,
+        error=wire.error,
+        sent=to_time(wire.sent_ms),
+        failed=to_time(wire.failed_ms),
+    )
+
+
+def _status(wire: pb.ActorStatus, shape: Shape) -> ActorStatus:
+    state, field = None, f"{wire.actor}: state"
+    if wire.HasField("state"):
+        state = shape.decode(from_json(wire.state.json, field) if wire.state.json else wire.state.protobuf, field)
+    return ActorStatus(
+        actor=wire.actor,
+        exists=wire.exists,
+        state=state,
+        schema_version=wire.state.schema_version,
+        version=wire.version,
+        idle=wire.idle,
+        running=wire.running,
+        queued=wire.queued,
+        attempt=wire.attempt,
+        last_error=wire.last_error,
+        dead_letter_count=wire.dead_letter_count,
+        dead_letters=[_dead_letter(each) for each in wire.dead_letters],
+    )
+
+
+async def _poll(connection: Connection, actor: str, wait: float, timeout: Duration | None) -> pb.ActorStatus:
+    request = pb.GetActorStatusRequest(actor=to_text(actor, "the actor's name"), wait_ms=to_millis(wait or None))
+    timeout = await connection.require_version(JOBS_VERSION, "an actor's status", timeout)
+    return await connection.call(_STATUS, request, timeout, hold=wait)
+
+
+async def status(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
+    return _status(await _poll(connection, actor, 0, timeout), shape)
+
+
+async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: Duration | None) -> ActorStatus:
+    budget = connection.budget(timeout)
+    deadline, margin = time.monotonic() + budget, min(_ANSWER_TIME, budget / 5)
+    backoff, cause = pauses(1), "no node has answered"
+    while (left := deadline - time.monotonic()) > margin:
+        wait, next_poll = min(left - margin, _LONG_POLL), time.monotonic() + next(backoff)
+        try:
+            wire = await _poll(connection, actor, wait, min(left, 2 * _LONG_POLL))
+            if wire.idle:
+                return _status(wire, shape)
+            cause = wire.last_error or "it still has work"
+        except (UnavailableError, DeadlineExceededError, OverloadedError) as error:
+            cause = str(error)
+        await asyncio.sleep(min(next_poll, deadline) - time.monotonic())
+    await asyncio.sleep(left)
+    raise DeadlineExceededError(f"{actor} is not idle after {budget:g} s: {cause}")
+
+
+async def delete(connection: Connection, actor: str, timeout: Duration | None) -> bool:
+    request = pb.DeleteActorRequest(actor=to_text(actor, "the actor's name"))
+    return (await connection.write(_DELETE, request, timeout)).deleted
+
+
+async def dead_letters(connection: Connection, actor: str, timeout: Duration | None) -> AsyncIterator[DeadLetter]:
+    request = pb.ListDeadLettersRequest(actor=to_text(actor, "the actor's name"))
+    while True:
+        page = await connection.call(_DEAD_LETTERS, request, timeout)
+        for each in page.dead_letters:
+            yield _dead_letter(each)
+        if not page.next:
+            return
+        setattr(request, "from", page.next)
+
+
+async def replay(connection: Connection, actor: str, timeout: Duration | None) -> int:
+    request = pb.ReplayDeadLettersRequest(actor=to_text(actor, "the actor's name"), all=True)
+    return (await connection.call(_REPLAY, request, timeout)).count
+
+
+def _type_name(name: str) -> str:
+    """To a node, an empty one may mean all types."""
+    if not to_text(name, "type") or ":" in name:
+        raise InvalidArgumentError(f"type must be the name of an actor type, without an ID, not {name!r:.130}")
+    return name
+
+
+async def actors_of_type(connection: Connection, name: str, timeout: Duration | None) -> AsyncIterator[str]:
+    request = pb.ListVirtualActorsRequest(type=_type_name(name), page_size=_PAGE_SIZE)
+    async for page in connection.pages(_LIST, request, timeout):
+        for actor in page.actors:
+            yield actor
+
+
+async def dead_letters_of_type(
+    connection: Connection, name: str, timeout: Duration | None
+) -> AsyncIterator[DeadLetter]:
+    async for page in connection.pages(_DEAD_LETTERS, pb.ListDeadLettersRequest(type=_type_name(name)), timeout):
+        for each in page.dead_letters:
+            yield _dead_letter(each)
+
+
+async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> int:
+    request = pb.ReplayDeadLettersRequest(type=_type_name(name), all=True)
+    deadline, count, skipped = time.monotonic() + connection.budget(timeout), 0, 0
+    while True:
+        try:
+            page = await connection.call(_REPLAY, request, time_left(deadline))
+        except TroupeError as error:
+            if not count:
+                raise
+            raise UnknownOutcomeError(f"at least {count} are replayed; call again for the rest: {error}") from None
+        count, skipped, request.page_token = count + page.count, skipped + page.skipped, page.next_page_token
+        if not request.page_token:
+            break
+    if skipped:
+        text = f"{count} dead letters are replayed, but {skipped} are left because inboxes are full; call again later"
+        raise TroupeError(text, code=Code.RESOURCE_EXHAUSTED, reason="MAILBOX_FULL")
+    return count

@@ -228,8 +228,56 @@ class Scenarios:
         for bad in ("1", None, -step):
             self.assertRaisesRegex(troupe.InvalidArgumentError, "seconds or a timedelta", self.kit.advance, bad)
             self.assertRaisesRegex(troupe.InvalidArgumentError, "seconds or a timedelta", self.level, timeout=bad)
-        with self.assertRaisesRegex(troupe.InvalidArgumentError, "total_seconds"):
-            self.do(lambda ctx: ctx.remind("r", "get", every=step))
+        self.do(lambda ctx: ctx.remind("r", "get", every=datetime.timedelta(hours=1)))
+        self.assertEqual(self.kit.reminders("box:a")[0].every, 3600)
+
+    def test_a_handler_knows_its_attempt(self):
+        def run(ctx):
+            self.events.append(ctx.attempt)
+            raise troupe.RetryLaterError(datetime.timedelta(0)) if len(self.events) == 2 else KeyError()
+
+        self.assertEqual(self.do(lambda ctx: ctx.attempt), 1)
+        self.kit.tell("box:a", "do", self.turn(run))
+        self.kit.advance_until(lambda: self.kit.dead_letters("box:a"))
+        self.kit.replay("box:a")
+        self.kit.advance_until(lambda: self.kit.dead_letters("box:a"))
+        self.assertEqual(self.events, [1, 2, 2, 3, 1, 2, 3])
+
+    def test_an_actor_deletes_itself_with_its_reminders_and_dead_letters(self):
+        def delete(ctx):
+            ctx.delete_actor()
+            ctx.state["n"] += 1
+            ctx.remind("later", "get", after=datetime.timedelta(days=1))
+            ctx.send("box:b", "add", 1)
+            return "gone"
+
+        self.do(lambda ctx: ctx.state.update(n=5) or ctx.remind("r", "get", every=3600))
+        self.kit.tell("box:a", "do", self.failing(troupe.DoNotRetryError("no")))
+        self.assertEqual(self.do(delete), "gone")
+        self.assertEqual((self.kit.state("box:a"), self.kit.state("box:b")), ({"n": 0}, {"n": 1}))
+        self.assertEqual((self.kit.reminders("box:a"), self.kit.dead_letters("box:a")), ([], []))
+        self.assert_fails("FAILED_PRECONDITION", "APPLICATION", self.do, lambda ctx: ctx.delete_actor(), "cell:a")
+
+    def test_a_request_that_times_out_has_one_outcome(self):
+        def late(ctx):
+            if not self.events:
+                raise troupe.RetryLaterError(0.1)
+            ctx.state["n"] += 1
+
+        index, timeout = self.turn(late), datetime.timedelta(milliseconds=50)
+        self.do(lambda ctx: ctx.request("box:b", "do", index, reply_to="replied", context=7, timeout=timeout))
+        self.kit.advance_until(lambda: self.kit.state("box:b")["n"])
+        self.do(lambda ctx: ctx.request("box:b", "get", reply_to="replied", timeout=3600))
+        (sender, first), (_, second) = self.events
+        self.assertEqual((sender, first.context, first.timed_out), ("box:b", 7, True))
+        self.assertEqual((first.error.code.name, second), ("DEADLINE_EXCEEDED", troupe.Outcome(None, 1)))
+
+    def test_a_type_limits_its_inboxes(self):
+        self.kit.host(self.worker(inbox_capacity=1))
+        self.kit.tell("box:a", "do", self.failing(troupe.RetryLaterError(3600)))
+        self.assert_fails("RESOURCE_EXHAUSTED", "MAILBOX_FULL", self.kit.tell, "box:a", "add", 1)
+        for options in ({"inbox_capacity": 0}, {"inbox_capacity": 1025}, {"inbox_capacity": 1, "state": None}):
+            self.assertRaisesRegex(troupe.InvalidArgumentError, "inbox_capacity", self.worker, **options)
 
     def test_effects_beyond_a_limit_fail_their_turn(self):
         def times(count, effect):
@@ -566,6 +614,36 @@ class NodeProcessTest(unittest.TestCase):
                 os.killpg(test.pid, signal.SIGKILL)
                 Scenarios.wait_for(self, lambda: not os.listdir(self.directory))
                 self.assertRaises(troupe.UnavailableError, client.get, "k", timeout=0.2)
+
+
+@needs_node
+class DurationTest(unittest.TestCase):
+    def test_a_client_takes_a_timedelta_for_each_duration(self):
+        long, short = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=1)
+        client = self.enterContext(troupe.Client(self.enterContext(Node()).endpoint, timeout=long))
+        client.set("k", "v", ttl=long, timeout=long)
+        self.assertTrue(0 < next(client.scan("k", timeout=long)).ttl <= 60)
+        self.assertFalse(client.lock("l", wait=long, ttl=long, timeout=long).wait_lost(short))
+        self.assertRaises(TimeoutError, client.listen("none", timeout=long).receive, short)
+        topic = client.topic("t")
+        topic.create(max_age=long, timeout=long)
+        self.assertEqual((topic.describe().max_age, topic.fetch(wait=short, timeout=long).records), (60, []))
+        subscription = client.subscribe("t", lambda _: None)
+        client.publish_acked("t", "", backoff=short)
+        subscription.drain(long)
+
+        worker = troupe.Worker()
+        retry = troupe.RetryPolicy(max_duration=long, initial_backoff=1, max_backoff=long)
+
+        @worker.actor("a", state=0, idle_timeout=long, turn_timeout=long, retry=retry)
+        class Actor:
+            def run(self, ctx):
+                return ctx.wait_cancelled(short)
+
+        host = client.host(worker, timeout=long)
+        self.assertIs(client.actor("a:1").ask("run", timeout=long), False)
+        host.stop(long)
+        self.assertTrue(client.actor("a:1").wait_idle(long).idle)
 
 
 if __name__ == "__main__":

@@ -31,6 +31,7 @@ from troupe._proto import (
     kv_pb2,
     pubsub_pb2,
     status_details_pb2,
+    virtual_pb2,
     worker_pools_pb2,
 )
 from troupe._retry import RequestIds
@@ -536,6 +537,36 @@ class SharedLeaseTest(ScriptedNode):
         await until(lambda: not self.place)
 
 
+class StatusTest(ScriptedNode):
+    def serve_status(self, answer):
+        async def limits(*_):
+            return kv_pb2.GetLimitsResponse(cluster_version=12)
+
+        self.serve("GetLimits", kv_pb2.GetLimitsRequest, limits)
+        return self.serve("GetActorStatus", virtual_pb2.GetActorStatusRequest, answer)
+
+    async def test_waiting_repeats_long_polls_and_gives_the_typed_state(self):
+        async def answer(requests, context):
+            if len(requests) == 2:
+                await fail(context, "UNAVAILABLE")
+            return virtual_pb2.ActorStatus(actor="a:1", idle=len(requests) > 2, state={"json": '["2030-01-31"]'})
+
+        requests = self.serve_status(answer)
+        status = await self.client.actor("a:1", state_type=list[datetime.date]).wait_idle(math.inf)
+        self.assertEqual(status.state, [datetime.date(2030, 1, 31)])
+        self.assertEqual([each.wait_ms for each in requests], [10_000] * 3)
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, r"a:1: state\[0\] must be int"):
+            await self.client.actor("a:1", state_type=list[int]).status()
+
+    async def test_a_replay_reports_what_it_has_left(self):
+        async def answer(requests, _):
+            return virtual_pb2.ReplayDeadLettersResponse(count=2, skipped=1, next_page_token="x" * (len(requests) < 2))
+
+        self.serve("ReplayDeadLetters", virtual_pb2.ReplayDeadLettersRequest, answer)
+        with self.assertRaisesRegex(troupe.TroupeError, "4 dead letters are replayed, but 2 are left"):
+            await self.client.replay_dead_letters("a")
+
+
 class MessagingTest(ScriptedNode):
     async def test_an_invalid_message_fails_alone_and_the_rest_of_its_batch_keeps_its_order(self):
         published = []
@@ -588,6 +619,57 @@ class MessagingTest(ScriptedNode):
         self.assertEqual([(await anext(items)).sequence for _ in range(2)], [5, 6])
         cursor[0] = 1
         self.assertEqual([(await anext(items)).sequence for _ in range(2)], [1, 2])
+
+    async def test_a_loop_that_was_left_commits_before_the_next_loop_and_before_the_client_closes(self):
+        async def fetch(*_):
+            messages = [{"sequence": cursors[-1] + i} for i in range(9)]
+            return durable_topics_pb2.FetchResponse(messages=messages, next=cursors[-1] + 9, cursor=cursors[-1])
+
+        async def commit(requests, _):
+            await asyncio.sleep(0.02)
+            cursors.append(requests[-1].next)
+            return durable_topics_pb2.CommitCursorResponse(cursor=cursors[-1])
+
+        self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
+        self.serve("CommitCursor", durable_topics_pb2.CommitCursorRequest, commit)
+        cursors, handled = [1], []
+        for end in (3, 5):
+            async for record in self.client.topic("t").consume("c"):
+                if record.sequence == end:
+                    break
+                handled.append(record.sequence)
+        await self.client.close()
+        self.assertEqual((handled, cursors), ([1, 2, 3, 4], [1, 3, 5]))
+
+    async def test_an_ordered_subscription_reads_ahead_only_as_far_as_its_buffer(self):
+        async def handle(message):
+            started.append(message.id)
+            await proceed.wait()
+
+        started, proceed = [], asyncio.Event()
+        self.enterContext(mock.patch("troupe._dispatcher._MAX_WAITING", 1))
+        ids = ["a1", "a2", "b1", "a3", "c1"]
+        self.serve_until_unsubscribed([{"topic": each[0], "id": each} for each in ids], [])
+        subscription = await self.client.subscribe("*", handle, concurrency=3, ordered=True)
+        await until(lambda: len(started) >= 2)
+        self.assertEqual(started, ["a1", "b1"])
+        proceed.set()
+        await subscription.drain()
+        self.assertEqual(sorted(started, key=lambda each: each[0]), sorted(ids))
+
+    async def test_stopping_acknowledges_all_running_messages(self):
+        async def handle(message):
+            started.append(message)
+            await proceed.wait()
+
+        started, proceed = [], asyncio.Event()
+        acks = self.serve_until_unsubscribed([{"ack_token": each} for each in (1, 2, 3)], [])
+        subscription = await self.client.subscribe("t", handle, concurrency=2)
+        await until(lambda: len(started) == 2)
+        asyncio.get_running_loop().call_soon(proceed.set)
+        await subscription.stop()
+        await until(lambda: len(acks) == 2)
+        self.assertEqual((len(started), acks), (2, [1, 2]))
 
     async def test_the_cursor_of_a_watch_advances_but_never_past_unread_changes(self):
         responses = asyncio.Queue()
@@ -1180,7 +1262,9 @@ def random_value(source, depth=0):
         keys = ["", "a", "7", "é", "a.b", "\0"] * 5 + [7, None, 1.5, True, "\ud83d"]
         return items if kind < 8 else {source.choice(keys): each for each in items}
     if source.random() < 0.1:
-        return source.choice([{1}, b"x", math.nan, -math.inf, "\ud83d\ude00", datetime.date.min, 10**5000, 1j])
+        return source.choice(
+            [{1}, bytearray(b"x"), math.nan, -math.inf, "\ud83d\ude00", datetime.time.min, 10**5000, 1j]
+        )
     text = "".join(chr(source.choice([0, 34, 92, 0x7F, 0x2028, 0xFFFF, 0x1F600])) for _ in range(source.randrange(4)))
     integer = source.randint(-2, 2) + source.choice([0, 1 << 53, -(1 << 63), 1 << 64, 10**40])
     return [
@@ -1247,6 +1331,8 @@ class ValueTest(Hosting):
         for value, error in (
             ({7: 1}, r"state.v\[7\] has a key of type int"),
             ({"tags": [1, 2, {3}]}, r"state.v.tags\[2\] is of type set"),
+            (b"x", "state.v is of type bytes"),
+            (datetime.date.min, "state.v is of type date"),
             (cycle, r"state.v\[0\] refers to a value that contains it"),
             ([deep], r"state.v\[0\].* more than 512 levels"),
         ):

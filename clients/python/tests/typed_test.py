@@ -1,11 +1,14 @@
-"""Dataclasses as state, arguments and replies."""
+"""Dataclasses and other typed values as state, arguments and replies."""
 
 import dataclasses
 import datetime
 import enum
 import logging
 import unittest
-from typing import Any, Literal
+from decimal import Decimal
+from typing import Any, Literal, TypedDict
+from uuid import UUID
+from zoneinfo import ZoneInfo
 
 import troupe
 from troupe.testing import LocalKit
@@ -150,7 +153,8 @@ class TypedTest(unittest.TestCase):
             self.do(lambda ctx: ctx.state.update(line=Line("a")))
 
     def test_a_type_that_json_cannot_hold_is_refused_when_it_is_declared(self):
-        for hint in (datetime.date, set[int], bytes, dict[int, str], Line | Cart, str | Color, "Undefined"):
+        ambiguous = (Line | Cart, str | Color, str | UUID, bytes | Decimal, Literal["none"] | bytes)
+        for hint in (datetime.time, set[int], dict[int, str], "Undefined", *ambiguous):
             state = dataclasses.make_dataclass("State", [("field", hint)])(None)
             with self.subTest(hint), self.assertRaisesRegex(TypeError, "State"):
                 self.deploy(state)
@@ -160,6 +164,95 @@ class TypedTest(unittest.TestCase):
         with self.assertLogs("troupe", logging.ERROR) as logs, self.assertRaises(troupe.TroupeError):
             self.do(lambda ctx: ctx.state.lines[0])
         self.assertRegex(logs.output[0], r"(?s)'do' of 'cart:a'.*Traceback.*ctx.state.lines\[0\].*IndexError")
+
+
+class RoundTrips(unittest.TestCase):
+    def host(self, hint):
+        """`put` stores its argument, and `assign` stores self.value."""
+        test, worker = self, troupe.Worker()
+
+        @worker.actor("a", state=dataclasses.make_dataclass("State", [("v", list[hint])])([]))
+        class Actor:
+            def put(self, ctx, value: hint):
+                ctx.state.v = [value]
+
+            def assign(self, ctx):
+                ctx.state.v = [test.value]
+
+            @troupe.read_only
+            def get(self, ctx):
+                return ctx.state.v[0]
+
+        return LocalKit(worker)
+
+    def round_trip(self, value, hint=None, stored=...):
+        with self.host(hint or type(value)) as kit:
+            kit.ask("a:1", "put", value)
+            read = kit.ask("a:1", "get", reply_type=hint or type(value))
+            self.assertEqual(read, value)
+            if stored is not ...:
+                self.assertEqual(kit.ask("a:1", "get"), stored)
+            return read
+
+    def assert_not_stored(self, value, error, hint=None):
+        self.value = value
+        with self.host(hint or type(value)) as kit:
+            self.assertRaisesRegex(troupe.InvalidArgumentError, rf"^state.v\[0\]{error}", kit.ask, "a:1", "assign")
+
+    def assert_not_read(self, argument, error, hint):
+        with self.host(hint) as kit:
+            self.assertRaisesRegex(troupe.InvalidArgumentError, error, kit.ask, "a:1", "put", argument)
+
+
+DAY = datetime.date(2030, 10, 27)
+# Berlin's clocks show this twice.
+NIGHT = datetime.datetime(2030, 10, 27, 2, 30)
+
+
+class TextFormTest(RoundTrips):
+    def test_values_read_back_also_as_keys_and_items(self):
+        for value, stored in (
+            (DAY, "2030-10-27"),
+            (NIGHT, "2030-10-27T02:30:00"),
+            (datetime.datetime.max.replace(tzinfo=datetime.UTC), "9999-12-31T23:59:59.999999+00:00"),
+            (UUID(int=10), "00000000-0000-0000-0000-00000000000a"),
+            (Decimal("0." + "10" * 30), "0." + "10" * 30),
+            (Decimal("-1E+9"), "-1E+9"),
+            (b"\xff\xfe", "//4="),
+            (b"", ""),
+        ):
+            cls = type(value)
+            self.assertEqual(repr(self.round_trip(value, stored=stored)), repr(value))
+            self.round_trip({value: (value, None)}, dict[cls, tuple[cls | None, ...]], {stored: [stored, None]})
+            self.round_trip({"at": value}, TypedDict("Item", {"at": cls}))
+
+    def test_a_union_tells_its_members_apart(self):
+        hint = list[datetime.date | datetime.datetime | UUID | Decimal | Literal["never"] | int]
+        values = [NIGHT, DAY, UUID(int=1), Decimal(20301027), "never", 20301027]
+        self.assertEqual(repr(self.round_trip(values, hint)), repr(values))
+
+    def test_a_time_keeps_its_instant_through_clock_changes(self):
+        local = NIGHT.replace(tzinfo=ZoneInfo("Europe/Berlin"))
+        self.round_trip(local.replace(day=1), stored="2030-10-01T02:30:00+02:00")
+        for value in (local, local.replace(fold=1), local.replace(month=3, day=31)):
+            self.assertEqual(self.round_trip(value).timestamp(), value.timestamp())
+
+    def test_what_would_change_is_refused(self):
+        self.assert_not_stored(Decimal("sNaN"), " is NaN")
+        self.assert_not_stored(NIGHT.replace(fold=1), " is in a repeated hour")
+        self.assert_not_stored(NIGHT, " must be date, not datetime", datetime.date)
+        self.assert_not_stored({"x": 1}, " has a key that must be UUID", dict[UUID, int])
+        for argument, error, hint in (
+            (DAY, "must be datetime", datetime.datetime),
+            ("2030-01-01T00:00:00.000000001Z", "microseconds", datetime.datetime),
+            ("2030-01-01T00:00:00Z[No/Where]", "not a valid datetime", datetime.datetime),
+            ("2030-02-30", "not a valid date", datetime.date),
+            (0.1, "must be Decimal", Decimal),
+            ("abc", "not a valid bytes", bytes),
+            ({"1": 1, "1.0": 2}, "two keys", dict[Decimal, int]),
+            ({DAY: 1, str(DAY): 2}, "two keys", Any),
+        ):
+            self.assert_not_read(argument, error, hint)
 
 
 if __name__ == "__main__":

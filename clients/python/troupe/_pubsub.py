@@ -2,6 +2,7 @@
 
 import asyncio
 import collections
+import copy
 import dataclasses
 import functools
 import math
@@ -263,7 +264,8 @@ class AsyncSubscription(AsyncService):
             async for response in stream:
                 if response.HasField("gap"):
                     await self._dispatcher.submit(functools.partial(report_gap, response.gap.dropped))
-                for wire in response.messages:
+                # A message that waits would keep its whole response in memory.
+                for wire in map(copy.deepcopy, response.messages) if self._dispatcher.ordered else response.messages:
                     if not self._dropping:
                         await self._dispatcher.submit(functools.partial(deliver, wire), wire.topic, len(wire.data))
         finally:

@@ -5,7 +5,7 @@ import functools
 import re
 import zoneinfo
 
-from ._kit import to_time
+from .._encoding import to_time
 
 _NICKNAMES = {
     "@YEARLY": "0 0 1 1 *",

@@ -13,6 +13,8 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
+const maxInboxCapacity = 1024
+
 // ActorType describes actors whose state is an S. Add its methods with Handle, and then pass it to Client.Host.
 type ActorType[S any] struct {
 	// Name is the part before the colon in "counter:42".
@@ -33,6 +35,9 @@ type ActorType[S any] struct {
 	TurnTimeout time.Duration
 	// Retry applies to queued messages whose turn fails: tells, sends and reminders.
 	Retry RetryPolicy
+	// InboxCapacity is the number of messages that may wait for one durable actor. Beyond it, Client.Tell fails with the
+	// reason MAILBOX_FULL. The default and the limit are 1,024. Setting it needs cluster version 12.
+	InboxCapacity int
 
 	// OnActivate runs before the first turn of an actor's instance in this worker, and counts as part of it. If it
 	// fails, so does that turn, and the next one activates again. A change to a durable state fails the turn.
@@ -115,6 +120,7 @@ func (t *ActorType[S]) declaration() (*actorv1.HostRequest_Type, error) {
 	return &actorv1.HostRequest_Type{
 		Name: t.Name, Durable: t.Durable, SchemaVersion: t.SchemaVersion, Methods: t.methods,
 		IdleTimeoutMs: millis32(t.IdleTimeout), TurnTimeoutMs: millis32(t.TurnTimeout),
+		InboxCapacity: uint32(t.InboxCapacity),
 		Retry: &actorv1.RetryPolicy{
 			MaxAttempts: uint32(t.Retry.MaxAttempts), MaxDurationMs: millis(t.Retry.MaxDuration),
 			InitialBackoffMs: millis32(t.Retry.InitialBackoff), BackoffMultiplier: t.Retry.Multiplier,
@@ -128,6 +134,10 @@ func (t *ActorType[S]) optionProblem() string {
 	switch retry := t.Retry; {
 	case outOfRange(t.TurnTimeout):
 		return fmt.Sprintf("TurnTimeout is %v; use up to an hour", t.TurnTimeout)
+	case t.InboxCapacity < 0 || t.InboxCapacity > maxInboxCapacity:
+		return fmt.Sprintf("InboxCapacity is %d; use 1 to %d", t.InboxCapacity, maxInboxCapacity)
+	case t.InboxCapacity != 0 && !t.Durable:
+		return "InboxCapacity is set, but only durable actors have an inbox; use Durable"
 	case retry.MaxAttempts < 0 || retry.MaxAttempts > math.MaxInt32:
 		return fmt.Sprintf("Retry.MaxAttempts is %d; use 1 to %d", retry.MaxAttempts, math.MaxInt32)
 	case retry.MaxDuration < 0:

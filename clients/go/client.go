@@ -100,7 +100,11 @@ func (c *Client) requireClusterVersion(ctx context.Context, version uint32, feat
 	if err != nil || limits.ClusterVersion >= version {
 		return err
 	}
-	return Errorf(codes.FailedPrecondition,
+	return needsClusterVersion(codes.FailedPrecondition, version, feature)
+}
+
+func needsClusterVersion(code codes.Code, version uint32, feature string) error {
+	return Errorf(code,
 		"%s needs cluster version %d; upgrade all nodes, and then run `troupe upgrade finalize`", feature, version)
 }
 

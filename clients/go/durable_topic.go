@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
 
@@ -83,11 +85,26 @@ func topicInfoOf(wire *messagingv1.TopicInfo) TopicInfo {
 // Append adds up to 100 records and 512 KiB, all or none, and returns the sequence number of the first.
 // Concurrent calls may share a request, which goes on if only some of them are cancelled.
 func (t DurableTopic) Append(ctx context.Context, records ...Record) (uint64, error) {
+	return t.client.appender.append(ctx, t, storedMessages(records))
+}
+
+// AppendOnce is Append with an idempotency key of up to 256 bytes. For at least 24 hours, a repeat by any client gets
+// the first result and appends nothing, or codes.AlreadyExists if its records differ. It is retried until its deadline.
+func (t DurableTopic) AppendOnce(ctx context.Context, key string, records ...Record) (uint64, error) {
+	if key == "" {
+		return 0, Errorf(codes.InvalidArgument, "AppendOnce needs an idempotency key; use Append for none")
+	}
+	response, err := unary(ctx, t.client, atLeastOnce, newTopicStub, topicStub.AppendOnce,
+		&messagingv1.AppendRequest{Topic: t.name, Messages: storedMessages(records), IdempotencyKey: key})
+	return response.GetSequence(), explainMissingRPC(err, "an append with an idempotency key")
+}
+
+func storedMessages(records []Record) []*messagingv1.StoredMessage {
 	messages := make([]*messagingv1.StoredMessage, len(records))
 	for i, record := range records {
 		messages[i] = &messagingv1.StoredMessage{Subject: record.Subject, Data: record.Data}
 	}
-	return t.client.appender.append(ctx, t, messages)
+	return messages
 }
 
 // sendAppend completes a request that has only messages, and retries it under one request ID.

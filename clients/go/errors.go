@@ -127,6 +127,14 @@ func nodeTooOld(feature string) error {
 		"the node is too old for %s; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
 }
 
+// explainMissingRPC gives the cause and the remedy if a node lacks the method that was called.
+func explainMissingRPC(err error, feature string) error {
+	if err != nil && classify(err).Code == codes.Unimplemented {
+		return nodeTooOld(fmt.Sprintf("%s (%s)", feature, classify(err).Message))
+	}
+	return err
+}
+
 // notSent is the error of an attempt that did not get a connection.
 func notSent(endpoint string, err error) *Error {
 	e := newError(codes.Unavailable, "cannot reach %s: %s", endpoint, status.Convert(err).Message())

@@ -12,16 +12,12 @@ GOBIN=$plugins go install google.golang.org/grpc/cmd/protoc-gen-go-grpc@v1.6.0
 
 module=$(go list -m)
 options=module=$module
-files=(troupe/kv/v1/{kv,coordination}.proto troupe/actor/v1/{actor,host}.proto
+files=(troupe/kv/v1/{kv,coordination}.proto troupe/actor/v1/{actor,host,virtual}.proto
   troupe/messaging/v1/{pubsub,durable_topics,worker_pools,state_pools}.proto)
 for file in "${files[@]}"; do
   IFS=/ read -r _ area version _ <<<"$file"
   options+=",M$file=$module/internal/$area$version"
 done
-
-# Only the test kit uses this service, so programs do not link it.
-files+=(troupe/actor/v1/virtual.proto)
-options+=",Mtroupe/actor/v1/virtual.proto=$module/internal/virtualv1;virtualv1"
 
 rm -f "$out"/internal/*/*.pb.go
 PATH=$plugins:$PATH protoc -I ../../proto --go_out="$options:$out" --go-grpc_out="$options:$out" "${files[@]}"

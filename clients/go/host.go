@@ -46,9 +46,8 @@ func (c *Client) Host(ctx context.Context, types ...Hostable) (*Worker, error) {
 // HostWith is Host with options.
 func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hostable) (*Worker, error) {
 	concurrency := cmp.Or(options.Concurrency, defaultConcurrency)
-	if concurrency < 1 || concurrency > maxConcurrency {
-		return nil, Errorf(codes.InvalidArgument, "Concurrency is %d; use 1 to %d, or 0 for the default",
-			concurrency, maxConcurrency)
+	if err := checkConcurrency(concurrency); err != nil {
+		return nil, err
 	}
 	h := &actorHost{
 		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
@@ -70,6 +69,14 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 	return c.startWorker(ctx, h.serve)
 }
 
+func checkConcurrency(concurrency int) error {
+	if concurrency < 1 || concurrency > maxConcurrency {
+		return Errorf(codes.InvalidArgument, "Concurrency is %d; use 1 to %d, or 0 for the default",
+			concurrency, maxConcurrency)
+	}
+	return nil
+}
+
 type hostedType struct {
 	Hostable
 	deadline time.Duration
@@ -84,6 +91,8 @@ type actorHost struct {
 	tap    tap.Func
 	// Nodes of release 0.3 ignore the declared concurrency.
 	slots chan struct{}
+	// A link has been established. A later node that has yet to learn the cluster's version must not end the worker.
+	started atomic.Bool
 
 	// Also orders the reports of leftover.
 	mutex   sync.Mutex
@@ -98,7 +107,8 @@ type hostLink struct {
 	stream    *duplex[actorv1.HostRequest, actorv1.HostResponse]
 	instances map[uint64]*hostedInstance
 	// What the node accepts.
-	partial, requests bool
+	partial        bool
+	clusterVersion uint32
 	// Its share of actorHost.running, whose mutex guards it.
 	running int
 }
@@ -127,9 +137,13 @@ func (h *actorHost) serve(l *link) error {
 			return err
 		}
 		// It comes later if the cluster's upgrade is finalized while the link lasts.
-		hosting.requests = hosting.requests || response.AcceptsRequests
+		hosting.clusterVersion = max(hosting.clusterVersion, impliedVersion(response))
 		if response.Opened {
+			if !h.started.Load() && !response.AcceptsJobOptions && slices.ContainsFunc(h.open.Types, setsCapacity) {
+				return needsClusterVersion(codes.FailedPrecondition, 12, "InboxCapacity")
+			}
 			hosting.partial = response.AcceptsPartialResults
+			h.started.Store(true)
 			l.established()
 		}
 		for _, number := range response.Passivated {
@@ -141,6 +155,19 @@ func (h *actorHost) serve(l *link) error {
 			}
 		}
 	}
+}
+
+func setsCapacity(t *actorv1.HostRequest_Type) bool { return t.InboxCapacity != 0 }
+
+// impliedVersion is the cluster version that a response proves, or 0.
+func impliedVersion(response *actorv1.HostResponse) uint32 {
+	switch {
+	case response.AcceptsJobOptions:
+		return 12
+	case response.AcceptsRequests:
+		return 11
+	}
+	return 0
 }
 
 func (h *actorHost) attach(l *link) (*hostLink, error) {
@@ -213,7 +240,7 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	target.users.Add(1)
 	h.count(l, 1)
 	run := &invocationRun{
-		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, acceptsRequests: l.requests,
+		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, clusterVersion: l.clusterVersion,
 	}
 	if l.partial {
 		run.sendPartial = l.sendResult

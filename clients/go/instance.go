@@ -157,7 +157,7 @@ func (i *typedInstance[S]) takeState() (*S, error) {
 // stateAfter gives a durable state for the next turn, and puts it into the result if it has changed. If it has not been
 // decoded, only the text is returned.
 func (i *typedInstance[S]) stateAfter(turn *Turn[S]) (*S, string, error) {
-	if turn.result.DeletesState {
+	if turn.result.DeletesState || turn.result.DeletesActor {
 		text, err := encodeState(i.actorType.initial(), "")
 		return nil, text, err
 	}
@@ -184,12 +184,14 @@ func (t *ActorType[S]) checkResult(method string, result *turnResult) error {
 	if size := proto.Size(result); size > maxResultBytes {
 		return Errorf(codes.OutOfRange, "the reply and effects have %d bytes, and the limit is %d", size, maxResultBytes)
 	}
-	stores := result.StateJson != "" || result.DeletesState || len(result.Sends)+len(result.Reminders) > 0
+	stores := result.StateJson != "" || result.DeletesState || result.DeletesActor ||
+		len(result.Sends)+len(result.Reminders) > 0
 	if !stores && len(result.Tells) == 0 {
 		return nil
 	}
 	if stores && !t.Durable {
-		return Errorf(codes.FailedPrecondition, "sends, requests, reminders and DeleteState need a durable actor type")
+		return Errorf(codes.FailedPrecondition,
+			"sends, requests, reminders, DeleteActor and DeleteState need a durable actor type")
 	}
 	isReadOnly := func(m *actorv1.HostRequest_Method) bool { return m.Name == method && m.ReadOnly }
 	if slices.ContainsFunc(t.methods, isReadOnly) {

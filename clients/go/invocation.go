@@ -36,8 +36,8 @@ type invocationRun struct {
 	logger     *slog.Logger
 	client     *Client
 	tap        tap.Func
-	// As in HostResponse.
-	acceptsRequests bool
+	// The cluster has at least this version.
+	clusterVersion uint32
 	// It is nil if the node accepts only one result.
 	sendPartial func(*actorv1.InvocationResult)
 
@@ -105,7 +105,7 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 			}
 		}
 	})
-	return !result.Passivate && (result.Code == 0 || message.MessageId == "")
+	return !result.Passivate && !result.DeletesActor && (result.Code == 0 || message.MessageId == "")
 }
 
 // flush also sends an empty result, since that tells the node which turn is running.

@@ -94,6 +94,13 @@ func Request[S, Target, Arg, Reply, Context any](turn *Turn[S], method Method[Ta
 	turn.Request(method.Actor(id), method.name, valueOf(arg), replyMethod.name, valueOf(context))
 }
 
+// RequestWithin is Turn.RequestWithin with typed methods.
+func RequestWithin[S, Target, Arg, Reply, Context any](turn *Turn[S], timeout time.Duration,
+	method Method[Target, Arg, Reply], id string, arg Arg,
+	replyMethod Method[S, Outcome[Context, Reply], None], context Context) {
+	turn.RequestWithin(timeout, method.Actor(id), method.name, valueOf(arg), replyMethod.name, valueOf(context))
+}
+
 // valueOf turns None into no value, as callers in other languages send it.
 func valueOf(value any) any {
 	if _, none := value.(None); none {

@@ -13,8 +13,10 @@ type Outcome[Context, Reply any] struct {
 	// Context is the value that was given with the request.
 	Context Context
 	Reply   Reply
-	// Err is nil, or an *Error that matches ErrApplication and has the failure's code.
+	// Err is nil, or an *Error with the failure's code. It matches ErrApplication, or with TimedOut ErrUnknownOutcome.
 	Err error
+	// TimedOut means that the timeout of RequestWithin has passed. The target may still commit.
+	TimedOut bool
 }
 
 func (Outcome[Context, Reply]) markOutcome() {}
@@ -29,6 +31,7 @@ func (o *Outcome[Context, Reply]) UnmarshalJSON(text []byte) error {
 	var wire struct {
 		Context, Reply json.RawMessage
 		Error          *struct{ Code, Message string }
+		TimedOut       bool `json:"timed_out"`
 	}
 	if err := json.Unmarshal(text, &wire); err != nil {
 		return err
@@ -44,6 +47,7 @@ func (o *Outcome[Context, Reply]) UnmarshalJSON(text []byte) error {
 	if failure.Code == codes.OK {
 		failure.Code = codes.Unknown
 	}
-	o.Err = failure
+	failure.OutcomeUnknown = wire.TimedOut
+	o.Err, o.TimedOut = failure, wire.TimedOut
 	return nil
 }

@@ -3,6 +3,7 @@ package troupe
 import (
 	"context"
 	"encoding/json"
+	"iter"
 	"slices"
 	"strings"
 
@@ -100,6 +101,18 @@ func (p StatePool) Get(ctx context.Context, path Path) (StateValue, error) {
 	response, err := unary(ctx, p.client, readOnly, newStateStub, stateStub.GetState,
 		&messagingv1.GetStateRequest{Pool: p.name, Path: path})
 	return stateValueOf(response), err
+}
+
+// Keys yields the keys of the object at a path, whatever its size. It reads them in pages, and yields each key that
+// exists throughout once. A missing path has no keys, and another kind of value is ErrConditionFailed. An error ends
+// the sequence.
+func (p StatePool) Keys(ctx context.Context, path Path) iter.Seq2[string, error] {
+	path = slices.Clone(path)
+	return paged(ctx, func(token string) ([]string, string, error) {
+		page, err := unary(ctx, p.client, readOnly, newStateStub, stateStub.ListStateKeys,
+			&messagingv1.ListStateKeysRequest{Pool: p.name, Path: path, PageToken: token})
+		return page.GetKeys(), page.GetNextPageToken(), explainMissingRPC(err, "listing a pool's keys")
+	})
 }
 
 // StateOp is an operation of StatePool.Update.

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -12,7 +13,7 @@ import (
 
 const consumerPoll = 20 * time.Second
 
-// ConsumeOptions modifies Consume. Its fields are those of FetchOptions.
+// ConsumeOptions modifies Consume and ConsumeRecords. Its fields are those of FetchOptions.
 type ConsumeOptions struct {
 	Filter      string
 	MaxMessages uint32
@@ -23,12 +24,45 @@ type ConsumeOptions struct {
 // outlasts outages. An error ends the sequence.
 func (t DurableTopic) Consume(ctx context.Context, consumer string, options ConsumeOptions) iter.Seq2[Fetched, error] {
 	return func(yield func(Fetched, error) bool) {
-		c := topicConsumer{
-			topic:   t,
-			options: FetchOptions{Consumer: consumer, Filter: options.Filter, MaxMessages: options.MaxMessages},
-		}
+		c := t.newConsumer(consumer, options)
 		if err := c.run(ctx, func(batch Fetched) bool { return yield(batch, nil) }); err != nil {
 			yield(Fetched{}, err)
+		}
+	}
+}
+
+// ConsumedRecord is what ConsumeRecords yields.
+type ConsumedRecord struct {
+	Record
+	// Skipped counts the records before this one that retention deleted before they could be fetched.
+	Skipped uint64
+}
+
+// ConsumeRecords is Consume for one record at a time. A record is handled when the loop's body reaches its end, so the
+// one that the loop breaks out of is delivered again. The handled ones are committed after each batch, and however the
+// loop ends. That last commit may take Config.Timeout, even if ctx has ended, and its failure is logged.
+func (t DurableTopic) ConsumeRecords(ctx context.Context, consumer string,
+	options ConsumeOptions) iter.Seq2[ConsumedRecord, error] {
+	return func(yield func(ConsumedRecord, error) bool) {
+		c := t.newConsumer(consumer, options)
+		var skipped uint64
+		var interruption error
+		err := c.run(ctx, func(batch Fetched) bool {
+			skipped += batch.Skipped
+			for _, record := range batch.Records {
+				if ctx.Err() != nil {
+					interruption = interrupted(ctx)
+					return false
+				}
+				if !yield(ConsumedRecord{record, skipped}, nil) {
+					return false
+				}
+				c.handled, skipped = record.Sequence+1, 0
+			}
+			return true
+		})
+		if err = cmp.Or(err, interruption); err != nil {
+			yield(ConsumedRecord{}, err)
 		}
 	}
 }
@@ -40,12 +74,24 @@ type topicConsumer struct {
 	// The cursor as last seen. Nodes of release 0.3 do not report it.
 	cursor    *uint64
 	committed uint64
+	// The number of rewinds at the last fetch.
+	rewinds *uint64
+	// The cursor behind the handled records of a batch that is not committed yet, or 0.
+	handled uint64
+}
+
+func (t DurableTopic) newConsumer(name string, options ConsumeOptions) *topicConsumer {
+	return &topicConsumer{
+		topic:   t,
+		options: FetchOptions{Consumer: name, Filter: options.Filter, MaxMessages: options.MaxMessages},
+	}
 }
 
 func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) error {
 	if c.options.Consumer == "" {
 		return Errorf(codes.InvalidArgument, "Consume needs the name of a consumer; use Fetch to read without one")
 	}
+	defer c.commitHandled(ctx)
 	// The first fetch does not wait: without a known cursor, it would not notice a rewind.
 	for ; ; c.options.Wait = consumerPoll {
 		response, err := outlastOutages(ctx, func() (*messagingv1.FetchResponse, error) {
@@ -54,25 +100,38 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 		if err != nil {
 			return err
 		}
-		if c.cursor = response.Cursor; c.cursor != nil {
+		if c.cursor, c.rewinds = response.Cursor, response.Rewinds; c.cursor != nil {
 			c.committed = *c.cursor
 		}
 		if (len(response.Messages) > 0 || response.Skipped > 0) && !handle(fetchedOf(response)) {
 			return nil
 		}
-		if err := c.commit(ctx, response.Next, response.Rewinds); err != nil {
+		if err := c.commit(ctx, response.Next); err != nil {
 			return err
 		}
+		c.handled = 0
 	}
 }
 
-func (c *topicConsumer) commit(ctx context.Context, next uint64, rewinds *uint64) error {
+func (c *topicConsumer) commitHandled(ctx context.Context) {
+	if c.handled == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.topic.client.timeout)
+	defer cancel()
+	if err := c.commit(ctx, c.handled); err != nil {
+		c.topic.client.logger.Warn("troupe: a consumer's last commit has failed, so handled records may come again",
+			"topic", c.topic.name, "consumer", c.options.Consumer, "error", err)
+	}
+}
+
+func (c *topicConsumer) commit(ctx context.Context, next uint64) error {
 	if next == c.committed {
 		return nil
 	}
 	response, err := outlastOutages(ctx, func() (*messagingv1.CommitCursorResponse, error) {
 		return c.topic.moveCursor(ctx, &messagingv1.CommitCursorRequest{
-			Consumer: c.options.Consumer, Next: next, IfCursor: c.cursor, IfRewinds: rewinds,
+			Consumer: c.options.Consumer, Next: next, IfCursor: c.cursor, IfRewinds: c.rewinds,
 		})
 	})
 	if err == nil {

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -11,16 +12,19 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
 
-// fakeTopic has one consumer, and an endless log that it serves one record at a time.
+// fakeTopic has one consumer, and an endless log that it serves one record at a time by default.
 func fakeTopic(t *testing.T, cursor, rewinds *atomic.Uint64, reportsCursor bool) DurableTopic {
 	reported := func(n *atomic.Uint64) *uint64 { return map[bool]*uint64{true: proto.Uint64(n.Load())}[reportsCursor] }
 	return clientOf(t, fakeNode(t, func(method string, stream grpc.ServerStream) error {
 		if method == messagingv1.DurableTopicService_Fetch_FullMethodName {
-			first := max(1, cursor.Load())
-			return stream.SendMsg(&messagingv1.FetchResponse{
-				Messages: []*messagingv1.StoredMessage{{Sequence: first}}, Next: first + 1,
-				Cursor: reported(cursor), Rewinds: reported(rewinds),
-			})
+			fetch := &messagingv1.FetchRequest{}
+			stream.RecvMsg(fetch)
+			page := &messagingv1.FetchResponse{Next: max(1, cursor.Load()), Cursor: reported(cursor), Rewinds: reported(rewinds)}
+			for range max(1, fetch.MaxMessages) {
+				page.Messages = append(page.Messages, &messagingv1.StoredMessage{Sequence: page.Next})
+				page.Next++
+			}
+			return stream.SendMsg(page)
 		}
 		commit := &messagingv1.CommitCursorRequest{}
 		stream.RecvMsg(commit)
@@ -62,5 +66,35 @@ func TestRewindToTheBatchInHandReplaysIt(t *testing.T) {
 	}
 	if !slices.Equal(got, []uint64{1, 2, 2, 3}) {
 		t.Error(got)
+	}
+}
+
+func TestLeavingTheLoopCommitsTheHandledRecords(t *testing.T) {
+	// The loop leaves at record 5, in the middle of the second batch.
+	for exit, want := range map[string]uint64{"break": 5, "panic": 5, "cancel": 6, "rewind": 4} {
+		var cursor, rewinds atomic.Uint64
+		topic := fakeTopic(t, &cursor, &rewinds, true)
+		func() {
+			defer func() { _ = recover() }()
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			for record, err := range topic.ConsumeRecords(ctx, "c", ConsumeOptions{MaxMessages: 3}) {
+				switch {
+				case err != nil || record.Sequence < 5:
+				case exit == "panic":
+					panic("thrown")
+				case exit == "cancel":
+					cancel()
+				case exit == "rewind":
+					rewinds.Add(1)
+					return
+				default:
+					return
+				}
+			}
+		}()
+		if cursor.Load() != want {
+			t.Errorf("%s: the cursor is %d, want %d", exit, cursor.Load(), want)
+		}
 	}
 }

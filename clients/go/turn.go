@@ -15,6 +15,8 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
+const maxRequestTimeout = 365 * 24 * time.Hour
+
 // Turn is the handling of one message. It is valid until the handler returns. Its effects happen only if the
 // handler succeeds, and are committed together with the state. Actors that are not durable have only Ask, Tell and
 // Passivate. Its methods may be called from several goroutines, but State has no lock.
@@ -27,6 +29,9 @@ type Turn[S any] struct {
 	// MessageID is unique, and the same each time that the message is handled, so it can serve as an idempotency key.
 	// Nodes of release 0.3 set none for an ask.
 	MessageID string
+	// Attempt is 1 plus the message's failures that count towards the retry policy. It is 1 for an ask and after a replay,
+	// and may be 0 before cluster version 12.
+	Attempt int
 	// Reminder names the reminder that sent the message, and MissedTicks counts its skipped ticks.
 	Reminder    string
 	MissedTicks uint64
@@ -56,7 +61,7 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 		Actor: invocation.Actor, ID: id, Sender: message.Sender, MessageID: message.MessageId,
 		Reminder: message.Reminder, MissedTicks: message.MissedTicks, Version: invocation.Version,
 		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, Tracestate: message.Tracestate,
-		result: &turnResult{},
+		Attempt: int(message.Attempt), result: &turnResult{},
 	}
 }
 
@@ -103,21 +108,37 @@ func (t *Turn[S]) Send(actor, method string, arg any) {
 // Request is a Send whose reply or error comes back, exactly once, to this actor's replyMethod. That takes an Outcome,
 // which also has the context: any value of up to 4 KiB. A request never becomes a dead letter.
 func (t *Turn[S]) Request(actor, method string, arg any, replyMethod string, context any) {
-	t.effect("Request", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode("Request"))
-		if replyMethod == "" {
-			t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
+	t.effect("Request", func() { t.request(actor, method, arg, replyMethod, context) })
+}
+
+// RequestWithin is a Request with a timeout of up to 365 days. If that passes first, the one outcome has TimedOut. The
+// target may still commit, and its reply is dropped. It needs cluster version 12.
+func (t *Turn[S]) RequestWithin(timeout time.Duration, actor, method string, arg any, replyMethod string, context any) {
+	t.effect("RequestWithin", func() {
+		t.err = cmp.Or(t.err, t.scope.checkNode(12, "RequestWithin"))
+		if timeout <= 0 || timeout > maxRequestTimeout {
+			t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument,
+				"the request's timeout is %v; use a positive time of up to 365 days, or Request for none", timeout))
 		}
-		request := t.message(actor, method, arg)
-		request.ReplyMethod, request.ContextJson = replyMethod, t.encode("context", context, replyMethod)
-		t.result.Sends = append(t.result.Sends, request)
+		t.request(actor, method, arg, replyMethod, context).TimeoutMs = millis(timeout)
 	})
+}
+
+func (t *Turn[S]) request(actor, method string, arg any, replyMethod string, context any) *actorv1.InvocationResult_Send {
+	t.err = cmp.Or(t.err, t.scope.checkNode(11, "Request"))
+	if replyMethod == "" {
+		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
+	}
+	request := t.message(actor, method, arg)
+	request.ReplyMethod, request.ContextJson = replyMethod, t.encode("context", context, replyMethod)
+	t.result.Sends = append(t.result.Sends, request)
+	return request
 }
 
 // Tell sends a message to any virtual actor, at most once and in no particular order.
 func (t *Turn[S]) Tell(actor, method string, arg any) {
 	t.effect("Tell", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode("Turn.Tell"))
+		t.err = cmp.Or(t.err, t.scope.checkNode(11, "Turn.Tell"))
 		t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
 	})
 }
@@ -142,13 +163,22 @@ func (t *Turn[S]) Ask(ctx context.Context, actor, method string, arg, reply any,
 // Passivate drops the actor's instance after this turn. The next message activates it again.
 func (t *Turn[S]) Passivate() {
 	t.effect("Passivate", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode("Passivate"))
+		t.err = cmp.Or(t.err, t.scope.checkNode(11, "Passivate"))
 		t.result.Passivate = true
 	})
 }
 
 // DeleteState removes the stored state, whatever the turn does to State.
 func (t *Turn[S]) DeleteState() { t.effect("DeleteState", func() { t.result.DeletesState = true }) }
+
+// DeleteActor removes the actor's state, reminders and dead letters, whatever else the turn does to them. The turn's
+// reply and messages are delivered. Messages that still wait meet a fresh actor. It needs cluster version 12.
+func (t *Turn[S]) DeleteActor() {
+	t.effect("DeleteActor", func() {
+		t.err = cmp.Or(t.err, t.scope.checkNode(12, "DeleteActor"))
+		t.result.DeletesActor = true
+	})
+}
 
 // RemindAt sends the actor a message once. Like the other reminders, it replaces one of the same name.
 func (t *Turn[S]) RemindAt(name string, at time.Time, method string, arg any) {

@@ -45,19 +45,18 @@ func (s *turnScope) logger() *slog.Logger {
 }
 
 // checkNode refuses a feature whose fields a node of the cluster would ignore.
-func (s *turnScope) checkNode(feature string) error {
+func (s *turnScope) checkNode(version uint32, feature string) error {
 	if s == nil {
 		return Errorf(codes.FailedPrecondition, "%s needs the Turn of a worker; in tests, use the package troupetest", feature)
 	}
-	if !s.run.acceptsRequests {
-		return Errorf(codes.Unimplemented,
-			"%s needs cluster version 11; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
+	if s.run.clusterVersion < version {
+		return needsClusterVersion(codes.Unimplemented, version, feature)
 	}
 	return nil
 }
 
 func (s *turnScope) ask(ctx context.Context, actor, method string, arg, reply any, options []CallOption) error {
-	if err := s.checkNode("Turn.Ask"); err != nil {
+	if err := s.checkNode(11, "Turn.Ask"); err != nil {
 		return err
 	}
 	if s.ended.Load() {

@@ -187,3 +187,36 @@ func TestPassivationDoesNotGetTheStateOfAnAbandonedTurn(t *testing.T) {
 		t.Error(state)
 	}
 }
+
+func TestJobOptionsWaitForClusterVersion12(t *testing.T) {
+	actorType := &ActorType[int]{Name: "a", Durable: true}
+	features := map[string]func(*Turn[int]){
+		"DeleteActor":   (*Turn[int]).DeleteActor,
+		"RequestWithin": func(turn *Turn[int]) { turn.RequestWithin(time.Second, "a:2", "m", 1, "m", nil) },
+	}
+	for name, use := range features {
+		Handle(actorType, name, func(_ context.Context, turn *Turn[int], _ None) (None, error) {
+			use(turn)
+			return None{}, nil
+		})
+	}
+	c, streams := fakeHost(t, true)
+	must(c.Host(t.Context(), actorType))
+	h := next(t, streams)
+	for name := range features {
+		h.invoke(1, 1, turnOf(name))
+		got := next(t, h.results).Turns[0]
+		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+" needs cluster version 12") {
+			t.Error(name, got)
+		}
+	}
+	h.stream.SendMsg(&actorv1.HostResponse{AcceptsJobOptions: true})
+	h.invoke(1, 1, turnOf("DeleteActor"), turnOf("RequestWithin"))
+	got := next(t, h.results)
+	for got.More {
+		got = next(t, h.results)
+	}
+	if len(got.Turns) != 1 || !got.Turns[0].DeletesActor {
+		t.Fatal("after the upgrade:", got)
+	}
+}

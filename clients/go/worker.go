@@ -4,8 +4,8 @@ import (
 	"context"
 )
 
-// Worker hosts actors or runs a pool's tasks. It reconnects by itself, and lasts until it is drained or closed, the
-// context that started it ends, or it fails for good.
+// Worker hosts actors, runs a pool's tasks or handles a subscription. It reconnects by itself, and lasts until it is
+// drained or closed, the context that started it ends, or it fails for good.
 type Worker struct{ task *task }
 
 func (c *Client) startWorker(ctx context.Context, serve func(*link) error) (*Worker, error) {

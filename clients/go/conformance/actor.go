@@ -37,6 +37,7 @@ type order struct {
 	Arg, Context   json.RawMessage
 	Repeat, Fail   bool
 	IdempotencyKey string `json:"idempotency_key"`
+	TimeoutMs      *int64 `json:"timeout_ms"`
 }
 
 type mail struct{ To string }
@@ -70,6 +71,7 @@ func counterType[S any, Counting interface {
 	add := func(t *troupe.Turn[S], n int64) int64 { return Counting(t.State).add(n) }
 	t := &troupe.ActorType[S]{
 		Name: c.Type, Durable: c.Durable, SchemaVersion: c.SchemaVersion, TurnTimeout: millis(c.TurnTimeoutMs),
+		InboxCapacity: c.InboxCapacity,
 		Retry: troupe.RetryPolicy{
 			MaxAttempts: c.Retry.MaxAttempts, MaxDuration: millis(c.Retry.MaxDurationMs), Multiplier: c.Retry.Multiplier,
 			InitialBackoff: millis(c.Retry.InitialBackoffMs), MaxBackoff: millis(c.Retry.MaxBackoffMs),
@@ -107,14 +109,27 @@ func counterType[S any, Counting interface {
 		t.DeleteState()
 		return troupe.None{}, nil
 	})
+	troupe.Handle(t, "destroy", func(_ context.Context, t *troupe.Turn[S], o order) (int64, error) {
+		if o.To != "" {
+			t.Send(o.To, "add", o.N)
+		}
+		if t.DeleteActor(); o.Fail {
+			return 0, errRefused
+		}
+		return add(t, 0), nil
+	})
 	troupe.Handle(t, "request", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
 		for range cmp.Or(o.Times, 1) {
-			t.Request(o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+			if o.TimeoutMs != nil {
+				t.RequestWithin(millis(*o.TimeoutMs), o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+			} else {
+				t.Request(o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+			}
 		}
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "replied", func(_ context.Context, t *troupe.Turn[S], o outcome) (troupe.None, error) {
-		event := object{"step": "replied", "sender": t.Sender, "context": o.Context}
+		event := object{"step": "replied", "sender": t.Sender, "context": o.Context, "timed_out": o.TimedOut}
 		if o.Err != nil {
 			event["failure"] = describe(o.Err)
 		} else {
@@ -146,7 +161,7 @@ func counterType[S any, Counting interface {
 			event["tag"] = s.Tag
 			d.emit(c, event)
 		}
-		emit(object{"step": "started", "id": t.MessageID})
+		emit(object{"step": "started", "id": t.MessageID, "attempt": t.Attempt})
 		if err := s.run(ctx, client, emit); err != nil {
 			return 0, err
 		}
@@ -222,11 +237,19 @@ type script struct {
 	}
 }
 
-func (s script) run(ctx context.Context, client *troupe.Client, emit func(object)) error {
-	for ; s.Hold != ""; time.Sleep(50 * time.Millisecond) {
-		if _, err := client.Get(ctx, s.Hold); errors.Is(err, troupe.ErrNotFound) {
-			break
+func awaitDeletion(ctx context.Context, client *troupe.Client, key string) error {
+	for ; ; time.Sleep(50 * time.Millisecond) {
+		if _, err := client.Get(ctx, key); errors.Is(err, troupe.ErrNotFound) {
+			return nil
 		} else if err != nil {
+			return err
+		}
+	}
+}
+
+func (s script) run(ctx context.Context, client *troupe.Client, emit func(object)) error {
+	if s.Hold != "" {
+		if err := awaitDeletion(ctx, client, s.Hold); err != nil {
 			return err
 		}
 	}

@@ -71,6 +71,8 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"reply": reply}, err
 	case "tell":
 		return nil, client.Tell(ctx, c.Actor, c.Method, optional(c.Arg))
+	case "status", "wait_idle", "actor_delete", "actor_list", "dead_letters", "replay":
+		return manageActors(ctx, client, c)
 	case "publish":
 		return nil, publish(ctx, client, c)
 	case "publish_acked":
@@ -79,9 +81,9 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"acknowledged": result.Acknowledged, "attempts": result.Attempts}, err
 	case "submit":
 		return submit(ctx, client, c)
-	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit":
+	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit", "take":
 		return callTopic(ctx, client.DurableTopic(c.Topic), c)
-	case "state_create", "state_quota", "state_delete", "state_get", "state_update":
+	case "state_create", "state_quota", "state_delete", "state_get", "state_keys", "state_update":
 		return callState(ctx, client.StatePool(c.Pool), c)
 	case "watch", "subscribe", "state_watch", "consume", "observe", "host", "work":
 		return nil, d.openStream(client, c)
@@ -298,7 +300,13 @@ func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (objec
 	case "topic_delete":
 		deleted, err := topic.Delete(ctx)
 		return object{"deleted": deleted}, err
+	case "take":
+		return takeRecords(ctx, topic, c)
 	case "append":
+		if c.IdempotencyKey != "" {
+			sequence, err := topic.AppendOnce(ctx, c.IdempotencyKey, c.Messages...)
+			return object{"sequence": fmt.Sprint(sequence)}, err
+		}
 		sequence, err := topic.Append(ctx, c.Messages...)
 		return object{"sequence": fmt.Sprint(sequence)}, err
 	case "commit":
@@ -327,6 +335,9 @@ func callState(ctx context.Context, pool troupe.StatePool, c command) (object, e
 	case "state_delete":
 		deleted, err := pool.Delete(ctx)
 		return object{"deleted": deleted}, err
+	case "state_keys":
+		keys, err := collect(pool.Keys(ctx, c.Path))
+		return object{"keys": keys}, err
 	case "state_get":
 		value, err := pool.Get(ctx, c.Path)
 		return describeState(value), err

@@ -58,6 +58,7 @@ type command struct {
 	Hooks                    bool
 	SchemaVersion            uint32 `json:"schema_version"`
 	Concurrency              int
+	InboxCapacity            int   `json:"inbox_capacity"`
 	TurnTimeoutMs            int64 `json:"turn_timeout_ms"`
 	Retry                    struct {
 		MaxAttempts      int     `json:"max_attempts"`
@@ -73,6 +74,8 @@ type command struct {
 	Reject      int
 	Ms          int64
 	Rewind      bool
+	Ordered     bool
+	Hold        string
 	MaxMessages *uint64 `json:"max_messages"`
 	MaxAgeMs    *int64  `json:"max_age_ms"`
 	MaxBytes    *uint64 `json:"max_bytes"`

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"os"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -30,21 +31,7 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 			}
 		})
 	case "subscribe":
-		stream, err := client.Subscribe(ctx, c.Pattern, troupe.SubscribeOptions{Group: c.Group, Client: c.Client})
-		rejections := c.Reject
-		return relay(d, c, stream, err, func(m troupe.Delivery) {
-			if m.Gap {
-				d.emit(c, object{"gap": true})
-				return
-			}
-			d.emit(c, object{"topic": m.Topic, "data": bytesOf(m.Data), "id": m.ID})
-			time.Sleep(millis(c.Ms))
-			if rejections--; rejections >= 0 {
-				m.Reject(errRefused)
-			} else {
-				m.Ack()
-			}
-		})
+		return d.subscribe(ctx, client, c)
 	case "state_watch":
 		stream, err := client.StatePool(c.Pool).Watch(ctx, c.Path)
 		return relay(d, c, stream, err, func(value troupe.StateValue) { d.emit(c, describeState(value)) })
@@ -78,6 +65,47 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 	}
 	worker, err := client.Work(ctx, c.Pool, troupe.WorkOptions{Size: c.Size}, d.taskHandler(c))
 	return d.supervise(c, worker, err)
+}
+
+// subscribe reads the stream itself unless it needs SubscribeFunc, so that the scenarios cover both.
+func (d *driver) subscribe(ctx context.Context, client *troupe.Client, c command) error {
+	handler := d.deliveryHandler(client, c)
+	if c.Concurrency != 0 || c.Ordered {
+		worker, err := client.SubscribeFunc(ctx, c.Pattern, troupe.SubscribeFuncOptions{
+			Group: c.Group, Client: c.Client, Concurrency: c.Concurrency, Ordered: c.Ordered,
+		}, handler)
+		return d.supervise(c, worker, err)
+	}
+	stream, err := client.Subscribe(ctx, c.Pattern, troupe.SubscribeOptions{Group: c.Group, Client: c.Client})
+	return relay(d, c, stream, err, func(m troupe.Delivery) {
+		if err := handler(ctx, m); err != nil {
+			m.Reject(err)
+		} else {
+			m.Ack()
+		}
+	})
+}
+
+func (d *driver) deliveryHandler(client *troupe.Client, c command) troupe.DeliveryHandler {
+	var handled atomic.Int64
+	return func(ctx context.Context, m troupe.Delivery) error {
+		if m.Gap {
+			d.emit(c, object{"gap": true})
+			return nil
+		}
+		d.emit(c, object{"topic": m.Topic, "data": bytesOf(m.Data), "id": m.ID})
+		if c.Hold != "" {
+			if err := awaitDeletion(ctx, client, c.Hold+string(m.Data)); err != nil {
+				return err
+			}
+			defer d.emit(c, object{"done": true, "topic": m.Topic, "data": bytesOf(m.Data)})
+		}
+		time.Sleep(millis(c.Ms))
+		if handled.Add(1) <= int64(c.Reject) {
+			return errRefused
+		}
+		return nil
+	}
 }
 
 func relay[T any](d *driver, c command, events *troupe.Stream[T], err error, handle func(T)) error {
@@ -135,7 +163,7 @@ func (d *driver) supervise(c command, worker *troupe.Worker, err error) error {
 	if err != nil {
 		return err
 	}
-	d.handles.Store(c.ID, stream{close: worker.Drain})
+	d.handles.Store(c.ID, stream{close: worker.Drain, drain: worker.Drain})
 	go func() { d.reportEnd(c, worker.Wait()) }()
 	return nil
 }

@@ -20,8 +20,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 	"troupe.invalid/troupe.git/clients/go/internal/tap"
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
 const (
@@ -79,7 +79,7 @@ type DeadLetter struct {
 type connection struct {
 	t         testing.TB
 	client    *troupe.Client
-	inspector virtualv1.VirtualActorServiceClient
+	inspector actorv1.VirtualActorServiceClient
 	settle    func()
 	sends     *sendLog
 
@@ -104,7 +104,7 @@ func connect(t testing.TB, endpoint string, logger *slog.Logger, settle func()) 
 	check(t, err)
 	t.Cleanup(func() { conn.Close() })
 	return connection{
-		t: t, client: client, inspector: virtualv1.NewVirtualActorServiceClient(conn), settle: settle,
+		t: t, client: client, inspector: actorv1.NewVirtualActorServiceClient(conn), settle: settle,
 		sends: &sendLog{sends: map[sendKey]struct{}{}},
 	}
 }
@@ -143,9 +143,9 @@ func (c *connection) Host(types ...troupe.Hostable) *troupe.Worker {
 	return worker
 }
 
-func (c *connection) describe(actor string) *virtualv1.DescribeActorResponse {
+func (c *connection) describe(actor string) *actorv1.DescribeActorResponse {
 	c.t.Helper()
-	return inspect(c, c.inspector.DescribeActor, &virtualv1.DescribeActorRequest{Actor: actor})
+	return inspect(c, c.inspector.DescribeActor, &actorv1.DescribeActorRequest{Actor: actor})
 }
 
 // State implements Cluster.
@@ -182,7 +182,7 @@ func (c *connection) Reminders(actor string) (reminders []Reminder) {
 func (c *connection) DeadLetters(actor string) (letters []DeadLetter) {
 	c.t.Helper()
 	c.settle()
-	for request := (&virtualv1.ListDeadLettersRequest{Actor: actor}); ; {
+	for request := (&actorv1.ListDeadLettersRequest{Actor: actor}); ; {
 		page := inspect(c, c.inspector.ListDeadLetters, request)
 		for _, l := range page.DeadLetters {
 			letters = append(letters, DeadLetter{l.Message.GetType(), l.Message.GetJson(), l.Sender, l.Reminder, l.Error})
@@ -197,7 +197,7 @@ func (c *connection) DeadLetters(actor string) (letters []DeadLetter) {
 func (c *connection) Replay(actor string) int {
 	c.t.Helper()
 	c.settle()
-	replayed := inspect(c, c.inspector.ReplayDeadLetters, &virtualv1.ReplayDeadLettersRequest{Actor: actor, All: true})
+	replayed := inspect(c, c.inspector.ReplayDeadLetters, &actorv1.ReplayDeadLettersRequest{Actor: actor, All: true})
 	c.settle()
 	return int(replayed.Count)
 }

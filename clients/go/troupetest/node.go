@@ -6,7 +6,7 @@ import (
 	"time"
 
 	troupe "troupe.invalid/troupe.git/clients/go"
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
 const settlePoll = 20 * time.Millisecond
@@ -81,7 +81,7 @@ func (n *Node) Settle() {
 
 func (n *Node) storedActors() (actors []string) {
 	n.t.Helper()
-	for request := (&virtualv1.ListVirtualActorsRequest{PageSize: 1000}); ; {
+	for request := (&actorv1.ListVirtualActorsRequest{PageSize: 1000}); ; {
 		page := inspect(&n.connection, n.inspector.ListVirtualActors, request)
 		actors = append(actors, page.Actors...)
 		if request.PageToken = page.NextPageToken; request.PageToken == "" {
@@ -90,8 +90,8 @@ func (n *Node) storedActors() (actors []string) {
 	}
 }
 
-func hasWork(actor *virtualv1.DescribeActorResponse) bool {
-	moving := func(queue *virtualv1.QueueInfo) bool { return queue.GetSize() > 0 && queue.LastError == "" }
+func hasWork(actor *actorv1.DescribeActorResponse) bool {
+	moving := func(queue *actorv1.QueueInfo) bool { return queue.GetSize() > 0 && queue.LastError == "" }
 	for _, reminder := range actor.Reminders {
 		if reminder.DueMs <= time.Now().UnixMilli() {
 			return true

@@ -194,8 +194,12 @@ type HostResponse struct {
 	// Turn.passivate and Call.read_only. Release 0.3 would ignore them, so until then the worker fails a turn that uses
 	// one with UNIMPLEMENTED.
 	AcceptsRequests bool `protobuf:"varint,5,opt,name=accepts_requests,json=acceptsRequests,proto3" json:"accepts_requests,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// With `opened`, or alone once the cluster reaches version 12: all nodes know Type.inbox_capacity, Send.timeout_ms
+	// and Turn.deletes_actor, and set Turn.attempt. Release 0.4 would ignore them. So until then the worker fails a turn
+	// that uses one with UNIMPLEMENTED, and a worker that declares a capacity fails to start.
+	AcceptsJobOptions bool `protobuf:"varint,6,opt,name=accepts_job_options,json=acceptsJobOptions,proto3" json:"accepts_job_options,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *HostResponse) Reset() {
@@ -259,6 +263,13 @@ func (x *HostResponse) GetAcceptsPartialResults() bool {
 func (x *HostResponse) GetAcceptsRequests() bool {
 	if x != nil {
 		return x.AcceptsRequests
+	}
+	return false
+}
+
+func (x *HostResponse) GetAcceptsJobOptions() bool {
+	if x != nil {
+		return x.AcceptsJobOptions
 	}
 	return false
 }
@@ -519,6 +530,9 @@ type HostRequest_Type struct {
 	// For one running handler. 0 means 30 s; at most an hour. The node fails a late turn with DEADLINE_EXCEEDED.
 	TurnTimeoutMs uint32       `protobuf:"varint,6,opt,name=turn_timeout_ms,json=turnTimeoutMs,proto3" json:"turn_timeout_ms,omitempty"`
 	Retry         *RetryPolicy `protobuf:"bytes,7,opt,name=retry,proto3" json:"retry,omitempty"`
+	// For a durable type: the messages that may wait for one actor before clients' tells are refused. 0 means the
+	// largest capacity (docs/reference/limits.md). See HostResponse.accepts_job_options.
+	InboxCapacity uint32 `protobuf:"varint,8,opt,name=inbox_capacity,json=inboxCapacity,proto3" json:"inbox_capacity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -600,6 +614,13 @@ func (x *HostRequest_Type) GetRetry() *RetryPolicy {
 		return x.Retry
 	}
 	return nil
+}
+
+func (x *HostRequest_Type) GetInboxCapacity() uint32 {
+	if x != nil {
+		return x.InboxCapacity
+	}
+	return 0
 }
 
 type HostRequest_Open struct {
@@ -691,7 +712,10 @@ type Invocation_Turn struct {
 	Callers []string `protobuf:"bytes,9,rep,name=callers,proto3" json:"callers,omitempty"`
 	// A turn that may run again has caused this one. The asks of such a turn, and of any durable actor's, have
 	// Call.read_only unless they have an idempotency key.
-	ReadOnly      bool `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	ReadOnly bool `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
+	// 1 plus the failures of this message that count towards its retry policy. 1 for an ask, and after a replay. 0 if
+	// it is not known; see HostResponse.accepts_job_options.
+	Attempt       uint32 `protobuf:"varint,11,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -796,6 +820,13 @@ func (x *Invocation_Turn) GetReadOnly() bool {
 	return false
 }
 
+func (x *Invocation_Turn) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
 type InvocationResult_Send struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// In `sends`, a durable actor; in `tells`, any virtual actor.
@@ -807,7 +838,11 @@ type InvocationResult_Send struct {
 	// {"context": C, "error": {"code": "NOT_FOUND", "message": "..."}}. Needs cluster version 11.
 	ReplyMethod string `protobuf:"bytes,4,opt,name=reply_method,json=replyMethod,proto3" json:"reply_method,omitempty"`
 	// C above: any JSON value of at most 4 KiB. Empty means null.
-	ContextJson   string `protobuf:"bytes,5,opt,name=context_json,json=contextJson,proto3" json:"context_json,omitempty"`
+	ContextJson string `protobuf:"bytes,5,opt,name=context_json,json=contextJson,proto3" json:"context_json,omitempty"`
+	// For a request: if it has no outcome this long after the turn, its one outcome is {"context": C, "timed_out": true,
+	// "error": {"code": "DEADLINE_EXCEEDED", "message": "..."}}. The target may still commit, and its reply is dropped.
+	// 0 means no timeout; at most 365 days.
+	TimeoutMs     uint64 `protobuf:"varint,6,opt,name=timeout_ms,json=timeoutMs,proto3" json:"timeout_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -875,6 +910,13 @@ func (x *InvocationResult_Send) GetContextJson() string {
 		return x.ContextJson
 	}
 	return ""
+}
+
+func (x *InvocationResult_Send) GetTimeoutMs() uint64 {
+	if x != nil {
+		return x.TimeoutMs
+	}
+	return 0
 }
 
 // Replaces the actor's reminder of the same name.
@@ -1036,7 +1078,11 @@ type InvocationResult_Turn struct {
 	NoRetry bool `protobuf:"varint,11,opt,name=no_retry,json=noRetry,proto3" json:"no_retry,omitempty"`
 	// With `code` INVALID_ARGUMENT: the handler has not run, because its argument cannot be decoded. The node tries the
 	// other workers. If none can decode it, the turn fails, and the default retry policy replaces that of the type.
-	Undecodable   bool `protobuf:"varint,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	Undecodable bool `protobuf:"varint,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
+	// For a durable actor: the turn's commit removes its state, journal, reminders and dead letters, whatever the turn
+	// says of state and reminders. The turn's reply and sends are delivered. Messages that still wait are kept, and
+	// meet a fresh actor. The worker treats it like `passivate`.
+	DeletesActor  bool `protobuf:"varint,13,opt,name=deletes_actor,json=deletesActor,proto3" json:"deletes_actor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1155,6 +1201,13 @@ func (x *InvocationResult_Turn) GetUndecodable() bool {
 	return false
 }
 
+func (x *InvocationResult_Turn) GetDeletesActor() bool {
+	if x != nil {
+		return x.DeletesActor
+	}
+	return false
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1165,7 +1218,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0fmax_duration_ms\x18\x02 \x01(\x04R\rmaxDurationMs\x12,\n" +
 	"\x12initial_backoff_ms\x18\x03 \x01(\rR\x10initialBackoffMs\x12-\n" +
 	"\x12backoff_multiplier\x18\x04 \x01(\x01R\x11backoffMultiplier\x12$\n" +
-	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xb8\x05\n" +
+	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xdf\x05\n" +
 	"\vHostRequest\x125\n" +
 	"\x04open\x18\x01 \x01(\v2!.troupe.actor.v1.HostRequest.OpenR\x04open\x12;\n" +
 	"\aresults\x18\x02 \x03(\v2!.troupe.actor.v1.InvocationResultR\aresults\x12\x14\n" +
@@ -1174,7 +1227,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x06Method\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12\x1a\n" +
-	"\binternal\x18\x03 \x01(\bR\binternal\x1a\x9e\x02\n" +
+	"\binternal\x18\x03 \x01(\bR\binternal\x1a\xc5\x02\n" +
 	"\x04Type\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12%\n" +
@@ -1182,12 +1235,13 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\amethods\x18\x04 \x03(\v2#.troupe.actor.v1.HostRequest.MethodR\amethods\x12&\n" +
 	"\x0fidle_timeout_ms\x18\x05 \x01(\rR\ridleTimeoutMs\x12&\n" +
 	"\x0fturn_timeout_ms\x18\x06 \x01(\rR\rturnTimeoutMs\x122\n" +
-	"\x05retry\x18\a \x01(\v2\x1c.troupe.actor.v1.RetryPolicyR\x05retry\x1ay\n" +
+	"\x05retry\x18\a \x01(\v2\x1c.troupe.actor.v1.RetryPolicyR\x05retry\x12%\n" +
+	"\x0einbox_capacity\x18\b \x01(\rR\rinboxCapacity\x1ay\n" +
 	"\x04Open\x127\n" +
 	"\x05types\x18\x01 \x03(\v2!.troupe.actor.v1.HostRequest.TypeR\x05types\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12 \n" +
 	"\vconcurrency\x18\x03 \x01(\rR\vconcurrencyB\v\n" +
-	"\t_leftover\"\xe8\x01\n" +
+	"\t_leftover\"\x98\x02\n" +
 	"\fHostResponse\x12\x16\n" +
 	"\x06opened\x18\x01 \x01(\bR\x06opened\x12\x1e\n" +
 	"\n" +
@@ -1195,7 +1249,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"passivated\x12=\n" +
 	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\x126\n" +
 	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\x12)\n" +
-	"\x10accepts_requests\x18\x05 \x01(\bR\x0facceptsRequests\"\xa3\x04\n" +
+	"\x10accepts_requests\x18\x05 \x01(\bR\x0facceptsRequests\x12.\n" +
+	"\x13accepts_job_options\x18\x06 \x01(\bR\x11acceptsJobOptions\"\xbd\x04\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -1206,7 +1261,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xa1\x02\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xbb\x02\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -1221,19 +1276,22 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"tracestate\x12\x18\n" +
 	"\acallers\x18\t \x03(\tR\acallers\x12\x1b\n" +
 	"\tread_only\x18\n" +
-	" \x01(\bR\breadOnly\"\xba\a\n" +
+	" \x01(\bR\breadOnly\x12\x18\n" +
+	"\aattempt\x18\v \x01(\rR\aattempt\"\xfe\a\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
 	"\vstate_error\x18\x03 \x01(\tR\n" +
 	"stateError\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\x1a\x8e\x01\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x1a\xad\x01\n" +
 	"\x04Send\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x03 \x01(\tR\x04json\x12!\n" +
 	"\freply_method\x18\x04 \x01(\tR\vreplyMethod\x12!\n" +
-	"\fcontext_json\x18\x05 \x01(\tR\vcontextJson\x1a\xb4\x01\n" +
+	"\fcontext_json\x18\x05 \x01(\tR\vcontextJson\x12\x1d\n" +
+	"\n" +
+	"timeout_ms\x18\x06 \x01(\x04R\ttimeoutMs\x1a\xb4\x01\n" +
 	"\bReminder\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
@@ -1243,7 +1301,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xda\x03\n" +
+	"\bschedule\x1a\xff\x03\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1259,7 +1317,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\tpassivate\x18\n" +
 	" \x01(\bR\tpassivate\x12\x19\n" +
 	"\bno_retry\x18\v \x01(\bR\anoRetry\x12 \n" +
-	"\vundecodable\x18\f \x01(\bR\vundecodable2V\n" +
+	"\vundecodable\x18\f \x01(\bR\vundecodable\x12#\n" +
+	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 

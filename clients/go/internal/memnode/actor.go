@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
 // tests/kit_limits_test.py compares these with a node's limits.
@@ -59,6 +58,8 @@ type actor struct {
 	reminders     []*reminder
 	receipts      map[string]receipt
 	deadLetters   []deadLetter
+	// The requests that it has sent, until they have an outcome.
+	requests []*message
 
 	// A durable actor's queued messages, and how the first of them has fared.
 	inbox []*message
@@ -95,8 +96,9 @@ type message struct {
 	traceparent          string
 	// The workers that could not decode the argument in this attempt.
 	refusedBy []*worker
-	// For a request.
-	replyMethod, context string
+	// For a request. Without a timeout, the deadline is zero.
+	target, replyMethod, context string
+	deadline                     time.Time
 	// For a call.
 	call   *actorv1.Call
 	isAsk  bool
@@ -104,8 +106,9 @@ type message struct {
 }
 
 type result struct {
-	reply   string
-	failure *failure
+	reply    string
+	failure  *failure
+	timedOut bool
 }
 
 // receipt is what an idempotency key has stood for.
@@ -118,7 +121,7 @@ type receipt struct {
 
 type deadLetter struct {
 	message *message
-	info    *virtualv1.DeadLetterInfo
+	info    *actorv1.DeadLetterInfo
 }
 
 func isReserved(typeName string) bool {
@@ -180,10 +183,31 @@ func (a *actor) dueTimes() []time.Time {
 	for _, r := range a.reminders {
 		times = append(times, r.due)
 	}
+	for _, request := range a.requests {
+		times = append(times, request.deadline)
+	}
 	return times
 }
 
 func (a *actor) isFront(m *message) bool { return len(a.inbox) > 0 && a.inbox[0] == m }
+
+func (a *actor) attemptOf(m *message) uint32 {
+	if a.isFront(m) {
+		return uint32(a.front.failures) + 1
+	}
+	return 1
+}
+
+// erase keeps the messages that wait, except for the ticks of reminders.
+func (a *actor) erase() {
+	a.state, a.schemaVersion, a.reminders, a.deadLetters = "", 0, nil, nil
+	for _, m := range slices.Clone(a.inbox) {
+		if m.reminder != "" {
+			a.removeTicks(m.reminder)
+		}
+	}
+	a.passivate()
+}
 
 // next gives the older of the first call and the first queued message. Calls pass an inbox that waits for a retry.
 func (a *actor) next(now time.Time) *message {

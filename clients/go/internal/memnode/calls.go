@@ -153,7 +153,11 @@ func (a *actor) queueFor(m *message) *[]*message {
 
 // enqueue is deliver for a message that may be refused.
 func (n *Node) enqueue(a *actor, m *message) *failure {
-	if size := len(*a.queueFor(m)); size >= maxQueueMessages {
+	capacity := maxQueueMessages
+	if !m.isAsk {
+		capacity = cmp.Or(int(n.types[a.typeName].InboxCapacity), capacity)
+	}
+	if size := len(*a.queueFor(m)); size >= capacity {
 		return refusal(mailboxFull, "the inbox of %s is full, with %d messages: retry later", a.name, size)
 	}
 	n.deliver(a, m)

@@ -102,12 +102,19 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 	messageFor := func(s *send) *message {
 		return &message{
 			method: s.Method, json: s.Json, sender: a.name, traceparent: t.message.traceparent,
-			replyMethod: s.ReplyMethod, context: s.ContextJson,
+			target: s.Actor, replyMethod: s.ReplyMethod, context: s.ContextJson,
 		}
 	}
 	for _, s := range outcome.Sends {
 		n.sent = append(n.sent, Sent{From: a.name, Send: s})
-		n.deliver(n.actors[s.Actor], messageFor(s))
+		m := messageFor(s)
+		if s.TimeoutMs != 0 {
+			m.deadline = n.now.Add(millis(s.TimeoutMs))
+		}
+		if s.ReplyMethod != "" {
+			a.requests = append(a.requests, m)
+		}
+		n.deliver(n.actors[s.Actor], m)
 	}
 	for _, s := range outcome.Tells {
 		n.sent = append(n.sent, Sent{From: a.name, Send: s, IsTell: true})
@@ -119,7 +126,9 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 			n.logger.Warn("a tell is dropped", "from", a.name, "to", s.Actor, "method", s.Method, "error", f.text)
 		}
 	}
-	if outcome.Passivate {
+	if outcome.DeletesActor {
+		a.erase()
+	} else if outcome.Passivate {
 		a.passivate()
 	}
 }

@@ -3,16 +3,39 @@ package memnode
 import (
 	"context"
 
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
 // inspectService has the calls and fields that the test kit uses.
 type inspectService struct {
-	virtualv1.UnimplementedVirtualActorServiceServer
+	actorv1.UnimplementedVirtualActorServiceServer
 	node *Node
 }
 
+// A client would take codes.Unimplemented for an old node.
+var errNeedsNode = status.Error(codes.FailedPrecondition,
+	"troupetest.InProcess has no status, deletion or calls for a whole type; use troupetest.StartNode")
+
+func (inspectService) GetActorStatus(context.Context, *actorv1.GetActorStatusRequest) (*actorv1.ActorStatus, error) {
+	return nil, errNeedsNode
+}
+
+func (inspectService) DeleteActor(context.Context, *actorv1.DeleteActorRequest) (*actorv1.DeleteActorResponse, error) {
+	return nil, errNeedsNode
+}
+
+func (inspectService) ListVirtualActors(context.Context,
+	*actorv1.ListVirtualActorsRequest) (*actorv1.ListVirtualActorsResponse, error) {
+	return nil, errNeedsNode
+}
+
 func (s inspectService) with(name string, use func(*actor)) (err error) {
+	if name == "" {
+		return errNeedsNode
+	}
 	s.node.update(func() {
 		a, f := s.node.find(name)
 		if err = f.err(); err == nil {
@@ -23,14 +46,14 @@ func (s inspectService) with(name string, use func(*actor)) (err error) {
 }
 
 func (s inspectService) DescribeActor(_ context.Context,
-	request *virtualv1.DescribeActorRequest) (*virtualv1.DescribeActorResponse, error) {
-	response := &virtualv1.DescribeActorResponse{}
+	request *actorv1.DescribeActorRequest) (*actorv1.DescribeActorResponse, error) {
+	response := &actorv1.DescribeActorResponse{}
 	return response, s.with(request.Actor, func(a *actor) {
 		if response.Durable = a.durable; a.state != "" {
-			response.State = &virtualv1.StoredPayload{Json: a.state}
+			response.State = &actorv1.StoredPayload{Json: a.state}
 		}
 		for _, r := range a.reminders {
-			response.Reminders = append(response.Reminders, &virtualv1.ReminderInfo{
+			response.Reminders = append(response.Reminders, &actorv1.ReminderInfo{
 				Name: r.Name, Message: r.Method, DueMs: r.due.UnixMilli(),
 				IntervalMs: r.GetEveryMs(), Cron: r.GetCron(), Zone: r.Zone,
 			})
@@ -39,8 +62,8 @@ func (s inspectService) DescribeActor(_ context.Context,
 }
 
 func (s inspectService) ListDeadLetters(_ context.Context,
-	request *virtualv1.ListDeadLettersRequest) (*virtualv1.ListDeadLettersResponse, error) {
-	response := &virtualv1.ListDeadLettersResponse{}
+	request *actorv1.ListDeadLettersRequest) (*actorv1.ListDeadLettersResponse, error) {
+	response := &actorv1.ListDeadLettersResponse{}
 	return response, s.with(request.Actor, func(a *actor) {
 		for _, letter := range a.deadLetters {
 			response.DeadLetters = append(response.DeadLetters, letter.info)
@@ -49,8 +72,8 @@ func (s inspectService) ListDeadLetters(_ context.Context,
 }
 
 func (s inspectService) ReplayDeadLetters(_ context.Context,
-	request *virtualv1.ReplayDeadLettersRequest) (*virtualv1.ReplayDeadLettersResponse, error) {
-	response := &virtualv1.ReplayDeadLettersResponse{}
+	request *actorv1.ReplayDeadLettersRequest) (*actorv1.ReplayDeadLettersResponse, error) {
+	response := &actorv1.ReplayDeadLettersResponse{}
 	return response, s.with(request.Actor, func(a *actor) {
 		for _, letter := range a.deadLetters {
 			s.node.deliver(a, letter.message)

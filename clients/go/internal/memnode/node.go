@@ -19,7 +19,6 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
 // Node is safe for concurrent use.
@@ -66,7 +65,7 @@ func (n *Node) NewServer() *grpc.Server {
 	}))
 	actorv1.RegisterActorServiceServer(server, callService{node: n})
 	actorv1.RegisterHostServiceServer(server, hostService{node: n})
-	virtualv1.RegisterVirtualActorServiceServer(server, inspectService{node: n})
+	actorv1.RegisterVirtualActorServiceServer(server, inspectService{node: n})
 	return server
 }
 

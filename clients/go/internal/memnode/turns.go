@@ -2,17 +2,14 @@ package memnode
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"math"
 	"slices"
 	"time"
 
-	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
-	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
 )
 
 // turn is a message that a worker is handling.
@@ -39,6 +36,7 @@ func (n *Node) schedule(a *actor) {
 		a.passivate()
 	}
 	n.fireReminders(a)
+	n.expireRequests(a)
 	for m := a.next(n.now); m != nil; m = a.next(n.now) {
 		if m.isAsk {
 			if r, found := a.receiptFor(m, n.now); found {
@@ -85,7 +83,7 @@ func (n *Node) invoke(w *worker, a *actor, m *message) {
 		Turns: []*actorv1.Invocation_Turn{{
 			Method: m.method, Json: m.json, Sender: m.sender, MessageId: m.id, Reminder: m.reminder,
 			MissedTicks: m.missedTicks, Traceparent: m.traceparent, Callers: m.call.GetCallers(),
-			ReadOnly: m.call.GetReadOnly(),
+			ReadOnly: m.call.GetReadOnly(), Attempt: a.attemptOf(m),
 		}},
 	}}})
 }
@@ -225,8 +223,8 @@ func (n *Node) giveUp(a *actor, f *failure) {
 			a.front.retryAt = n.now.Add(deadLettersFullPause)
 			return
 		}
-		a.deadLetters = append(a.deadLetters, deadLetter{m, &virtualv1.DeadLetterInfo{
-			Number: m.sequence, Actor: a.name, Message: &virtualv1.StoredPayload{Type: m.method, Json: m.json},
+		a.deadLetters = append(a.deadLetters, deadLetter{m, &actorv1.DeadLetterInfo{
+			Number: m.sequence, Actor: a.name, Message: &actorv1.StoredPayload{Type: m.method, Json: m.json},
 			Sender: m.sender, Reminder: m.reminder, Error: f.text, FailedMs: n.now.UnixMilli(),
 		}})
 	}
@@ -236,18 +234,9 @@ func (n *Node) giveUp(a *actor, f *failure) {
 // finishFront takes the first message from the inbox, and answers it if it is a request.
 func (n *Node) finishFront(a *actor, r result) {
 	m := a.inbox[0]
-	if a.popFront(); m.replyMethod == "" {
-		return
+	if a.popFront(); m.replyMethod != "" {
+		n.deliverOutcome(m, r)
 	}
-	outcome := map[string]any{"context": json.RawMessage(cmp.Or(m.context, "null"))}
-	if f := r.failure; f != nil {
-		outcome["error"] = map[string]string{"code": code.Code(f.code).String(), "message": f.text}
-	} else {
-		outcome["reply"] = json.RawMessage(r.reply)
-	}
-	text, _ := json.Marshal(outcome) // The SDK has encoded both parts.
-	n.deliver(n.actors[m.sender],
-		&message{method: m.replyMethod, json: string(text), sender: a.name, traceparent: m.traceparent})
 }
 
 // finishCall also stores the result under the call's idempotency key, unless another attempt may do better.

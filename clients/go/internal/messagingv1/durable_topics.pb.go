@@ -647,10 +647,13 @@ type AppendRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// At most 100 messages, and 512 KiB of data.
-	Messages      []*StoredMessage `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
-	RequestId     *actorv1.CallId  `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Messages  []*StoredMessage `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
+	RequestId *actorv1.CallId  `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// For at least 24 hours, a repeat by any client gets the first result and appends nothing. ALREADY_EXISTS if its
+	// messages differ. At most 256 bytes. Send it with AppendOnce.
+	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *AppendRequest) Reset() {
@@ -702,6 +705,13 @@ func (x *AppendRequest) GetRequestId() *actorv1.CallId {
 		return x.RequestId
 	}
 	return nil
+}
+
+func (x *AppendRequest) GetIdempotencyKey() string {
+	if x != nil {
+		return x.IdempotencyKey
+	}
+	return ""
 }
 
 type AppendResponse struct {
@@ -1437,12 +1447,13 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"page_token\x18\x01 \x01(\tR\tpageToken\"t\n" +
 	"\x12ListTopicsResponse\x126\n" +
 	"\x06topics\x18\x01 \x03(\v2\x1e.troupe.messaging.v1.TopicInfoR\x06topics\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x9d\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xc6\x01\n" +
 	"\rAppendRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12>\n" +
 	"\bmessages\x18\x02 \x03(\v2\".troupe.messaging.v1.StoredMessageR\bmessages\x126\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\",\n" +
+	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12'\n" +
+	"\x0fidempotency_key\x18\x04 \x01(\tR\x0eidempotencyKey\",\n" +
 	"\x0eAppendResponse\x12\x1a\n" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xd8\x01\n" +
 	"\fFetchRequest\x12\x14\n" +
@@ -1486,7 +1497,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"2\n" +
 	"\x16DeleteConsumerResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted2\xdf\x06\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted2\xb6\a\n" +
 	"\x13DurableTopicService\x12`\n" +
 	"\vCreateTopic\x12'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12V\n" +
 	"\vUpdateTopic\x12'.troupe.messaging.v1.UpdateTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12`\n" +
@@ -1494,7 +1505,9 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\rDescribeTopic\x12).troupe.messaging.v1.DescribeTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12]\n" +
 	"\n" +
 	"ListTopics\x12&.troupe.messaging.v1.ListTopicsRequest\x1a'.troupe.messaging.v1.ListTopicsResponse\x12Q\n" +
-	"\x06Append\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12N\n" +
+	"\x06Append\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12U\n" +
+	"\n" +
+	"AppendOnce\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12N\n" +
 	"\x05Fetch\x12!.troupe.messaging.v1.FetchRequest\x1a\".troupe.messaging.v1.FetchResponse\x12c\n" +
 	"\fCommitCursor\x12(.troupe.messaging.v1.CommitCursorRequest\x1a).troupe.messaging.v1.CommitCursorResponse\x12i\n" +
 	"\x0eDeleteConsumer\x12*.troupe.messaging.v1.DeleteConsumerRequest\x1a+.troupe.messaging.v1.DeleteConsumerResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3"
@@ -1553,20 +1566,22 @@ var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
 	7,  // 14: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
 	8,  // 15: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
 	10, // 16: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
-	12, // 17: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
-	14, // 18: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
-	16, // 19: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
-	4,  // 20: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
-	1,  // 21: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
-	6,  // 22: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
-	1,  // 23: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
-	9,  // 24: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
-	11, // 25: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
-	13, // 26: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
-	15, // 27: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
-	17, // 28: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
-	20, // [20:29] is the sub-list for method output_type
-	11, // [11:20] is the sub-list for method input_type
+	10, // 17: troupe.messaging.v1.DurableTopicService.AppendOnce:input_type -> troupe.messaging.v1.AppendRequest
+	12, // 18: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
+	14, // 19: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
+	16, // 20: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
+	4,  // 21: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
+	1,  // 22: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
+	6,  // 23: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
+	1,  // 24: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
+	9,  // 25: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
+	11, // 26: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
+	11, // 27: troupe.messaging.v1.DurableTopicService.AppendOnce:output_type -> troupe.messaging.v1.AppendResponse
+	13, // 28: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
+	15, // 29: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
+	17, // 30: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
+	21, // [21:31] is the sub-list for method output_type
+	11, // [11:21] is the sub-list for method input_type
 	11, // [11:11] is the sub-list for extension type_name
 	11, // [11:11] is the sub-list for extension extendee
 	0,  // [0:11] is the sub-list for field type_name

@@ -27,6 +27,7 @@ const (
 	DurableTopicService_DescribeTopic_FullMethodName  = "/troupe.messaging.v1.DurableTopicService/DescribeTopic"
 	DurableTopicService_ListTopics_FullMethodName     = "/troupe.messaging.v1.DurableTopicService/ListTopics"
 	DurableTopicService_Append_FullMethodName         = "/troupe.messaging.v1.DurableTopicService/Append"
+	DurableTopicService_AppendOnce_FullMethodName     = "/troupe.messaging.v1.DurableTopicService/AppendOnce"
 	DurableTopicService_Fetch_FullMethodName          = "/troupe.messaging.v1.DurableTopicService/Fetch"
 	DurableTopicService_CommitCursor_FullMethodName   = "/troupe.messaging.v1.DurableTopicService/CommitCursor"
 	DurableTopicService_DeleteConsumer_FullMethodName = "/troupe.messaging.v1.DurableTopicService/DeleteConsumer"
@@ -52,6 +53,8 @@ type DurableTopicServiceClient interface {
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
+	// Append with a required `idempotency_key`. Release 0.4 lacks this method, whereas its Append would ignore the key.
+	AppendOnce(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
 	// Returns as soon as there are messages, or after `wait_ms` without any.
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
@@ -127,6 +130,16 @@ func (c *durableTopicServiceClient) Append(ctx context.Context, in *AppendReques
 	return out, nil
 }
 
+func (c *durableTopicServiceClient) AppendOnce(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(AppendResponse)
+	err := c.cc.Invoke(ctx, DurableTopicService_AppendOnce_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *durableTopicServiceClient) Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(FetchResponse)
@@ -177,6 +190,8 @@ type DurableTopicServiceServer interface {
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(context.Context, *AppendRequest) (*AppendResponse, error)
+	// Append with a required `idempotency_key`. Release 0.4 lacks this method, whereas its Append would ignore the key.
+	AppendOnce(context.Context, *AppendRequest) (*AppendResponse, error)
 	// Returns as soon as there are messages, or after `wait_ms` without any.
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
@@ -209,6 +224,9 @@ func (UnimplementedDurableTopicServiceServer) ListTopics(context.Context, *ListT
 }
 func (UnimplementedDurableTopicServiceServer) Append(context.Context, *AppendRequest) (*AppendResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Append not implemented")
+}
+func (UnimplementedDurableTopicServiceServer) AppendOnce(context.Context, *AppendRequest) (*AppendResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method AppendOnce not implemented")
 }
 func (UnimplementedDurableTopicServiceServer) Fetch(context.Context, *FetchRequest) (*FetchResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method Fetch not implemented")
@@ -348,6 +366,24 @@ func _DurableTopicService_Append_Handler(srv interface{}, ctx context.Context, d
 	return interceptor(ctx, in, info, handler)
 }
 
+func _DurableTopicService_AppendOnce_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(AppendRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DurableTopicServiceServer).AppendOnce(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DurableTopicService_AppendOnce_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DurableTopicServiceServer).AppendOnce(ctx, req.(*AppendRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _DurableTopicService_Fetch_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(FetchRequest)
 	if err := dec(in); err != nil {
@@ -432,6 +468,10 @@ var DurableTopicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "Append",
 			Handler:    _DurableTopicService_Append_Handler,
+		},
+		{
+			MethodName: "AppendOnce",
+			Handler:    _DurableTopicService_AppendOnce_Handler,
 		},
 		{
 			MethodName: "Fetch",

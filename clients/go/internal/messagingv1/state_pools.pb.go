@@ -543,6 +543,139 @@ func (x *StateValue) GetJson() string {
 	return ""
 }
 
+type ListStateKeysRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	Path  []string               `protobuf:"bytes,2,rep,name=path,proto3" json:"path,omitempty"`
+	// The largest number of keys in a page. 0 means 1,000; values above 10,000 mean 10,000.
+	PageSize uint32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// A next_page_token of an earlier answer; empty for the first page.
+	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListStateKeysRequest) Reset() {
+	*x = ListStateKeysRequest{}
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListStateKeysRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListStateKeysRequest) ProtoMessage() {}
+
+func (x *ListStateKeysRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListStateKeysRequest.ProtoReflect.Descriptor instead.
+func (*ListStateKeysRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *ListStateKeysRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *ListStateKeysRequest) GetPath() []string {
+	if x != nil {
+		return x.Path
+	}
+	return nil
+}
+
+func (x *ListStateKeysRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListStateKeysRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+type ListStateKeysResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A page may be short.
+	Keys []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	// Empty on the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// As in StateValue.
+	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListStateKeysResponse) Reset() {
+	*x = ListStateKeysResponse{}
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListStateKeysResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListStateKeysResponse) ProtoMessage() {}
+
+func (x *ListStateKeysResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListStateKeysResponse.ProtoReflect.Descriptor instead.
+func (*ListStateKeysResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *ListStateKeysResponse) GetKeys() []string {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ListStateKeysResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListStateKeysResponse) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
 type UpdateStateRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
@@ -557,7 +690,7 @@ type UpdateStateRequest struct {
 
 func (x *UpdateStateRequest) Reset() {
 	*x = UpdateStateRequest{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -569,7 +702,7 @@ func (x *UpdateStateRequest) String() string {
 func (*UpdateStateRequest) ProtoMessage() {}
 
 func (x *UpdateStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -582,7 +715,7 @@ func (x *UpdateStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateStateRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{10}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *UpdateStateRequest) GetPool() string {
@@ -624,7 +757,7 @@ type UpdateStateResponse struct {
 
 func (x *UpdateStateResponse) Reset() {
 	*x = UpdateStateResponse{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -636,7 +769,7 @@ func (x *UpdateStateResponse) String() string {
 func (*UpdateStateResponse) ProtoMessage() {}
 
 func (x *UpdateStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -649,7 +782,7 @@ func (x *UpdateStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateResponse.ProtoReflect.Descriptor instead.
 func (*UpdateStateResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{11}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UpdateStateResponse) GetVersion() uint64 {
@@ -678,7 +811,7 @@ type ListStatePoolsResponse_Pool struct {
 
 func (x *ListStatePoolsResponse_Pool) Reset() {
 	*x = ListStatePoolsResponse_Pool{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -690,7 +823,7 @@ func (x *ListStatePoolsResponse_Pool) String() string {
 func (*ListStatePoolsResponse_Pool) ProtoMessage() {}
 
 func (x *ListStatePoolsResponse_Pool) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -750,7 +883,7 @@ type UpdateStateRequest_Operation struct {
 
 func (x *UpdateStateRequest_Operation) Reset() {
 	*x = UpdateStateRequest_Operation{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -762,7 +895,7 @@ func (x *UpdateStateRequest_Operation) String() string {
 func (*UpdateStateRequest_Operation) ProtoMessage() {}
 
 func (x *UpdateStateRequest_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -775,7 +908,7 @@ func (x *UpdateStateRequest_Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateRequest_Operation.ProtoReflect.Descriptor instead.
 func (*UpdateStateRequest_Operation) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{10, 0}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{12, 0}
 }
 
 func (x *UpdateStateRequest_Operation) GetPath() []string {
@@ -891,7 +1024,17 @@ const file_troupe_messaging_v1_state_pools_proto_rawDesc = "" +
 	"\n" +
 	"StateValue\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\tR\x04json\"\xcf\x02\n" +
+	"\x04json\x18\x02 \x01(\tR\x04json\"z\n" +
+	"\x14ListStateKeysRequest\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x12\n" +
+	"\x04path\x18\x02 \x03(\tR\x04path\x12\x1b\n" +
+	"\tpage_size\x18\x03 \x01(\rR\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\"m\n" +
+	"\x15ListStateKeysResponse\x12\x12\n" +
+	"\x04keys\x18\x01 \x03(\tR\x04keys\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xcf\x02\n" +
 	"\x12UpdateStateRequest\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x12Q\n" +
 	"\n" +
@@ -909,13 +1052,14 @@ const file_troupe_messaging_v1_state_pools_proto_rawDesc = "" +
 	"\x04kind\"L\n" +
 	"\x13UpdateStateResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1b\n" +
-	"\tsums_json\x18\x02 \x03(\tR\bsumsJson2\xd9\x05\n" +
+	"\tsums_json\x18\x02 \x03(\tR\bsumsJson2\xc1\x06\n" +
 	"\x10StatePoolService\x12l\n" +
 	"\x0fCreateStatePool\x12+.troupe.messaging.v1.CreateStatePoolRequest\x1a,.troupe.messaging.v1.CreateStatePoolResponse\x12r\n" +
 	"\x11SetStatePoolQuota\x12-.troupe.messaging.v1.SetStatePoolQuotaRequest\x1a..troupe.messaging.v1.SetStatePoolQuotaResponse\x12l\n" +
 	"\x0fDeleteStatePool\x12+.troupe.messaging.v1.DeleteStatePoolRequest\x1a,.troupe.messaging.v1.DeleteStatePoolResponse\x12i\n" +
 	"\x0eListStatePools\x12*.troupe.messaging.v1.ListStatePoolsRequest\x1a+.troupe.messaging.v1.ListStatePoolsResponse\x12Q\n" +
-	"\bGetState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue\x12`\n" +
+	"\bGetState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue\x12f\n" +
+	"\rListStateKeys\x12).troupe.messaging.v1.ListStateKeysRequest\x1a*.troupe.messaging.v1.ListStateKeysResponse\x12`\n" +
 	"\vUpdateState\x12'.troupe.messaging.v1.UpdateStateRequest\x1a(.troupe.messaging.v1.UpdateStateResponse\x12U\n" +
 	"\n" +
 	"WatchState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue0\x01B!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3"
@@ -932,7 +1076,7 @@ func file_troupe_messaging_v1_state_pools_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_state_pools_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_state_pools_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
+var file_troupe_messaging_v1_state_pools_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
 var file_troupe_messaging_v1_state_pools_proto_goTypes = []any{
 	(*CreateStatePoolRequest)(nil),       // 0: troupe.messaging.v1.CreateStatePoolRequest
 	(*CreateStatePoolResponse)(nil),      // 1: troupe.messaging.v1.CreateStatePoolResponse
@@ -944,35 +1088,39 @@ var file_troupe_messaging_v1_state_pools_proto_goTypes = []any{
 	(*ListStatePoolsResponse)(nil),       // 7: troupe.messaging.v1.ListStatePoolsResponse
 	(*GetStateRequest)(nil),              // 8: troupe.messaging.v1.GetStateRequest
 	(*StateValue)(nil),                   // 9: troupe.messaging.v1.StateValue
-	(*UpdateStateRequest)(nil),           // 10: troupe.messaging.v1.UpdateStateRequest
-	(*UpdateStateResponse)(nil),          // 11: troupe.messaging.v1.UpdateStateResponse
-	(*ListStatePoolsResponse_Pool)(nil),  // 12: troupe.messaging.v1.ListStatePoolsResponse.Pool
-	(*UpdateStateRequest_Operation)(nil), // 13: troupe.messaging.v1.UpdateStateRequest.Operation
-	(*actorv1.CallId)(nil),               // 14: troupe.actor.v1.CallId
+	(*ListStateKeysRequest)(nil),         // 10: troupe.messaging.v1.ListStateKeysRequest
+	(*ListStateKeysResponse)(nil),        // 11: troupe.messaging.v1.ListStateKeysResponse
+	(*UpdateStateRequest)(nil),           // 12: troupe.messaging.v1.UpdateStateRequest
+	(*UpdateStateResponse)(nil),          // 13: troupe.messaging.v1.UpdateStateResponse
+	(*ListStatePoolsResponse_Pool)(nil),  // 14: troupe.messaging.v1.ListStatePoolsResponse.Pool
+	(*UpdateStateRequest_Operation)(nil), // 15: troupe.messaging.v1.UpdateStateRequest.Operation
+	(*actorv1.CallId)(nil),               // 16: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_state_pools_proto_depIdxs = []int32{
-	14, // 0: troupe.messaging.v1.CreateStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
-	14, // 1: troupe.messaging.v1.SetStatePoolQuotaRequest.request_id:type_name -> troupe.actor.v1.CallId
-	14, // 2: troupe.messaging.v1.DeleteStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
-	12, // 3: troupe.messaging.v1.ListStatePoolsResponse.pools:type_name -> troupe.messaging.v1.ListStatePoolsResponse.Pool
-	13, // 4: troupe.messaging.v1.UpdateStateRequest.operations:type_name -> troupe.messaging.v1.UpdateStateRequest.Operation
-	14, // 5: troupe.messaging.v1.UpdateStateRequest.request_id:type_name -> troupe.actor.v1.CallId
+	16, // 0: troupe.messaging.v1.CreateStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
+	16, // 1: troupe.messaging.v1.SetStatePoolQuotaRequest.request_id:type_name -> troupe.actor.v1.CallId
+	16, // 2: troupe.messaging.v1.DeleteStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
+	14, // 3: troupe.messaging.v1.ListStatePoolsResponse.pools:type_name -> troupe.messaging.v1.ListStatePoolsResponse.Pool
+	15, // 4: troupe.messaging.v1.UpdateStateRequest.operations:type_name -> troupe.messaging.v1.UpdateStateRequest.Operation
+	16, // 5: troupe.messaging.v1.UpdateStateRequest.request_id:type_name -> troupe.actor.v1.CallId
 	0,  // 6: troupe.messaging.v1.StatePoolService.CreateStatePool:input_type -> troupe.messaging.v1.CreateStatePoolRequest
 	2,  // 7: troupe.messaging.v1.StatePoolService.SetStatePoolQuota:input_type -> troupe.messaging.v1.SetStatePoolQuotaRequest
 	4,  // 8: troupe.messaging.v1.StatePoolService.DeleteStatePool:input_type -> troupe.messaging.v1.DeleteStatePoolRequest
 	6,  // 9: troupe.messaging.v1.StatePoolService.ListStatePools:input_type -> troupe.messaging.v1.ListStatePoolsRequest
 	8,  // 10: troupe.messaging.v1.StatePoolService.GetState:input_type -> troupe.messaging.v1.GetStateRequest
-	10, // 11: troupe.messaging.v1.StatePoolService.UpdateState:input_type -> troupe.messaging.v1.UpdateStateRequest
-	8,  // 12: troupe.messaging.v1.StatePoolService.WatchState:input_type -> troupe.messaging.v1.GetStateRequest
-	1,  // 13: troupe.messaging.v1.StatePoolService.CreateStatePool:output_type -> troupe.messaging.v1.CreateStatePoolResponse
-	3,  // 14: troupe.messaging.v1.StatePoolService.SetStatePoolQuota:output_type -> troupe.messaging.v1.SetStatePoolQuotaResponse
-	5,  // 15: troupe.messaging.v1.StatePoolService.DeleteStatePool:output_type -> troupe.messaging.v1.DeleteStatePoolResponse
-	7,  // 16: troupe.messaging.v1.StatePoolService.ListStatePools:output_type -> troupe.messaging.v1.ListStatePoolsResponse
-	9,  // 17: troupe.messaging.v1.StatePoolService.GetState:output_type -> troupe.messaging.v1.StateValue
-	11, // 18: troupe.messaging.v1.StatePoolService.UpdateState:output_type -> troupe.messaging.v1.UpdateStateResponse
-	9,  // 19: troupe.messaging.v1.StatePoolService.WatchState:output_type -> troupe.messaging.v1.StateValue
-	13, // [13:20] is the sub-list for method output_type
-	6,  // [6:13] is the sub-list for method input_type
+	10, // 11: troupe.messaging.v1.StatePoolService.ListStateKeys:input_type -> troupe.messaging.v1.ListStateKeysRequest
+	12, // 12: troupe.messaging.v1.StatePoolService.UpdateState:input_type -> troupe.messaging.v1.UpdateStateRequest
+	8,  // 13: troupe.messaging.v1.StatePoolService.WatchState:input_type -> troupe.messaging.v1.GetStateRequest
+	1,  // 14: troupe.messaging.v1.StatePoolService.CreateStatePool:output_type -> troupe.messaging.v1.CreateStatePoolResponse
+	3,  // 15: troupe.messaging.v1.StatePoolService.SetStatePoolQuota:output_type -> troupe.messaging.v1.SetStatePoolQuotaResponse
+	5,  // 16: troupe.messaging.v1.StatePoolService.DeleteStatePool:output_type -> troupe.messaging.v1.DeleteStatePoolResponse
+	7,  // 17: troupe.messaging.v1.StatePoolService.ListStatePools:output_type -> troupe.messaging.v1.ListStatePoolsResponse
+	9,  // 18: troupe.messaging.v1.StatePoolService.GetState:output_type -> troupe.messaging.v1.StateValue
+	11, // 19: troupe.messaging.v1.StatePoolService.ListStateKeys:output_type -> troupe.messaging.v1.ListStateKeysResponse
+	13, // 20: troupe.messaging.v1.StatePoolService.UpdateState:output_type -> troupe.messaging.v1.UpdateStateResponse
+	9,  // 21: troupe.messaging.v1.StatePoolService.WatchState:output_type -> troupe.messaging.v1.StateValue
+	14, // [14:22] is the sub-list for method output_type
+	6,  // [6:14] is the sub-list for method input_type
 	6,  // [6:6] is the sub-list for extension type_name
 	6,  // [6:6] is the sub-list for extension extendee
 	0,  // [0:6] is the sub-list for field type_name
@@ -983,7 +1131,7 @@ func file_troupe_messaging_v1_state_pools_proto_init() {
 	if File_troupe_messaging_v1_state_pools_proto != nil {
 		return
 	}
-	file_troupe_messaging_v1_state_pools_proto_msgTypes[13].OneofWrappers = []any{
+	file_troupe_messaging_v1_state_pools_proto_msgTypes[15].OneofWrappers = []any{
 		(*UpdateStateRequest_Operation_SetJson)(nil),
 		(*UpdateStateRequest_Operation_Remove)(nil),
 		(*UpdateStateRequest_Operation_AddJson)(nil),
@@ -994,7 +1142,7 @@ func file_troupe_messaging_v1_state_pools_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_state_pools_proto_rawDesc), len(file_troupe_messaging_v1_state_pools_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   14,
+			NumMessages:   16,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -26,6 +26,7 @@ const (
 	StatePoolService_DeleteStatePool_FullMethodName   = "/troupe.messaging.v1.StatePoolService/DeleteStatePool"
 	StatePoolService_ListStatePools_FullMethodName    = "/troupe.messaging.v1.StatePoolService/ListStatePools"
 	StatePoolService_GetState_FullMethodName          = "/troupe.messaging.v1.StatePoolService/GetState"
+	StatePoolService_ListStateKeys_FullMethodName     = "/troupe.messaging.v1.StatePoolService/ListStateKeys"
 	StatePoolService_UpdateState_FullMethodName       = "/troupe.messaging.v1.StatePoolService/UpdateState"
 	StatePoolService_WatchState_FullMethodName        = "/troupe.messaging.v1.StatePoolService/WatchState"
 )
@@ -47,6 +48,9 @@ type StatePoolServiceClient interface {
 	ListStatePools(ctx context.Context, in *ListStatePoolsRequest, opts ...grpc.CallOption) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
+	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
+	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
+	ListStateKeys(ctx context.Context, in *ListStateKeysRequest, opts ...grpc.CallOption) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
 	// commit (docs/reference/limits.md). RESOURCE_EXHAUSTED if too many removed values still await purging.
@@ -114,6 +118,16 @@ func (c *statePoolServiceClient) GetState(ctx context.Context, in *GetStateReque
 	return out, nil
 }
 
+func (c *statePoolServiceClient) ListStateKeys(ctx context.Context, in *ListStateKeysRequest, opts ...grpc.CallOption) (*ListStateKeysResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListStateKeysResponse)
+	err := c.cc.Invoke(ctx, StatePoolService_ListStateKeys_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *statePoolServiceClient) UpdateState(ctx context.Context, in *UpdateStateRequest, opts ...grpc.CallOption) (*UpdateStateResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(UpdateStateResponse)
@@ -160,6 +174,9 @@ type StatePoolServiceServer interface {
 	ListStatePools(context.Context, *ListStatePoolsRequest) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)
+	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
+	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
+	ListStateKeys(context.Context, *ListStateKeysRequest) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
 	// commit (docs/reference/limits.md). RESOURCE_EXHAUSTED if too many removed values still await purging.
@@ -191,6 +208,9 @@ func (UnimplementedStatePoolServiceServer) ListStatePools(context.Context, *List
 }
 func (UnimplementedStatePoolServiceServer) GetState(context.Context, *GetStateRequest) (*StateValue, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetState not implemented")
+}
+func (UnimplementedStatePoolServiceServer) ListStateKeys(context.Context, *ListStateKeysRequest) (*ListStateKeysResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListStateKeys not implemented")
 }
 func (UnimplementedStatePoolServiceServer) UpdateState(context.Context, *UpdateStateRequest) (*UpdateStateResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method UpdateState not implemented")
@@ -309,6 +329,24 @@ func _StatePoolService_GetState_Handler(srv interface{}, ctx context.Context, de
 	return interceptor(ctx, in, info, handler)
 }
 
+func _StatePoolService_ListStateKeys_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListStateKeysRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StatePoolServiceServer).ListStateKeys(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StatePoolService_ListStateKeys_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StatePoolServiceServer).ListStateKeys(ctx, req.(*ListStateKeysRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _StatePoolService_UpdateState_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(UpdateStateRequest)
 	if err := dec(in); err != nil {
@@ -364,6 +402,10 @@ var StatePoolService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetState",
 			Handler:    _StatePoolService_GetState_Handler,
+		},
+		{
+			MethodName: "ListStateKeys",
+			Handler:    _StatePoolService_ListStateKeys_Handler,
 		},
 		{
 			MethodName: "UpdateState",

@@ -6,7 +6,7 @@
 // - protoc             v3.21.12
 // source: troupe/actor/v1/virtual.proto
 
-package virtualv1
+package actorv1
 
 import (
 	context "context"
@@ -24,6 +24,7 @@ const (
 	VirtualActorService_ListTypes_FullMethodName         = "/troupe.actor.v1.VirtualActorService/ListTypes"
 	VirtualActorService_ListVirtualActors_FullMethodName = "/troupe.actor.v1.VirtualActorService/ListVirtualActors"
 	VirtualActorService_DescribeActor_FullMethodName     = "/troupe.actor.v1.VirtualActorService/DescribeActor"
+	VirtualActorService_GetActorStatus_FullMethodName    = "/troupe.actor.v1.VirtualActorService/GetActorStatus"
 	VirtualActorService_ReadEvents_FullMethodName        = "/troupe.actor.v1.VirtualActorService/ReadEvents"
 	VirtualActorService_ListDeadLetters_FullMethodName   = "/troupe.actor.v1.VirtualActorService/ListDeadLetters"
 	VirtualActorService_ReplayDeadLetters_FullMethodName = "/troupe.actor.v1.VirtualActorService/ReplayDeadLetters"
@@ -48,6 +49,10 @@ type VirtualActorServiceClient interface {
 	ListVirtualActors(ctx context.Context, in *ListVirtualActorsRequest, opts ...grpc.CallOption) (*ListVirtualActorsResponse, error)
 	// Every ID of a hosted type exists, so NOT_FOUND means that the type is unknown and that nothing is stored.
 	DescribeActor(ctx context.Context, in *DescribeActorRequest, opts ...grpc.CallOption) (*DescribeActorResponse, error)
+	// Reports a durable actor's committed state and its unfinished work. It needs no turn and no host, so it also answers
+	// during a long turn and under a backlog. It reflects every call that was acknowledged before it began. An actor
+	// with nothing stored is no error. Needs cluster version 12.
+	GetActorStatus(ctx context.Context, in *GetActorStatusRequest, opts ...grpc.CallOption) (*ActorStatus, error)
 	// Reads the journal of an event-sourced actor, ascending. Any other actor has no events.
 	ReadEvents(ctx context.Context, in *ReadEventsRequest, opts ...grpc.CallOption) (*ReadEventsResponse, error)
 	// Lists the messages that an actor has failed to handle, ascending by their numbers.
@@ -95,6 +100,16 @@ func (c *virtualActorServiceClient) DescribeActor(ctx context.Context, in *Descr
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DescribeActorResponse)
 	err := c.cc.Invoke(ctx, VirtualActorService_DescribeActor_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *virtualActorServiceClient) GetActorStatus(ctx context.Context, in *GetActorStatusRequest, opts ...grpc.CallOption) (*ActorStatus, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ActorStatus)
+	err := c.cc.Invoke(ctx, VirtualActorService_GetActorStatus_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -168,6 +183,10 @@ type VirtualActorServiceServer interface {
 	ListVirtualActors(context.Context, *ListVirtualActorsRequest) (*ListVirtualActorsResponse, error)
 	// Every ID of a hosted type exists, so NOT_FOUND means that the type is unknown and that nothing is stored.
 	DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error)
+	// Reports a durable actor's committed state and its unfinished work. It needs no turn and no host, so it also answers
+	// during a long turn and under a backlog. It reflects every call that was acknowledged before it began. An actor
+	// with nothing stored is no error. Needs cluster version 12.
+	GetActorStatus(context.Context, *GetActorStatusRequest) (*ActorStatus, error)
 	// Reads the journal of an event-sourced actor, ascending. Any other actor has no events.
 	ReadEvents(context.Context, *ReadEventsRequest) (*ReadEventsResponse, error)
 	// Lists the messages that an actor has failed to handle, ascending by their numbers.
@@ -199,6 +218,9 @@ func (UnimplementedVirtualActorServiceServer) ListVirtualActors(context.Context,
 }
 func (UnimplementedVirtualActorServiceServer) DescribeActor(context.Context, *DescribeActorRequest) (*DescribeActorResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DescribeActor not implemented")
+}
+func (UnimplementedVirtualActorServiceServer) GetActorStatus(context.Context, *GetActorStatusRequest) (*ActorStatus, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetActorStatus not implemented")
 }
 func (UnimplementedVirtualActorServiceServer) ReadEvents(context.Context, *ReadEventsRequest) (*ReadEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReadEvents not implemented")
@@ -286,6 +308,24 @@ func _VirtualActorService_DescribeActor_Handler(srv interface{}, ctx context.Con
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(VirtualActorServiceServer).DescribeActor(ctx, req.(*DescribeActorRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _VirtualActorService_GetActorStatus_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetActorStatusRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(VirtualActorServiceServer).GetActorStatus(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: VirtualActorService_GetActorStatus_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(VirtualActorServiceServer).GetActorStatus(ctx, req.(*GetActorStatusRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -398,6 +438,10 @@ var VirtualActorService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "DescribeActor",
 			Handler:    _VirtualActorService_DescribeActor_Handler,
+		},
+		{
+			MethodName: "GetActorStatus",
+			Handler:    _VirtualActorService_GetActorStatus_Handler,
 		},
 		{
 			MethodName: "ReadEvents",

@@ -6,14 +6,13 @@
 // 	protoc        v3.21.12
 // source: troupe/actor/v1/virtual.proto
 
-package virtualv1
+package actorv1
 
 import (
 	protoreflect "google.golang.org/protobuf/reflect/protoreflect"
 	protoimpl "google.golang.org/protobuf/runtime/protoimpl"
 	reflect "reflect"
 	sync "sync"
-	actorv1 "troupe.invalid/troupe.git/clients/go/internal/actorv1"
 	unsafe "unsafe"
 )
 
@@ -31,7 +30,7 @@ type VirtualTypeInfo struct {
 	// The nodes that host the type and have answered, ascending.
 	Hosts []*VirtualTypeInfo_Host `protobuf:"bytes,3,rep,name=hosts,proto3" json:"hosts,omitempty"`
 	// The messages that clients may send.
-	Messages []*actorv1.MessageType `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
+	Messages []*MessageType `protobuf:"bytes,4,rep,name=messages,proto3" json:"messages,omitempty"`
 	// The sum over `hosts`.
 	Active uint64 `protobuf:"varint,5,opt,name=active,proto3" json:"active,omitempty"`
 	// Empty for a type that is built into its nodes. With no `hosts` either, nothing runs the type's handlers.
@@ -103,7 +102,7 @@ func (x *VirtualTypeInfo) GetHosts() []*VirtualTypeInfo_Host {
 	return nil
 }
 
-func (x *VirtualTypeInfo) GetMessages() []*actorv1.MessageType {
+func (x *VirtualTypeInfo) GetMessages() []*MessageType {
 	if x != nil {
 		return x.Messages
 	}
@@ -975,6 +974,191 @@ func (x *DescribeActorResponse) GetSuspended() string {
 	return ""
 }
 
+type GetActorStatusRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Answers as soon as the actor is idle, or else after this time. At most 20,000.
+	WaitMs        uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetActorStatusRequest) Reset() {
+	*x = GetActorStatusRequest{}
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetActorStatusRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetActorStatusRequest) ProtoMessage() {}
+
+func (x *GetActorStatusRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetActorStatusRequest.ProtoReflect.Descriptor instead.
+func (*GetActorStatusRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *GetActorStatusRequest) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *GetActorStatusRequest) GetWaitMs() uint32 {
+	if x != nil {
+		return x.WaitMs
+	}
+	return 0
+}
+
+type ActorStatus struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	// Whether it has a state, work, reminders or dead letters. False for a deleted actor, and for one never used.
+	Exists bool `protobuf:"varint,2,opt,name=exists,proto3" json:"exists,omitempty"`
+	// As in DescribeActorResponse.
+	Version uint64         `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	State   *StoredPayload `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
+	// It has no work left. Dead letters are not work, nor are reminders that are not due.
+	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
+	// A host is running one of its handlers.
+	Running bool `protobuf:"varint,6,opt,name=running,proto3" json:"running,omitempty"`
+	// The messages that it has accepted and not finished, including one that is running.
+	Queued uint32 `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
+	// The first of them is in this attempt, or waits for it. It counts from 1, and is 0 if there is none.
+	Attempt uint32 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// Why that message has failed or cannot run; or else the error of the newest dead letter.
+	LastError       string `protobuf:"bytes,9,opt,name=last_error,json=lastError,proto3" json:"last_error,omitempty"`
+	DeadLetterCount uint32 `protobuf:"varint,10,opt,name=dead_letter_count,json=deadLetterCount,proto3" json:"dead_letter_count,omitempty"`
+	// The oldest ones: at most 10, and fewer if they are large. ListDeadLetters has all.
+	DeadLetters   []*DeadLetterInfo `protobuf:"bytes,11,rep,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActorStatus) Reset() {
+	*x = ActorStatus{}
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActorStatus) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActorStatus) ProtoMessage() {}
+
+func (x *ActorStatus) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActorStatus.ProtoReflect.Descriptor instead.
+func (*ActorStatus) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *ActorStatus) GetActor() string {
+	if x != nil {
+		return x.Actor
+	}
+	return ""
+}
+
+func (x *ActorStatus) GetExists() bool {
+	if x != nil {
+		return x.Exists
+	}
+	return false
+}
+
+func (x *ActorStatus) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ActorStatus) GetState() *StoredPayload {
+	if x != nil {
+		return x.State
+	}
+	return nil
+}
+
+func (x *ActorStatus) GetIdle() bool {
+	if x != nil {
+		return x.Idle
+	}
+	return false
+}
+
+func (x *ActorStatus) GetRunning() bool {
+	if x != nil {
+		return x.Running
+	}
+	return false
+}
+
+func (x *ActorStatus) GetQueued() uint32 {
+	if x != nil {
+		return x.Queued
+	}
+	return 0
+}
+
+func (x *ActorStatus) GetAttempt() uint32 {
+	if x != nil {
+		return x.Attempt
+	}
+	return 0
+}
+
+func (x *ActorStatus) GetLastError() string {
+	if x != nil {
+		return x.LastError
+	}
+	return ""
+}
+
+func (x *ActorStatus) GetDeadLetterCount() uint32 {
+	if x != nil {
+		return x.DeadLetterCount
+	}
+	return 0
+}
+
+func (x *ActorStatus) GetDeadLetters() []*DeadLetterInfo {
+	if x != nil {
+		return x.DeadLetters
+	}
+	return nil
+}
+
 type ReadEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
@@ -988,7 +1172,7 @@ type ReadEventsRequest struct {
 
 func (x *ReadEventsRequest) Reset() {
 	*x = ReadEventsRequest{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[11]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1000,7 +1184,7 @@ func (x *ReadEventsRequest) String() string {
 func (*ReadEventsRequest) ProtoMessage() {}
 
 func (x *ReadEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[11]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1013,7 +1197,7 @@ func (x *ReadEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsRequest.ProtoReflect.Descriptor instead.
 func (*ReadEventsRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{11}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReadEventsRequest) GetActor() string {
@@ -1051,7 +1235,7 @@ type ReadEventsResponse struct {
 
 func (x *ReadEventsResponse) Reset() {
 	*x = ReadEventsResponse{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[12]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1063,7 +1247,7 @@ func (x *ReadEventsResponse) String() string {
 func (*ReadEventsResponse) ProtoMessage() {}
 
 func (x *ReadEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[12]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1076,7 +1260,7 @@ func (x *ReadEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResponse.ProtoReflect.Descriptor instead.
 func (*ReadEventsResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{12}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ReadEventsResponse) GetEvents() []*ReadEventsResponse_Entry {
@@ -1126,7 +1310,7 @@ type DeadLetterInfo struct {
 
 func (x *DeadLetterInfo) Reset() {
 	*x = DeadLetterInfo{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[13]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1138,7 +1322,7 @@ func (x *DeadLetterInfo) String() string {
 func (*DeadLetterInfo) ProtoMessage() {}
 
 func (x *DeadLetterInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[13]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1151,7 +1335,7 @@ func (x *DeadLetterInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadLetterInfo.ProtoReflect.Descriptor instead.
 func (*DeadLetterInfo) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{13}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DeadLetterInfo) GetNumber() uint64 {
@@ -1226,7 +1410,7 @@ type ListDeadLettersRequest struct {
 
 func (x *ListDeadLettersRequest) Reset() {
 	*x = ListDeadLettersRequest{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[14]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1238,7 +1422,7 @@ func (x *ListDeadLettersRequest) String() string {
 func (*ListDeadLettersRequest) ProtoMessage() {}
 
 func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[14]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1251,7 +1435,7 @@ func (x *ListDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{14}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ListDeadLettersRequest) GetActor() string {
@@ -1302,7 +1486,7 @@ type ListDeadLettersResponse struct {
 
 func (x *ListDeadLettersResponse) Reset() {
 	*x = ListDeadLettersResponse{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[15]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1314,7 +1498,7 @@ func (x *ListDeadLettersResponse) String() string {
 func (*ListDeadLettersResponse) ProtoMessage() {}
 
 func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[15]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1327,7 +1511,7 @@ func (x *ListDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ListDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{15}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListDeadLettersResponse) GetDeadLetters() []*DeadLetterInfo {
@@ -1372,7 +1556,7 @@ type ReplayDeadLettersRequest struct {
 
 func (x *ReplayDeadLettersRequest) Reset() {
 	*x = ReplayDeadLettersRequest{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[16]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1384,7 +1568,7 @@ func (x *ReplayDeadLettersRequest) String() string {
 func (*ReplayDeadLettersRequest) ProtoMessage() {}
 
 func (x *ReplayDeadLettersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[16]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1397,7 +1581,7 @@ func (x *ReplayDeadLettersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplayDeadLettersRequest.ProtoReflect.Descriptor instead.
 func (*ReplayDeadLettersRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{16}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *ReplayDeadLettersRequest) GetActor() string {
@@ -1463,7 +1647,7 @@ type ReplayDeadLettersResponse struct {
 
 func (x *ReplayDeadLettersResponse) Reset() {
 	*x = ReplayDeadLettersResponse{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[17]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1475,7 +1659,7 @@ func (x *ReplayDeadLettersResponse) String() string {
 func (*ReplayDeadLettersResponse) ProtoMessage() {}
 
 func (x *ReplayDeadLettersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[17]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1488,7 +1672,7 @@ func (x *ReplayDeadLettersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplayDeadLettersResponse.ProtoReflect.Descriptor instead.
 func (*ReplayDeadLettersResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{17}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ReplayDeadLettersResponse) GetCount() uint32 {
@@ -1516,14 +1700,14 @@ type DeleteActorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
 	// A retry under the same ID does not delete what the actor has stored since.
-	RequestId     *actorv1.CallId `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId     *CallId `protobuf:"bytes,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteActorRequest) Reset() {
 	*x = DeleteActorRequest{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[18]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1535,7 +1719,7 @@ func (x *DeleteActorRequest) String() string {
 func (*DeleteActorRequest) ProtoMessage() {}
 
 func (x *DeleteActorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[18]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1548,7 +1732,7 @@ func (x *DeleteActorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteActorRequest.ProtoReflect.Descriptor instead.
 func (*DeleteActorRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{18}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *DeleteActorRequest) GetActor() string {
@@ -1558,7 +1742,7 @@ func (x *DeleteActorRequest) GetActor() string {
 	return ""
 }
 
-func (x *DeleteActorRequest) GetRequestId() *actorv1.CallId {
+func (x *DeleteActorRequest) GetRequestId() *CallId {
 	if x != nil {
 		return x.RequestId
 	}
@@ -1575,7 +1759,7 @@ type DeleteActorResponse struct {
 
 func (x *DeleteActorResponse) Reset() {
 	*x = DeleteActorResponse{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[19]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1587,7 +1771,7 @@ func (x *DeleteActorResponse) String() string {
 func (*DeleteActorResponse) ProtoMessage() {}
 
 func (x *DeleteActorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[19]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1600,7 +1784,7 @@ func (x *DeleteActorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteActorResponse.ProtoReflect.Descriptor instead.
 func (*DeleteActorResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{19}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *DeleteActorResponse) GetDeleted() bool {
@@ -1619,7 +1803,7 @@ type ForgetTypeRequest struct {
 
 func (x *ForgetTypeRequest) Reset() {
 	*x = ForgetTypeRequest{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[20]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1631,7 +1815,7 @@ func (x *ForgetTypeRequest) String() string {
 func (*ForgetTypeRequest) ProtoMessage() {}
 
 func (x *ForgetTypeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[20]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1644,7 +1828,7 @@ func (x *ForgetTypeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTypeRequest.ProtoReflect.Descriptor instead.
 func (*ForgetTypeRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{20}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ForgetTypeRequest) GetType() string {
@@ -1664,7 +1848,7 @@ type ForgetTypeResponse struct {
 
 func (x *ForgetTypeResponse) Reset() {
 	*x = ForgetTypeResponse{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[21]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1676,7 +1860,7 @@ func (x *ForgetTypeResponse) String() string {
 func (*ForgetTypeResponse) ProtoMessage() {}
 
 func (x *ForgetTypeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[21]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1689,7 +1873,7 @@ func (x *ForgetTypeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetTypeResponse.ProtoReflect.Descriptor instead.
 func (*ForgetTypeResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{21}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ForgetTypeResponse) GetForgotten() bool {
@@ -1711,7 +1895,7 @@ type VirtualTypeInfo_Host struct {
 
 func (x *VirtualTypeInfo_Host) Reset() {
 	*x = VirtualTypeInfo_Host{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[22]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1723,7 +1907,7 @@ func (x *VirtualTypeInfo_Host) String() string {
 func (*VirtualTypeInfo_Host) ProtoMessage() {}
 
 func (x *VirtualTypeInfo_Host) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[22]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1773,7 +1957,7 @@ type VirtualTypeInfo_Worker struct {
 
 func (x *VirtualTypeInfo_Worker) Reset() {
 	*x = VirtualTypeInfo_Worker{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[23]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1785,7 +1969,7 @@ func (x *VirtualTypeInfo_Worker) String() string {
 func (*VirtualTypeInfo_Worker) ProtoMessage() {}
 
 func (x *VirtualTypeInfo_Worker) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[23]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1848,7 +2032,7 @@ type ListVirtualActorsResponse_Summary struct {
 
 func (x *ListVirtualActorsResponse_Summary) Reset() {
 	*x = ListVirtualActorsResponse_Summary{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1860,7 +2044,7 @@ func (x *ListVirtualActorsResponse_Summary) String() string {
 func (*ListVirtualActorsResponse_Summary) ProtoMessage() {}
 
 func (x *ListVirtualActorsResponse_Summary) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[24]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1950,7 +2134,7 @@ type ReadEventsResponse_Entry struct {
 
 func (x *ReadEventsResponse_Entry) Reset() {
 	*x = ReadEventsResponse_Entry{}
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1962,7 +2146,7 @@ func (x *ReadEventsResponse_Entry) String() string {
 func (*ReadEventsResponse_Entry) ProtoMessage() {}
 
 func (x *ReadEventsResponse_Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[25]
+	mi := &file_troupe_actor_v1_virtual_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1975,7 +2159,7 @@ func (x *ReadEventsResponse_Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadEventsResponse_Entry.ProtoReflect.Descriptor instead.
 func (*ReadEventsResponse_Entry) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{12, 0}
+	return file_troupe_actor_v1_virtual_proto_rawDescGZIP(), []int{14, 0}
 }
 
 func (x *ReadEventsResponse_Entry) GetSequence() uint64 {
@@ -2108,7 +2292,24 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\treminders\x18\r \x03(\v2\x1d.troupe.actor.v1.ReminderInfoR\treminders\x126\n" +
 	"\ajournal\x18\x0e \x01(\v2\x1c.troupe.actor.v1.JournalInfoR\ajournal\x12!\n" +
 	"\fdead_letters\x18\x0f \x01(\rR\vdeadLetters\x12\x1c\n" +
-	"\tsuspended\x18\x10 \x01(\tR\tsuspended\"Z\n" +
+	"\tsuspended\x18\x10 \x01(\tR\tsuspended\"F\n" +
+	"\x15GetActorStatusRequest\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x17\n" +
+	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"\xfa\x02\n" +
+	"\vActorStatus\x12\x14\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
+	"\x06exists\x18\x02 \x01(\bR\x06exists\x12\x18\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x124\n" +
+	"\x05state\x18\x04 \x01(\v2\x1e.troupe.actor.v1.StoredPayloadR\x05state\x12\x12\n" +
+	"\x04idle\x18\x05 \x01(\bR\x04idle\x12\x18\n" +
+	"\arunning\x18\x06 \x01(\bR\arunning\x12\x16\n" +
+	"\x06queued\x18\a \x01(\rR\x06queued\x12\x18\n" +
+	"\aattempt\x18\b \x01(\rR\aattempt\x12\x1d\n" +
+	"\n" +
+	"last_error\x18\t \x01(\tR\tlastError\x12*\n" +
+	"\x11dead_letter_count\x18\n" +
+	" \x01(\rR\x0fdeadLetterCount\x12B\n" +
+	"\fdead_letters\x18\v \x03(\v2\x1f.troupe.actor.v1.DeadLetterInfoR\vdeadLetters\"Z\n" +
 	"\x11ReadEventsRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x1b\n" +
@@ -2164,11 +2365,12 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x11ForgetTypeRequest\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\"2\n" +
 	"\x12ForgetTypeResponse\x12\x1c\n" +
-	"\tforgotten\x18\x01 \x01(\bR\tforgotten2\x8f\x06\n" +
+	"\tforgotten\x18\x01 \x01(\bR\tforgotten2\xe7\x06\n" +
 	"\x13VirtualActorService\x12R\n" +
 	"\tListTypes\x12!.troupe.actor.v1.ListTypesRequest\x1a\".troupe.actor.v1.ListTypesResponse\x12j\n" +
 	"\x11ListVirtualActors\x12).troupe.actor.v1.ListVirtualActorsRequest\x1a*.troupe.actor.v1.ListVirtualActorsResponse\x12^\n" +
-	"\rDescribeActor\x12%.troupe.actor.v1.DescribeActorRequest\x1a&.troupe.actor.v1.DescribeActorResponse\x12U\n" +
+	"\rDescribeActor\x12%.troupe.actor.v1.DescribeActorRequest\x1a&.troupe.actor.v1.DescribeActorResponse\x12V\n" +
+	"\x0eGetActorStatus\x12&.troupe.actor.v1.GetActorStatusRequest\x1a\x1c.troupe.actor.v1.ActorStatus\x12U\n" +
 	"\n" +
 	"ReadEvents\x12\".troupe.actor.v1.ReadEventsRequest\x1a#.troupe.actor.v1.ReadEventsResponse\x12d\n" +
 	"\x0fListDeadLetters\x12'.troupe.actor.v1.ListDeadLettersRequest\x1a(.troupe.actor.v1.ListDeadLettersResponse\x12j\n" +
@@ -2189,7 +2391,7 @@ func file_troupe_actor_v1_virtual_proto_rawDescGZIP() []byte {
 	return file_troupe_actor_v1_virtual_proto_rawDescData
 }
 
-var file_troupe_actor_v1_virtual_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_troupe_actor_v1_virtual_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_troupe_actor_v1_virtual_proto_goTypes = []any{
 	(*VirtualTypeInfo)(nil),                   // 0: troupe.actor.v1.VirtualTypeInfo
 	(*ListTypesRequest)(nil),                  // 1: troupe.actor.v1.ListTypesRequest
@@ -2202,61 +2404,67 @@ var file_troupe_actor_v1_virtual_proto_goTypes = []any{
 	(*JournalInfo)(nil),                       // 8: troupe.actor.v1.JournalInfo
 	(*DescribeActorRequest)(nil),              // 9: troupe.actor.v1.DescribeActorRequest
 	(*DescribeActorResponse)(nil),             // 10: troupe.actor.v1.DescribeActorResponse
-	(*ReadEventsRequest)(nil),                 // 11: troupe.actor.v1.ReadEventsRequest
-	(*ReadEventsResponse)(nil),                // 12: troupe.actor.v1.ReadEventsResponse
-	(*DeadLetterInfo)(nil),                    // 13: troupe.actor.v1.DeadLetterInfo
-	(*ListDeadLettersRequest)(nil),            // 14: troupe.actor.v1.ListDeadLettersRequest
-	(*ListDeadLettersResponse)(nil),           // 15: troupe.actor.v1.ListDeadLettersResponse
-	(*ReplayDeadLettersRequest)(nil),          // 16: troupe.actor.v1.ReplayDeadLettersRequest
-	(*ReplayDeadLettersResponse)(nil),         // 17: troupe.actor.v1.ReplayDeadLettersResponse
-	(*DeleteActorRequest)(nil),                // 18: troupe.actor.v1.DeleteActorRequest
-	(*DeleteActorResponse)(nil),               // 19: troupe.actor.v1.DeleteActorResponse
-	(*ForgetTypeRequest)(nil),                 // 20: troupe.actor.v1.ForgetTypeRequest
-	(*ForgetTypeResponse)(nil),                // 21: troupe.actor.v1.ForgetTypeResponse
-	(*VirtualTypeInfo_Host)(nil),              // 22: troupe.actor.v1.VirtualTypeInfo.Host
-	(*VirtualTypeInfo_Worker)(nil),            // 23: troupe.actor.v1.VirtualTypeInfo.Worker
-	(*ListVirtualActorsResponse_Summary)(nil), // 24: troupe.actor.v1.ListVirtualActorsResponse.Summary
-	(*ReadEventsResponse_Entry)(nil),          // 25: troupe.actor.v1.ReadEventsResponse.Entry
-	(*actorv1.MessageType)(nil),               // 26: troupe.actor.v1.MessageType
-	(*actorv1.CallId)(nil),                    // 27: troupe.actor.v1.CallId
+	(*GetActorStatusRequest)(nil),             // 11: troupe.actor.v1.GetActorStatusRequest
+	(*ActorStatus)(nil),                       // 12: troupe.actor.v1.ActorStatus
+	(*ReadEventsRequest)(nil),                 // 13: troupe.actor.v1.ReadEventsRequest
+	(*ReadEventsResponse)(nil),                // 14: troupe.actor.v1.ReadEventsResponse
+	(*DeadLetterInfo)(nil),                    // 15: troupe.actor.v1.DeadLetterInfo
+	(*ListDeadLettersRequest)(nil),            // 16: troupe.actor.v1.ListDeadLettersRequest
+	(*ListDeadLettersResponse)(nil),           // 17: troupe.actor.v1.ListDeadLettersResponse
+	(*ReplayDeadLettersRequest)(nil),          // 18: troupe.actor.v1.ReplayDeadLettersRequest
+	(*ReplayDeadLettersResponse)(nil),         // 19: troupe.actor.v1.ReplayDeadLettersResponse
+	(*DeleteActorRequest)(nil),                // 20: troupe.actor.v1.DeleteActorRequest
+	(*DeleteActorResponse)(nil),               // 21: troupe.actor.v1.DeleteActorResponse
+	(*ForgetTypeRequest)(nil),                 // 22: troupe.actor.v1.ForgetTypeRequest
+	(*ForgetTypeResponse)(nil),                // 23: troupe.actor.v1.ForgetTypeResponse
+	(*VirtualTypeInfo_Host)(nil),              // 24: troupe.actor.v1.VirtualTypeInfo.Host
+	(*VirtualTypeInfo_Worker)(nil),            // 25: troupe.actor.v1.VirtualTypeInfo.Worker
+	(*ListVirtualActorsResponse_Summary)(nil), // 26: troupe.actor.v1.ListVirtualActorsResponse.Summary
+	(*ReadEventsResponse_Entry)(nil),          // 27: troupe.actor.v1.ReadEventsResponse.Entry
+	(*MessageType)(nil),                       // 28: troupe.actor.v1.MessageType
+	(*CallId)(nil),                            // 29: troupe.actor.v1.CallId
 }
 var file_troupe_actor_v1_virtual_proto_depIdxs = []int32{
-	22, // 0: troupe.actor.v1.VirtualTypeInfo.hosts:type_name -> troupe.actor.v1.VirtualTypeInfo.Host
-	26, // 1: troupe.actor.v1.VirtualTypeInfo.messages:type_name -> troupe.actor.v1.MessageType
-	23, // 2: troupe.actor.v1.VirtualTypeInfo.workers:type_name -> troupe.actor.v1.VirtualTypeInfo.Worker
+	24, // 0: troupe.actor.v1.VirtualTypeInfo.hosts:type_name -> troupe.actor.v1.VirtualTypeInfo.Host
+	28, // 1: troupe.actor.v1.VirtualTypeInfo.messages:type_name -> troupe.actor.v1.MessageType
+	25, // 2: troupe.actor.v1.VirtualTypeInfo.workers:type_name -> troupe.actor.v1.VirtualTypeInfo.Worker
 	0,  // 3: troupe.actor.v1.ListTypesResponse.types:type_name -> troupe.actor.v1.VirtualTypeInfo
-	24, // 4: troupe.actor.v1.ListVirtualActorsResponse.summaries:type_name -> troupe.actor.v1.ListVirtualActorsResponse.Summary
+	26, // 4: troupe.actor.v1.ListVirtualActorsResponse.summaries:type_name -> troupe.actor.v1.ListVirtualActorsResponse.Summary
 	5,  // 5: troupe.actor.v1.DescribeActorResponse.state:type_name -> troupe.actor.v1.StoredPayload
 	6,  // 6: troupe.actor.v1.DescribeActorResponse.inbox:type_name -> troupe.actor.v1.QueueInfo
 	6,  // 7: troupe.actor.v1.DescribeActorResponse.outbox:type_name -> troupe.actor.v1.QueueInfo
 	7,  // 8: troupe.actor.v1.DescribeActorResponse.reminders:type_name -> troupe.actor.v1.ReminderInfo
 	8,  // 9: troupe.actor.v1.DescribeActorResponse.journal:type_name -> troupe.actor.v1.JournalInfo
-	25, // 10: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
-	5,  // 11: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
-	13, // 12: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
-	27, // 13: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	5,  // 14: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
-	1,  // 15: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
-	3,  // 16: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
-	9,  // 17: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
-	11, // 18: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
-	14, // 19: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
-	16, // 20: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
-	18, // 21: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
-	20, // 22: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
-	2,  // 23: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
-	4,  // 24: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
-	10, // 25: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
-	12, // 26: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
-	15, // 27: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
-	17, // 28: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
-	19, // 29: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
-	21, // 30: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
-	23, // [23:31] is the sub-list for method output_type
-	15, // [15:23] is the sub-list for method input_type
-	15, // [15:15] is the sub-list for extension type_name
-	15, // [15:15] is the sub-list for extension extendee
-	0,  // [0:15] is the sub-list for field type_name
+	5,  // 10: troupe.actor.v1.ActorStatus.state:type_name -> troupe.actor.v1.StoredPayload
+	15, // 11: troupe.actor.v1.ActorStatus.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
+	27, // 12: troupe.actor.v1.ReadEventsResponse.events:type_name -> troupe.actor.v1.ReadEventsResponse.Entry
+	5,  // 13: troupe.actor.v1.DeadLetterInfo.message:type_name -> troupe.actor.v1.StoredPayload
+	15, // 14: troupe.actor.v1.ListDeadLettersResponse.dead_letters:type_name -> troupe.actor.v1.DeadLetterInfo
+	29, // 15: troupe.actor.v1.DeleteActorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	5,  // 16: troupe.actor.v1.ReadEventsResponse.Entry.event:type_name -> troupe.actor.v1.StoredPayload
+	1,  // 17: troupe.actor.v1.VirtualActorService.ListTypes:input_type -> troupe.actor.v1.ListTypesRequest
+	3,  // 18: troupe.actor.v1.VirtualActorService.ListVirtualActors:input_type -> troupe.actor.v1.ListVirtualActorsRequest
+	9,  // 19: troupe.actor.v1.VirtualActorService.DescribeActor:input_type -> troupe.actor.v1.DescribeActorRequest
+	11, // 20: troupe.actor.v1.VirtualActorService.GetActorStatus:input_type -> troupe.actor.v1.GetActorStatusRequest
+	13, // 21: troupe.actor.v1.VirtualActorService.ReadEvents:input_type -> troupe.actor.v1.ReadEventsRequest
+	16, // 22: troupe.actor.v1.VirtualActorService.ListDeadLetters:input_type -> troupe.actor.v1.ListDeadLettersRequest
+	18, // 23: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:input_type -> troupe.actor.v1.ReplayDeadLettersRequest
+	20, // 24: troupe.actor.v1.VirtualActorService.DeleteActor:input_type -> troupe.actor.v1.DeleteActorRequest
+	22, // 25: troupe.actor.v1.VirtualActorService.ForgetType:input_type -> troupe.actor.v1.ForgetTypeRequest
+	2,  // 26: troupe.actor.v1.VirtualActorService.ListTypes:output_type -> troupe.actor.v1.ListTypesResponse
+	4,  // 27: troupe.actor.v1.VirtualActorService.ListVirtualActors:output_type -> troupe.actor.v1.ListVirtualActorsResponse
+	10, // 28: troupe.actor.v1.VirtualActorService.DescribeActor:output_type -> troupe.actor.v1.DescribeActorResponse
+	12, // 29: troupe.actor.v1.VirtualActorService.GetActorStatus:output_type -> troupe.actor.v1.ActorStatus
+	14, // 30: troupe.actor.v1.VirtualActorService.ReadEvents:output_type -> troupe.actor.v1.ReadEventsResponse
+	17, // 31: troupe.actor.v1.VirtualActorService.ListDeadLetters:output_type -> troupe.actor.v1.ListDeadLettersResponse
+	19, // 32: troupe.actor.v1.VirtualActorService.ReplayDeadLetters:output_type -> troupe.actor.v1.ReplayDeadLettersResponse
+	21, // 33: troupe.actor.v1.VirtualActorService.DeleteActor:output_type -> troupe.actor.v1.DeleteActorResponse
+	23, // 34: troupe.actor.v1.VirtualActorService.ForgetType:output_type -> troupe.actor.v1.ForgetTypeResponse
+	26, // [26:35] is the sub-list for method output_type
+	17, // [17:26] is the sub-list for method input_type
+	17, // [17:17] is the sub-list for extension type_name
+	17, // [17:17] is the sub-list for extension extendee
+	0,  // [0:17] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_virtual_proto_init() }
@@ -2264,13 +2472,14 @@ func file_troupe_actor_v1_virtual_proto_init() {
 	if File_troupe_actor_v1_virtual_proto != nil {
 		return
 	}
+	file_troupe_actor_v1_actor_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_actor_v1_virtual_proto_rawDesc), len(file_troupe_actor_v1_virtual_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -1,0 +1,138 @@
+package troupe
+
+import (
+	"context"
+	"encoding/json"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+)
+
+const statusPoll = 20 * time.Second
+
+type virtualStub = actorv1.VirtualActorServiceClient
+
+var newVirtualStub = actorv1.NewVirtualActorServiceClient
+
+// ActorRef inspects and manages a durable actor. Its calls need no turn and no worker.
+type ActorRef struct {
+	client *Client
+	name   string
+}
+
+// Actor names an actor, such as "job:42", without calling the cluster.
+func (c *Client) Actor(name string) ActorRef { return ActorRef{c, name} }
+
+// ListActors yields the names of a type's durable actors that have stored data, in no particular order. An error ends
+// the sequence.
+func (c *Client) ListActors(ctx context.Context, actorType string) iter.Seq2[string, error] {
+	return paged(ctx, func(token string) ([]string, string, error) {
+		if err := requireType(actorType); err != nil {
+			return nil, "", err
+		}
+		page, err := unary(ctx, c, readOnly, newVirtualStub, virtualStub.ListVirtualActors,
+			&actorv1.ListVirtualActorsRequest{Type: actorType, PageSize: 1000, PageToken: token})
+		return page.GetActors(), page.GetNextPageToken(), err
+	})
+}
+
+// requireType keeps an unset variable from selecting the actors of all types.
+func requireType(name string) error {
+	if name == "" {
+		return Errorf(codes.InvalidArgument, `the actor type is empty; give the part before the colon in "job:42"`)
+	}
+	return nil
+}
+
+// ActorStatus is a durable actor's committed state and its unfinished work.
+type ActorStatus struct {
+	// Exists is false for an actor that was deleted or never used.
+	Exists bool
+	// Version grows with each commit.
+	Version uint64
+	// State is nil if none is stored. It is as a worker of SchemaVersion wrote it, without any migration.
+	State         json.RawMessage
+	SchemaVersion uint32
+	// Idle means that no work is left. Dead letters are not work, nor are reminders that are not due.
+	Idle bool
+	// Running means that a handler runs now.
+	Running bool
+	// Queued counts the unfinished messages, including one that is running.
+	Queued int
+	// Attempt is the one that the first of them is in, or waits for. It counts from 1, and is 0 if there is none.
+	Attempt int
+	// LastError says why that message has failed or cannot run, or else is the error of the newest dead letter.
+	LastError       string
+	DeadLetterCount int
+	// DeadLetters has the oldest ones, at most 10.
+	DeadLetters []DeadLetter
+
+	// A state is stored, but the node could not give it as JSON.
+	opaque bool
+}
+
+// Decode leaves target as it is if there is no state. It fails for the protobuf state of a type that no node hosts.
+func (s ActorStatus) Decode(target any) error {
+	if s.opaque {
+		return Errorf(codes.FailedPrecondition, "the state is protobuf, and no running node could convert it to JSON")
+	}
+	return decodeJSON("state", string(s.State), target)
+}
+
+// Status reflects every call that was acknowledged before it began. It needs cluster version 12.
+func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.status(ctx, 0) }
+
+// WaitIdle returns the status once the actor has no work left, which also holds if it has failed or was deleted. It
+// outlasts outages, and waits until ctx ends.
+func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
+	for pauses := (retryBackoff{}); ; {
+		poll, cancel := context.WithTimeout(ctx, statusPoll+a.client.timeout)
+		status, err := a.status(poll, statusPoll)
+		cancel()
+		switch {
+		case status.Idle:
+			return status, nil
+		case ctx.Err() != nil:
+			return ActorStatus{}, interrupted(ctx)
+		case err == nil:
+			pauses = retryBackoff{}
+		case !isOutageOrOverload(err):
+			return ActorStatus{}, err
+		}
+		sleep(ctx, pauses.next(0)) // Near the deadline, a node answers without waiting.
+	}
+}
+
+func (a ActorRef) status(ctx context.Context, wait time.Duration) (ActorStatus, error) {
+	wire, err := unary(ctx, a.client, readOnly, newVirtualStub, virtualStub.GetActorStatus,
+		&actorv1.GetActorStatusRequest{Actor: a.name, WaitMs: millis32(wait)})
+	if err != nil {
+		return ActorStatus{}, explainMissingRPC(err, "an actor's status")
+	}
+	return ActorStatus{
+		Exists: wire.Exists, Version: wire.Version, State: jsonOf(wire.State), SchemaVersion: wire.State.GetSchemaVersion(),
+		Idle: wire.Idle, Running: wire.Running, Queued: int(wire.Queued), Attempt: int(wire.Attempt),
+		LastError: wire.LastError, DeadLetterCount: int(wire.DeadLetterCount), DeadLetters: deadLettersOf(wire.DeadLetters),
+		opaque: wire.State != nil && wire.State.Json == "",
+	}, nil
+}
+
+func jsonOf(payload *actorv1.StoredPayload) json.RawMessage {
+	if payload.GetJson() == "" {
+		return nil
+	}
+	return json.RawMessage(payload.Json)
+}
+
+// Delete removes the actor's state, reminders, inbox and dead letters, and reports whether it had any. It ends the
+// context of a running handler, whose turn is not committed. A later message meets a fresh actor.
+func (a ActorRef) Delete(ctx context.Context) (bool, error) {
+	id := a.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, a.client, exactlyOnce, newVirtualStub, virtualStub.DeleteActor,
+		&actorv1.DeleteActorRequest{Actor: a.name, RequestId: id.forActor()})
+	return response.GetDeleted(), explainMissingRPC(err, "deleting an actor")
+}

@@ -56,7 +56,8 @@ type ActorStatus struct {
 	// State is nil if none is stored. It is as a worker of SchemaVersion wrote it, without any migration.
 	State         json.RawMessage
 	SchemaVersion uint32
-	// Idle means that no work is left. Dead letters are not work, nor are reminders that are not due.
+	// Idle means that no work is left. Dead letters are not work, nor are reminders that are not due, or its own
+	// requests that have no outcome yet.
 	Idle bool
 	// Running means that a handler runs now.
 	Running bool

@@ -88,8 +88,9 @@ func (t DurableTopic) Append(ctx context.Context, records ...Record) (uint64, er
 	return t.client.appender.append(ctx, t, storedMessages(records))
 }
 
-// AppendOnce is Append with an idempotency key of up to 256 bytes. For at least 24 hours, a repeat by any client gets
-// the first result and appends nothing, or codes.AlreadyExists if its records differ. It is retried until its deadline.
+// AppendOnce is Append with an idempotency key of up to 256 bytes. For at least 24 hours, a repeat by any client of the
+// same user gets the first result and appends nothing, or codes.AlreadyExists if its records differ. It is retried until
+// its deadline, and needs cluster version 12.
 func (t DurableTopic) AppendOnce(ctx context.Context, key string, records ...Record) (uint64, error) {
 	if key == "" {
 		return 0, Errorf(codes.InvalidArgument, "AppendOnce needs an idempotency key; use Append for none")

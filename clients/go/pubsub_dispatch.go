@@ -131,6 +131,10 @@ func (d *dispatcher) admit(delivery Delivery) {
 
 func (d *dispatcher) handle(delivery Delivery) {
 	defer d.finish(delivery.Topic)
+	// Its acknowledgement could not be sent, so the publisher repeats it.
+	if delivery.token != 0 && delivery.subscriber.stream.link.ctx.Err() != nil {
+		return
+	}
 	given := delivery
 	given.token = 0
 	protect(d.ctx, d.logger, codeSite{name: cmp.Or(delivery.Topic, "a gap notice")}, func() error {

@@ -105,7 +105,7 @@ func (p StatePool) Get(ctx context.Context, path Path) (StateValue, error) {
 
 // Keys yields the keys of the object at a path, whatever its size. It reads them in pages, and yields each key that
 // exists throughout once. A missing path has no keys, and another kind of value is ErrConditionFailed. An error ends
-// the sequence.
+// the sequence. It needs cluster version 12.
 func (p StatePool) Keys(ctx context.Context, path Path) iter.Seq2[string, error] {
 	path = slices.Clone(path)
 	return paged(ctx, func(token string) ([]string, string, error) {

@@ -172,7 +172,8 @@ func (t *Turn[S]) Passivate() {
 func (t *Turn[S]) DeleteState() { t.effect("DeleteState", func() { t.result.DeletesState = true }) }
 
 // DeleteActor removes the actor's state, reminders and dead letters, whatever else the turn does to them. The turn's
-// reply and messages are delivered. Messages that still wait meet a fresh actor. It needs cluster version 12.
+// reply and messages are delivered. Messages that still wait, and the outcomes of its requests, meet a fresh actor.
+// It needs cluster version 12.
 func (t *Turn[S]) DeleteActor() {
 	t.effect("DeleteActor", func() {
 		t.err = cmp.Or(t.err, t.scope.checkNode(12, "DeleteActor"))

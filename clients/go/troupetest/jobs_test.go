@@ -70,6 +70,11 @@ func TestRequestTimeouts(t *testing.T) {
 		actorType := newType("account", scripts{
 			"short": request(100 * time.Millisecond), "long": request(time.Hour),
 			"zero": request(0), "endless": request(366 * 24 * time.Hour),
+			"many": effect(func(turn *turn) {
+				for range 201 {
+					troupe.RequestWithin(turn, time.Hour, accounts.add, "b", 1, timed, "")
+				}
+			}),
 			"work": func(_ context.Context, turn *turn) error {
 				if turn.State.Balance++; !ready.Load() {
 					return troupe.RetryLater(300*time.Millisecond, nil)
@@ -88,6 +93,7 @@ func TestRequestTimeouts(t *testing.T) {
 		f.Host(actorType)
 		f.expectError(codes.InvalidArgument, "APPLICATION", "account:a", "run", "zero")
 		f.expectError(codes.InvalidArgument, "APPLICATION", "account:a", "run", "endless")
+		f.expectError(codes.OutOfRange, "TOO_LARGE", "account:a", "run", "many")
 		f.expect(0, "account:a", "run", "short")
 		f.advanceUntil(func() bool { return len(f.state("a").Notes) > 0 })
 		ready.Store(true)

@@ -19,6 +19,9 @@ type (
 // checkEffects applies the checks that the SDK leaves to the node. It gives the actor's reminders after the turn.
 func (n *Node) checkEffects(t *turn, outcome *turnResult) ([]*reminder, *failure) {
 	a := t.actor
+	if outcome.DeletesActor {
+		outcome.Reminders = nil
+	}
 	if f := checkLimit(a, "bytes of reply", len(outcome.ReplyJson), maxPayloadBytes); f != nil {
 		return nil, f
 	}
@@ -41,8 +44,15 @@ func (n *Node) checkEffects(t *turn, outcome *turnResult) ([]*reminder, *failure
 	stored := proto.Size(&turnResult{
 		ReplyJson: outcome.ReplyJson, Sends: outcome.Sends, Tells: outcome.Tells, Reminders: outcome.Reminders,
 	})
+	messages := len(outcome.Sends)
+	for _, s := range outcome.Sends {
+		if s.TimeoutMs != 0 { // A node stores its outcome in advance.
+			messages++
+			stored += len(s.ContextJson)
+		}
+	}
 	f = cmp.Or(checkLimit(a, "bytes of state", len(outcome.StateJson), maxStateBytes),
-		checkLimit(a, "messages", len(outcome.Sends), maxTurnMessages),
+		checkLimit(a, "messages", messages, maxTurnMessages),
 		checkLimit(a, "changes to reminders", len(outcome.Reminders), maxTurnMessages),
 		checkLimit(a, "bytes of messages and reply", stored, maxTurnBytes))
 	if f != nil {

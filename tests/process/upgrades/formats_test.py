@@ -55,6 +55,7 @@ class FormatsTest(node.NodeTest):
         # The roles of older fixtures must have gained no permission for messaging.
         expected = node.read_text(os.path.join(root, "auth.jsonl"))
         added = "" if '"publish"' in expected else '"publish":[],"subscribe":[],"pool":[],"host":[],'
+        added += "" if '"manage"' in expected else '"manage":[],'
         self.assertEqual(listed, expected.replace('"monitor":', added + '"monitor":'))
 
     def test_format_8_keeps_its_lease_its_lock_and_its_history(self):
@@ -156,6 +157,7 @@ class FormatsTest(node.NodeTest):
         restore = ("restore", "--again", "--skip-users", os.path.join(root, "backup"))
         self.assertIn("need cluster version 10", self.troupe(n1, *restore, code=5))
         self.assertIn("needs cluster version 10", self.troupe(n1, "auth", "role", "add", "r", "--host=a:", code=5))
+        self.assertIn("needs cluster version 12", self.troupe(n1, "auth", "role", "add", "r", "--manage=a:", code=5))
         self.troupe(n1, "get", "key:1", code=1)
 
         self.troupe(n1, "upgrade", "finalize")

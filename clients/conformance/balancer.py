@@ -7,6 +7,8 @@ import threading
 import time
 from collections.abc import Callable, Iterator
 
+CHUNK_BYTES = 8192
+
 
 def hang_up(*sockets: socket.socket) -> None:
     for each in sockets:
@@ -20,6 +22,8 @@ class Balancer:
     def __init__(self, targets: list[str]) -> None:
         self.targets = list(targets)
         self.bytes_per_second: int | None = None
+        # The seconds by which each of the next full chunks is delayed, as by a lost packet.
+        self.stalls: Iterator[float] = iter(())
         # So many further connections are accepted, and closed at once.
         self.to_close = 0
         # The next connections go to these, one each, whether they are healthy or not.
@@ -70,10 +74,12 @@ class Balancer:
 
     def _copy(self, source: socket.socket, sink: socket.socket, port: int) -> None:
         with contextlib.suppress(OSError):
-            while (data := source.recv(8192)) and not self.loses(port):
-                self._chunks.append(len(data))
-                sink.sendall(data)
+            while (data := source.recv(CHUNK_BYTES)) and not self.loses(port):
+                if len(data) == CHUNK_BYTES and (stall := next(self.stalls, 0)):
+                    time.sleep(stall)
                 if self.bytes_per_second:
                     time.sleep(len(data) / self.bytes_per_second)
+                self._chunks.append(len(data))
+                sink.sendall(data)
         if not self.loses(port):
             hang_up(sink)

@@ -142,7 +142,7 @@ class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
 
 @slow
 class SlowLinkTest(Scenario):
-    def assert_sent_once(self, value: bytes, *calls: tuple[str, dict[str, Any]]) -> None:
+    def assert_sent_once(self, value: bytes, *calls: tuple[str, dict[str, Any]], stall: float = 0) -> None:
         """Makes each call with one endpoint and with two, all at the same time and on links of their own."""
         prepared = []
         for op, arguments in calls:
@@ -152,6 +152,7 @@ class SlowLinkTest(Scenario):
                 driver.call("get", key=self.key + b"/absent")
                 for link in links:
                     link.bytes_per_second = MEGABIT
+                    link.stalls = iter([0, stall])
                 prepared.append((links, driver, op, arguments))
         running = [(links, driver.send(op, **arguments)) for links, driver, op, arguments in prepared]
         encoded = encoded_size(value)
@@ -163,6 +164,12 @@ class SlowLinkTest(Scenario):
         value = os.urandom(1_000_000)
         self.sdk.call("set", key=self.key, value=value)
         self.assert_sent_once(value, ("get", {"key": self.key}), ("set", {"key": self.key, "value": value}))
+
+    def test_a_transfer_outlasts_a_short_stall(self):
+        """The client's ping, or the reply to it, is then queued behind the rest of the value."""
+        value = os.urandom(1_000_000)
+        self.sdk.call("set", key=self.key, value=value)
+        self.assert_sent_once(value, ("get", {"key": self.key}), ("set", {"key": self.key, "value": value}), stall=1.5)
 
     def test_a_large_answer_of_release_0_4_keeps_its_connection(self):
         value = os.urandom(300_000)

@@ -12,6 +12,7 @@
 #include "server/rpc/overload_errors.h"
 #include "server/rpc/response_headers.h"
 #include "server/rpc/rpc_wire.h"
+#include "server/rpc/transfer_deadline.h"
 
 namespace troupe {
 namespace {
@@ -87,7 +88,10 @@ int RpcConnection::Callbacks::OnData(nghttp2_session* session, uint8_t, int32_t 
   if (Call* call = CallOf(session, stream)) {
     TakeMessages(*call, std::string_view(reinterpret_cast<const char*>(data), size));
     call->connection->mutex_.AssertHeld();
-    if (!call->from_node && call->reader.partial()) call->connection->AcknowledgeProgress();
+    if (call->from_node || !call->reader.partial()) return 0;
+    call->connection->AcknowledgeProgress();
+    const Instant latest = EventLoop::Now() + call->connection->server_.limits_.request_patience;
+    if (call->method != nullptr) call->give_up = ExtendedByProgress(call->give_up, size, latest);
   }
   return 0;
 }
@@ -373,6 +377,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   call.not_taken = call.out.size() - call.out_sent;
   if (now > 0 && !call.ended && !call.from_node) call.take_by = call.NextTakeBy();
   if (call.out_sent < call.out.size()) {
+    if (call.ended) call.take_by = ExtendedByProgress(call.take_by, now, call.NextTakeBy());
     // A stream may always have something left to send, and must not grow for that.
     if (call.out_sent >= call.out.size() / 2 && !call.ended) call.out.erase(0, std::exchange(call.out_sent, 0));
     return static_cast<ssize_t>(now);

@@ -37,7 +37,7 @@ struct RpcLimits {
   // eighth.
   Amounts held = {4096, 128 << 20, 256 << 20, 512 << 20, 128};
   Amounts held_for_operators = {1024, 4 << 20, 64 << 20, 64 << 20, 1024};
-  // A request must be whole after this time.
+  // A request must be whole after this time. Progress extends it, and the next one (transfer_deadline.h).
   absl::Duration request_patience = absl::Seconds(30);
   // An answer must be taken so long after the call's deadline, and a connection must take something in this time.
   absl::Duration answer_patience = absl::Seconds(30);

@@ -253,7 +253,6 @@ void CallMultiplexer::CheckDeadlines(Instant now) {
         calls_, [](const auto& entry) { return entry.second.awaits_quorum && !entry.second.call->ended(); });
     if (waiting != calls_.end()) SendAwayFor(*waiting->second.method, rounds.lasting());
   }
-  const Duration stall = draining_ ? kStreamStallWhileDraining : kStreamStall;
   for (auto next = calls_.begin(); next != calls_.end();) {
     const auto entry = next++;
     OpenCall& open = entry->second;
@@ -273,6 +272,8 @@ void CallMultiplexer::CheckDeadlines(Instant now) {
       Fail(open, absl::DeadlineExceededError("the deadline of the call has passed"));
     }
     if (open.window_open() || open.call->untaken() == 0) continue;
+    const auto windows = static_cast<int64_t>((open.sent_bytes - open.taken_bytes) / kWindowBytes);
+    const Duration stall = draining_ ? kStreamStallWhileDraining : windows * kStreamStall;
     const bool patient = open.method->rpc.allows_slow_readers && !draining_ && !open.call->ended();
     if (now - open.window_moved < (patient ? kSlowReaderPatience : stall)) continue;
     // UNAVAILABLE would promise that the requests of a stream had no effect.
@@ -296,9 +297,11 @@ void CallMultiplexer::CutOff() {
                                                                     : "this node stops; the outcome is not known");
   const absl::Status unavailable = must_reconnect_ ? CutOffError() : absl::UnavailableError("this node is stopping");
   draining_ = true;
-  while (!calls_.empty()) {
-    const auto entry = calls_.begin();
-    const RpcMethod::Kind kind = entry->second.method->rpc.kind;
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    const auto entry = next++;
+    const OpenCall& open = entry->second;
+    if (open.call->has_one_response() && open.call->ended() && !open.method->rpc.answers_may_be_large) continue;
+    const RpcMethod::Kind kind = open.method->rpc.kind;
     const bool may_write = kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kUnary;
     Abort(entry, may_write && !waiting_reads_.contains(entry->first) ? unknown : unavailable);
   }

@@ -27,7 +27,8 @@ class CallMultiplexer {
  public:
   static constexpr size_t kMaxCalls = 1024;
   static constexpr size_t kWindowBytes = 256 << 10;
-  // A stream is cancelled if its client leaves the window full for this long.
+  // A stream is cancelled if its client leaves the window full for this long. A message of several windows gets this
+  // time for each, since a browser can report nothing before it has all of it.
   static constexpr Duration kStreamStall = absl::Seconds(30);
 
   CallMultiplexer(const WebSocketMethods& methods, std::shared_ptr<WebSocketCaller> caller)
@@ -47,7 +48,7 @@ class CallMultiplexer {
 
   // For a graceful stop: refuses new calls, and ends streams and calls that mostly wait.
   void Drain();
-  // Gives every call a status now.
+  // Gives every call a status now. A write that has finished keeps its result.
   void CutOff();
   // Whether the connection should close, because the node is cut off.
   bool must_reconnect() const { return must_reconnect_; }

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "server/rpc/transfer_deadline.h"
 
 namespace troupe {
 namespace {
@@ -64,7 +65,10 @@ void WebSocketConnection::Receive(std::string_view bytes) {
   stats().received_bytes += bytes.size();
   const size_t unsent = framer_.output().size();
   if (!framer_.Receive(bytes)) stats().Count(WebSocketFault::kProtocol);
-  if (calls_.has_value() && message_began_.has_value()) calls_->caller().CountPartialRead();
+  if (calls_.has_value() && message_deadline_.has_value()) {
+    message_deadline_ = ExtendedByProgress(*message_deadline_, bytes.size(), last_input_ + kMessageTimeout);
+    calls_->caller().CountPartialRead();
+  }
   if (!blocked_since_.has_value()) return;
   unsent_pong_bytes_ += framer_.output().size() - unsent;
   if (unsent_pong_bytes_ <= kMaxUnsentPongBytes) return;
@@ -72,7 +76,7 @@ void WebSocketConnection::Receive(std::string_view bytes) {
 }
 
 void WebSocketConnection::OnMessageGrows(uint64_t size) {
-  if (!message_began_.has_value()) message_began_ = last_input_;
+  if (!message_deadline_.has_value()) message_deadline_ = last_input_ + kMessageTimeout;
   const size_t limit = authenticated() ? kMaxMessageBytes : kMaxHelloBytes;
   if (size > limit) {
     return Close(WebSocketFault::kProtocol, CloseCode::kTooLarge,
@@ -89,7 +93,7 @@ void WebSocketConnection::ReleaseInput() {
 }
 
 void WebSocketConnection::OnMessage(std::string text) {
-  message_began_.reset();
+  message_deadline_.reset();
   ReleaseInput();
   absl::StatusOr<JsonFrame> frame = ParseJsonFrame(text);
   if (!frame.ok()) {
@@ -143,7 +147,7 @@ void WebSocketConnection::CheckDeadlines() {
   if (framer_.closed()) return;
   const auto close = [this](const char* why) { Close(WebSocketFault::kTimeout, CloseCode::kPolicyViolation, why); };
   if (!authenticated() && expired(opened_, kHelloTimeout)) close("no hello came within 10 s");
-  if (expired(message_began_, kMessageTimeout)) close("a frame was not complete within 30 s");
+  if (now > message_deadline_.value_or(Instant::Never())) close("a frame was not complete in time");
   if (expired(last_input_, kSilenceTimeout)) close("the client was silent for 40 s");
   if (calls_.has_value()) calls_->CheckDeadlines(now);
   SendHeartbeats(now);
@@ -151,7 +155,7 @@ void WebSocketConnection::CheckDeadlines() {
 }
 
 void WebSocketConnection::SendHeartbeats(Instant now) {
-  const Duration period = message_began_.has_value() ? kHeartbeatPeriodInFrame : kHeartbeatPeriod;
+  const Duration period = message_deadline_.has_value() ? kHeartbeatPeriodInFrame : kHeartbeatPeriod;
   if (!calls_.has_value() || now - last_heartbeat_ < period) return;
   last_heartbeat_ = now;
   if (framer_.output().empty()) framer_.Send("{}");

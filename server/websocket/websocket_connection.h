@@ -85,8 +85,8 @@ class WebSocketConnection final : public EventLoop::Watcher,
   Instant last_input_ = opened_;
   Instant last_heartbeat_ = opened_;
   Instant last_ping_ = opened_;
-  std::optional<Instant> message_began_;
-  std::optional<Instant> blocked_since_;  // the socket has taken nothing since then
+  std::optional<Instant> message_deadline_;  // set while a message is incomplete
+  std::optional<Instant> blocked_since_;     // the socket has taken nothing since then
   std::optional<Instant> closing_since_;
 };
 

@@ -21,6 +21,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/replica/reads/skipping_scan.h"
+#include "kvstore/service/read_memory.h"
 #include "tests/progress/round_trip_fixture.h"
 
 namespace troupe::sim {
@@ -204,6 +205,17 @@ TEST_F(ListingRoundTripsTest, LargeActorsThatNeedAttentionAreReadInASecondBatch)
   }
   ASSERT_TRUE(Await(router().WriteEach(std::move(rows), kTimeout)).ok());
   EXPECT_EQ(ListActors("type: 'counter' sorted: true needing_attention: true"), "100 in 8") << "4 to find them";
+
+  // Each batch reserves what its heads need: 400 KiB for the first, and 600 KiB for the second.
+  const auto list_with_free_memory = [&](size_t bytes) {
+    const ReadReservation held = router().read_memory().large_values().TryReserve(router().budget().read_bytes - bytes);
+    EXPECT_NE(held, nullptr);
+    const auto request =
+        Parsed<actor::v1::ListVirtualActorsRequest>("type: 'counter' sorted: true needing_attention: true");
+    return Call(*inspector_, &ActorInspector::ListVirtualActors, request).status().code();
+  };
+  EXPECT_EQ(list_with_free_memory(700 << 10), absl::StatusCode::kOk);
+  EXPECT_EQ(list_with_free_memory(500 << 10), absl::StatusCode::kResourceExhausted);
 }
 
 TEST_F(ListingRoundTripsTest, Topics) {

@@ -17,7 +17,6 @@ const SILENCE_MS = 10_000;
 const SILENCE_IN_CALL_MS = 3500;
 // A page sees nothing of a frame until it is complete, so the node announces a large one.
 const SLOWEST_BYTES_PER_MS = 16;
-const MAX_FRAME_MS = 30_000;
 const SILENCE_CHECK_MS = 1000;
 // After the page was blocked or frozen, a timer may run before the frames that arrived meanwhile.
 const SILENCE_GRACE_MS = 500;
@@ -160,7 +159,7 @@ export class Connection {
       if (!this.accepted && error && hasCode(error, "UNAUTHENTICATED", "PERMISSION_DENIED")) this.fail(error);
       else this.close(error?.message ?? "the node closed it");
     } else if (frame.next_bytes) {
-      this.heardAt += Math.min(frame.next_bytes / SLOWEST_BYTES_PER_MS, MAX_FRAME_MS);
+      this.heardAt += Math.min(frame.next_bytes, MAX_FRAME_BYTES) / SLOWEST_BYTES_PER_MS;
     } else if (frame.hello) {
       this.accepted = true;
       this.handshakeMs = performance.now() - this.createdAt;
@@ -181,6 +180,8 @@ export class Connection {
   }
 
   private checkSilence(confirmed = false): void {
+    // The node's pings are queued behind an announced frame, so the browser cannot answer them.
+    if (this.heardAt > performance.now()) this.send({});
     const inCall = this.calledAt > this.heardAt || [...this.receivers.values()].some(({ hasDeadline }) => hasDeadline);
     const limit = inCall && this.announcesFrames ? SILENCE_IN_CALL_MS : SILENCE_MS;
     const left = this.heardAt + limit - performance.now();

@@ -190,8 +190,10 @@ test("a silent connection is closed, but not one whose frames are large or had t
   socket().reply({});
   pass(1000);
   pass(2000);
-  socket().reply({ next_bytes: 160_000 });
-  pass(12_000);
+  socket().reply({ next_bytes: 1_600_000 });
+  pass(50_000);
+  assert.deepEqual(socket().frames.at(-1), {});
+  pass(52_000);
   pass(1000);
   assert.equal(socket().readyState, 1);
   pass(2000);

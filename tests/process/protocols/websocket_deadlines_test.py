@@ -27,8 +27,9 @@ class DeadlinesTest(HttpsCase):
         unfinished.flush()
 
         stalled = patient.watch(b"")
-        for _ in range(2):
-            self.n1.kv.Set(kv_pb2.SetRequest(key=b"a", value=bytes(1 << 20)), timeout=node.DEADLINE)
+        # The first fills one window, for which a client has 30 s.
+        for size in (256 << 10, 1 << 20):
+            self.n1.kv.Set(kv_pb2.SetRequest(key=b"a", value=bytes(size)), timeout=node.DEADLINE)
             patient.ok(KV + "GetLimits")
         not_reading.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
         for _ in range(30):

@@ -20,7 +20,8 @@ from unittest import mock
 
 import grpc
 import troupe
-from troupe import _loop
+from troupe import _loop, _sockets
+from troupe._channel import Channel
 from troupe._connection import Connection
 from troupe._hosts import static_target
 from troupe._proto import (
@@ -91,6 +92,23 @@ class HostsFileTest(unittest.TestCase):
         for endpoint in ("old:1", "10.0.0.1:1", "db", "db:https", "dns:///db:1"):
             self.assertIsNone(static_target(endpoint, hosts.name))
         self.assertIsNone(static_target("db:1", hosts.name + ".missing"))
+
+
+@unittest.skipUnless(_sockets.SUPPORTED, "the kernel has no byte counts")
+class SocketsTest(ScriptedNode):
+    async def test_a_channel_finds_and_breaks_only_its_own_socket(self):
+        channels = [Channel(self.endpoint, None) for _ in range(2)]
+        for channel in channels:
+            self.addAsyncCleanup(channel.close)
+            await channel.connect(30)
+        mark, other_mark = (channel._liveness.mark for channel in channels)
+        (own,), (other,) = _sockets.find(mark), _sockets.find(other_mark)
+        self.assertGreater(_sockets.measure(own, mark).received, 0)
+        self.assertIsNone(_sockets.measure(other, mark))
+        for fd in (other, own):
+            _sockets.disconnect(fd, mark)
+        await until(lambda: not _sockets.find(mark))
+        self.assertEqual(_sockets.find(other_mark), [other])
 
 
 class RetryTest(ScriptedNode):

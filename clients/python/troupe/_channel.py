@@ -11,8 +11,10 @@ from typing import Any, NamedTuple
 
 import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
+from . import _sockets
 from ._fork import before_fork, keep_forever, on_fork
 from ._hosts import static_target
+from ._liveness import Liveness
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
@@ -26,19 +28,18 @@ _OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.dns_min_time_between_resolutions_ms", 1000),
     # Despite its name, this limits a handshake. Behind a balancer, the next one may reach a node that is not frozen.
     ("grpc.min_reconnect_backoff_ms", 5000),
-    # A connection breaks if no byte arrives for 4 s. While bytes arrive, gRPC sends no keepalive ping.
+    # While bytes arrive, gRPC sends no keepalive ping.
     ("grpc.keepalive_time_ms", 1000),
-    ("grpc.keepalive_timeout_ms", 3000),
     ("grpc.http2.max_pings_without_data", 0),
 ]
 if tuple(map(int, grpc.__version__.split(".")[:2])) >= (1, 59):
     # These releases have one timeout for all pings. Those that measure the bandwidth wait behind large values, and
-    # would break a slow link, so the window has a fixed size instead.
-    _OPTIONS += [
-        ("grpc.http2.ping_timeout_ms", 3000),
-        ("grpc.http2.bdp_probe", 0),
-        ("grpc.http2.lookahead_bytes", 4 << 20),
-    ]
+    # would exceed _FALLBACK_PING_TIMEOUT_MS on a slow link, so the window has a fixed size instead.
+    _OPTIONS += [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 4 << 20)]
+# Detects a frozen node where Liveness cannot see the sockets.
+_FALLBACK_PING_TIMEOUT_MS = 3000
+_PROBE_TIMEOUT = 2.0
+_HEALTH_CHECK = "/grpc.health.v1.Health/Check"
 
 
 # gRPC shuts down with the last of these, even if it is closed. In the child of a fork, that would never end.
@@ -106,14 +107,15 @@ def _without_fork_handlers() -> Iterator[None]:
 class Call:
     """A streaming call."""
 
-    def __init__(self, call: Any) -> None:
+    def __init__(self, call: Any, liveness: Liveness) -> None:
         self._call = call
+        self._liveness = liveness
         _objects.add(self)
 
     async def read(self) -> bytes | None:
         """Returns None at the end."""
         with _statuses():
-            response = await self._call.read()
+            response = await self._liveness.wait_for(self._call.read())
         return None if response is grpc.aio.EOF else response
 
     async def write(self, request: bytes | None) -> bool:
@@ -130,7 +132,10 @@ class Call:
 
 class Channel:
     def __init__(self, endpoint: str, pem: Pem | None) -> None:
-        target, options = endpoint, _OPTIONS
+        self._liveness = Liveness(self._probe)
+        ping_timeout = self._liveness.mark if _sockets.SUPPORTED else _FALLBACK_PING_TIMEOUT_MS
+        target = endpoint
+        options = [*_OPTIONS, ("grpc.keepalive_timeout_ms", ping_timeout), ("grpc.http2.ping_timeout_ms", ping_timeout)]
         if static := static_target(endpoint):
             name_option = "grpc.default_authority" if pem is None else "grpc.ssl_target_name_override"
             target, options = static, [*options, (name_option, endpoint.rpartition(":")[0])]
@@ -148,22 +153,40 @@ class Channel:
             return False
         try:
             # Unlike the channel's state, a call tells why the connection failed.
-            await self.call("/grpc.health.v1.Health/Check", b"", timeout, ())
+            await self.call(_HEALTH_CHECK, b"", timeout, ())
         except StatusError as error:
             if error.code == Code.CANCELLED or self._channel.get_state() != grpc.ChannelConnectivity.READY:
                 raise
+        finally:
+            self._liveness.note_reconnect()
         return True
+
+    async def is_congested(self) -> bool:
+        """Whether a stream's next message may be on its way, or queued behind others."""
+        if self._liveness.is_quiet():
+            return False
+        if self._liveness.has_partial_message():
+            return True
+        probe = self._probe()
+        return probe is not None and bool(await probe.code() == grpc.StatusCode.DEADLINE_EXCEEDED)
+
+    def _probe(self) -> Any:
+        """Starts a small call, which need not be awaited. Returns None without a connection."""
+        if self._channel.get_state() != grpc.ChannelConnectivity.READY:
+            return None
+        return self._channel.unary_unary(_HEALTH_CHECK)(b"", timeout=_PROBE_TIMEOUT)
 
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
         with _statuses():
-            response: bytes = await self._channel.unary_unary(path)(request, timeout=timeout, metadata=metadata)
+            call = self._channel.unary_unary(path)(request, timeout=timeout, metadata=metadata)
+            response: bytes = await self._liveness.wait_for(call)
         return response
 
     def stream(self, path: str, request: bytes | None, metadata: Metadata) -> Call:
         """Without `request`, the call is duplex."""
         if request is None:
-            return Call(self._channel.stream_stream(path)(metadata=metadata))
-        return Call(self._channel.unary_stream(path)(request, metadata=metadata))
+            return Call(self._channel.stream_stream(path)(metadata=metadata), self._liveness)
+        return Call(self._channel.unary_stream(path)(request, metadata=metadata), self._liveness)
 
     async def close(self) -> None:
         await self._channel.close()

@@ -349,7 +349,7 @@ class Connection:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
             watched = rpc.path.startswith(_WATCHED_SERVICES)
-            timeout = min(hold + (_MAX_RETRY_TIME if watched else limit), deadline - time.monotonic())
+            timeout = min(hold + (math.inf if watched else limit), deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)
             call = link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata)

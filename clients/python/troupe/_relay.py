@@ -155,6 +155,12 @@ class RelayedChannel(Channel):
     async def connect(self, timeout: float) -> bool:
         return bool(await self._relay.ask(self._number, "connect", timeout, timeout=timeout))
 
+    async def is_congested(self) -> bool:
+        try:
+            return bool(await self._relay.ask(self._number, "is_congested"))
+        except StatusError:
+            return False
+
     async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
         return bytes(await self._relay.ask(self._number, "call", path, request, timeout, metadata, timeout=timeout))
 

@@ -21,9 +21,10 @@ T = TypeVar("T")
 log = logging.getLogger("troupe")
 
 _HEARTBEAT_INTERVAL = 2.0
-# gRPC shows nothing of a message until it is complete, so it is the channel that detects a frozen node. This limit is
-# the last resort behind a proxy that answers pings itself.
-_MAX_MESSAGE_TIME = 300.0
+# A proxy may answer pings for a frozen node, so a stream also ends after so many intervals without a message.
+_MAX_SILENT_INTERVALS = 5
+# The first message may be large.
+_MAX_REOPENING_TIME = 300.0
 _OPENING_TIME = 10.0
 _STABLE_AFTER = 10.0
 _MAX_MERGED_BYTES = 1 << 20
@@ -53,6 +54,7 @@ class Stream(Generic[R]):
         # What is sent answers what was received, so the node's credits bound this queue.
         self._outbox = collections.deque([request])
         self._wake = asyncio.Event()
+        self._channel = channel
         self._rpc = rpc
         self._first: R | None = None
         self._finishing = False
@@ -79,7 +81,7 @@ class Stream(Generic[R]):
         """Waits for the first response that is not a heartbeat."""
         deadline = time.monotonic() + timeout
         while self._first is None:
-            response: Any = await self.read(deadline - time.monotonic())
+            response: Any = await self._read_unless_silent(deadline - time.monotonic())
             if response is None:
                 raise UnavailableError("the node ended the stream before it was established")
             if response.ByteSize():
@@ -89,9 +91,9 @@ class Stream(Generic[R]):
         response = self._first
         while response is not None:
             yield response
-            response = await self.read(_MAX_MESSAGE_TIME)
+            response = await self._read_unless_silent(None)
 
-    async def read(self, timeout: float) -> R | None:
+    async def read(self, timeout: float | None) -> R | None:
         """Returns None at the end."""
         try:
             async with asyncio.timeout(timeout):
@@ -101,6 +103,18 @@ class Stream(Generic[R]):
         except StatusError as status:
             raise classify(status).error from None
         return None if response is None else self._rpc.parse(response)
+
+    async def _read_unless_silent(self, timeout: float | None) -> R | None:
+        reading, silent = asyncio.create_task(self.read(timeout)), 0
+        try:
+            while not reading.done():
+                if silent >= _MAX_SILENT_INTERVALS and not await self._channel.is_congested() and not reading.done():
+                    raise UnavailableError("the node sends no heartbeats on the stream")
+                await asyncio.wait([reading], timeout=_HEARTBEAT_INTERVAL)
+                silent += 1
+            return reading.result()
+        finally:
+            reading.cancel()
 
     async def _write(self, request_type: Any) -> None:
         while self._outbox or not self._finishing:
@@ -258,7 +272,7 @@ class AsyncService(Background):
         while not self._stopping:
             node, began, version = connection.node, time.monotonic(), connection.credentials.version
             endpoint, connected = connection.endpoints[node], False
-            limit = began + _MAX_MESSAGE_TIME if self._established.is_set() else deadline
+            limit = began + _MAX_REOPENING_TIME if self._established.is_set() else deadline
             failure: Exception | None = None
             try:
                 serving = await self._open(node, limit)
@@ -331,7 +345,7 @@ class AsyncService(Background):
         identity = credentials.identity if link.pem == credentials.pem else None
         try:
             with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
-                opening = stream.establish(min(deadline - time.monotonic(), _MAX_MESSAGE_TIME))
+                opening = stream.establish(deadline - time.monotonic())
                 await self._connection.while_serving(node, _OPENING_TIME, opening)
                 with self._as_newest(stream):
                     self._identity = identity

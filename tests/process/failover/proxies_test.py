@@ -33,6 +33,26 @@ HOSTS = {"db1": "127.0.0.11", "db2": "127.0.0.12", "db3": "127.0.0.13"}
 BALANCER = "127.0.0.1:7101"
 SITE = "troupe.example.com"
 LARGEST_VALUE = os.urandom(1 << 20)
+# It balances calls, and answers pings itself. Only subscriptions go to the first node.
+GRPC_PASS = """
+pid DATA/nginx.pid;
+user root root;
+events {}
+http {
+    access_log off;
+    client_body_temp_path DATA; proxy_temp_path DATA; fastcgi_temp_path DATA; uwsgi_temp_path DATA; scgi_temp_path DATA;
+    upstream subscriptions { server db1:7101; server db2:7101 backup; }
+    server {
+        listen 127.0.0.1:7101 http2;
+        grpc_connect_timeout 3s;
+        grpc_read_timeout 1h;
+        grpc_ssl_certificate CERTS/admin.crt;
+        grpc_ssl_certificate_key CERTS/admin.key;
+        location / { grpc_pass grpcs://db2:7101; }
+        location /troupe.messaging.v1.PubSubService/Subscribe { grpc_pass grpcs://subscriptions; }
+    }
+}
+"""
 
 
 class ProxyTest(tls_cluster.TlsTest):
@@ -127,6 +147,9 @@ class ProxyTest(tls_cluster.TlsTest):
 
     def start_nginx(self) -> None:
         config = self.shipped("nginx.conf", {"0.0.0.0:7101": BALANCER, "/run": self.directory, "/usr": ROOT + "/usr"})
+        self.run_nginx(config)
+
+    def run_nginx(self, config: str) -> None:
         # A worker process would change to a user that this namespace lacks.
         self.start_program(7101, "/usr/sbin/nginx", "-c", config, "-e", "stderr",
                            "-g", "daemon off; master_process off; error_log stderr;")
@@ -146,6 +169,25 @@ class ProxyTest(tls_cluster.TlsTest):
         self.nodes[0].pause()
         for holder in holders:
             self.assertEqual(holder.wait(), 0, holder.errors())
+
+    def test_streams_leave_a_frozen_node_behind_grpc_pass(self) -> None:
+        self.run_nginx(self.write("nginx.conf", GRPC_PASS.replace("DATA", self.directory).replace("CERTS", self.certs)))
+        idle, busy = (Driver(PYTHON.command, self.log) for _ in range(2))
+        subscriptions = []
+        for client in (idle, busy):
+            self.addCleanup(client.kill)
+            client.call("connect", endpoints=[BALANCER])
+            subscriptions.append(client.send("subscribe", pattern="news", reject=0))
+            subscriptions[-1].result()
+        busy.call("set", key=b"k", value=bytes(4000))
+        self.nodes[0].pause()
+
+        def busy_client_has_moved() -> bool:
+            busy.call("get", key=b"k")
+            return any(event["gap"] for event in subscriptions[1].events_so_far())
+
+        node.wait_until("the busy client subscribes again", busy_client_has_moved)
+        self.assertTrue(subscriptions[0].event()["gap"])
 
     def start_acme_server(self) -> ssl.SSLContext:
         """Returns a context that trusts only the certificates which it issues."""

@@ -1,6 +1,7 @@
-"""Readers that take a snapshot slowly get all of it. They run side by side, for longer than any timeout of 30 s."""
+"""Slow clients finish their snapshots and messages. They run side by side, for longer than any timeout of 30 s."""
 
 import concurrent.futures
+import json
 import os
 import socket
 import struct
@@ -13,7 +14,7 @@ import grpc
 import http2
 import node
 from node import DEADLINE, kv_pb2
-from websocket_client import KV, WebSocket
+from websocket_client import KV, WebSocket, b64
 
 KEYS = 40_000
 SLOW_SECONDS = 45
@@ -23,6 +24,12 @@ with troupe.Client(timeout=30) as client:
     for entry in client.scan("", snapshot=True):
         print(entry.value)
 """
+
+
+def send_slowly(connection, data):
+    for second in range(SLOW_SECONDS):
+        time.sleep(1)
+        connection.sendall(data[second * len(data) // SLOW_SECONDS:(second + 1) * len(data) // SLOW_SECONDS])
 
 
 class SlowReadersTest(node.NodeTest):
@@ -72,6 +79,46 @@ class SlowReadersTest(node.NodeTest):
             entries += len(kv_pb2.ScanResponse.FromString(bytes(data[5:end])).entries)
             del data[:end]
         return entries
+
+    def transfer_over_socket(self, method, request, window):
+        """Spreads the request, and the window for the response, over SLOW_SECONDS. Returns the response."""
+        with socket.create_connection(tuple(self.n1.address.split(":")), DEADLINE) as raw, raw.makefile("rb") as frames:
+            raw.sendall(http2.greeting(window=100) + http2.frame(8, 0, 0, struct.pack(">I", 1 << 30)))
+            call = http2.call(1, method, request.SerializeToString())
+            if window:
+                raw.sendall(call)
+                call = SLOW_SECONDS * http2.frame(8, 0, 1, struct.pack(">I", window // SLOW_SECONDS))
+            send_slowly(raw, call)
+            data = b""
+            while True:
+                header = frames.read(9)
+                payload = frames.read(int.from_bytes(header[:3], "big"))
+                self.assertNotEqual(header[3], 3, f"{method} was reset")
+                if header[3] == 1 and header[4] & 1:  # the trailers
+                    return data[5:]
+                if header[3] == 0:
+                    data += payload
+
+    def set_over_websocket(self, value):
+        ws = WebSocket(self, self.n1.http_address).hello()
+        frame = {"id": 1, "method": KV + "Set", "message": {"key": b64(b"ws"), "value": b64(value)}}
+        ws.protocol.send_text(json.dumps(frame).encode())
+        send_slowly(ws.socket, b"".join(ws.protocol.data_to_send()))
+        return ws.receive(1)["status"]
+
+    def test_a_message_that_makes_progress_has_more_than_30_seconds(self):
+        self.n1 = self.start_node("--shards=1")
+        value = os.urandom(10_000 * SLOW_SECONDS)
+        write = kv_pb2.SetRequest(key=b"k", value=value)
+        self.n1.kv.Set(write, timeout=DEADLINE)
+        with concurrent.futures.ThreadPoolExecutor(3) as threads:
+            upload = threads.submit(self.transfer_over_socket, b"Set", write, 0)
+            download = threads.submit(self.transfer_over_socket, b"Get", kv_pb2.GetRequest(key=b"k"), len(value))
+            websocket = threads.submit(self.set_over_websocket, value)
+        self.assertEqual([each.exception() for each in (upload, download, websocket)], [None] * 3)
+        self.assertGreater(kv_pb2.SetResponse.FromString(upload.result()).version, 0)
+        self.assertTrue(kv_pb2.GetResponse.FromString(download.result()).value == value)
+        self.assertEqual(websocket.result(), {"code": 0})
 
     def start_with_keys(self, *flags):
         self.n1 = self.start_node("--shards=4", *flags)

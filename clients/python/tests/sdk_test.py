@@ -21,7 +21,7 @@ from unittest import mock
 import grpc
 import troupe
 from troupe import _loop, _sockets
-from troupe._channel import Channel
+from troupe._channel import Channel, StatusError
 from troupe._connection import Connection
 from troupe._hosts import static_target
 from troupe._proto import (
@@ -97,18 +97,27 @@ class HostsFileTest(unittest.TestCase):
 @unittest.skipUnless(_sockets.SUPPORTED, "the kernel has no byte counts")
 class SocketsTest(ScriptedNode):
     async def test_a_channel_finds_and_breaks_only_its_own_socket(self):
+        async def answer(requests, context):
+            await released.wait()
+            return kv_pb2.GetResponse()
+
+        released, requests = asyncio.Event(), self.serve("Get", kv_pb2.GetRequest, answer)
         channels = [Channel(self.endpoint, None) for _ in range(2)]
         for channel in channels:
             self.addAsyncCleanup(channel.close)
-            await channel.connect(30)
+        broken, spared = (asyncio.create_task(channel.call("/Kv/Get", b"", 30, ())) for channel in channels)
+        await until(lambda: len(requests) == 2)
         mark, other_mark = (channel._liveness.mark for channel in channels)
         (own,), (other,) = _sockets.find(mark), _sockets.find(other_mark)
         self.assertGreater(_sockets.measure(own, mark).received, 0)
         self.assertIsNone(_sockets.measure(other, mark))
         for fd in (other, own):
             _sockets.disconnect(fd, mark)
-        await until(lambda: not _sockets.find(mark))
-        self.assertEqual(_sockets.find(other_mark), [other])
+        with self.assertRaises(StatusError) as raised:
+            await broken
+        self.assertEqual(raised.exception.code, troupe.errors.Code.UNAVAILABLE)
+        released.set()
+        await spared
 
 
 class RetryTest(ScriptedNode):

@@ -2,6 +2,8 @@
 
 import struct
 
+MAX_FRAME_BYTES = 16384
+
 
 def frame(kind, flags, stream, payload):
     return struct.pack(">I", len(payload))[1:] + bytes([kind, flags]) + struct.pack(">I", stream) + payload
@@ -22,4 +24,6 @@ def headers(stream, method):
 
 def call(stream, method, message, compressed=0):
     """A whole request."""
-    return headers(stream, method) + frame(0, 1, stream, bytes([compressed]) + struct.pack(">I", len(message)) + message)
+    body = bytes([compressed]) + struct.pack(">I", len(message)) + message
+    *parts, last = (body[start:start + MAX_FRAME_BYTES] for start in range(0, len(body), MAX_FRAME_BYTES))
+    return headers(stream, method) + b"".join(frame(0, 0, stream, part) for part in parts) + frame(0, 1, stream, last)

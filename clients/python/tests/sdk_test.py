@@ -20,7 +20,8 @@ from unittest import mock
 
 import grpc
 import troupe
-from troupe import _loop
+from troupe import _loop, _sockets
+from troupe._channel import Channel, StatusError
 from troupe._connection import Connection
 from troupe._hosts import static_target
 from troupe._proto import (
@@ -92,6 +93,32 @@ class HostsFileTest(unittest.TestCase):
         for endpoint in ("old:1", "10.0.0.1:1", "db", "db:https", "dns:///db:1"):
             self.assertIsNone(static_target(endpoint, hosts.name))
         self.assertIsNone(static_target("db:1", hosts.name + ".missing"))
+
+
+@unittest.skipUnless(_sockets.SUPPORTED, "the kernel has no byte counts")
+class SocketsTest(ScriptedNode):
+    async def test_a_channel_finds_and_breaks_only_its_own_socket(self):
+        async def answer(requests, context):
+            await released.wait()
+            return kv_pb2.GetResponse()
+
+        released, requests = asyncio.Event(), self.serve("Get", kv_pb2.GetRequest, answer)
+        channels = [Channel(self.endpoint, None) for _ in range(2)]
+        for channel in channels:
+            self.addAsyncCleanup(channel.close)
+        broken, spared = (asyncio.create_task(channel.call("/Kv/Get", b"", 30, ())) for channel in channels)
+        await until(lambda: len(requests) == 2)
+        mark, other_mark = (channel._liveness.mark for channel in channels)
+        (own,), (other,) = _sockets.find(mark), _sockets.find(other_mark)
+        self.assertGreater(_sockets.measure(own, mark).received, 0)
+        self.assertIsNone(_sockets.measure(other, mark))
+        for fd in (other, own):
+            _sockets.disconnect(fd, mark)
+        with self.assertRaises(StatusError) as raised:
+            await broken
+        self.assertEqual(raised.exception.code, troupe.errors.Code.UNAVAILABLE)
+        released.set()
+        await spared
 
 
 class RetryTest(ScriptedNode):

@@ -166,6 +166,7 @@ std::string HelpDetails(const Command& command) {
     synopsis.resize(std::max(synopsis.size() + 2, command.summary_column), ' ');
     absl::StrAppend(&text, synopsis, Absl(subcommand.summary), "\n");
   }
+  if (command.details.empty()) text.pop_back();
   return absl::StrCat(text, Absl(command.details));
 }
 

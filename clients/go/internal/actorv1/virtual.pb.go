@@ -977,7 +977,8 @@ func (x *DescribeActorResponse) GetSuspended() string {
 type GetActorStatusRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Answers as soon as the actor is idle, or else after this time. At most 20,000.
+	// Answers as soon as the actor is idle, or else after this time or 80% of the call's timeout. At most 20,000.
+	// RESOURCE_EXHAUSTED if too many calls wait at this node.
 	WaitMs        uint32 `protobuf:"varint,2,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1035,11 +1036,12 @@ type ActorStatus struct {
 	// As in DescribeActorResponse.
 	Version uint64         `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	State   *StoredPayload `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	// It has no work left. Dead letters are not work, nor are reminders that are not due.
+	// It has no work left: nothing is queued, no ask is in progress, and what it has sent is in the targets' inboxes.
+	// Dead letters are not work, nor are reminders that are not due, or its own requests that have no outcome yet.
 	Idle bool `protobuf:"varint,5,opt,name=idle,proto3" json:"idle,omitempty"`
 	// A host is running one of its handlers.
 	Running bool `protobuf:"varint,6,opt,name=running,proto3" json:"running,omitempty"`
-	// The messages that it has accepted and not finished, including one that is running.
+	// The messages in its inbox, including one that is running, and its reminders that are due. Asks are not queued.
 	Queued uint32 `protobuf:"varint,7,opt,name=queued,proto3" json:"queued,omitempty"`
 	// The first of them is in this attempt, or waits for it. It counts from 1, and is 0 if there is none.
 	Attempt uint32 `protobuf:"varint,8,opt,name=attempt,proto3" json:"attempt,omitempty"`

@@ -107,7 +107,9 @@ type TopicInfo struct {
 	MaxAgeMs uint64 `protobuf:"varint,6,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	MaxBytes uint64 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// The size of the kept messages' data and subjects. Absent while it is not known, as on release 0.3.
-	Bytes         *uint64          `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	Bytes *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	// Only stored, like `index`: `last` when the topic was created. It tells the topic from earlier ones of its name.
+	Incarnation   uint64           `protobuf:"varint,14,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	Index         *TopicInfo_Index `protobuf:"bytes,15,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -195,6 +197,13 @@ func (x *TopicInfo) GetMaxBytes() uint64 {
 func (x *TopicInfo) GetBytes() uint64 {
 	if x != nil && x.Bytes != nil {
 		return *x.Bytes
+	}
+	return 0
+}
+
+func (x *TopicInfo) GetIncarnation() uint64 {
+	if x != nil {
+		return x.Incarnation
 	}
 	return 0
 }
@@ -650,7 +659,8 @@ type AppendRequest struct {
 	Messages  []*StoredMessage `protobuf:"bytes,2,rep,name=messages,proto3" json:"messages,omitempty"`
 	RequestId *actorv1.CallId  `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// For at least 24 hours, a repeat by any client gets the first result and appends nothing. ALREADY_EXISTS if its
-	// messages differ. At most 256 bytes. Send it with AppendOnce.
+	// messages differ. At most 256 bytes. Send it with AppendOnce. Needs cluster version 12. A failed append does not use
+	// up its key, and a topic that is created again knows no earlier key. Each user has keys of its own.
 	IdempotencyKey string `protobuf:"bytes,4,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -1382,7 +1392,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xbb\x05\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xdd\x05\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
@@ -1392,7 +1402,8 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
-	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12:\n" +
+	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12 \n" +
+	"\vincarnation\x18\x0e \x01(\x04R\vincarnation\x12:\n" +
 	"\x05index\x18\x0f \x01(\v2$.troupe.messaging.v1.TopicInfo.IndexR\x05index\x1aL\n" +
 	"\bConsumer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +

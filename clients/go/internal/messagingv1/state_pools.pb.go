@@ -615,7 +615,7 @@ func (x *ListStateKeysRequest) GetPageToken() string {
 
 type ListStateKeysResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A page may be short.
+	// A page may be short or empty.
 	Keys []string `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
 	// Empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`

@@ -50,6 +50,7 @@ type StatePoolServiceClient interface {
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
 	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
 	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
+	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile. Needs cluster version 12.
 	ListStateKeys(ctx context.Context, in *ListStateKeysRequest, opts ...grpc.CallOption) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
@@ -176,6 +177,7 @@ type StatePoolServiceServer interface {
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)
 	// Lists the keys of the object at a path, whatever its size. Each page is a linearizable read, and a key that exists
 	// throughout is listed once. A missing path has no keys. FAILED_PRECONDITION if the value is not an object.
+	// The order is unspecified. ABORTED if the object is replaced more than 30 times meanwhile. Needs cluster version 12.
 	ListStateKeys(context.Context, *ListStateKeysRequest) (*ListStateKeysResponse, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one

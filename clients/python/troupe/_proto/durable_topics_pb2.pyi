@@ -163,7 +163,7 @@ class StoredMessage(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., subject: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class TopicInfo(_message.Message):
-    __slots__ = ["bytes", "consumers", "first", "index", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
+    __slots__ = ["bytes", "consumers", "first", "incarnation", "index", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
     class Consumer(_message.Message):
         __slots__ = ["name", "next", "rewinds"]
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -201,6 +201,7 @@ class TopicInfo(_message.Message):
     BYTES_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    INCARNATION_FIELD_NUMBER: _ClassVar[int]
     INDEX_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -210,13 +211,14 @@ class TopicInfo(_message.Message):
     bytes: int
     consumers: _containers.RepeatedCompositeFieldContainer[TopicInfo.Consumer]
     first: int
+    incarnation: int
     index: TopicInfo.Index
     last: int
     max_age_ms: int
     max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., incarnation: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
 
 class UpdateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]

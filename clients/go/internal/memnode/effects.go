@@ -19,6 +19,9 @@ type (
 // checkEffects applies the checks that the SDK leaves to the node. It gives the actor's reminders after the turn.
 func (n *Node) checkEffects(t *turn, outcome *turnResult) ([]*reminder, *failure) {
 	a := t.actor
+	if outcome.DeletesActor {
+		outcome.Reminders = nil
+	}
 	if f := checkLimit(a, "bytes of reply", len(outcome.ReplyJson), maxPayloadBytes); f != nil {
 		return nil, f
 	}
@@ -41,8 +44,15 @@ func (n *Node) checkEffects(t *turn, outcome *turnResult) ([]*reminder, *failure
 	stored := proto.Size(&turnResult{
 		ReplyJson: outcome.ReplyJson, Sends: outcome.Sends, Tells: outcome.Tells, Reminders: outcome.Reminders,
 	})
+	messages := len(outcome.Sends)
+	for _, s := range outcome.Sends {
+		if s.TimeoutMs != 0 { // A node stores its outcome in advance.
+			messages++
+			stored += len(s.ContextJson)
+		}
+	}
 	f = cmp.Or(checkLimit(a, "bytes of state", len(outcome.StateJson), maxStateBytes),
-		checkLimit(a, "messages", len(outcome.Sends), maxTurnMessages),
+		checkLimit(a, "messages", messages, maxTurnMessages),
 		checkLimit(a, "changes to reminders", len(outcome.Reminders), maxTurnMessages),
 		checkLimit(a, "bytes of messages and reply", stored, maxTurnBytes))
 	if f != nil {
@@ -102,12 +112,19 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 	messageFor := func(s *send) *message {
 		return &message{
 			method: s.Method, json: s.Json, sender: a.name, traceparent: t.message.traceparent,
-			replyMethod: s.ReplyMethod, context: s.ContextJson,
+			target: s.Actor, replyMethod: s.ReplyMethod, context: s.ContextJson,
 		}
 	}
 	for _, s := range outcome.Sends {
 		n.sent = append(n.sent, Sent{From: a.name, Send: s})
-		n.deliver(n.actors[s.Actor], messageFor(s))
+		m := messageFor(s)
+		if s.TimeoutMs != 0 {
+			m.deadline = n.now.Add(millis(s.TimeoutMs))
+		}
+		if s.ReplyMethod != "" {
+			a.requests = append(a.requests, m)
+		}
+		n.deliver(n.actors[s.Actor], m)
 	}
 	for _, s := range outcome.Tells {
 		n.sent = append(n.sent, Sent{From: a.name, Send: s, IsTell: true})
@@ -119,7 +136,9 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 			n.logger.Warn("a tell is dropped", "from", a.name, "to", s.Actor, "method", s.Method, "error", f.text)
 		}
 	}
-	if outcome.Passivate {
+	if outcome.DeletesActor {
+		a.erase()
+	} else if outcome.Passivate {
 		a.passivate()
 	}
 }

@@ -22,14 +22,12 @@ npm test
 cd "$target"
 echo '{"private": true, "type": "module"}' >package.json
 npm install --ignore-scripts ./troupe-client-*.tgz
-cp "$sdk"/dist/conformance/*.js .
-cp -r "$sdk/node_modules/playwright-core" node_modules/
+cp "$sdk"/dist/conformance/{commands,counter,driver,page}.js .
+"$sdk/install_launcher.sh" .
 
 # The driver's page gets the SDK through a bundler, which fails if that needs a module of Node. The guide's page imports
 # the package's own bundle.
-mkdir site
 "$sdk/node_modules/.bin/esbuild" page.js --bundle --platform=browser --format=esm --log-level=warning --outdir=site
-echo '<!doctype html><script type="module" src="page.js"></script>' >site/driver.html
 cp node_modules/@troupe/client/dist/troupe.js site/
 awk '/^```/ { inside = $0 == "```html"; next } inside' "$sdk/README.md" >site/example.html
 echo '{"transport": "websocket", "sends_origin": true,
@@ -62,7 +60,7 @@ cp "$sdk"/../examples/orders/typescript/*.{ts,json} order-service/
 )
 echo 'import "./order-service/dist/main.js";' >orders.js
 
-for program in driver example driver-browser example-browser orders; do
+for program in driver example orders; do
   printf '#!/usr/bin/env bash\nexec %q %q\n' "$(command -v node)" "$target/$program.js" >"$program"
   chmod +x "$program"
 done

@@ -58,6 +58,10 @@ export interface Command {
   extended?: boolean;
   hooks?: boolean;
   concurrency?: number;
+  ordered?: boolean;
+  hold?: string;
+  fail?: boolean;
+  inbox_capacity?: number;
   turn_timeout_ms?: number;
   retry?: Partial<Record<RetryField, number>>;
   ms?: number;
@@ -177,6 +181,19 @@ async function take(from: AsyncIterator<troupe.Entry, void>, count = Infinity) {
   return { entries };
 }
 
+async function collect<T>(from: AsyncIterable<T>): Promise<T[]> {
+  const items = [];
+  for await (const item of from) items.push(item);
+  return items;
+}
+
+const letterOf = ({ argument = null, ...rest }: troupe.DeadLetterInfo) => ({ ...rest, arg: argument });
+
+function statusOf({ state = null, lastError, deadLetterCount, deadLetters, ...rest }: troupe.ActorStatus) {
+  const letters = { dead_letter_count: deadLetterCount, dead_letters: deadLetters.map(letterOf) };
+  return { ...rest, state, last_error: lastError, ...letters };
+}
+
 const retentionOf = (c: Command) => ({ maxMessages: c.max_messages, maxAgeMs: c.max_age_ms, maxBytes: c.max_bytes });
 const stateOf = ({ version, value = null }: troupe.StateValue) => ({ version, value });
 
@@ -278,6 +295,18 @@ const handlers: Record<string, Handler> = {
     return { reply: reply ?? null };
   },
   tell: (c, options) => client.actor(c.actor).tell(c.method, c.arg, options),
+  status: async (c, options) => statusOf(await client.actor(c.actor).status(options)),
+  wait_idle: async (c, options) => statusOf(await client.actor(c.actor).waitIdle(options)),
+  actor_delete: async (c, options) => ({ deleted: await client.actor(c.actor).delete(options) }),
+  actor_list: async (c, options) => ({ actors: await collect(client.listActors(c.type, options)) }),
+  async dead_letters(c, options) {
+    const letters = c.actor ? client.actor(c.actor).deadLetters(options) : client.deadLetters(c.type, options);
+    return { dead_letters: (await collect(letters)).map(letterOf) };
+  },
+  async replay(c, options) {
+    if (!c.actor) return client.replayDeadLetters(c.type, options);
+    return { count: await client.actor(c.actor).replayDeadLetters(options) };
+  },
   async host(c, options) {
     const connected = client;
     const type = counterType(c, {
@@ -296,12 +325,15 @@ const handlers: Record<string, Handler> = {
     client.pubsub.publishAcked(c.topic, decode(c.data as string), { ...options, maxAttempts: c.max_attempts }),
   async subscribe(c, options) {
     let seen = 0;
-    const handler = async (message: troupe.Message) => {
+    const handler = async (message: troupe.Message, context: troupe.HandlerContext) => {
       emit(c, message);
+      while (c.hold && (await context.client.kv.get(c.hold + troupe.text(message.data)))) await wait(50);
       if (c.ms) await wait(c.ms);
+      if (c.hold) emit(c, { done: true, ...message });
       if (seen++ < c.reject) throw new Error("rejected");
     };
-    const all = { ...options, group: c.group, client: c.client, onGap: () => emit(c, { gap: true }) };
+    const { group, concurrency, ordered } = c;
+    const all = { ...options, group, concurrency, ordered, client: c.client, onGap: () => emit(c, { gap: true }) };
     const subscription = await client.pubsub.subscribe(c.pattern, handler, all);
     subscriptions.set(c.id, subscription);
     serve(c, subscription);
@@ -318,7 +350,8 @@ const handlers: Record<string, Handler> = {
   topic_delete: async (c, options) => ({ deleted: await client.topic(c.topic).delete(options) }),
   async append(c, options) {
     const messages = c.messages.map(({ subject, data }) => ({ subject, data: decode(data) }));
-    return { sequence: await client.topic(c.topic).append(messages, options) };
+    const all = { ...options, idempotencyKey: c.idempotency_key };
+    return { sequence: await client.topic(c.topic).append(messages, all) };
   },
   fetch: (c, options) =>
     client.topic(c.topic).fetch({ ...options, consumer: c.consumer, filter: c.filter, waitMs: c.wait_ms }),
@@ -329,6 +362,20 @@ const handlers: Record<string, Handler> = {
       (signal) => client.topic(c.topic).consume(c.consumer, { signal }),
       (message) => message,
     ),
+  async take(c) {
+    const sequences = [];
+    const failure = new Error("the loop's body has failed");
+    try {
+      for await (const { sequence } of client.topic(c.topic).consume(c.consumer)) {
+        if (sequences.length !== c.count) sequences.push(sequence);
+        else if (c.fail) throw failure;
+        else break;
+      }
+    } catch (error) {
+      if (error !== failure) throw error;
+    }
+    return { sequences };
+  },
 
   async work(c, options) {
     const handler = async ({ data, attempt }: troupe.Task) => {
@@ -357,6 +404,7 @@ const handlers: Record<string, Handler> = {
   }),
   state_delete: async (c, options) => ({ deleted: await client.statePool(c.pool).delete(options) }),
   state_get: async (c, options) => stateOf(await client.statePool(c.pool).get(c.path, options)),
+  state_keys: async (c, options) => ({ keys: await collect(client.statePool(c.pool).keys(c.path, options)) }),
   state_update: (c, options) =>
     client.statePool(c.pool).update(c.operations, { ...options, ifVersion: bigint(c.if_version) }),
   state_watch: async (c, options) => relay(c, await client.statePool(c.pool).watch(c.path, options), stateOf),

@@ -8,7 +8,7 @@ interface State {
 }
 
 type Context = troupe.ActorContext<State>;
-type Durable = troupe.DurableContext<State>;
+type Durable = troupe.JobContext<State>;
 
 interface Steps {
   tag?: string;
@@ -97,7 +97,7 @@ function hooksOf(around: Surroundings) {
 
 async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
   const { tag, hold, ms = 0, stubborn, crash, outage, later_ms, no_retry, ask, n = 0 } = steps;
-  around.emit({ tag, step: "started", id: context.messageId });
+  around.emit({ tag, step: "started", id: context.messageId, attempt: (context as Durable).attempt });
   const client = around.clientOf(context);
   while (hold !== undefined && (await client.kv.get(hold))) await wait(50);
   const signal = stubborn ? undefined : context.signal;
@@ -122,7 +122,7 @@ async function run(context: Context, steps: Steps, around: Surroundings): Promis
 
 /** The actor that the scenarios host. */
 export function counterType(command: Command, around: Surroundings): troupe.ActorType {
-  const { type: name, turn_timeout_ms: turnTimeoutMs, retry } = command;
+  const { type: name, turn_timeout_ms: turnTimeoutMs, inbox_capacity: inboxCapacity, retry } = command;
   const state = (): State => ({ count: 0 });
   const common = {
     async add(context: Context, n: number) {
@@ -162,7 +162,7 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
   } as Record<string, troupe.ActorMethod<Context>>;
   const decoders = { mail: (argument: unknown) => decodeMail(argument, command.extended) };
   const hooks = command.hooks && hooksOf(around);
-  const definition = { name, state, turnTimeoutMs, decoders, readOnly: ["get"], ...hooks };
+  const definition = { name, state, turnTimeoutMs, inboxCapacity, decoders, readOnly: ["get"], ...hooks };
   if (!command.durable) return troupe.virtualActor({ ...definition, methods: common });
   return troupe.durableActor<State, string>({
     ...definition,
@@ -186,12 +186,19 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
         context.state.count += n;
       },
       clear: (context: Durable) => context.deleteState(),
-      request(context: Durable, order: Target & { context?: unknown; times?: number }) {
-        const { to, method, arg, context: given, times = 1 } = order;
-        for (let i = 0; i < times; i++) context.request(to, method, arg, { replyTo: "replied", context: given });
+      destroy(context: Durable, { to, n, fail }: { to?: string; n?: number; fail?: boolean }) {
+        if (to !== undefined) context.send(to, "add", n);
+        context.deleteActor();
+        return fail ? refuse() : context.state.count;
       },
-      replied({ sender, state }: Durable, { context, reply, error }: troupe.Outcome) {
-        around.emit({ step: "replied", sender, context, ...(error ? { failure: describe(error) } : { reply }) });
+      request(context: Durable, order: Target & { context?: unknown; times?: number; timeout_ms?: number }) {
+        const { to, method, arg, times = 1 } = order;
+        const options = { replyTo: "replied", context: order.context, timeoutMs: order.timeout_ms };
+        for (let i = 0; i < times; i++) context.request(to, method, arg, options);
+      },
+      replied({ sender, state }: Durable, { context, reply, error, timedOut }: troupe.Outcome) {
+        const result = error ? { failure: describe(error) } : { reply };
+        around.emit({ step: "replied", sender, context, timed_out: timedOut, ...result });
         state.count++;
       },
     },

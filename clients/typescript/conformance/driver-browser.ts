@@ -1,4 +1,4 @@
-// The conformance driver for browsers. It passes lines to and from page.ts, which runs in Chromium.
+// The conformance driver for browsers. It passes lines to and from page.ts or Dart's page.dart, in Chromium.
 import { createInterface } from "node:readline";
 
 import { openPage, serveSite } from "./chromium.js";

@@ -3,7 +3,7 @@ import { openPage, serveSite } from "./chromium.js";
 
 const ADDRESS = "127.0.0.1:7301";
 
-const site = await serveSite((content) => content.replace(ADDRESS, process.env.TROUPE_ENDPOINT ?? ADDRESS));
+const site = await serveSite((content) => content.replaceAll(ADDRESS, process.env.TROUPE_ENDPOINT ?? ADDRESS));
 const browser = await openPage();
 try {
   await browser.page.goto(`${site}/example.html`);

@@ -55,15 +55,21 @@ export interface ActorContext<State> extends HookContext<State> {
 /** `atMs` counts from 1970. Only `cron` takes a zone, which is UTC by default. */
 export type Schedule = { afterMs: number } | { atMs: number } | { everyMs: number } | { cron: string; zone?: string };
 
-/** What became of a request. `context` is the one that was given to it, or null. */
+/**
+ * What became of a request. `context` is the one that was given to it, or null. `timedOut` tells the request's own
+ * timeout from a target that has failed with DEADLINE_EXCEEDED.
+ */
 export type Outcome<Reply = unknown, Context = unknown> =
-  { context: Context; reply: Reply; error?: undefined } | { context: Context; reply?: undefined; error: TroupeError };
+  | { context: Context; reply: Reply; error?: undefined; timedOut?: undefined }
+  | { context: Context; reply?: undefined; error: TroupeError; timedOut?: true };
 
 export interface RequestOptions<ReplyTo, Context = unknown> {
   /** The method that gets the outcome. It must be among the type's `replies`. */
   replyTo: ReplyTo;
   /** Comes back in the outcome. At most 4 KiB as JSON. */
   context?: Context;
+  /** After this time, at most 365 days, the outcome is `timedOut`. The target may still commit; its reply is dropped. */
+  timeoutMs?: number;
 }
 
 type ReplyTo<Given extends string, Names extends string, Reply, Context> =
@@ -118,4 +124,15 @@ export interface DurableContext<State, Names extends string = string> extends Ac
   cancelReminder(name: string): void;
   /** Deletes the stored state, and resets `state` to its initial value. */
   deleteState(): void;
+}
+
+/** What the handlers of `durableActor` get. It is a type of its own so that mocks of DurableContext stay complete. */
+export interface JobContext<State, Names extends string = string> extends DurableContext<State, Names> {
+  /** 1 plus the message's failures that count towards the retry policy. It may be 0 before cluster version 12. */
+  readonly attempt: number;
+  /**
+   * Makes the turn's commit remove the actor's state, reminders and dead letters, also those that the turn sets. Its
+   * reply and messages are delivered. Messages that still wait meet a fresh actor.
+   */
+  deleteActor(): void;
 }

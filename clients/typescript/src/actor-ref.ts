@@ -1,7 +1,11 @@
 import type { DescMessage } from "@bufbuild/protobuf";
 
+import { type ActorStatus, getStatus, waitIdle } from "./actor-status.js";
 import type { Caller, CallOptions } from "./caller.js";
+import { sinceVersion } from "./cluster-version.js";
+import { type DeadLetterInfo, listDeadLetters, replayDeadLetters } from "./dead-letters.js";
 import { ActorService, type CallSchema } from "./gen/troupe/actor/v1/actor_pb.js";
+import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { fromJson, toJson } from "./json.js";
 import type { ActorApi, ArgumentOf, PublicMethodOf, ReplyOf, WithArgument } from "./typed-calls.js";
 import type { Method } from "./wire.js";
@@ -27,6 +31,15 @@ export interface TypedActorRef<Api extends ActorApi> {
   ): Promise<void>;
 }
 
+/** A TypedActorRef that also shows and manages its actor, if that is durable. */
+export interface ManagedActorRef<Api extends ActorApi>
+  extends TypedActorRef<Api>, Pick<ActorRef, "delete" | "deadLetters" | "replayDeadLetters"> {
+  status(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
+  waitIdle(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
+}
+
+const DELETION_VERSION = 11;
+
 /** Calls one actor with JSON. A call to a durable actor takes effect once, and any other at most once. */
 export class ActorRef {
   constructor(
@@ -43,6 +56,35 @@ export class ActorRef {
   /** Waits until the message is in the actor's mailbox. */
   async tell(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<void> {
     await this.call(ActorService.method.tell, method, argument, options);
+  }
+
+  /** Needs no turn and no worker, so it also answers during a long turn. The state's type is not checked. */
+  async status<State = unknown>(options: CallOptions = {}): Promise<ActorStatus<State>> {
+    return (await getStatus(this.caller, this.name, options)) as ActorStatus<State>;
+  }
+
+  /** Waits until the actor has no work left, or throws DEADLINE_EXCEEDED at the timeout, which may be Infinity. */
+  async waitIdle<State = unknown>(options: CallOptions = {}): Promise<ActorStatus<State>> {
+    return (await waitIdle(this.caller, this.name, options)) as ActorStatus<State>;
+  }
+
+  /** Removes its state, inbox, reminders and dead letters, and cancels a running handler. Returns whether it existed. */
+  async delete(options: CallOptions = {}): Promise<boolean> {
+    const { caller, name: actor } = this;
+    const { deleted } = await sinceVersion(caller, DELETION_VERSION, "deleting an actor", options, () =>
+      caller.write(VirtualActorService.method.deleteActor, (requestId) => ({ actor, requestId }), options),
+    );
+    return deleted;
+  }
+
+  /** Yields the oldest first. The timeout applies to each page. */
+  deadLetters(options: CallOptions = {}): AsyncGenerator<DeadLetterInfo, void> {
+    return listDeadLetters(this.caller, { actor: this.name }, options);
+  }
+
+  /** Moves the dead letters to the end of the inbox, and returns their number. After an error, some may have moved. */
+  async replayDeadLetters(options: CallOptions = {}): Promise<number> {
+    return (await replayDeadLetters(this.caller, { actor: this.name }, options)).count;
   }
 
   private call<O extends DescMessage>(

@@ -1,4 +1,4 @@
-import type { ActorContext, DurableContext, HookContext } from "./actor-context.js";
+import type { ActorContext, DurableContext, HookContext, JobContext } from "./actor-context.js";
 import type { TypedActorType } from "./typed-calls.js";
 
 /** Annotate the argument with the type that callers send. It is parsed JSON, which only `decoders` check. */
@@ -43,16 +43,18 @@ export interface RetryPolicy {
   maxBackoffMs?: number;
 }
 
-export interface DurableDefinition<State, Name extends string> extends ActorDefinition<
+export interface DurableDefinition<
   State,
-  DurableContext<State, NoInfer<Name>>,
-  Name
-> {
+  Name extends string,
+  Context = DurableContext<State, NoInfer<Name>>,
+> extends ActorDefinition<State, Context, Name> {
   /** Methods that get the `Outcome` of a request. They are internal. */
   replies?: readonly NoInfer<Name>[];
   /** Stored with the state. The default is 1. */
   schemaVersion?: number;
   retry?: RetryPolicy;
+  /** While so many messages wait for an actor, a client's tell fails. The default and the maximum are 1,024. */
+  inboxCapacity?: number;
   /** Converts a state with a lower schema version. If it throws, the actor is suspended. */
   migrate?: (stored: unknown, fromVersion: number) => NoInfer<State>;
 }
@@ -73,11 +75,12 @@ interface Inferred<Type, Methods, Internal> {
 export function durableActor<
   State,
   Name extends string,
-  Methods extends MethodsOf<Name, DurableContext<State, Name>> = MethodsOf<Name, DurableContext<State, Name>>,
+  Methods extends MethodsOf<Name, JobContext<State, Name>> = MethodsOf<Name, JobContext<State, Name>>,
   Internal extends string = string,
   Type extends string = string,
 >(
-  definition: DurableDefinition<State, Name> & Inferred<Type, Methods, Internal> & { replies?: readonly Internal[] },
+  definition: DurableDefinition<State, Name, JobContext<State, NoInfer<Name>>> &
+    Inferred<Type, Methods, Internal> & { replies?: readonly Internal[] },
 ): TypedActorType<{
   type: NoInfer<Type>;
   state: NoInfer<State>;

@@ -1,13 +1,15 @@
 // What the entry points for Node and for browsers have in common.
 export type { ActorContext, AskOptions, DurableContext, HookContext } from "./actor-context.js";
-export type { Outcome, RequestOptions, Schedule } from "./actor-context.js";
-export type { ActorCallOptions, ActorRef, TypedActorRef } from "./actor-ref.js";
+export type { JobContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
+export type { ActorCallOptions, ActorRef, ManagedActorRef, TypedActorRef } from "./actor-ref.js";
+export type { ActorStatus } from "./actor-status.js";
 export type { ActorDefinition, ActorMethod, ActorType, DurableDefinition, RetryPolicy } from "./actor-type.js";
 export { durableActor, virtualActor } from "./actor-type.js";
 export type { BatchGetResult, BatchWrite, BatchWriteResult, DeletePrefixOptions } from "./batches.js";
 export type { CallOptions } from "./caller.js";
 export type { Client, ClientOptions } from "./client.js";
-export type { CommitOptions, ConsumeOptions, DurableTopic } from "./durable-topic.js";
+export type { DeadLetterInfo, Replayed } from "./dead-letters.js";
+export type { AppendOptions, CommitOptions, ConsumeOptions, DurableTopic } from "./durable-topic.js";
 export type { Fetched, FetchOptions, Retention, StoredMessage, TopicInfo } from "./durable-topic.js";
 export type { Condition, Entry } from "./entry.js";
 export { type Code, ConditionFailedError, DoNotRetryError, type Reason, RetryLaterError } from "./errors.js";

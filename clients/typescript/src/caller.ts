@@ -3,6 +3,7 @@ import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape 
 import { type CallChain, callersOf } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
 import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
+import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { StatePoolService } from "./gen/troupe/messaging/v1/state_pools_pb.js";
@@ -32,7 +33,9 @@ export interface Settings {
 export const SPARE_INTERVAL_MS = 250;
 const SPARE_LIFETIME_MS = 3000;
 const MAX_SCOPES = 16_384;
-const WATCHED_SERVICES = new Set([KvService, DurableTopicService, StatePoolService].map(({ typeName }) => typeName));
+const WATCHED_SERVICES = new Set(
+  [KvService, DurableTopicService, StatePoolService, VirtualActorService].map(({ typeName }) => typeName),
+);
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(-[!-~]{0,200})?$/;
 
 /** Makes the calls of one client, and cancels them when it is closed. */

@@ -1,8 +1,10 @@
-import { ActorRef, type TypedActorRef } from "./actor-ref.js";
+import { ActorRef, type ManagedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { Caller, type CallOptions, type Settings } from "./caller.js";
+import { type DeadLetterInfo, listDeadLetters, replayDeadLetters, type Replayed } from "./dead-letters.js";
 import { DurableTopic } from "./durable-topic.js";
 import { guarded, messageOf, TroupeError } from "./errors.js";
+import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
 import { host, type HostOptions } from "./host.js";
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
@@ -13,9 +15,10 @@ import { PubSub } from "./pubsub.js";
 import type { Service } from "./resuming-stream.js";
 import { StatePool } from "./state-pool.js";
 import type { Transport } from "./transport.js";
-import { type ActorApi, type ActorName, type ApiOf, joinName } from "./typed-calls.js";
+import { type ActorApi, type ActorName, type ApiOf, joinName, nameOfType } from "./typed-calls.js";
 import type { NameOf, TypedActorType } from "./typed-calls.js";
 import { type Bytes, randomId } from "./values.js";
+import { pages } from "./wire.js";
 import { WorkerPool } from "./worker-pool.js";
 
 export interface ClientOptions {
@@ -28,6 +31,7 @@ export interface ClientOptions {
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
+const ACTORS_PER_PAGE = 1000;
 
 function logToConsole(message: string, ...error: unknown[]): void {
   console.error("troupe: %s", message, ...error);
@@ -90,17 +94,40 @@ export class Client {
   }
 
   /** Calls are checked against the type: `actor(stock, "tea")`. */
-  actor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): TypedActorRef<Api>;
-  actor<Api extends ActorApi>(name: ActorName<Api>): TypedActorRef<Api>;
+  actor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): ManagedActorRef<Api>;
+  actor<Api extends ActorApi>(name: ActorName<Api>): ManagedActorRef<Api>;
   /** `name` is that of an exposed actor, or the type and ID of a virtual one, such as "counter:42". */
   actor(name: string): ActorRef;
   /** Calls are checked without the definition's code: `actor<typeof stock>("stock:tea")`. */
-  actor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): TypedActorRef<ApiOf<Type>>;
+  actor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): ManagedActorRef<ApiOf<Type>>;
   // `ReturnType`, and a function that is passed on, see only the last signature.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   actor(name: string): ActorRef;
   actor(type: ActorType | string, id?: string): unknown {
     return new ActorRef(this.caller, joinName(type, id));
+  }
+
+  /** Yields the names of a durable type's actors that have stored data, unsorted. The timeout applies to each page. */
+  listActors<Api extends ActorApi>(
+    type: TypedActorType<Api>,
+    options?: CallOptions,
+  ): AsyncGenerator<ActorName<Api>, void>;
+  listActors(type: string, options?: CallOptions): AsyncGenerator<string, void>;
+  async *listActors(type: ActorType | string, options: CallOptions = {}): AsyncGenerator<string, void> {
+    const request = { type: nameOfType(type), pageSize: ACTORS_PER_PAGE };
+    const read = (pageToken: string) =>
+      this.caller.call(VirtualActorService.method.listVirtualActors, { ...request, pageToken }, options);
+    for await (const { actors } of pages(read)) yield* actors;
+  }
+
+  /** Yields the dead letters of all actors of a type. The timeout applies to each page. */
+  async *deadLetters(type: ActorType | string, options: CallOptions = {}): AsyncGenerator<DeadLetterInfo, void> {
+    yield* listDeadLetters(this.caller, { type: nameOfType(type) }, options);
+  }
+
+  /** Replays the dead letters of all actors of a type. If it fails halfway, it can be called again. */
+  async replayDeadLetters(type: ActorType | string, options: CallOptions = {}): Promise<Replayed> {
+    return replayDeadLetters(this.caller, { type: nameOfType(type) }, options);
   }
 
   /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */

@@ -1,6 +1,9 @@
 import type { Caller, CallOptions } from "./caller.js";
-import { type Code, TroupeError } from "./errors.js";
+import { type Code, hasCode, TroupeError } from "./errors.js";
 import { KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+
+/** That of release 0.5. */
+export const JOBS_VERSION = 12;
 
 const REMEDY = "upgrade all nodes, and then run `troupe upgrade finalize`";
 
@@ -24,4 +27,21 @@ export async function requireVersion(
   const { clusterVersion } = await caller.call(KvService.method.getLimits, {}, options);
   if (clusterVersion < version) needsVersion(version, feature, "FAILED_PRECONDITION");
   return next();
+}
+
+/** For a call to an RPC that older nodes lack. Their error gets a cause and a remedy. */
+export async function sinceVersion<T>(
+  caller: Caller,
+  version: number,
+  feature: string,
+  options: CallOptions,
+  call: () => Promise<T>,
+): Promise<T> {
+  const next = caller.withinDeadline(options);
+  try {
+    return await call();
+  } catch (error) {
+    if (hasCode(error, "UNIMPLEMENTED")) await requireVersion(caller, version, feature, next());
+    throw error;
+  }
 }

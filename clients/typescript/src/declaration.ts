@@ -6,6 +6,7 @@ import type { HostRequest_TypeSchema, RetryPolicySchema } from "./gen/troupe/act
 import { inRange } from "./values.js";
 
 const HOUR_MS = 3_600_000;
+const MAX_INBOX_CAPACITY = 1024;
 
 function declareRetry(name: string, policy: RetryPolicy): MessageInitShape<typeof RetryPolicySchema> {
   const { backoffMultiplier } = policy;
@@ -24,10 +25,11 @@ function declareRetry(name: string, policy: RetryPolicy): MessageInitShape<typeo
 
 /** Checks a type's options, and gives them as a node takes them. */
 export function declare(type: ActorType): MessageInitShape<typeof HostRequest_TypeSchema> {
-  const { name, durable, schemaVersion, idleTimeoutMs, methods, retry } = type;
+  const { name, durable, schemaVersion, idleTimeoutMs, methods, retry, inboxCapacity } = type;
   const { readOnly = [], internal = [], replies = [], decoders = {} } = type;
   const stray = Object.keys(decoders).find((method) => !Object.hasOwn(methods, method));
   if (stray !== undefined) invalid(`${name} has a decoder for ${stray}, but no such method`);
+  if (!durable && inboxCapacity !== undefined) invalid(`${name} is not durable, so it takes no inboxCapacity`);
   return {
     name,
     durable,
@@ -35,6 +37,7 @@ export function declare(type: ActorType): MessageInitShape<typeof HostRequest_Ty
     idleTimeoutMs,
     turnTimeoutMs: inRange(`${name}: turnTimeoutMs`, type.turnTimeoutMs, 1, HOUR_MS),
     retry: retry && declareRetry(`${name}: retry`, retry),
+    inboxCapacity: inRange(`${name}: inboxCapacity`, inboxCapacity, 1, MAX_INBOX_CAPACITY),
     methods: Object.keys(methods).map((method) => ({
       name: method,
       readOnly: readOnly.includes(method),

@@ -1,5 +1,5 @@
 import type { Caller, CallOptions } from "./caller.js";
-import { requireVersion } from "./cluster-version.js";
+import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { hasCode, UnknownOutcomeError } from "./errors.js";
 import { DurableTopicService, type TopicInfo as WireInfo } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
@@ -10,6 +10,11 @@ export interface StoredMessage {
   timeMs: number;
   subject: string;
   data: Uint8Array;
+}
+
+export interface AppendOptions extends CallOptions {
+  /** For at least 24 hours, a repeat by any client gets the first result, or ALREADY_EXISTS if its messages differ. */
+  idempotencyKey?: string;
 }
 
 export interface FetchOptions extends CallOptions {
@@ -127,12 +132,17 @@ export class DurableTopic {
   }
 
   /** Appends all messages or none, and returns the sequence number of the first. */
-  async append(messages: readonly { subject?: string; data: Bytes }[], options: CallOptions = {}): Promise<bigint> {
+  async append(messages: readonly { subject?: string; data: Bytes }[], options: AppendOptions = {}): Promise<bigint> {
     const request = {
       topic: this.name,
       messages: messages.map(({ subject, data }, i) => ({ subject, data: bytes(`messages[${i}].data`, data) })),
     };
-    return (await this.caller.write(rpc.append, (requestId) => ({ ...request, requestId }), options)).sequence;
+    const { idempotencyKey } = options;
+    if (!idempotencyKey) {
+      return (await this.caller.write(rpc.append, (requestId) => ({ ...request, requestId }), options)).sequence;
+    }
+    const append = () => this.caller.call(rpc.appendOnce, { ...request, idempotencyKey }, options, { kind: "write" });
+    return (await sinceVersion(this.caller, JOBS_VERSION, "an append's idempotencyKey", options, append)).sequence;
   }
 
   async fetch(options: FetchOptions = {}): Promise<Fetched> {

@@ -1,6 +1,7 @@
 import type { ActorType } from "./actor-type.js";
 import type { Caller, CallOptions } from "./caller.js";
 import type { Client } from "./client.js";
+import { JOBS_VERSION, requireVersion } from "./cluster-version.js";
 import { declare } from "./declaration.js";
 import { TroupeError } from "./errors.js";
 import {
@@ -58,7 +59,7 @@ class Dispatcher {
   constructor(
     private readonly types: readonly ActorType[],
     private readonly concurrency: number,
-    private readonly host: Omit<Host, "acceptsRequests">,
+    private readonly host: Omit<Host, "acceptsRequests" | "acceptsJobOptions">,
     private readonly hooks: PassivationHooks,
     private readonly onError: (error: unknown) => void,
   ) {}
@@ -69,11 +70,12 @@ class Dispatcher {
   }
 
   receive(link: Session["link"], response: HostResponse): void {
-    const { opened, acceptsPartialResults, acceptsRequests, passivated, invocations } = response;
+    const { opened, acceptsPartialResults, acceptsRequests, acceptsJobOptions, passivated, invocations } = response;
     if (opened) this.open(link, acceptsPartialResults);
     const session = this.sessions.get(link);
     if (!session) return;
     session.host.acceptsRequests ||= acceptsRequests;
+    session.host.acceptsJobOptions ||= acceptsJobOptions;
     for (const number of passivated) this.passivate(session, number);
     for (const invocation of invocations) this.invoke(session, invocation);
     this.reportLeftover();
@@ -88,7 +90,7 @@ class Dispatcher {
   private open(link: Session["link"], acceptsPartialResults: boolean): void {
     const instances: Session["instances"] = new Map();
     const { leftover = 0 } = link.firstRequest;
-    const host = { ...this.host, acceptsRequests: false };
+    const host = { ...this.host, acceptsRequests: false, acceptsJobOptions: false };
     this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, leftover, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);
@@ -175,6 +177,9 @@ export async function host(
 ): Promise<Service> {
   const concurrency = inRange("concurrency", options.concurrency, 1, MAX_CONCURRENCY) ?? DEFAULT_CONCURRENCY;
   const open = { types: types.map(declare), client: options.client ?? caller.settings.name, concurrency };
+  if (types.some(({ inboxCapacity }) => inboxCapacity)) {
+    options = await requireVersion(caller, JOBS_VERSION, "inboxCapacity", options);
+  }
   const { log, onError } = caller.settings;
   const clientFor: Host["clientFor"] = (traceparent, chain) => clientOf(caller.withTrace(traceparent, chain));
   const hooks = new PassivationHooks({ clientFor, log });

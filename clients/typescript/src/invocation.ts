@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
+import { JOBS_VERSION, needsVersion } from "./cluster-version.js";
 import { handlerFailure, invalid, TroupeError } from "./errors.js";
 import {
   type Invocation,
@@ -57,6 +58,7 @@ function stateAfter({ state }: Turn, before: string): string {
 }
 
 function effectsOf(type: ActorType, method: string, turn: Turn, before: string) {
+  if (turn.deletesActor) return { deletesActor: true, deletesState: true, sends: turn.sends };
   const after = stateAfter(turn, before);
   if (after === "") invalid("the state is undefined; call deleteState() instead");
   const { sends, reminders, resetTo } = turn;
@@ -131,7 +133,7 @@ export class Run {
         size += sizeOf(result);
         this.keepState(result);
         turns.push(result);
-        if (result.passivate) break;
+        if (result.passivate || result.deletesActor) break;
       } catch (error) {
         const failure = this.failureOf(message, error);
         size += sizeOf(failure);
@@ -178,10 +180,13 @@ export class Run {
   /** Runs the handler, and gives the results that any actor may have. */
   private async runHandler({ method }: Invocation_Turn, turn: Turn) {
     const replyJson = await turn.run();
-    const { tells, sends, passivates } = turn;
-    if (tells.length > 0) checkMayHaveEffects(this.type, method);
+    const { tells, sends, passivates, deletesActor } = turn;
+    if (tells.length > 0 || deletesActor) checkMayHaveEffects(this.type, method);
     if (passivates || tells.length > 0 || sends.some((send) => send.replyMethod)) {
       checkAccepted(this.host, "a turn with request, tell or passivate");
+    }
+    if (!this.host.acceptsJobOptions && (deletesActor || sends.some((send) => send.timeoutMs))) {
+      needsVersion(JOBS_VERSION, "a turn with deleteActor or a request's timeoutMs", "UNIMPLEMENTED");
     }
     return { replyJson, tells, passivate: passivates };
   }

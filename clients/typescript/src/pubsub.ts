@@ -3,9 +3,11 @@ import type { Client } from "./client.js";
 import { guarded, handlerFailure } from "./errors.js";
 import { PubSubService, type SubscribeResponse, type TopicMessage } from "./gen/troupe/messaging/v1/pubsub_pb.js";
 import { type HandlerContext, handlerContext } from "./handler-context.js";
+import { HandlerLanes } from "./handler-lanes.js";
+import type { Link } from "./link.js";
 import type { Publisher } from "./publisher.js";
 import { ResumingStream, type Service } from "./resuming-stream.js";
-import { type Bytes, bytes, randomId } from "./values.js";
+import { type Bytes, bytes, inRange, randomId } from "./values.js";
 
 export interface Message {
   topic: string;
@@ -36,6 +38,10 @@ export interface SubscribeOptions extends CallOptions {
   group?: string;
   /** The name to which direct messages are addressed. */
   client?: string;
+  /** How many messages are handled at once. The default is 1; at most 1,024. */
+  concurrency?: number;
+  /** With `concurrency`: the messages of each topic are handled one at a time, in their order. */
+  ordered?: boolean;
   /** Messages were lost, or may have been. Their number is undefined if it is not known, as after a reconnection. */
   onGap?: (dropped: bigint | undefined) => void;
 }
@@ -48,7 +54,10 @@ export interface Subscription extends Service {
   drain(options?: { timeoutMs?: number }): Promise<void>;
 }
 
+type SubscribeLink = Link<typeof rpc.subscribe.input, typeof rpc.subscribe.output>;
+
 const rpc = PubSubService.method;
+const MAX_CONCURRENCY = 1024;
 
 /** Messages that are not stored, and reach the subscriptions that exist when they are published. */
 export class PubSub {
@@ -80,68 +89,80 @@ export class PubSub {
   }
 
   /**
-   * Resolves once the subscription is established. The handler gets one message at a time. It acknowledges a message
-   * by returning, and rejects it by throwing.
+   * Resolves once the subscription is established. The handler acknowledges a message by returning, and rejects it by
+   * throwing.
    */
   async subscribe(
     pattern: string,
     handler: (message: Message, context: HandlerContext) => unknown,
     options: SubscribeOptions = {},
   ): Promise<Subscription> {
-    const { group, client, onGap } = options;
+    const { group, client, ordered, onGap } = options;
+    const lanes = new HandlerLanes(inRange("concurrency", options.concurrency, 1, MAX_CONCURRENCY) ?? 1);
     const spec = {
       method: rpc.subscribe,
       request: () => ({ open: { pattern, group, client } }),
       isOpen: (response: SubscribeResponse) => response.opened,
     };
-    const stream = await ResumingStream.open(this.caller, spec, options);
+    // Handlers start while this lasts. After `drain`, it outlasts the stream.
+    const scope = this.caller.scope(options.signal);
+    const stop = () => scope.abort();
+    const stream = await ResumingStream.open(this.caller, spec, options).catch((error: unknown) => {
+      stop();
+      throw error;
+    });
     const { log, onError } = this.caller.settings;
     let connections = 0;
-    let closing = false;
     let leaving = false;
-    // Settles when the running handler's ack has been sent, if it needs one.
-    let acking: Promise<void> | undefined;
+    // Each settles when the ack of a running handler has been sent.
+    const acking = new Set<Promise<void>>();
     const reportGap = guarded((dropped: bigint | undefined) => onGap?.(dropped), onError);
     const handle = async (received: TopicMessage) => {
       const { topic, data, id, traceparent, tracestate } = received;
       const message = { topic, data, id, ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
       await handler(message, handlerContext(this.client, received));
     };
+    const deliver = async (message: TopicMessage, link: SubscribeLink) => {
+      const token = message.ackToken;
+      if (scope.signal.aborted) return;
+      if (token === 0n) return handle(message).catch(onError);
+      // No ack can follow the end of the requests, so the node will deliver this one again.
+      if (leaving || link.signal.aborted) return;
+      const acked = handle(message).then(
+        () => link.send({ acks: [{ token }] }),
+        (error: unknown) => {
+          log(`the handler of ${pattern} rejected a message`, error);
+          link.send({ acks: [{ token, error: handlerFailure(error).error }] });
+        },
+      );
+      acking.add(acked);
+      await acked;
+      acking.delete(acked);
+    };
     const service = stream.serve(
       async ({ response, link }) => {
         if (response.opened && connections++ > 0) reportGap(undefined);
         if (response.gap) reportGap(response.gap.dropped || undefined);
         for (const message of response.messages) {
-          if (closing || link.signal.aborted) return;
-          const token = message.ackToken;
-          if (token === 0n) {
-            await handle(message).catch(onError);
-            continue;
-          }
-          // No ack can follow the end of the requests, so the node will deliver this one again.
-          if (leaving) continue;
-          await (acking = handle(message).then(
-            () => link.send({ acks: [{ token }] }),
-            (error: unknown) => {
-              log(`the handler of ${pattern} rejected a message`, error);
-              link.send({ acks: [{ token, error: handlerFailure(error).error }] });
-            },
-          ));
+          const delivery = { bytes: message.data.length, handle: () => deliver(message, link) };
+          await lanes.add(ordered ? message.topic : message, delivery);
         }
       },
       (link) => {
         leaving = true;
-        // The handler itself may be the caller, and then `acking` is not yet its promise.
+        // The handler itself may be the caller, and then `acking` does not have its promise yet.
         void Promise.resolve()
-          .then(() => acking)
+          .then(() => Promise.all(acking))
           .then(() => link.end());
       },
+      () => lanes.finished(),
     );
+    service.closed.then(stop, stop);
     return {
       closed: service.closed,
       drain: (options) => service.close(options),
       close(options) {
-        closing = true;
+        stop();
         return service.close(options);
       },
     };

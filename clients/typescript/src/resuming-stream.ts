@@ -102,8 +102,15 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     }
   }
 
-  /** Handles responses in the background, one at a time. `drain` must make the node end the stream. */
-  serve(handle: (received: Received<I, O>) => Promise<void> | void, drain: (link: Link<I, O>) => void): Service {
+  /**
+   * Handles responses in the background, one at a time. `drain` must make the node end the stream. After the end,
+   * `finish` waits for any work that `handle` has left running.
+   */
+  serve(
+    handle: (received: Received<I, O>) => Promise<void> | void,
+    drain: (link: Link<I, O>) => void,
+    finish?: () => unknown,
+  ): Service {
     const loop = async () => {
       for await (const received of this.responses()) await handle(received);
     };
@@ -111,7 +118,7 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     let giveUp: () => void;
     const closed = new Promise<void>((resolve, reject) => {
       // A service that a turn starts is no part of that turn.
-      withChain(undefined, loop).then(resolve, reject);
+      withChain(undefined, loop).finally(finish).then(resolve, reject);
       giveUp = resolve;
     });
     const settled = closed.catch(this.caller.settings.onError);

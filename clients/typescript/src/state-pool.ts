@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
-import { requireVersion } from "./cluster-version.js";
+import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { invalid, TroupeError } from "./errors.js";
 import {
   StatePoolService,
@@ -11,6 +11,7 @@ import {
 import { fromJson, toJson } from "./json.js";
 import { ResumingStream } from "./resuming-stream.js";
 import { kindOf, uint64 } from "./values.js";
+import { pages } from "./wire.js";
 
 /** Object keys, from the outside in. The empty path is the whole document. */
 export type Path = readonly string[];
@@ -99,6 +100,16 @@ export class StatePool {
   async get(path: Path = [], options: CallOptions = {}): Promise<StateValue> {
     const { version, json } = await this.caller.call(rpc.getState, { pool: this.name, path: copy(path) }, options);
     return { version, value: fromJson(json) };
+  }
+
+  /** Yields the keys of the object at the path, whatever its size. It is no snapshot; each page has the timeout. */
+  async *keys(path: Path = [], options: CallOptions = {}): AsyncGenerator<string, void> {
+    const request = { pool: this.name, path: copy(path) };
+    const read = (pageToken: string) =>
+      sinceVersion(this.caller, JOBS_VERSION, "listing a pool's keys", options, () =>
+        this.caller.call(rpc.listStateKeys, { ...request, pageToken }, options),
+      );
+    for await (const { keys } of pages(read)) yield* keys;
   }
 
   /** Applies all operations or none. `sums` has an item for each operation, which is undefined unless it adds. */

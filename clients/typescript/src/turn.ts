@@ -1,6 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
-import type { AskOptions, DurableContext, HookContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
+import type { AskOptions, HookContext, JobContext, Outcome, RequestOptions, Schedule } from "./actor-context.js";
 import { READ_ONLY } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
@@ -16,6 +16,7 @@ import type {
 import { fromJson, toJson } from "./json.js";
 import { encodeSchedule } from "./schedule.js";
 import type { OwnMethod } from "./typed-calls.js";
+import { inRange } from "./values.js";
 import { WatchedPromise } from "./watched-promise.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
@@ -26,9 +27,12 @@ export interface Host {
   log: (message: string, error: unknown) => void;
   /** As in HostResponse. */
   acceptsRequests: boolean;
+  acceptsJobOptions: boolean;
   /** Waits a moment for the passivation hook of the actor's previous instance. */
   awaitPassivation: (actor: string) => Promise<void>;
 }
+
+const MAX_REQUEST_TIMEOUT_MS = 365 * 86_400_000;
 
 const nameOf = (method: string | OwnMethod<never>) => (typeof method === "object" ? method.name : method);
 
@@ -39,9 +43,11 @@ export function checkAccepted({ acceptsRequests }: Host, feature: string): void 
 }
 
 function outcomeOf(method: string, argument: unknown): Outcome {
-  const { context = null, reply, error } = (argument ?? {}) as Record<string, unknown>;
+  const { context = null, reply, error, timed_out } = (argument ?? {}) as Record<string, unknown>;
   const { code, message } = (error ?? {}) as Record<string, unknown>;
-  if (typeof message === "string") return { context, error: new TroupeError(codeNamed(code), message) };
+  if (typeof message === "string") {
+    return { context, error: new TroupeError(codeNamed(code), message), ...(timed_out === true && { timedOut: true }) };
+  }
   if (reply === undefined) invalid(`${method} is among the type's replies, so it takes only the outcome of a request`);
   return { context, reply };
 }
@@ -57,7 +63,7 @@ async function argumentOf({ replies, decoders = {} }: ActorType, { method, json 
 }
 
 /** The context of one run of a handler, which collects its effects. */
-export class Turn implements DurableContext<unknown> {
+export class Turn implements JobContext<unknown> {
   readonly actor: string;
   readonly id: string;
   readonly sender: string;
@@ -65,6 +71,7 @@ export class Turn implements DurableContext<unknown> {
   readonly timeMs: number;
   readonly version: bigint;
   readonly missedTicks: bigint;
+  readonly attempt: number;
   readonly traceparent: string | undefined;
   readonly tracestate: string | undefined;
   readonly sends: Send[] = [];
@@ -73,6 +80,7 @@ export class Turn implements DurableContext<unknown> {
   /** After `deleteState`: the initial state that it has made, which may differ each time. */
   resetTo?: string;
   passivates = false;
+  deletesActor = false;
   private readonly chain: CallChain;
   private returned = false;
   private readonly afterReturn: (() => void)[] = [];
@@ -95,6 +103,7 @@ export class Turn implements DurableContext<unknown> {
     this.sender = message.sender;
     this.messageId = message.messageId;
     this.missedTicks = message.missedTicks;
+    this.attempt = message.attempt;
   }
 
   get client(): Client {
@@ -146,7 +155,8 @@ export class Turn implements DurableContext<unknown> {
     const replyMethod = nameOf(options.replyTo);
     if (!replies.includes(replyMethod)) invalid(`replyTo is ${replyMethod}; add it to the replies of ${name}`);
     const contextJson = toJson(options.context, "context");
-    this.sends.push({ actor, method, json: toJson(argument, "argument"), replyMethod, contextJson });
+    const timeoutMs = BigInt(inRange("timeoutMs", options.timeoutMs, 1, MAX_REQUEST_TIMEOUT_MS) ?? 0);
+    this.sends.push({ actor, method, json: toJson(argument, "argument"), replyMethod, contextJson, timeoutMs });
   }
 
   tell(actor: string, method: string, argument?: unknown): void {
@@ -201,6 +211,13 @@ export class Turn implements DurableContext<unknown> {
     if (!this.type.durable) return;
     this.resetTo = toJson(this.state, "state", "state");
     this.state = fromJson(this.resetTo, "state");
+  }
+
+  deleteActor(): void {
+    if (this.isLate("deleteActor")) return;
+    const { name, durable } = this.type;
+    if (!durable) throw new TroupeError("FAILED_PRECONDITION", `${name} is not durable, so use passivate instead`);
+    this.deletesActor = true;
   }
 
   private get site(): string {

@@ -97,6 +97,11 @@ export function joinName(type: ActorType | string, id: string | undefined): stri
   return typeof id === "string" ? `${type.name}:${id}` : invalid(`an actor of ${type.name} needs a string as its ID`);
 }
 
+/** Refuses an empty name, which a node would take for all types. */
+export function nameOfType(type: ActorType | string | null): string {
+  return (typeof type === "object" ? type?.name : type) || invalid('give an actor type, or its name, such as "job"');
+}
+
 /** For a reminder or `replyTo`, so that the argument is checked as well as the name: `ownMethod(order, "expire")`. */
 export function ownMethod<Api extends ActorApi, Method extends MethodOf<Api>>(
   _type: TypedActorType<Api>,

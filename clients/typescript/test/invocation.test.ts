@@ -41,6 +41,7 @@ async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = t
     clientFor: () => newClient([new FakeNode()]),
     log: (_: string, error: unknown) => logged.push(error),
     acceptsRequests: true,
+    acceptsJobOptions: true,
     awaitPassivation: () => Promise.resolve(),
   };
   const instance = { controller: new AbortController() };

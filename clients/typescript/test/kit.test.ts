@@ -5,7 +5,7 @@ import { setTimeout } from "node:timers/promises";
 
 import { type ActorContext, actorName, type AskOptions, durableActor, type DurableContext } from "../src/api.js";
 import { type HookContext, type Outcome, RetryLaterError, type Schedule, TroupeError } from "../src/api.js";
-import { type Code, DoNotRetryError, virtualActor } from "../src/api.js";
+import { type Code, DoNotRetryError, type JobContext, virtualActor } from "../src/api.js";
 import { startInProcess, startWithNode, type TestKit } from "../src/testing/index.js";
 
 interface State {
@@ -65,15 +65,21 @@ function fixture() {
         context.state.data = { large: "x".repeat(1 << 20), map: new Map(), bigint: 1n }[kind];
       },
       clear: (context: DurableContext<State>) => context.deleteState(),
+      destroy(context: JobContext<State>, heir: string) {
+        context.deleteActor();
+        context.send(heir, "add", 1);
+        context.remind("later", { afterMs: 3_600_000 }, "add", 1);
+        return ++context.state.n;
+      },
       send(context: DurableContext<State>, { to, method, argument, times = 1 }: Onward) {
         context.state.n++;
         for (let i = 0; i < times; i++) context.send(to, method, argument);
       },
-      request(context: DurableContext<State>, { to, method, argument, tag }: Onward & { tag?: string }) {
-        context.request(to, method, argument, { replyTo: "replied", context: tag });
+      request(context: DurableContext<State>, { to, method, argument, tag, timeoutMs }: Onward & { tag?: string }) {
+        context.request(to, method, argument, { replyTo: "replied", context: tag, timeoutMs });
       },
-      replied({ sender }: DurableContext<State>, { context, reply, error }: Outcome) {
-        seen.push([sender, context, error instanceof TroupeError ? error.code : reply]);
+      replied({ sender }: DurableContext<State>, { context, reply, error, timedOut }: Outcome) {
+        seen.push([sender, context, timedOut ? "timed out" : error instanceof TroupeError ? error.code : reply]);
       },
       remind(context: DurableContext<State>, given: { when?: Schedule; names?: string[]; method?: string }) {
         const { when, names = ["r"], method = "add" } = given;
@@ -396,4 +402,69 @@ scenario("a message that no worker can handle is reported once", async ({ kit, a
   await kit.client.actor("d:3").tell("send", { to: "nobody:1", method: "add" });
   await assert.rejects(kit.advance(1), { message: /^[^\n]*d:3 sends "add" to nobody:1, .* actor type$/ });
   assert.equal(await kit.state("d:2"), undefined);
+});
+
+scenario("a handler knows its attempt, which a deferral keeps and a replay resets", async ({ kit, seen, until }) => {
+  const job = durableActor({
+    name: "d",
+    state: () => 0,
+    retry: { maxAttempts: 2, initialBackoffMs: 20 },
+    methods: {
+      run({ attempt }) {
+        if (seen.push(attempt) === 2) throw new RetryLaterError(1);
+        if (seen.length < 4) throw new Error("not yet");
+      },
+    },
+  });
+  await kit.deploy([job]);
+  await kit.client.actor(job, "1").tell("run");
+  await until(async () => (await kit.deadLetters("d:1")).length > 0);
+  await kit.replay("d:1");
+  await kit.client.actor(job, "1").ask("run");
+  assert.deepEqual(seen, [1, 2, 2, 1, 1]);
+});
+
+scenario("an actor deletes itself with its reminders and dead letters", async ({ kit, ask, faults, hooks, until }) => {
+  const stored = async () => [await kit.state("d:1"), await kit.reminders("d:1"), await kit.deadLetters("d:1")];
+  faults.push(new DoNotRetryError("no"));
+  await kit.client.actor("d:1").tell("flaky");
+  await until(async () => (await kit.deadLetters("d:1")).length > 0);
+  await ask("d:1", "add", 5);
+  await ask("d:1", "remind", { when: { everyMs: 3_600_000 } });
+  const before = await stored();
+  await assert.rejects(ask("d:1", "destroy", "no name"), { code: "INVALID_ARGUMENT" });
+  assert.deepEqual(await stored(), before);
+  assert.equal(await ask("d:1", "destroy", "d:2"), 6);
+  assert.deepEqual(await stored(), [undefined, [], []]);
+  assert.deepEqual(await kit.state("d:2"), { n: 1 });
+  await until(() => hooks.includes("-d:1 0"));
+  assert.equal(await ask("d:1", "add", 1), 1);
+});
+
+scenario("a request with a timeout has one outcome", async ({ kit, ask, seen, until, d, definition }) => {
+  const target = durableActor({ ...definition, name: "t" });
+  await kit.deploy([d, target]);
+  const request = { to: "t:1", method: "add", argument: 1 };
+  await assert.rejects(ask("d:1", "request", { ...request, timeoutMs: -1 }), { code: "INVALID_ARGUMENT" });
+  await ask("d:1", "request", { ...request, tag: "prompt", timeoutMs: 3_600_000 });
+  await until(() => seen.length === 1);
+  await kit.deploy([d]);
+  await ask("d:1", "request", { ...request, tag: "late", timeoutMs: 100 });
+  await until(() => seen.length === 2);
+  await kit.deploy([d, target]);
+  await until(async () => (await ask("t:1", "get")) === 2);
+  await kit.advance(kit.endpoint ? 0 : 3_600_000);
+  assert.deepEqual(seen, [
+    ["t:1", "prompt", 1],
+    ["t:1", "late", "timed out"],
+  ]);
+});
+
+scenario("an inbox has its type's capacity", async ({ kit, definition }) => {
+  const hold = () => Promise.reject(new RetryLaterError(3_600_000));
+  const type = durableActor({ name: "small", state: definition.state, inboxCapacity: 2, methods: { hold } });
+  await assert.rejects(kit.deploy([{ ...type, inboxCapacity: 1025 }]), { code: "INVALID_ARGUMENT" });
+  await kit.deploy([type]);
+  for (let i = 0; i < 2; i++) await kit.client.actor(type, "1").tell("hold");
+  await assert.rejects(kit.client.actor(type, "1").tell("hold"), { reason: "MAILBOX_FULL" });
 });

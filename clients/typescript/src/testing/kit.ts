@@ -140,21 +140,16 @@ export class TestKit {
   async deadLetters(actor: string): Promise<DeadLetter[]> {
     await this.settle();
     const letters: DeadLetter[] = [];
-    let from = 0n;
-    do {
-      const page = await this.caller.call(rpc.listDeadLetters, { actor, from }, {});
-      for (const { message, sender, reminder, error } of page.deadLetters) {
-        letters.push({ method: message?.type ?? "", argument: fromJson(message?.json ?? ""), sender, reminder, error });
-      }
-      from = page.next;
-    } while (from !== 0n);
+    for await (const { method, argument, sender, reminder, error } of this.client.actor(actor).deadLetters()) {
+      letters.push({ method, argument, sender, reminder, error });
+    }
     return letters;
   }
 
   /** Gives the actor its dead letters again, and returns their number. */
   async replay(actor: string): Promise<number> {
     await this.settle();
-    const { count } = await this.caller.call(rpc.replayDeadLetters, { actor, all: true }, {}, { kind: "write" });
+    const count = await this.client.actor(actor).replayDeadLetters();
     await this.settle();
     return count;
   }

@@ -1,8 +1,8 @@
 import { setImmediate } from "node:timers/promises";
 
-import type { HostRequest_Type, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
+import type { HostRequest_Type, InvocationResult_Send, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { CallFailure, handlerError } from "./call-failure.js";
-import { Inbox, type Message, type Queued, type RetryHints } from "./memory-inbox.js";
+import { type Deadline, Inbox, type Message, type Queued, type RetryHints } from "./memory-inbox.js";
 import { changeReminders, type StoredReminder } from "./memory-reminders.js";
 import type { MemoryWorker } from "./memory-worker.js";
 import { checkTurn, type Declarations, messageIdOf, methodOf, typeOf } from "./node-rules.js";
@@ -36,6 +36,13 @@ const DEFAULT_IDLE_MS = 120_000;
 const DEFAULT_TURN_MS = 30_000;
 const RECEIPT_MS = 24 * 3_600_000;
 
+function outcomeJson({ contextJson }: Message, answer: Answer): string {
+  const context = `"context":${contextJson || "null"}`;
+  if (typeof answer === "string") return `{${context},"reply":${answer}}`;
+  const error = JSON.stringify({ code: answer.code, message: answer.text });
+  return `{${context},"timed_out":${String(answer.why === "TIMEOUT")},"error":${error}}`;
+}
+
 /** One actor as its owner sees it. It runs one turn at a time, in the background. See durable/actors/activation/turn_runner.cc. */
 export class MemoryActor {
   stateJson = "";
@@ -48,6 +55,8 @@ export class MemoryActor {
   readonly asks = new Map<Ask, { afterInbox: number }>();
   busy = false;
   private readonly receipts = new Map<string, { call: string; answer: Answer; expiresMs: number }>();
+  /** Its requests that have a timeout, and no outcome yet. */
+  private readonly pending = new Map<Deadline, InvocationResult_Send>();
   private instance?: { worker: MemoryWorker; number: bigint; usedMs: number };
   private suspended?: { worker: MemoryWorker; failure: CallFailure };
 
@@ -62,7 +71,7 @@ export class MemoryActor {
 
   /** When the clock next makes something happen. */
   get dueMs(): number {
-    const times = [...this.reminders.values()].map(({ dueMs }) => dueMs);
+    const times = [...this.reminders.values(), ...this.pending.keys()].map(({ dueMs }) => dueMs);
     times.push(this.inbox.status.retryMs, this.idleAtMs());
     return Math.min(...times.filter((time) => time > this.node.nowMs));
   }
@@ -80,6 +89,13 @@ export class MemoryActor {
     if (key !== "") this.receipts.set(key, { call, answer, expiresMs: this.node.nowMs + RECEIPT_MS });
   }
 
+  /** Takes another actor's send, request or reply. */
+  receive(message: Message): void {
+    if (message.deadline && !message.replyMethod && !this.pending.delete(message.deadline)) return;
+    this.inbox.push(message);
+    this.wake();
+  }
+
   /** Does all that is due. */
   wake(): void {
     if (this.busy) return;
@@ -93,6 +109,7 @@ export class MemoryActor {
       // Actors that send to each other without end must not starve the timers.
       await setImmediate();
       this.fireReminders();
+      this.expireRequests();
       const nested = [...this.asks.keys()].some(({ callers }) => callers.length > 0);
       const worker = this.node.workerOf(this.type.name, nested);
       const refusal = this.suspended && this.suspended.worker === worker ? this.suspended.failure : undefined;
@@ -124,7 +141,8 @@ export class MemoryActor {
   }
 
   private async runQueued(worker: MemoryWorker, message: Queued): Promise<void> {
-    const attempt = await this.attempt(worker, { ...message, messageId: messageIdOf(this.name, message.id) });
+    const messageId = messageIdOf(this.name, message.id);
+    const attempt = await this.attempt(worker, { ...message, messageId }, this.inbox.status.failures + 1);
     if (!attempt) return;
     const { answer, hints = {}, turn } = attempt;
     const { durable, retry } = this.type;
@@ -132,20 +150,20 @@ export class MemoryActor {
     if (failed && !this.inbox.onFailure(message, answer, hints, retry, this.node.nowMs)) return;
     this.inbox.remove((each) => each === message);
     if (message.sender && message.replyMethod) {
-      const outcome =
-        typeof answer === "string"
-          ? `"reply":${answer}`
-          : `"error":${JSON.stringify({ code: answer.code, message: answer.text })}`;
-      const json = `{"context":${message.contextJson || "null"},${outcome}}`;
-      this.outbox.push({ actor: message.sender, method: message.replyMethod, json });
+      const json = outcomeJson(message, answer);
+      this.outbox.push({ actor: message.sender, method: message.replyMethod, json, deadline: message.deadline });
     }
     this.node.onTurn(this, turn);
   }
 
   /** Runs a turn, and commits it. Gives undefined if the message must wait for another worker. */
-  private async attempt(worker: MemoryWorker, message: Message & Partial<Ask>): Promise<Attempt | undefined> {
+  private async attempt(
+    worker: MemoryWorker,
+    message: Message & Partial<Ask>,
+    attempt = 1,
+  ): Promise<Attempt | undefined> {
     const { name, type, node } = this;
-    const { method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent } = message;
+    const { method, sender, reminder, callers, readOnly } = message;
     let hints;
     try {
       const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
@@ -154,7 +172,7 @@ export class MemoryActor {
       const instance = (this.instance ??= { worker, number: worker.newInstance(), usedMs: 0 });
       instance.usedMs = node.nowMs;
       const { stateJson, schemaVersion, version } = this;
-      const turns = [{ method, json, sender, reminder, missedTicks, messageId, callers, readOnly, traceparent }];
+      const turns = [{ ...message, attempt }];
       const timeMs = BigInt(node.nowMs);
       const limitMs = type.turnTimeoutMs || DEFAULT_TURN_MS;
       const invocation = { actor: name, instance: instance.number, stateJson, schemaVersion, version, timeMs, turns };
@@ -176,7 +194,7 @@ export class MemoryActor {
       const stored = !declared.readOnly || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
       if (type.durable && stored) this.commit(turn, Number(timeMs));
-      if (turn.passivate) this.passivate();
+      if (turn.passivate || turn.deletesActor) this.passivate();
       return { answer: turn.replyJson || "null", turn };
     } catch (error) {
       if (!(error instanceof CallFailure)) throw error;
@@ -194,7 +212,17 @@ export class MemoryActor {
   private commit(turn: InvocationResult_Turn, timeMs: number): void {
     this.reminders = changeReminders(this.name, this.reminders, turn.reminders, timeMs);
     this.inbox.remove(({ reminder }) => turn.reminders.some(({ name }) => name === reminder));
-    this.outbox.push(...turn.sends);
+    if (turn.deletesActor) {
+      this.reminders.clear();
+      this.inbox.remove(({ reminder }) => reminder !== undefined);
+      this.inbox.deadLetters = [];
+    }
+    for (const send of turn.sends) {
+      const { actor, method, json, replyMethod, contextJson, timeoutMs } = send;
+      const deadline = timeoutMs > 0n ? { dueMs: timeMs + Number(timeoutMs) } : undefined;
+      if (deadline) this.pending.set(deadline, send);
+      this.outbox.push({ actor, method, json, replyMethod, contextJson, deadline });
+    }
     if (turn.stateJson !== "" || turn.deletesState) {
       this.stateJson = turn.stateJson;
       this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
@@ -213,6 +241,14 @@ export class MemoryActor {
       const { method, json } = reminder.set;
       this.inbox.push({ method, json, reminder: name, missedTicks: BigInt(reminder.missedTicks - 1) });
       reminder.missedTicks = 0;
+    }
+  }
+
+  private expireRequests(): void {
+    for (const [deadline, request] of this.pending) {
+      if (deadline.dueMs > this.node.nowMs) continue;
+      const json = outcomeJson(request, new CallFailure("TIMEOUT", `${request.actor} has not replied in time`));
+      this.receive({ method: request.replyMethod, json, sender: request.actor, deadline });
     }
   }
 

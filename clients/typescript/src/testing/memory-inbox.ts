@@ -11,6 +11,12 @@ export interface Message {
   /** Only for a request. */
   replyMethod?: string;
   contextJson?: string;
+  /** For a request with a timeout, and for its outcomes, of which the sender takes only the first. */
+  deadline?: Deadline;
+}
+
+export interface Deadline {
+  dueMs: number;
 }
 
 /** `id` is the first `sequence` that it had, which a replay keeps. */
@@ -30,15 +36,15 @@ const fresh = () => ({ failures: 0, stalls: 0, sinceMs: NaN, retryMs: -Infinity,
 /** The queued messages of an actor, and what becomes of those that fail. See durable/actors/activation/inbox.cc. */
 export class Inbox {
   messages: Queued[] = [];
-  deadLetters: (Queued & { error: string })[] = [];
+  deadLetters: (Queued & { error: string; failedMs: number })[] = [];
   last = 0;
   /** About the first message. */
   status = fresh();
 
   /** It refuses tells. Sends, requests and replies still enter. */
-  get full(): boolean {
+  isFull(capacity: number): boolean {
     const { messages } = this;
-    return messages.length >= LIMITS.queueMessages || bytesOf(...messages.map(({ json }) => json)) > LIMITS.queueBytes;
+    return messages.length >= capacity || bytesOf(...messages.map(({ json }) => json)) > LIMITS.queueBytes;
   }
 
   push(message: Message): void {
@@ -83,7 +89,7 @@ export class Inbox {
     }
     if (pauseMs === undefined && !message.replyMethod) {
       if (this.deadLetters.length >= LIMITS.deadLetters) pauseMs = DEAD_LETTERS_FULL_PAUSE_MS;
-      else this.deadLetters.push({ ...message, error: failure.text });
+      else this.deadLetters.push({ ...message, error: failure.text, failedMs: nowMs });
     }
     if (pauseMs !== undefined) status.retryMs = nowMs + pauseMs;
     return pauseMs === undefined;

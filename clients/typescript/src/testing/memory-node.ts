@@ -4,9 +4,11 @@ import { setImmediate } from "node:timers/promises";
 import { type DescMessage, type DescMethod, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
 import type { MessageShape } from "@bufbuild/protobuf";
 
+import { JOBS_VERSION } from "../cluster-version.js";
 import { ActorService, type Call } from "../gen/troupe/actor/v1/actor_pb.js";
 import { type HostRequest_Type, HostService, type InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { VirtualActorService } from "../gen/troupe/actor/v1/virtual_pb.js";
+import { KvService } from "../gen/troupe/kv/v1/kv_pb.js";
 import { after, onAbort } from "../time.js";
 import { RpcError, type RpcOptions, type Transport, type TransportStream, type UnaryOptions } from "../transport.js";
 import { encode, type Method } from "../wire.js";
@@ -29,9 +31,9 @@ function route<I extends DescMessage, O extends DescMessage>(
   return [method, async (request, options) => encode(output, await handle(fromBinary(input, request), options))];
 }
 
-function unsupported({ parent, name }: DescMethod): RpcError {
-  const remedy = "use startWithNode for a test that needs it";
-  return new RpcError("UNIMPLEMENTED", `startInProcess runs only actors, and has no ${parent.name}.${name}; ${remedy}`);
+function unsupported({ parent, name }: DescMethod, variant = ""): RpcError {
+  const cause = `startInProcess runs only actors, and has no ${parent.name}.${name}${variant}`;
+  return new RpcError("UNIMPLEMENTED", `${cause}; use startWithNode for a test that needs it`);
 }
 
 const jsonOf = ({ payload }: Call) => (payload.case === "json" ? payload.value : "");
@@ -64,12 +66,18 @@ export class MemoryNode implements Backend, Transport, Surroundings {
         })),
       };
     }),
-    route(VirtualActorService.method.listDeadLetters, ({ actor }) => ({
-      deadLetters: this.actor(actor).inbox.deadLetters.map(({ method, json, sender, reminder, error }) => {
-        return { message: { type: method, json }, sender, reminder, error };
-      }),
-    })),
-    route(VirtualActorService.method.replayDeadLetters, ({ actor }) => {
+    route(KvService.method.getLimits, () => ({ clusterVersion: JOBS_VERSION })),
+    route(VirtualActorService.method.listDeadLetters, ({ actor, type }) => {
+      if (type !== "") throw unsupported(VirtualActorService.method.listDeadLetters, " for a type");
+      const deadLetters = this.actor(actor).inbox.deadLetters.map((letter) => {
+        const { method, json, sender, reminder, error } = letter;
+        const numbers = { number: BigInt(letter.sequence), failedMs: BigInt(letter.failedMs) };
+        return { actor, message: { type: method, json }, sender, reminder, error, ...numbers };
+      });
+      return { deadLetters };
+    }),
+    route(VirtualActorService.method.replayDeadLetters, ({ actor, type }) => {
+      if (type !== "") throw unsupported(VirtualActorService.method.replayDeadLetters, " for a type");
       const target = this.actor(actor);
       const letters = [...target.inbox.deadLetters];
       for (const letter of letters) {
@@ -120,7 +128,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     const types = fromBinary(HostService.method.host.input, first).open?.types ?? [];
     checkDeclarations(types, this.declarations);
     const worker = new MemoryWorker(signal);
-    worker.respond({ opened: true, acceptsPartialResults: true, acceptsRequests: true });
+    worker.respond({ opened: true, acceptsPartialResults: true, acceptsRequests: true, acceptsJobOptions: true });
     for (const type of types) {
       this.declarations.set(type.name, type);
       this.workers.set(type.name, worker);
@@ -152,11 +160,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
         this.log(`a tell of "${method}" from ${actor.name} to ${target} is dropped`, error);
       }
     }
-    for (const message of actor.outbox.splice(0)) {
-      const target = this.actor(message.actor);
-      target.inbox.push({ ...message, sender: actor.name });
-      target.wake();
-    }
+    for (const message of actor.outbox.splice(0)) this.actor(message.actor).receive({ ...message, sender: actor.name });
   }
 
   private actor(name: string): MemoryActor {
@@ -189,7 +193,9 @@ export class MemoryNode implements Backend, Transport, Surroundings {
   }
 
   private enqueue(actor: MemoryActor, message: Message): void {
-    if (actor.inbox.full) throw new CallFailure("MAILBOX_FULL", `the inbox of ${actor.name} is full: retry later`);
+    if (actor.inbox.isFull(actor.type.inboxCapacity || LIMITS.queueMessages)) {
+      throw new CallFailure("MAILBOX_FULL", `the inbox of ${actor.name} is full: retry later`);
+    }
     actor.inbox.push(message);
     actor.wake();
   }

@@ -33,8 +33,11 @@ use_conda_package() {
   PATH=$prefix/bin:$PATH
 }
 
+# Dart's driver for browsers uses TypeScript's launcher.
+if [[ $2 == typescript || $2 == dart ]]; then
+  { at_least 20.3 node --version && command -v npm >/dev/null; } || use_conda_package nodejs=22 'Node.js 20.3'
+fi
 case $2 in
-  typescript) { at_least 20.3 node --version && command -v npm >/dev/null; } || use_conda_package nodejs=22 'Node.js 20.3' ;;
   go) at_least 1.25 go version || use_conda_package go-nocgo=1.25 'Go 1.25' ;;
   dart) at_least 3.12 dart --version || use_conda_package dart-sdk=3.12.1 'Dart 3.12' ;;
 esac

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints and tests the SDK, and installs its package, the conformance driver and the guide's example into DIRECTORY.
+# Lints and tests the SDK, and installs its package, the conformance drivers and the guide's example into DIRECTORY.
 #   clients/dart/check.sh DIRECTORY
 set -euo pipefail
 
@@ -15,6 +15,8 @@ dart format --output=none --set-exit-if-changed .
 dart analyze --fatal-infos
 # A timer or a socket that outlives its client would keep the tests from exiting.
 timeout 300 dart --enable-asserts test/all.dart
+dart compile js --verbosity=warning --enable-asserts test/browser.dart -o "$target/test/browser.cjs"
+timeout 300 node -e 'globalThis.self = globalThis; require(process.argv[1])' "$target/test/browser.cjs"
 tar -czf "$target/troupe.tar.gz" pubspec.yaml README.md lib -C ../.. LICENSE
 
 cd "$target"
@@ -23,7 +25,7 @@ tar -xzf troupe.tar.gz -C troupe
 cd app
 printf 'name: app\nenvironment:\n  sdk: ^3.8.0\n' >pubspec.yaml
 dart pub add --offline 'troupe:{path: ../troupe}'
-cp "$sdk/tool/driver.dart" .
+cp "$sdk"/tool/*.dart .
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
 # imports, dart:io and a client.
@@ -34,5 +36,15 @@ awk 'BEGIN { print "import \"dart:io\";" >"guide.dart" }
 dart analyze --fatal-infos guide.dart
 
 for program in driver example; do dart compile exe --verbosity=warning "$program.dart" -o "$target/$program"; done
-echo '{"transport": "websocket",
-       "lacks": ["watch", "txn", "get_many", "scan", "locks", "hosting", "batches"]}' >"$target/driver.json"
+lacks='"watch", "txn", "get_many", "scan", "locks", "hosting", "batches", "jobs"'
+printf '{"transport": "websocket", "lacks": [%s]}\n' "$lacks" >"$target/driver.json"
+
+"$sdk/../typescript/install_launcher.sh" "$target"
+for program in page example; do
+  dart compile js --verbosity=warning -O2 --no-source-maps "$program.dart" -o "$target/site/$program.js"
+done
+echo '<!doctype html><output></output>
+<script>dartPrint = (line) => document.querySelector("output").append(line, "\n")</script>
+<script src="example.js"></script>' >"$target/site/example.html"
+lacks+=', "client_certificates", "environment", "credential_files"'
+printf '{"transport": "websocket", "sends_origin": true, "lacks": [%s]}\n' "$lacks" >"$target/driver-browser.json"

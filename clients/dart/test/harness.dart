@@ -3,7 +3,6 @@ library;
 
 import 'dart:async';
 import 'dart:convert';
-import 'dart:io';
 
 const deadline = Duration(seconds: 30);
 
@@ -46,5 +45,5 @@ Future<void> runTests(String filter) async {
     }
   }
   print('${chosen.length - failed} passed, $failed failed');
-  if (failed > 0 || chosen.isEmpty) exit(1);
+  if (failed > 0 || chosen.isEmpty) throw StateError('the run has failed');
 }

@@ -1,5 +1,3 @@
-import 'dart:io';
-
 import 'actor_ref.dart';
 import 'caller.dart';
 import 'credentials.dart';
@@ -7,6 +5,7 @@ import 'durable_topic.dart';
 import 'kv.dart';
 import 'log.dart';
 import 'node.dart';
+import 'platform.dart';
 import 'pubsub.dart';
 import 'state_pool.dart';
 import 'wire.dart';
@@ -24,6 +23,8 @@ final class TroupeClient {
   /// is the name to expect in the nodes' certificates, instead of the endpoint's host.
   ///
   /// [timeout] is the deadline of calls that set none. By default, [log] writes to stderr.
+  ///
+  /// A browser takes no files, [tls] or [serverName], and logs to its console.
   factory TroupeClient(
     List<String> endpoints, {
     bool inOrder = false,
@@ -37,6 +38,9 @@ final class TroupeClient {
     Duration timeout = _defaultTimeout,
     Log log = logToStderr,
   }) {
+    if (isBrowser && (tls ?? serverName) != null) {
+      invalid('a browser uses its own certificates; remove tls and serverName, and use wss:// URLs');
+    }
     final files = (ca: caFile, cert: certFile, key: keyFile, token: tokenFile);
     final credentials = Credentials(tls: tls, token: token, files: files, log: guarded(log));
     final nodes = [
@@ -64,7 +68,7 @@ final class TroupeClient {
     Log log = logToStderr,
   }) {
     String? variable(String name) {
-      final value = (environment ?? Platform.environment)['TROUPE_$name'];
+      final value = (environment ?? processEnvironment)['TROUPE_$name'];
       return value == '' ? null : value;
     }
 

@@ -1,20 +1,24 @@
 import 'dart:async';
 import 'dart:convert';
-import 'dart:io';
+import 'dart:math';
 
+import 'channel.dart';
 import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
-import 'observed_socket.dart';
 import 'scope.dart';
 import 'wire.dart';
 
 const heartbeatInterval = Duration(seconds: 2);
+// A background tab may run its timers only once a minute, but gets frames at once. Those then cause the heartbeats.
+const _heartbeatOverdue = Duration(seconds: 3);
 
 /// Silence is counted in ticks, so that a blocked or suspended isolate does not blame the node.
 const _maxSilentTicks = 5;
 // A call must have time left for a new connection, which a balancer may lead to another node.
 const _maxSilentTicksInCall = 2;
+// A page sees nothing of a frame until it is complete, so the node announces a large one.
+const _slowestBytesPerMs = 16;
 
 // A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
 const _maxFrameBytes = 6 << 20;
@@ -25,32 +29,22 @@ final _loneSurrogate = RegExp(r'(?<!\\)(?:\\\\)*\\ud[89a-f]');
 abstract interface class Receiver {
   void onMessage(Fields message);
 
+  /// It is time for the heartbeat of a stream.
+  void onTick();
+
   /// The call has ended, with null if it succeeded.
   void onEnd(Failure? failure);
 }
 
 /// One WebSocket, which carries many calls. docs/reference/http.md has the protocol.
 final class Connection {
-  Connection(this._uri, this._webSocket, this._socket, this._isOutdated) {
-    _socket.onBytes = _heard;
-    _webSocket.listen(
-      _receive,
-      onError: (Object error) => _break('$error'),
-      onDone: () => _break('it was closed with code ${_webSocket.closeCode} ${_webSocket.closeReason ?? ''}'.trim()),
-    );
-    _webSocket.done.ignore();
-    _heartbeat = Timer.periodic(heartbeatInterval, (_) {
-      final inCall = _calledSinceHeard || _calls.values.any((each) => each is _UnaryCall);
-      final limit = inCall ? _maxSilentTicksInCall : _maxSilentTicks;
-      if (++_silentTicks > limit) return _break('the node is silent');
-      if (_retired && _calls.isEmpty) return close().ignore();
-      _send({});
-    });
+  Connection(this._uri, this._channel, this._isOutdated) {
+    _channel.listen(onBytes: _heard, onFrame: _receive, onBreak: _break);
+    _heartbeat = Timer.periodic(heartbeatInterval, (_) => _tick());
   }
 
   final Uri _uri;
-  final WebSocket _webSocket;
-  final ObservedSocket _socket;
+  final Channel _channel;
   // Takes the age that the contents of the credential files may have.
   final bool Function(Duration) _isOutdated;
   final _calls = <int, Receiver>{};
@@ -58,6 +52,9 @@ final class Connection {
   final _disconnected = Completer<void>();
   late final Timer _heartbeat;
   final _sinceHeard = Stopwatch()..start();
+  final _sinceTick = Stopwatch()..start();
+  // The time that an announced frame may take, which does not count as silence.
+  var _announced = Duration.zero;
   var _calledSinceHeard = false;
   var _silentTicks = 0;
   var _lastId = 0;
@@ -66,7 +63,7 @@ final class Connection {
   bool get isOpen => _heartbeat.isActive;
 
   /// How long the node has sent nothing.
-  Duration get silence => _sinceHeard.elapsed;
+  Duration get silence => _sinceHeard.elapsed - _announced;
 
   /// Its credentials have been replaced.
   bool get outdated => _isOutdated(credentialRefreshInterval);
@@ -125,7 +122,7 @@ final class Connection {
   Future<void> close() async {
     if (!isOpen) return;
     _failCalls('the client closed it');
-    _webSocket.close(WebSocketStatus.normalClosure).ignore();
+    _channel.close();
     await _disconnected.future.timeout(const Duration(seconds: 1), onTimeout: () => _break('the node is silent'));
   }
 
@@ -142,10 +139,23 @@ final class Connection {
         Reason.tooLarge,
       );
     }
-    _webSocket.addUtf8Text(bytes);
+    _channel.send(text, bytes);
+  }
+
+  void _tick() {
+    _sinceTick.reset();
+    final inCall = _calledSinceHeard || _calls.values.any((each) => each is _UnaryCall);
+    final limit = inCall ? _maxSilentTicksInCall : _maxSilentTicks;
+    if (!silence.isNegative && ++_silentTicks > limit) return _break('the node is silent');
+    if (_retired && _calls.isEmpty) return close().ignore();
+    _send({});
+    for (final call in _calls.values) {
+      call.onTick();
+    }
   }
 
   void _heard() {
+    _announced = Duration.zero;
     _silentTicks = 0;
     _calledSinceHeard = false;
     _sinceHeard.reset();
@@ -160,6 +170,7 @@ final class Connection {
     } on TypeError {
       _break('the node sent a frame that is not in the protocol');
     }
+    if (isOpen && _sinceTick.elapsed > _heartbeatOverdue) _tick();
   }
 
   void _dispatch(Fields frame) {
@@ -178,6 +189,8 @@ final class Connection {
       _break(error.message);
     } else if (frame.message('hello') != null && !_greeted.isCompleted) {
       _greeted.complete();
+    } else if (!_channel.showsProgress) {
+      _announced = Duration(milliseconds: min(frame.number('next_bytes'), _maxFrameBytes) ~/ _slowestBytesPerMs);
     }
   }
 
@@ -192,8 +205,8 @@ final class Connection {
     if (_disconnected.isCompleted) return;
     _disconnected.complete();
     _failCalls(cause);
-    // WebSocket.close would wait for a node that does not read.
-    _socket.destroy();
+    // A closing handshake would wait for a node that does not read.
+    _channel.destroy();
   }
 
   void _failCalls(String cause) {
@@ -219,6 +232,9 @@ final class _UnaryCall implements Receiver {
 
   @override
   void onMessage(Fields message) => _response = message;
+
+  @override
+  void onTick() {}
 
   @override
   void onEnd(Failure? failure) => failure == null ? result.complete(_response) : result.completeError(failure);

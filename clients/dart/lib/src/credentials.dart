@@ -1,13 +1,12 @@
 import 'dart:convert';
-import 'dart:io';
 import 'dart:typed_data';
 
 import 'errors.dart';
 import 'log.dart';
+import 'platform.dart';
 import 'wire.dart';
 
 const credentialRefreshInterval = Duration(seconds: 1);
-const _maxFileBytes = 4 << 20;
 
 /// The paths of a client's PEM files and of its token.
 typedef CredentialFiles = ({String? ca, String? cert, String? key, String? token});
@@ -35,11 +34,11 @@ final class Credentials {
     if ((files.cert == null) != (files.key == null)) invalid('certFile and keyFile go together; give both or neither');
     if (tls != null && (files.ca ?? files.cert) != null) invalid('give either tls or the paths of PEM files');
     if (token != null && files.token != null) invalid('give either token or tokenFile');
-    _ca = _Group({'caFile (TROUPE_TLS_CA)': ?files.ca}, (ca) => _contextOf(ca, const []));
+    _ca = _Group({'caFile (TROUPE_TLS_CA)': ?files.ca}, (ca) => contextOf(ca, const []));
     _pair = _Group({
       'certFile (TROUPE_TLS_CERT)': ?files.cert,
       'keyFile (TROUPE_TLS_KEY)': ?files.key,
-    }, (pair) => _contextOf(const [], pair));
+    }, (pair) => contextOf(const [], pair));
     _token = _Group({'tokenFile (TROUPE_TOKEN_FILE)': ?files.token}, _tokenIn);
     _current = Identity(tls, token == null ? null : _checkToken(token));
     _current = _combine();
@@ -63,7 +62,7 @@ final class Credentials {
   }
 
   Identity _combine() => Identity(
-    _contextOf(_ca.contents, _pair.contents) ?? _current.tls,
+    contextOf(_ca.contents, _pair.contents) ?? _current.tls,
     _token.contents.isEmpty ? _current.token : _tokenIn(_token.contents),
     _pair.contents.map(latin1.decode).firstOrNull,
   );
@@ -95,7 +94,9 @@ final class _Group {
   }
 
   bool _load() {
-    final next = [for (final (i, each) in _paths.entries.indexed) _read(each, contents.elementAtOrNull(i))];
+    final next = [
+      for (final (i, each) in _paths.entries.indexed) readCredentialFile(each, contents.elementAtOrNull(i)),
+    ];
     if (next.map(latin1.decode).join('\n') == contents.map(latin1.decode).join('\n') &&
         contents.length == next.length) {
       return false;
@@ -109,36 +110,6 @@ final class _Group {
     contents = next;
     return true;
   }
-}
-
-Uint8List _read(MapEntry<String, String> source, Uint8List? previous) {
-  final file = File(source.value);
-  try {
-    final stat = file.statSync();
-    // A pipe can be read only once.
-    if (previous != null && stat.type == FileSystemEntityType.pipe) return previous;
-    if (stat.size > _maxFileBytes) invalid('${source.key} must be a file of at most $_maxFileBytes bytes');
-    return file.readAsBytesSync();
-  } on FileSystemException catch (error) {
-    // The path may be a secret that was given by mistake.
-    invalid('cannot read ${source.key}: ${error.osError?.message}; it must be the path of a file');
-  }
-}
-
-SecurityContext? _contextOf(List<Uint8List> ca, List<Uint8List> pair) {
-  if (ca.isEmpty && pair.isEmpty) return null;
-  for (final pem in [...ca, ...pair].map(latin1.decode)) {
-    final blocks = '-----BEGIN '.allMatches(pem).length;
-    if (blocks == 0 || blocks != '-----END '.allMatches(pem).length) invalid('it is not a complete PEM file');
-  }
-  final context = SecurityContext(withTrustedRoots: ca.isEmpty);
-  if (ca case [final pem]) context.setTrustedCertificatesBytes(pem);
-  if (pair case [final cert, final key]) {
-    context
-      ..useCertificateChainBytes(cert)
-      ..usePrivateKeyBytes(key);
-  }
-  return context;
 }
 
 // Decoding also removes a byte order mark.

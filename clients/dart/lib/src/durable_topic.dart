@@ -52,9 +52,9 @@ Retention _retentionOf(Fields info) => (
 Json _limits(int? maxMessages, Duration? maxAge, int? maxBytes) {
   if ((maxMessages ?? 0) < 0 || (maxBytes ?? 0) < 0) invalid('maxMessages and maxBytes must not be negative');
   return {
-    'max_messages': ?maxMessages?.toString(),
+    if (maxMessages != null) 'max_messages': '${exactInt('maxMessages', maxMessages)}',
     if (maxAge != null) 'max_age_ms': '${milliseconds('maxAge', maxAge)}',
-    'max_bytes': ?maxBytes?.toString(),
+    if (maxBytes != null) 'max_bytes': '${exactInt('maxBytes', maxBytes)}',
   };
 }
 

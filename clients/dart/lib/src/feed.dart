@@ -2,6 +2,7 @@ import 'dart:async';
 
 import 'link.dart';
 import 'resuming_stream.dart';
+import 'scope.dart';
 import 'wire.dart';
 
 const _closingTime = Duration(seconds: 2);
@@ -39,7 +40,7 @@ final class Feed<T> {
     final clock = Stopwatch()..start();
     await _source.finish(limit, unsubscribe);
     // The source ends at once if its connection is lost, but the listener may not have got all events yet.
-    await _controller.done.timeout(limit - clock.elapsed, onTimeout: close);
+    await _controller.done.timeout(timerDelay(limit - clock.elapsed), onTimeout: close);
   }
 
   /// Passes on no further event.

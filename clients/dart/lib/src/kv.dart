@@ -71,9 +71,21 @@ final class Kv<K> {
   }
 
   /// Returns the sum. [ttl] applies only if this call creates the key.
+  ///
+  /// In a browser, a sum of more than 53 bits is stored, but throws [Code.outOfRange]. [incrementBig] can return it.
   Future<int> increment(K key, {int by = 1, Duration? ttl, CallOptions? options}) async {
+    final sum = await incrementBig(key, exactInt('by', by), ttl: ttl, options: options);
+    if (fitsInt(sum)) return sum.toInt();
+    throw RequestException(
+      Code.outOfRange,
+      'the key was incremented to $sum, which an int cannot hold; use incrementBig',
+    );
+  }
+
+  /// Like [increment], but with 64 bits on every platform.
+  Future<BigInt> incrementBig(K key, BigInt by, {Duration? ttl, CallOptions? options}) async {
     final request = {'key': _encode(key), 'by': '$by', 'ttl_ms': ?_encodeTtl(ttl)};
-    return (await _caller.write('$_service/Increment', request, options)).int64('value');
+    return BigInt.parse('${(await _caller.write('$_service/Increment', request, options)).json['value'] ?? 0}');
   }
 
   /// Null removes the TTL. Returns the key's new version.

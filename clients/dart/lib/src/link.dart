@@ -14,7 +14,6 @@ final class Link implements Receiver {
   /// A [duplex] stream takes further requests, and sends heartbeats.
   Link(this._connection, Json firstFrame, Scope scope, {required bool duplex}) : _writable = duplex {
     _id = _connection.start(firstFrame, this);
-    _heartbeat = Timer.periodic(heartbeatInterval, (_) => send({}));
     _detach = scope.onCancel(cancel);
   }
 
@@ -22,7 +21,6 @@ final class Link implements Receiver {
   // The node's window bounds this queue, because only [next] reports messages as taken.
   final _received = Queue<Fields>();
   late final int _id;
-  late final Timer _heartbeat;
   void Function()? _detach;
   Completer<void>? _arrival;
   Failure? _end;
@@ -70,10 +68,12 @@ final class Link implements Receiver {
   }
 
   @override
+  void onTick() => send({});
+
+  @override
   void onEnd(Failure? failure) {
     completed = failure == null;
     _end = failure ?? Failure.lost('the node ended the stream');
-    _heartbeat.cancel();
     _detach?.call();
     _wake();
   }

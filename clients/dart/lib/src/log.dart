@@ -1,12 +1,11 @@
-import 'dart:io';
-
 import 'errors.dart';
+import 'platform.dart';
 
 /// Gets notices, such as of a failed handler or a worker's lost connection.
 typedef Log = void Function(String message, [Object? error, StackTrace? trace]);
 
 void logToStderr(String message, [Object? error, StackTrace? trace]) =>
-    stderr.writeln(['troupe: $message', if (error != null) describeFailure(error), ?trace].join('\n'));
+    printError(['troupe: $message', if (error != null) describeFailure(error), ?trace].join('\n'));
 
 /// A log that fails must not stop the worker that it reports on.
 Log guarded(Log log) => (message, [error, trace]) {

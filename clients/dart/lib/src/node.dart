@@ -1,10 +1,9 @@
 import 'dart:async';
-import 'dart:io';
 
 import 'connection.dart';
 import 'credentials.dart';
 import 'failure.dart';
-import 'observed_socket.dart';
+import 'platform.dart';
 import 'scope.dart';
 import 'wire.dart';
 
@@ -47,28 +46,11 @@ final class Node {
   Future<Connection> _open() async {
     final attempt = Scope(_scope);
     final identity = _credentials.current(_maxCredentialAge);
-    ObservedSocket? socket;
-    final http = HttpClient()
-      ..findProxy = null
-      ..connectionFactory = (_, _, _) async {
-        // A redirect could lead the token to another host, or out of TLS.
-        if (socket != null) throw const HttpException('the server sent a redirect; give the address of a node');
-        final task = await Socket.startConnect(uri.host, uri.port);
-        attempt.onCancel(task.cancel);
-        return ConnectionTask.fromSocket(
-          _secure(task, identity.tls, attempt).then((ready) => socket = ObservedSocket(ready)),
-          task.cancel,
-        );
-      };
+    final channel = newChannel(uri, identity.tls, serverName);
     Future<Connection> handshake() async {
-      final webSocket = await WebSocket.connect(
-        '$uri',
-        protocols: ['troupe.v1'],
-        compression: CompressionOptions.compressionOff,
-        customClient: http,
-      );
+      await channel.open(attempt);
       bool isOutdated(Duration maxAge) => !_credentials.current(maxAge).sameCallerAs(identity);
-      final connection = Connection(uri, webSocket, socket!, isOutdated);
+      final connection = Connection(uri, channel, isOutdated);
       await connection.hello(identity.token);
       return connection;
     }
@@ -84,18 +66,8 @@ final class Node {
       throw Failure.unsent("cannot connect to $uri, which must be a node's --http address: $error");
     } finally {
       attempt.cancel();
-      http.close(force: true);
-      if (connection == null) socket?.destroy();
+      if (connection == null) channel.destroy();
     }
-  }
-
-  Future<Socket> _secure(ConnectionTask<Socket> task, SecurityContext? tls, Scope attempt) async {
-    var socket = await task.socket;
-    socket.setOption(SocketOption.tcpNoDelay, true);
-    if (uri.isScheme('wss')) socket = await SecureSocket.secure(socket, host: serverName ?? uri.host, context: tls);
-    if (!attempt.cancelled) return socket;
-    socket.destroy();
-    throw const SocketException('the attempt was abandoned');
   }
 }
 

@@ -4,6 +4,7 @@ import 'dart:collection';
 import 'caller.dart';
 import 'errors.dart';
 import 'failover.dart';
+import 'scope.dart';
 
 const _method = '/troupe.messaging.v1.PubSubService/Publish';
 const _maxBatchMessages = 4096;
@@ -84,7 +85,7 @@ final class Publisher {
 
 final class _Pending {
   _Pending(this.message, this._timeout) : size = message.values.fold(0, (sum, field) => sum + field.length) {
-    _timer = Timer(_timeout, () {
+    _timer = Timer(timerDelay(_timeout), () {
       final error = UnavailableException(Code.deadlineExceeded, 'no node took the message within $_timeout');
       finish(sent ? UnknownOutcomeException(error) : error);
     });

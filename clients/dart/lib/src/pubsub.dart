@@ -9,6 +9,7 @@ import 'link.dart';
 import 'log.dart';
 import 'publisher.dart';
 import 'resuming_stream.dart';
+import 'scope.dart';
 import 'wire.dart';
 
 const _service = '/troupe.messaging.v1.PubSubService';
@@ -132,7 +133,7 @@ final class Subscription extends StreamView<SubscriptionEvent> {
   /// and count as rejected.
   Future<void> close({Duration timeout = const Duration(seconds: 10)}) async {
     _feed.mute();
-    if (Zone.current[this] == null) await _running?.timeout(timeout, onTimeout: () {});
+    if (Zone.current[this] == null) await _running?.timeout(timerDelay(timeout), onTimeout: () {});
     await _feed.close();
   }
 }

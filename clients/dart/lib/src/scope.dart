@@ -1,5 +1,10 @@
 import 'dart:async';
 
+const _maxTimer = Duration(days: 24);
+
+/// Caps a user's timeout, because a browser would run a longer timer at once.
+Duration timerDelay(Duration limit) => limit > _maxTimer ? _maxTimer : limit;
+
 /// The lifetime of a client or a stream. Cancelling it ends the waits within it.
 final class Scope {
   Scope([Scope? parent]) {
@@ -38,7 +43,7 @@ final class Scope {
     final result = Completer<T?>();
     void finish([T? value]) => result.isCompleted ? null : result.complete(value);
     void fail(Object error, StackTrace trace) => result.isCompleted ? null : result.completeError(error, trace);
-    final timer = Timer(limit, finish);
+    final timer = Timer(timerDelay(limit), finish);
     final detach = onCancel(finish);
     unawaited(future?.then(finish, onError: fail));
     return result.future.whenComplete(() {

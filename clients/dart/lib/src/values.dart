@@ -7,11 +7,12 @@ import 'wire.dart';
 
 // Deeper values would overflow the stack.
 const _maxDepth = 1000;
+const _maxSafeInteger = 9007199254740991;
 
-// dart:convert has no integers from 2^63 on, so a BigInt passes through it as a string with this prefix.
+// dart:convert has no integers beyond an int, so a BigInt passes through it as a string with this prefix.
 final _mark = randomId();
-final _markedInteger = RegExp('"${RegExp.escape(_mark)}(-?\\d+)"');
-final _manyDigits = RegExp(r'\d{19}');
+final _markedNumber = RegExp('"${RegExp.escape(_mark)}(-?[\\d.e+]+)"');
+final _manyDigits = RegExp(intIsDouble ? r'\d{16}' : r'\d{19}');
 final _stringOrNumber = RegExp(r'"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*');
 final _identifier = RegExp(r'^[a-zA-Z_]\w*$');
 
@@ -27,6 +28,8 @@ final class _Preparation {
   Object? prepare(Object? value) => switch (value) {
     double(isFinite: false) => _refuse('is $value, which JSON cannot hold'),
     String() when _forPool && !isUnicode(value) => _refuse('has half a surrogate pair; use valid Unicode'),
+    // JavaScript would write it as an integer with other digits.
+    double() when intIsDouble && value.abs() > _maxSafeInteger => '$_mark${value.toStringAsExponential()}',
     null || bool() || num() || String() => value,
     BigInt() when _forPool && value.bitLength > (value.isNegative ? 63 : 64) => _refuse(
       'has more than 64 bits; store it as a string',
@@ -86,7 +89,7 @@ final class _Preparation {
 ///
 /// A node parses the values of a state pool and writes them anew, so [forPool] allows less.
 String encodeValue(String name, Object? value, {bool forPool = false}) =>
-    jsonEncode(_Preparation(name, forPool).prepare(value)).replaceAllMapped(_markedInteger, (match) => match[1]!);
+    jsonEncode(_Preparation(name, forPool).prepare(value)).replaceAllMapped(_markedNumber, (match) => match[1]!);
 
 /// Decodes a user's value. The empty text is null, and an integer that an [int] cannot hold a [BigInt].
 Object? decodeValue(String text) {
@@ -94,7 +97,8 @@ Object? decodeValue(String text) {
   if (!text.contains(_manyDigits)) return jsonDecode(text);
   final marked = text.replaceAllMapped(_stringOrNumber, (match) {
     final token = match[0]!;
-    return BigInt.tryParse(token)?.isValidInt == false ? '"$_mark$token"' : token;
+    final integer = BigInt.tryParse(token);
+    return integer != null && !fitsInt(integer) ? '"$_mark$token"' : token;
   });
   return jsonDecode(
     marked,

@@ -41,6 +41,16 @@ String encodeBytes(List<int> bytes) {
   return base64.encode(bytes);
 }
 
+/// Compiled to JavaScript, an [int] is a floating-point number, and is exact only below 2^53.
+const intIsDouble = identical(0, 0.0);
+
+bool fitsInt(BigInt value) => intIsDouble ? value.abs().bitLength <= 53 : value.isValidInt;
+
+/// Refuses a number that may have been rounded.
+BigInt exactInt(String name, int value) => value.isFinite && fitsInt(BigInt.from(value))
+    ? BigInt.from(value)
+    : invalid('$name must have at most 53 bits, because a larger int is not exact in a browser');
+
 /// Rounds up, because 0 often means "never" or "the default".
 int milliseconds(String name, Duration duration) {
   if (duration.isNegative) invalid('$name must not be negative, and is $duration');

@@ -1,6 +1,5 @@
 import 'dart:async';
 import 'dart:collection';
-import 'dart:io';
 import 'dart:typed_data';
 
 import 'caller.dart';
@@ -8,6 +7,7 @@ import 'errors.dart';
 import 'failover.dart';
 import 'link.dart';
 import 'log.dart';
+import 'platform.dart';
 import 'wire.dart';
 import 'worker_stream.dart';
 
@@ -156,18 +156,11 @@ final class WorkerPool {
   /// default it identifies the process.
   Future<Worker> work(TaskHandler handler, {int size = 1, int? batchSize, String? client, CallOptions? options}) async {
     final request = {
-      'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': client ?? _processName()},
+      'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': client ?? processName},
     };
     final worker = Worker._(handler, size == 0 ? 1 : size, _caller.log);
     worker._stream = WorkerStream(_caller, '$_service/Work', request, 'the worker of the pool $name', worker._receive);
     await worker._stream.open(options);
     return worker;
   }
-}
-
-/// Has at most 128 bytes.
-String _processName() {
-  String ascii(String text) => String.fromCharCodes(text.replaceAll(RegExp('[^ -~]'), '?').codeUnits.take(50));
-  final program = Platform.script.pathSegments.lastOrNull ?? 'dart';
-  return '${ascii(program)} on ${ascii(Platform.localHostname)}, pid $pid';
 }

@@ -30,6 +30,12 @@ class ContextScenario(HostingScenario):
         self.open(self.peer, "host", type=self.name + "v", durable=False, schema_version=1, stall=False)
         return self.name + "v"
 
+    def invocations(self, calls: list[tuple[str, Any]]) -> host_pb2.HostResponse:
+        """For a scripted node: each pair of method and argument is the turn of another actor."""
+        turns = [{"method": method, "json": "" if arg is None else json.dumps(arg)} for method, arg in calls]
+        return host_pb2.HostResponse(invocations=[{"id": i, "instance": i, "actor": self.actor(i), "turns": [turn]}
+                                                  for i, turn in enumerate(turns, start=1)])
+
     def count_of(self, actor: str) -> Any:
         return self.sdk.call("ask", actor=actor, method="get")["reply"]
 
@@ -243,20 +249,12 @@ class NativeActorTest(ContextScenario):
 class OldNodeHostingTest(ContextScenario):
     def test_a_node_of_release_0_3_gets_no_effect_that_it_would_ignore(self) -> None:
         to = self.actor("b")
-        calls = [("request", f'{{"to": "{to}", "method": "add", "arg": 1, "context": null}}'),
-                 ("notify", f'{{"to": "{to}", "n": 1}}'), ("passivate", ""),
-                 ("relay", f'{{"to": "{to}", "method": "add", "arg": 1}}'), ("forward", f'{{"to": "{to}", "n": 1}}')]
-        invocations = [{"id": i, "instance": i, "actor": self.actor(i), "turns": [{"method": method, "json": text}]}
-                       for i, (method, text) in enumerate(calls, start=1)]
-        scripted, driver = self.scripted([host_pb2.HostResponse(opened=True),
-                                          host_pb2.HostResponse(invocations=invocations)])
+        add = {"to": to, "method": "add", "arg": 1}
+        calls = [("request", {**add, "context": None}), ("notify", {"to": to, "n": 1}), ("passivate", None),
+                 ("relay", add), ("forward", {"to": to, "n": 1})]
+        scripted, driver = self.scripted([host_pb2.HostResponse(opened=True), self.invocations(calls)])
         driver.call("host", type=self.name, durable=True, schema_version=1, stall=False)
-
-        def results() -> list[host_pb2.InvocationResult]:
-            return sorted((each for request in list(scripted.requests) for each in request.results), key=lambda r: r.id)
-
-        node.wait_until("all turns have ended", lambda: len(results()) == len(calls))
-        *refused, sent = (each.turns[0] for each in results())
+        *refused, sent = scripted.await_turns(len(calls))
         for turn in refused:
             self.assertEqual((turn.code, len(turn.sends), len(turn.tells), turn.passivate), (12, 0, 0, False), turn)
             self.assertIn("upgrade", turn.error.lower())

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from typing import Any
 
 import grpc
+import node
 import websockets.exceptions
 import websockets.server
 from google.protobuf import json_format
@@ -20,10 +21,11 @@ from standard.health.v1 import health_pb2
 from troupe.actor.v1 import host_pb2
 from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import kv_pb2
+from troupe.messaging.v1 import durable_topics_pb2
 
 REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": kv_pb2.BatchGetRequest,
             "GetLimits": kv_pb2.GetLimitsRequest, "Host": host_pb2.HostRequest, "Set": kv_pb2.SetRequest,
-            "Check": health_pb2.HealthCheckRequest}
+            "Check": health_pb2.HealthCheckRequest, "Append": durable_topics_pb2.AppendRequest}
 # A response, the error that ends the call, a pause in seconds, or STAY_OPEN, which waits for `end_open_call`.
 Step = Message | grpc.StatusCode | float | None
 STAY_OPEN = None
@@ -44,7 +46,8 @@ def encode_status(code: grpc.StatusCode) -> bytes:
 class ScriptedNode(grpc.GenericRpcHandler):
     """Each call gets the next list of steps, and the last list repeats. Use it as a context manager.
 
-    A Host call stays open after its steps, and its further requests are recorded too.
+    A Host call stays open after its steps, and its further requests are recorded too. A method that is not in
+    REQUESTS is UNIMPLEMENTED.
     """
 
     def __init__(self, *calls: list[Step]) -> None:
@@ -71,6 +74,14 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def end_open_call(self, code: grpc.StatusCode) -> None:
         self._ending.set_result(code)
+
+    def await_turns(self, count: int) -> list[host_pb2.InvocationResult.Turn]:
+        """The first turn's result for so many invocations, in the order of their IDs."""
+        def results() -> list[host_pb2.InvocationResult]:
+            return sorted((each for request in list(self.requests) for each in request.results), key=lambda r: r.id)
+
+        node.wait_until("all turns have ended", lambda: len(results()) == count)
+        return [each.turns[0] for each in results()]
 
     def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
         if isinstance(request, health_pb2.HealthCheckRequest):
@@ -152,9 +163,11 @@ class ScriptedNode(grpc.GenericRpcHandler):
     async def _serve_socket(self, socket: websockets.server.WebSocketServerProtocol) -> None:
         async def answer(frame: dict[str, Any]) -> None:
             name = frame["method"].rpartition("/")[2]
-            request = json_format.ParseDict(frame["message"], REQUESTS[name]())
             timeout = frame["timeout_ms"] / 1000 if "timeout_ms" in frame else None
-            for step in self._steps(request, timeout) + ([] if name == "Host" else [grpc.StatusCode.OK]):
+            steps: list[Step] = [grpc.StatusCode.UNIMPLEMENTED]
+            if name in REQUESTS:
+                steps = self._steps(json_format.ParseDict(frame["message"], REQUESTS[name]()), timeout)
+            for step in steps + ([] if name == "Host" else [grpc.StatusCode.OK]):
                 if isinstance(step, Message):
                     message = json_format.MessageToDict(step, preserving_proto_field_name=True)
                     await socket.send(json.dumps({"id": frame["id"], "message": message}))

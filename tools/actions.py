@@ -77,7 +77,7 @@ def sdks(job: Job) -> None:
     root = Path(tempfile.mkdtemp(prefix="troupe-sdk."))
     installed = {language for language in SDK_LANGUAGES if sdk(job, language, root / language)}
     if installed >= {"python", "typescript", "go"}:
-        process_tests("orders", "sdk_workers")(job, "workers", SDK_ROOT=str(root))
+        process_tests("orders", "jobs", "sdk_workers")(job, "workers", SDK_ROOT=str(root))
     else:
         with job.line("workers"):
             job.skip("not tested: it needs the SDKs for Python, TypeScript and Go")

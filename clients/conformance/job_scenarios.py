@@ -370,6 +370,7 @@ class JobOldNodeTest(JobScenario):
         calls = [("request", {**request, "timeout_ms": 1000}), ("destroy", {}), ("request", request)]
         opened = host_pb2.HostResponse(opened=True, accepts_requests=True)
         scripted, driver = self.scripted([opened, self.invocations(calls)], [opened])
+        scripted.cluster_version = 11
         declaration = {"type": self.name, "durable": True, "schema_version": 1, "stall": False}
         driver.call("host", **declaration)
         *refused, plain = scripted.await_turns(len(calls))

@@ -58,6 +58,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
         self.timeouts: list[float] = []
         # Whether each name is SERVING. Health checks are neither scripted nor recorded.
         self.health = {"": True, KV_SERVICE: True, MAJORITY: True}
+        # If it is set, GetLimits reports it, and is neither scripted nor recorded.
+        self.cluster_version: int | None = None
         # Set when the client cancels a call that has stayed open.
         self.cancelled = threading.Event()
         self._ending: concurrent.futures.Future[grpc.StatusCode] = concurrent.futures.Future()
@@ -88,6 +90,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
             if (serving := self.health.get(request.service)) is None:
                 return [grpc.StatusCode.NOT_FOUND]
             return [health_pb2.HealthCheckResponse(status="SERVING" if serving else "NOT_SERVING")]
+        if self.cluster_version and isinstance(request, kv_pb2.GetLimitsRequest):
+            return [kv_pb2.GetLimitsResponse(cluster_version=self.cluster_version)]
         if timeout is not None:
             self.timeouts.append(timeout)
         self.requests.append(request)

@@ -17,18 +17,18 @@ diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/d
 wheel=("$out"/troupe_client-*.whl)
 python3 -m venv "$out/venv"
 "$bin/pip" install --quiet --disable-pip-version-check --no-compile \
-  "${wheel[0]}[pydantic,testing]" pytest -r "$here/../../tools/lint_requirements.txt"
+  "${wheel[0]}[pydantic,testing]" pytest fastapi uvicorn -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"
 orders=../examples/orders/python
-"$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' . "$orders"
-"$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' . "$orders"
+"$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' . "$orders" ../examples/jobs
+"$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' . "$orders" ../examples/jobs
 "$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" \
   ./*.py troupe/*.py troupe/testing/*.py ../examples/*/*.py "$orders"/*.py
 
 # From here on, only the installed package is on the path.
 for test in tests/*_test.py; do SLOW_SCENARIOS=1 "$bin/python" "$test"; done
-cp conformance_driver.py "$orders"/*.py "$out"
+cp conformance_driver.py "$orders"/*.py ../examples/jobs/jobs.py "$out"
 awk '/^```$/ && block ~ /def test_/ { printf "%s", block } { block = block $0 "\n" } /^```/ { block = "" }' README.md \
   >"$out/guide_test.py"
 selection=''
@@ -45,3 +45,4 @@ launcher driver "$out/conformance_driver.py"
 launcher driver-sync "$out/conformance_driver.py" --sync
 launcher example "$out/example.py"
 launcher orders "$out/orders.py"
+launcher jobs -m uvicorn --app-dir "$out" jobs:app

@@ -101,4 +101,4 @@ async def cancel(job_id: UUID) -> None:
 
 @app.exception_handler(troupe.TroupeError)
 async def report_error(_: Request, error: troupe.TroupeError) -> JSONResponse:
-    return JSONResponse({"detail": str(error)}, 409 if error.code == troupe.Code.ALREADY_EXISTS else 503)
+    return JSONResponse({"detail": str(error)}, 409 if error.reason == "DUPLICATE" else 503)

@@ -68,7 +68,7 @@ export interface RequestOptions<ReplyTo, Context = unknown> {
   replyTo: ReplyTo;
   /** Comes back in the outcome. At most 4 KiB as JSON. */
   context?: Context;
-  /** After this time, at most 365 days, the outcome is `timedOut`. The target may still commit; its reply is dropped. */
+  /** After this time, at most 365 days, the outcome is `timedOut`. The target may still commit. */
   timeoutMs?: number;
 }
 

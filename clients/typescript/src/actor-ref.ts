@@ -68,7 +68,7 @@ export class ActorRef {
     return (await waitIdle(this.caller, this.name, options)) as ActorStatus<State>;
   }
 
-  /** Removes its state, inbox, reminders and dead letters, and cancels a running handler. Returns whether it existed. */
+  /** Removes its state, inbox, reminders and dead letters, and cancels a running handler. False if it had none. */
   async delete(options: CallOptions = {}): Promise<boolean> {
     const { caller, name: actor } = this;
     const { deleted } = await sinceVersion(caller, DELETION_VERSION, "deleting an actor", options, () =>

@@ -17,10 +17,10 @@ export interface ActorStatus<State = unknown> {
   schemaVersion: number;
   /** It has a state that the node cannot show as JSON, such as protobuf without a live host. */
   stateOmitted: boolean;
-  /** It has no work left. Dead letters are not work, nor are reminders that are not due. */
+  /** No work is left. Dead letters are not work, nor are later reminders or its own unanswered requests. */
   idle: boolean;
   running: boolean;
-  /** The messages that it has accepted and not finished, including one that is running. */
+  /** The messages in its inbox, including one that is running, and its reminders that are due. */
   queued: number;
   /** The first of them is in this attempt, or waits for it. It counts from 1, and is 0 if there is none. */
   attempt: number;

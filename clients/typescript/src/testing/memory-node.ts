@@ -192,8 +192,8 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     return actor;
   }
 
-  private enqueue(actor: MemoryActor, message: Message): void {
-    if (actor.inbox.isFull(actor.type.inboxCapacity || LIMITS.queueMessages)) {
+  private enqueue(actor: MemoryActor, message: Message, capacity = 0): void {
+    if (actor.inbox.isFull(capacity || LIMITS.queueMessages)) {
       throw new CallFailure("MAILBOX_FULL", `the inbox of ${actor.name} is full: retry later`);
     }
     actor.inbox.push(message);
@@ -204,7 +204,7 @@ export class MemoryNode implements Backend, Transport, Surroundings {
     const fromActor = message.sender !== undefined;
     // Without a worker, only a client's tell is checked, against the methods of the last one.
     if (!fromActor || this.workerOf(actor.type.name)) methodOf(actor.name, actor.type, message.method, fromActor);
-    this.enqueue(actor, message);
+    this.enqueue(actor, message, fromActor ? 0 : actor.type.inboxCapacity);
   }
 
   private tell(call: Call): object {

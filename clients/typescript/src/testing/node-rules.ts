@@ -153,11 +153,14 @@ export function checkTurn(
   tells.forEach(checkMessage);
   const subject = `the turn of ${actor}`;
   checkLimit(subject, bytesOf(stateJson), "bytes of state", LIMITS.stateBytes);
-  checkLimit(subject, sends.length, "messages and events", LIMITS.turnRows);
+  // A node stores the outcome of a timeout in advance.
+  const timed = sends.filter(({ timeoutMs }) => timeoutMs > 0n);
+  checkLimit(subject, sends.length + timed.length, "messages and events", LIMITS.turnRows);
   checkLimit(subject, reminders.length, "changes to reminders", LIMITS.turnRows);
   checkLimit(subject, tells.length, "tells", LIMITS.tells);
   const texts = [
     ...[...sends, ...tells].flatMap((send) => [send.actor, send.method, send.json, send.replyMethod, send.contextJson]),
+    ...timed.map(({ contextJson }) => contextJson),
     ...reminders.flatMap(({ name, method, json }) => [name, method, json]),
   ];
   const bytes = bytesOf(...texts, type.durable && stored ? replyJson : "");

@@ -6,7 +6,6 @@ import 'failure.dart';
 import 'node.dart';
 import 'scope.dart';
 
-const _majority = 'troupe.majority';
 const _maxTick = Duration(milliseconds: 100);
 const _probeTimeout = Duration(seconds: 3);
 // Another node counts as an alternative for this long after it has said that it serves.
@@ -65,9 +64,8 @@ final class Watchdog {
     health.probing = true;
     try {
       final connection = await node.connect(_probeTimeout, _scope);
-      final reply = await connection.unary('/grpc.health.v1.Health/Check', {'service': _majority}, _probeTimeout, null);
       health
-        ..serving = reply.json['status'] == 'SERVING'
+        ..serving = await connection.serves(_probeTimeout)
         ..lacksCheck = false
         ..answered = _clock.elapsed
         ..alternativeUntil = health.serving ? health.answered + _fresh : Duration.zero;

@@ -171,6 +171,18 @@ class SlowLinkTest(Scenario):
         self.sdk.call("set", key=self.key, value=value)
         self.assert_sent_once(value, ("get", {"key": self.key}), ("set", {"key": self.key, "value": value}), stall=1.5)
 
+    def test_a_call_leaves_a_node_that_freezes_during_a_transfer(self):
+        # A browser waits as long as the whole frame would need on the slowest link.
+        value = os.urandom(40_000 if SDK.transport == "websocket" else 400_000)
+        self.sdk.call("set", key=self.key, value=value)
+        first, second = self.cluster.endpoints(0)[:2]
+        link = self.enterContext(Balancer([first]))
+        link.bytes_per_second = MEGABIT
+        link.loses = lambda _: link.relayed_bytes() > len(value) // 2
+        driver = self.start_driver([link.address, second])
+        self.assertTrue(driver.call("get", key=self.key, timeout_ms=20_000).bytes("value") == value)
+        self.assertGreater(link.relayed_bytes(), len(value) // 2)
+
     def test_a_large_answer_of_release_0_4_keeps_its_connection(self):
         value = os.urandom(300_000)
         old = self.enterContext(ProbedNode([kv_pb2.ListResponse(entries=[{"key": self.key, "value": value}])]))

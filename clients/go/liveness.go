@@ -71,6 +71,10 @@ func transferring(bytesArrived, bytesSent uint64) bool {
 	return bytesArrived >= minTransferBytes || (bytesArrived > 0 && bytesSent >= minTransferBytes)
 }
 
+func (l *liveness) bytesMoved() uint64 {
+	return l.bytesRead.Load() + l.bytesWritten.Load()
+}
+
 func (l *liveness) dial(ctx context.Context, address string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
@@ -135,13 +139,14 @@ func (n *node) probeUntilAnswered() {
 			return
 		}
 		arrived := l.bytesRead.Load() - read
-		// A transfer is not abandoned for a short stall.
-		if slowLink = slowLink || transferring(arrived, written-l.bytesDelivered); !slowLink {
-			l.reportSilence()
-		}
 		allStreamsInUse := outcome == refused && n.readySocket() != nil
 		if silent++; allStreamsInUse || arrived > 0 {
 			silent = 0
+		}
+		// A transfer is not abandoned for a short stall.
+		slowLink = slowLink || transferring(arrived, written-l.bytesDelivered)
+		if !slowLink || silent >= maxSilentProbes {
+			l.reportSilence()
 		}
 	}
 	if socket != nil {
@@ -177,13 +182,19 @@ func (n *node) probe() progress {
 
 // watchdog probes the node until ctx ends, and calls onSilence if it stops answering.
 func (n *node) watchdog(ctx context.Context, onSilence func()) *time.Timer {
+	before := n.liveness.bytesMoved()
 	return time.AfterFunc(probeInterval, func() {
+		// The first probe cannot see a transfer that has stalled just before it.
+		mayHaveStalled := n.liveness.bytesMoved()-before >= minTransferBytes
 		for ctx.Err() == nil {
 			silence := n.liveness.nextSilence()
 			n.suspect()
 			select {
 			case <-silence:
-				onSilence()
+				if !mayHaveStalled {
+					onSilence()
+				}
+				mayHaveStalled = false
 			case <-ctx.Done():
 			case <-time.After(probeInterval):
 			}

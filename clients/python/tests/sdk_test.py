@@ -530,7 +530,7 @@ class SharedLeaseTest(ScriptedNode):
         with self.assertLogs("troupe", logging.WARNING) as logs:
             with self.assertRaises(troupe.UnknownOutcomeError):
                 await self.client.lock("l", lease=self.lease)
-            await until(lambda: logs.output)
+            await until(lambda: logs.output and not self.lease._places)
 
     async def test_an_unanswered_attempt_is_settled_before_the_next_joins(self):
         await self.fail_to_settle()
@@ -1148,6 +1148,8 @@ class WorkerStreamTest(ScriptedNode):
         for start in (self.start_host, self.start_pool_worker):
             self.streams.clear()
             service, old = await start()
+            # A node ends a drained stream only after its results.
+            await until(lambda old=old: old.received.results)
             node = self.client._connection.node
             with self.assertLogs("troupe") as logs:
                 old.responses.put_nowait(None)

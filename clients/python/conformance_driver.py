@@ -521,7 +521,7 @@ class Driver:
     async def do_replay(self, c: Command) -> Json:
         if "actor" in c:
             return {"count": await self.call(c, self.client.actor(c["actor"]).replay_dead_letters)}
-        return {"count": await self.call(c, self.client.replay_dead_letters, c["type"])}
+        return {"count": (await self.call(c, self.client.replay_dead_letters, c["type"])).count}
 
     async def do_host(self, c: Command) -> None:
         worker = counter_worker(c, self.client, self.blocking)

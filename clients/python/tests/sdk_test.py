@@ -590,8 +590,7 @@ class StatusTest(ScriptedNode):
             return virtual_pb2.ReplayDeadLettersResponse(count=2, skipped=1, next_page_token="x" * (len(requests) < 2))
 
         self.serve("ReplayDeadLetters", virtual_pb2.ReplayDeadLettersRequest, answer)
-        with self.assertRaisesRegex(troupe.TroupeError, "4 dead letters are replayed, but 2 are left"):
-            await self.client.replay_dead_letters("a")
+        self.assertEqual(await self.client.replay_dead_letters("a"), troupe.Replayed(count=4, skipped=2))
 
 
 class MessagingTest(ScriptedNode):

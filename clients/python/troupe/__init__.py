@@ -13,7 +13,7 @@ from ._credentials import Tls
 from ._elections import Holder
 from ._encoding import Duration
 from ._kv import AsyncWatch, Changes, Entry, Event
-from ._management import ActorStatus, DeadLetter
+from ._management import ActorStatus, DeadLetter, Replayed
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import Add, AsyncStatePool, Remove, State, Update
 from ._streams import AsyncFeed, AsyncService
@@ -89,6 +89,7 @@ __all__ = [
     "Receipt",
     "Record",
     "Remove",
+    "Replayed",
     "RetryLaterError",
     "RetryPolicy",
     "Service",

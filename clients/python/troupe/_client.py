@@ -15,7 +15,7 @@ from ._credentials import Credentials, FileName, Tls
 from ._elections import Holder
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds
 from ._kv import KeyValue
-from ._management import DeadLetter, S
+from ._management import DeadLetter, Replayed, S
 from ._proto import pubsub_pb2
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import AsyncStatePool
@@ -116,8 +116,8 @@ class AsyncClient(KeyValue):
         """Yields those of all actors of a type. `timeout` applies to each page."""
         return _management.dead_letters_of_type(self._connection, type, timeout)
 
-    async def replay_dead_letters(self, type: str, *, timeout: Duration | None = None) -> int:
-        """Queues those of all actors of a type again, and returns their number. It is not atomic."""
+    async def replay_dead_letters(self, type: str, *, timeout: Duration | None = None) -> Replayed:
+        """Queues those of all actors of a type again. It is not atomic."""
         return await _management.replay_type(self._connection, type, timeout)
 
     async def host(

@@ -14,7 +14,6 @@ from ._proto import virtual_pb2 as pb
 from ._retry import Retry, pauses
 from ._shapes import Shape
 from .errors import (
-    Code,
     DeadlineExceededError,
     InvalidArgumentError,
     OverloadedError,
@@ -83,6 +82,13 @@ class ActorStatus(Generic[S]):
     dead_letter_count: int
     # The oldest ones, at most 10.
     dead_letters: list[DeadLetter]
+
+
+@dataclasses.dataclass(frozen=True)
+class Replayed:
+    count: int
+    # The dead letters that are left, because their actor's inbox is full.
+    skipped: int
 
 
 def _dead_letter(wire: pb.DeadLetterInfo) -> DeadLetter:
@@ -195,7 +201,7 @@ async def dead_letters_of_type(
             yield _dead_letter(each)
 
 
-async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> int:
+async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> Replayed:
     request = pb.ReplayDeadLettersRequest(type=_type_name(name), all=True)
     deadline, count, skipped = time.monotonic() + connection.budget(timeout), 0, 0
     while True:
@@ -207,8 +213,4 @@ async def replay_type(connection: Connection, name: str, timeout: Duration | Non
             raise UnknownOutcomeError(f"at least {count} are replayed; call again for the rest: {error}") from None
         count, skipped, request.page_token = count + page.count, skipped + page.skipped, page.next_page_token
         if not request.page_token:
-            break
-    if skipped:
-        text = f"{count} dead letters are replayed, but {skipped} are left because inboxes are full; call again later"
-        raise TroupeError(text, code=Code.RESOURCE_EXHAUSTED, reason="MAILBOX_FULL")
-    return count
+            return Replayed(count, skipped)

@@ -152,18 +152,24 @@ class JobManagementTest(JobScenario):
         self.assertEqual([next_step(worker, "started")["attempt"] for _ in range(2)], [1, 1])
 
     @slow
-    def test_listings_and_a_replay_cover_all_pages(self) -> None:
+    def test_a_listing_of_actors_covers_all_pages(self) -> None:
+        self.host(self.peer)
+        jobs = range(1010)
+        for first in range(0, len(jobs), 200):
+            for ask in [self.send("ask", job, method="add", arg=1) for job in jobs[first:first + 200]]:
+                ask.result()
+        self.assertCountEqual(self.listed(), map(self.actor, jobs))
+
+    @slow
+    def test_dead_letters_and_their_replay_cover_all_pages(self) -> None:
         self.host(self.peer, retry=ONE_ATTEMPT)
         self.block()
-        jobs, repeats = range(1010), 110
+        jobs, repeats = range(110), 110
         told = [*jobs, *[0] * (repeats - 1)]
-        for first in range(0, len(told), 100):
-            batch = told[first:first + 100]
-            for tell in [self.send_run(job, "tell", outage=self.name, n=1) for job in batch]:
-                tell.result()
-            for wait in [self.send("wait_idle", job) for job in set(batch)]:
-                wait.result()
-        self.assertCountEqual(self.listed(), map(self.actor, jobs))
+        for tell in [self.send_run(job, "tell", outage=self.name, n=1) for job in told]:
+            tell.result()
+        for job in jobs:
+            self.call("wait_idle", job)
         self.assertEqual(self.call("status", 0)["dead_letter_count"], repeats)
         numbers = [each.int64("number") for each in self.call("dead_letters", 0)["dead_letters"]]
         self.assertEqual((len(numbers), numbers), (repeats, sorted(set(numbers))))
@@ -304,12 +310,10 @@ class JobTimeoutTest(JobScenario):
 
 
 class JobCapacityTest(JobScenario):
-    @slow
     def test_a_full_inbox_refuses_tells_but_not_sends(self) -> None:
         self.start_held(self.host(self.peer, inbox_capacity=2), "a")
         self.tell("a", "add", 10)
-        # An SDK may retry this until shortly before its deadline.
-        self.assert_fails(self.send("tell", "a", method="add", arg=5, timeout_ms=3000), "RESOURCE_EXHAUSTED")
+        self.assert_fails(self.send("tell", "a", method="add", arg=5), "RESOURCE_EXHAUSTED")
         self.ask("b", "forward", arg={"to": self.actor("a"), "n": 100})
         node.wait_until("the send is accepted", lambda: self.call("status", "a")["queued"] == 3)
         self.unblock()

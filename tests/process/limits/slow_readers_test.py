@@ -7,6 +7,7 @@ import socket
 import struct
 import subprocess
 import sys
+import threading
 import time
 
 import claims
@@ -88,7 +89,7 @@ class SlowReadersTest(node.NodeTest):
             if window:
                 raw.sendall(call)
                 call = SLOW_SECONDS * http2.frame(8, 0, 1, struct.pack(">I", window // SLOW_SECONDS))
-            send_slowly(raw, call)
+            threading.Thread(target=send_slowly, args=(raw, call), daemon=True).start()
             data = b""
             while True:
                 header = frames.read(9)

@@ -9,6 +9,9 @@ const TTL_MS = 9000;
 /** A node that grants everything, on a clock that the test moves. `answers` overrides its replies by method. */
 function start(t: TestContext) {
   const skip = throttleTimers(t);
+  // Leases also expire by the wall clock.
+  const wall = Date.now();
+  t.mock.method(Date, "now", () => wall);
   const calls: string[] = [];
   const requests: unknown[] = [];
   const answers: Record<string, () => object | undefined> = {};

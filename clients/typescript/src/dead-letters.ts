@@ -11,7 +11,7 @@ export interface DeadLetterInfo {
   number: bigint;
   method: string;
   argument: unknown;
-  /** It has an argument that the node cannot show as JSON, such as protobuf without a live host. */
+  /** It has an argument that cannot be read as JSON, such as protobuf without a live host. */
   argumentOmitted: boolean;
   /** The actor or the reminder that sent it. Both are empty for a client's message. */
   sender: string;
@@ -32,10 +32,19 @@ type Source = { actor: string } | { type: string };
 
 const rpc = VirtualActorService.method;
 
+/** A message may be a dead letter just because its JSON is invalid. */
+function argumentOf(json: string, sizeBytes: number) {
+  try {
+    return { argument: fromJson(json), argumentOmitted: json === "" && sizeBytes > 0 };
+  } catch {
+    return { argument: undefined, argumentOmitted: true };
+  }
+}
+
 export function deadLetterOf(letter: WireLetter): DeadLetterInfo {
   const { actor, number, sender, reminder, error } = letter;
   const { type: method = "", json = "", sizeBytes = 0 } = letter.message ?? {};
-  const message = { method, argument: fromJson(json), argumentOmitted: json === "" && sizeBytes > 0 };
+  const message = { method, ...argumentOf(json, sizeBytes) };
   return { actor, number, ...message, sender, reminder, error, failedMs: Number(letter.failedMs) };
 }
 

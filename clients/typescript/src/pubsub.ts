@@ -141,6 +141,8 @@ export class PubSub {
     };
     const service = stream.serve(
       async ({ response, link }) => {
+        // What `onGap` reloads must not be overwritten by older messages.
+        if (ordered && (response.opened || response.gap)) await lanes.finished();
         if (response.opened && connections++ > 0) reportGap(undefined);
         if (response.gap) reportGap(response.gap.dropped || undefined);
         for (const message of response.messages) {

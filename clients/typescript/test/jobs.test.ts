@@ -34,9 +34,10 @@ test("a wait ends at its timeout or signal, and keeps its node", async (t) => {
 
 test("a value that the node cannot show differs from none", async (t) => {
   const hidden = { size_bytes: 2 };
-  const { client } = connectTo(t, [answering({ state: hidden, dead_letters: [{ message: hidden }, { message: {} }] })]);
+  const dead_letters = [{ message: hidden }, { message: { json: "{" } }, { message: {} }];
+  const { client } = connectTo(t, [answering({ state: hidden, dead_letters })]);
   const { stateOmitted, deadLetters } = await client.actor("job:1").status();
-  assert.deepEqual([stateOmitted, ...deadLetters.map((each) => each.argumentOmitted)], [true, true, false]);
+  assert.deepEqual([stateOmitted, ...deadLetters.map((each) => each.argumentOmitted)], [true, true, true, false]);
 });
 
 test("listings and replays continue after an empty page", async (t) => {
@@ -88,7 +89,7 @@ async function subscribe(t: TestContext, ids: string[], options: SubscribeOption
     await settle();
     return [...running.keys()].join();
   };
-  return { client, subscription, finish, ended: () => socket().frames.some(({ end }) => end) };
+  return { client, socket, subscription, finish, ended: () => socket().frames.some(({ end }) => end) };
 }
 
 test("a subscription runs up to its concurrency, and acknowledges all that run before it ends", async (t) => {
@@ -106,6 +107,13 @@ test("a busy topic keeps its order, holds up no other, and is drained after the 
   assert.deepEqual([await finish(), await finish("b1"), await finish("a1"), drained], ["a1,b1", "a1", "a2", false]);
   await finish("a2");
   await until(() => drained);
+});
+
+test("an ordered subscription reports a gap after the messages before it", async (t) => {
+  let gaps = 0;
+  const { socket, finish } = await subscribe(t, ["a1", "a2"], { concurrency: 2, ordered: true, onGap: () => gaps++ });
+  socket().reply({ id: 2, message: { gap: {} } });
+  assert.deepEqual([await finish("a1"), gaps, await finish("a2"), gaps], ["a2", 0, "", 1]);
 });
 
 test("no waiting message is handled after a drain's timeout, or once the client is closed", async (t) => {

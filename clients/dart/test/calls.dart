@@ -16,6 +16,14 @@ const brief = CallOptions(timeout: Duration(seconds: 1));
 final maxUint64 = BigInt.parse('18446744073709551615');
 
 void callTests() {
+  // This is first, because the VM compiles the handshake now. A client with two nodes might leave the first meanwhile.
+  test('a client with one endpoint connects', () async {
+    final node = await FakeNode.start();
+    final client = TroupeClient([node.endpoint], timeout: deadline);
+    cleanUp(client.close);
+    await roundTrip(client, node);
+  });
+
   test('a write is retried on the next node under its ID, and the next write acknowledges it', () async {
     final (client, a, b) = await startCluster();
     final write = client.kv.increment('k');

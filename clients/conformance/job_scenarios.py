@@ -1,5 +1,6 @@
 """Actors as background jobs: their status, their management, request timeouts and inbox capacity."""
 
+import itertools
 from typing import Any
 
 import node
@@ -44,6 +45,10 @@ class JobScenario(ContextScenario):
     def listed(self) -> list[str]:
         return self.sdk.call("actor_list", type=self.name).list("actors")
 
+    def await_status(self, actor_id: object, field: str, value: object) -> Fields:
+        return node.wait_until(f"{field} of {actor_id} is {value}",
+                               lambda: (status := self.call("status", actor_id))[field] == value and status)
+
     def assert_status(self, status: Fields, **expected: Any) -> None:
         """The fields that are not named must be empty."""
         self.assertEqual({name: status[name] for name in STATUS_FIELDS if status[name]}, expected)
@@ -63,8 +68,8 @@ class JobStatusTest(JobScenario):
         self.start_held(worker, "a")
         self.tell("a", "add", 100)
         wait = self.send("wait_idle", "a")
-        self.assert_status(self.call("status", "a"), exists=True, state={"count": 10}, running=True, queued=2,
-                           attempt=1)
+        self.assert_status(self.await_status("a", "running", True), exists=True, state={"count": 10}, running=True,
+                           queued=2, attempt=1)
         self.assertTrue(wait.replies.empty())
         self.unblock()
         self.assert_status(wait.result(), exists=True, idle=True, state={"count": 111})
@@ -79,6 +84,7 @@ class JobStatusTest(JobScenario):
         self.assertTrue(self.call("actor_delete", "a")["deleted"])
         self.assert_absent("a")
 
+    @slow
     def test_a_job_that_waits_for_a_place_is_queued_and_not_running(self) -> None:
         self.start_held(self.host(self.peer, concurrency=1), "a")
         self.tell("b", "add", 1)
@@ -89,8 +95,7 @@ class JobStatusTest(JobScenario):
     def test_a_job_that_waits_for_a_retry_shows_its_attempt_and_error(self) -> None:
         self.host(self.peer, retry={"initial_backoff_ms": HOUR_MS, "max_backoff_ms": HOUR_MS})
         self.tell("a", "fail", 1)
-        node.wait_until("the first attempt has failed", lambda: self.call("status", "a")["attempt"] == 2)
-        status = self.call("status", "a")
+        status = self.await_status("a", "attempt", 2)
         self.assert_status(status, exists=True, queued=1, attempt=2)
         self.assertIn("refused", status["last_error"])
 
@@ -142,8 +147,11 @@ class JobManagementTest(JobScenario):
         self.assertEqual(self.call("replay", "a")["count"], 1)
         self.assert_ends_with("a", 1)
         self.assertFalse(self.call("replay", "a")["count"])
-        self.send_run("a").result()
-        self.assertEqual([next_step(worker, "started")["attempt"] for _ in range(5)], [1, 2, 3, 1, 1])
+        self.send_run("a", tag="ask").result()
+        # An attempt starts again if its shard's leader moves, as leaders do after a node has started.
+        starts = itertools.groupby((each["tag"], each["attempt"]) for each in iter(worker.event, None)
+                                   if each["step"] == "started")
+        self.assertEqual([next(starts)[0] for _ in range(5)], [("é", 1), ("é", 2), ("é", 3), ("é", 1), ("ask", 1)])
 
     def test_retrying_later_uses_up_no_attempt(self) -> None:
         worker = self.host(self.peer)
@@ -315,7 +323,7 @@ class JobCapacityTest(JobScenario):
         self.tell("a", "add", 10)
         self.assert_fails(self.send("tell", "a", method="add", arg=5), "RESOURCE_EXHAUSTED")
         self.ask("b", "forward", arg={"to": self.actor("a"), "n": 100})
-        node.wait_until("the send is accepted", lambda: self.call("status", "a")["queued"] == 3)
+        self.await_status("a", "queued", 3)
         self.unblock()
         self.assert_ends_with("a", 111)
         self.tell("a", "add", 1000)

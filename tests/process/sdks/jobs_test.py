@@ -220,7 +220,6 @@ class JobsKillTest(JobsServiceTest):
             for submitted, _ in enumerate(callers.map(start, jobs)):
                 if submitted == JOBS // 3:
                     doomed.kill()
-                    self.start_service()
                 elif submitted == 2 * JOBS // 3:
                     self.nodes[2].kill()
             list(callers.map(check, jobs))

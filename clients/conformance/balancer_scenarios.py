@@ -142,7 +142,7 @@ class BalancedNodeFaultTest(BalancedScenario, node.NodeTest):
 
 @slow
 class SlowLinkTest(Scenario):
-    def assert_sent_once(self, value: bytes, *calls: tuple[str, dict[str, Any]], stall: float = 0) -> None:
+    def assert_sent_once(self, value: bytes | str, *calls: tuple[str, dict[str, Any]], stall: float = 0) -> None:
         """Makes each call with one endpoint and with two, all at the same time and on links of their own."""
         prepared = []
         for op, arguments in calls:
@@ -155,7 +155,7 @@ class SlowLinkTest(Scenario):
                     link.stalls = iter([0, stall])
                 prepared.append((links, driver, op, arguments))
         running = [(links, driver.send(op, **arguments)) for links, driver, op, arguments in prepared]
-        encoded = encoded_size(value)
+        encoded = len(value) if isinstance(value, str) else encoded_size(value)
         for links, call in running:
             call.result()
             self.assertAlmostEqual(sum(link.relayed_bytes() for link in links) / encoded, 1, delta=0.05, msg=call.op)
@@ -193,6 +193,15 @@ class SlowLinkTest(Scenario):
         (entry,) = self.start_driver([link.address]).call("list", prefix=self.key)["entries"]
         self.assertTrue(entry.bytes("value") == value)
         self.assertEqual(len(link.client_ports), 1)
+
+    @needs("jobs")
+    def test_a_large_status_is_sent_once(self):
+        actor, order = self.name + ":a", {"outage": self.name, "tag": "x" * 500_000}
+        self.sdk.call("set", key=self.key, value=b"v")
+        self.host(self.peer, retry={"max_attempts": 1})
+        self.sdk.call("tell", actor=actor, method="run", arg=order)
+        self.sdk.call("wait_idle", actor=actor)
+        self.assert_sent_once(order["tag"], ("status", {"actor": actor}), ("wait_idle", {"actor": actor}))
 
     def test_large_messages_are_sent_once(self):
         data, copy = os.urandom(130_000), self.name + "x"

@@ -37,7 +37,9 @@ absl::StatusOr<actor::v1::ActorStatus> VirtualActorClient::WaitUntilIdle(const s
   std::string cause;
   for (absl::Duration left = timeout; left > absl::ZeroDuration(); left = deadline - absl::Now()) {
     const absl::Duration wait = std::min(left, kLongestPoll);
-    auto status = calls_->Poll(&VirtualStub::GetActorStatus, request, wait, std::min(left - wait, kTimeout), cancel);
+    // A large status may take minutes to cross a slow link.
+    const absl::Duration transfer = std::min(left - wait, absl::Minutes(10));
+    auto status = calls_->Poll(&VirtualStub::GetActorStatus, request, wait, transfer, cancel);
     if (status.ok() ? status->idle() : !IsRetryable(status.status())) return status;
     if (status.ok()) backoff = {};
     if (!absl::IsDeadlineExceeded(status.status())) cause = std::string(status.status().message());

@@ -90,7 +90,7 @@ func (a ActorRef) Status(ctx context.Context) (ActorStatus, error) { return a.st
 // outlasts outages, and waits until ctx ends.
 func (a ActorRef) WaitIdle(ctx context.Context) (ActorStatus, error) {
 	for pauses := (retryBackoff{}); ; {
-		poll, cancel := context.WithTimeout(ctx, statusPoll+a.client.timeout)
+		poll, cancel := context.WithTimeout(ctx, statusPoll+max(a.client.timeout, time.Until(a.client.deadline(ctx))))
 		status, err := a.status(poll, statusPoll)
 		cancel()
 		switch {

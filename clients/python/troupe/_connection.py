@@ -39,12 +39,9 @@ _MIN_CHANNEL_AGE = 1.0
 _CONNECT_TIMEOUT = 2.0
 # A node that is cut off from the others answers pings, but not calls. The limit grows with each round of attempts.
 _ATTEMPT_TIMEOUT = 3.0
-# Their calls may wait for a locked key, or carry large values. So an attempt lasts as long as its node serves.
-_WATCHED_SERVICES = (
-    "/troupe.kv.v1.KvService/",
-    "/troupe.messaging.v1.DurableTopicService/",
-    "/troupe.messaging.v1.StatePoolService/",
-)
+# Their calls are small and urgent, so only their attempts have that limit. Others may wait for a locked key or carry
+# large values, and last as long as their node serves.
+_URGENT_SERVICES = ("/troupe.kv.v1.LeaseService/", "/troupe.kv.v1.LockService/")
 # Encoded messages of grpc.health.v1. A generated module would clash with a program's own.
 _CHECK_MAJORITY, _SERVING = b"\x0a\x0ftroupe.majority", b"\x08\x01"
 # The cluster remembers a request ID for this long.
@@ -362,7 +359,7 @@ class Connection:
             if time.time() > send_before:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
-            watched = rpc.path.startswith(_WATCHED_SERVICES)
+            watched = hold < math.inf and not rpc.path.startswith(_URGENT_SERVICES)
             timeout = min(hold + (math.inf if watched else limit), deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = with_traceparent(self.credentials.metadata)

@@ -37,6 +37,8 @@ _DEAD_LETTERS = Rpc(_SERVICE + "ListDeadLetters", pb.ListDeadLettersResponse)
 _REPLAY = Rpc(_SERVICE + "ReplayDeadLetters", pb.ReplayDeadLettersResponse, Retry.WRITE)
 
 _LONG_POLL = 10.0
+# A call needs a finite timeout. This one lets a large status cross a slow link.
+_MAX_POLL_TIMEOUT = 600.0
 # The last long poll ends this much before the deadline, since a call that times out makes the client change nodes.
 _ANSWER_TIME = 0.1
 _PAGE_SIZE = 1000
@@ -147,7 +149,7 @@ async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: D
     while (left := deadline - time.monotonic()) > margin:
         wait, next_poll = min(left - margin, _LONG_POLL), time.monotonic() + next(backoff)
         try:
-            wire = await _poll(connection, actor, wait, min(left, 2 * _LONG_POLL))
+            wire = await _poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT))
             if wire.idle:
                 return _status(wire, shape)
             cause = wire.last_error or "it still has work"
@@ -155,7 +157,7 @@ async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: D
             cause = str(error)
         await asyncio.sleep(min(next_poll, deadline) - time.monotonic())
     await asyncio.sleep(left)
-    raise DeadlineExceededError(f"{actor} is not idle after {budget:g} s: {cause}")
+    raise DeadlineExceededError(f"{actor} was not reported idle within {budget:g} s: {cause}")
 
 
 async def delete(connection: Connection, actor: str, timeout: Duration | None) -> bool:

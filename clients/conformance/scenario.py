@@ -67,6 +67,12 @@ class SharedCluster:
         # These have failed over, so the next scenario would not get the node that it asks for.
         self._drivers.clear()
 
+    def await_balance(self) -> None:
+        """Leaders move to a node some seconds after its start."""
+        stub, request = self.nodes[0].cluster, node.cluster_pb2.GetStatusRequest()
+        node.wait_until("no leader has to move", lambda: stub.GetStatus(request, timeout=node.DEADLINE).balanced,
+                        4 * node.DEADLINE)
+
     def logs(self):
         drivers = node.read_text(self._log).splitlines()[-node.LOG_LINES:]
         return self._owner.circumstances() + "log of the drivers, its end:\n" + "".join(f"  | {x}\n" for x in drivers)
@@ -167,6 +173,11 @@ class Scenario(unittest.TestCase):
 
 class HostingScenario(Scenario):
     """Has shorthands for the actors of the type that `host` declares."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        # These scenarios count the runs of handlers, and a turn runs again if its leader moves.
+        self.cluster.await_balance()
 
     def actor(self, actor_id: object) -> str:
         return f"{self.name}:{actor_id}"

@@ -112,12 +112,12 @@ class LargeReads:
             held = self.call(BACKUP + "HoldShard", shard=self.shard, with_system_rows=True)
             place = {"bucket": held.first_bucket} if method == "ReadBucket" else {"shard": self.shard}
             yield method, Rpc(BACKUP + method, moment=held.moment, **place)
-        for method in ("DescribeActor", "ReadEvents", "ListDeadLetters"):
+        for method in ("DescribeActor", "GetActorStatus", "ReadEvents", "ListDeadLetters"):
             yield f"{method} large", Rpc(ACTORS + method, actor="large:a")
         yield "ListDeadLetters of a type", Rpc(ACTORS + "ListDeadLetters", type="large")
         in_need = {"type": "large", "sorted": True, "needing_attention": True}
         yield "ListVirtualActors in need", Rpc(ACTORS + "ListVirtualActors", **in_need)
-        for method in ("GetState", "WatchState"):
+        for method in ("GetState", "ListStateKeys", "WatchState"):
             yield f"{method} largest", Rpc(POOLS + method, pool="largest")
         for method, fields in (
                 (LEASES + "Describe", {"lease": self.lease, "keys": True}),

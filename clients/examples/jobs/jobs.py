@@ -38,9 +38,10 @@ class Job:
         if document is None:
             raise troupe.NotFoundError(f"there is no document {order.document}")
         await asyncio.sleep(order.work_seconds)  # stands for the slow part
-        ctx.state = Report(words=len(document.value.split()), attempts=ctx.attempt, finished=datetime.now(UTC))
+        now = datetime.now(UTC)
+        ctx.state = Report(words=len(document.value.split()), attempts=ctx.attempt, finished=now)
         ctx.send(f"bill:{order.customer}", "charge", ctx.state.words * Decimal("0.01"))
-        ctx.remind("expiry", "expire", after=order.keep_seconds)
+        ctx.remind("expiry", "expire", at=now + timedelta(seconds=order.keep_seconds))
 
     @troupe.internal
     async def expire(self, ctx: troupe.Context[Report]) -> None:

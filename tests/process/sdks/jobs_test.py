@@ -156,6 +156,13 @@ class JobsRouteTest(JobsServiceTest):
         self.assertEqual(self.show(self.submit(job))["status"], "gone")
         self.assert_billed("ada", 3)
 
+    def test_a_result_is_kept_from_the_end_of_its_job(self) -> None:
+        job = self.submit(Job(3, work_seconds=1))
+        finished = datetime.datetime.fromisoformat(self.show(job, node.DEADLINE)["report"]["finished"])
+        request = virtual_pb2.DescribeActorRequest(actor=f"job:{job.id}")
+        (expiry,) = self.actors().DescribeActor(request, timeout=node.DEADLINE).reminders
+        self.assertAlmostEqual(expiry.due_ms / 1000, finished.timestamp() + job.keep_seconds, delta=0.01)
+
     def test_a_service_that_stops_finishes_its_running_jobs(self) -> None:
         job = self.submit(Job(3, work_seconds=2))
         node.wait_until("the job has started", lambda: self.show(job)["status"] != "queued")

@@ -1,5 +1,6 @@
 """Actors as background jobs: their status, their management, request timeouts and inbox capacity."""
 
+import itertools
 from typing import Any
 
 import node
@@ -44,6 +45,10 @@ class JobScenario(ContextScenario):
     def listed(self) -> list[str]:
         return self.sdk.call("actor_list", type=self.name).list("actors")
 
+    def await_status(self, actor_id: object, field: str, value: object) -> Fields:
+        return node.wait_until(f"{field} of {actor_id} is {value}",
+                               lambda: (status := self.call("status", actor_id))[field] == value and status)
+
     def assert_status(self, status: Fields, **expected: Any) -> None:
         """The fields that are not named must be empty."""
         self.assertEqual({name: status[name] for name in STATUS_FIELDS if status[name]}, expected)
@@ -63,8 +68,8 @@ class JobStatusTest(JobScenario):
         self.start_held(worker, "a")
         self.tell("a", "add", 100)
         wait = self.send("wait_idle", "a")
-        self.assert_status(self.call("status", "a"), exists=True, state={"count": 10}, running=True, queued=2,
-                           attempt=1)
+        self.assert_status(self.await_status("a", "running", True), exists=True, state={"count": 10}, running=True,
+                           queued=2, attempt=1)
         self.assertTrue(wait.replies.empty())
         self.unblock()
         self.assert_status(wait.result(), exists=True, idle=True, state={"count": 111})
@@ -79,6 +84,7 @@ class JobStatusTest(JobScenario):
         self.assertTrue(self.call("actor_delete", "a")["deleted"])
         self.assert_absent("a")
 
+    @slow
     def test_a_job_that_waits_for_a_place_is_queued_and_not_running(self) -> None:
         self.start_held(self.host(self.peer, concurrency=1), "a")
         self.tell("b", "add", 1)
@@ -89,8 +95,7 @@ class JobStatusTest(JobScenario):
     def test_a_job_that_waits_for_a_retry_shows_its_attempt_and_error(self) -> None:
         self.host(self.peer, retry={"initial_backoff_ms": HOUR_MS, "max_backoff_ms": HOUR_MS})
         self.tell("a", "fail", 1)
-        node.wait_until("the first attempt has failed", lambda: self.call("status", "a")["attempt"] == 2)
-        status = self.call("status", "a")
+        status = self.await_status("a", "attempt", 2)
         self.assert_status(status, exists=True, queued=1, attempt=2)
         self.assertIn("refused", status["last_error"])
 
@@ -142,8 +147,11 @@ class JobManagementTest(JobScenario):
         self.assertEqual(self.call("replay", "a")["count"], 1)
         self.assert_ends_with("a", 1)
         self.assertFalse(self.call("replay", "a")["count"])
-        self.send_run("a").result()
-        self.assertEqual([next_step(worker, "started")["attempt"] for _ in range(5)], [1, 2, 3, 1, 1])
+        self.send_run("a", tag="ask").result()
+        # An attempt starts again if its shard's leader moves, as leaders do after a node has started.
+        starts = itertools.groupby((each["tag"], each["attempt"]) for each in iter(worker.event, None)
+                                   if each["step"] == "started")
+        self.assertEqual([next(starts)[0] for _ in range(5)], [("é", 1), ("é", 2), ("é", 3), ("é", 1), ("ask", 1)])
 
     def test_retrying_later_uses_up_no_attempt(self) -> None:
         worker = self.host(self.peer)
@@ -152,18 +160,24 @@ class JobManagementTest(JobScenario):
         self.assertEqual([next_step(worker, "started")["attempt"] for _ in range(2)], [1, 1])
 
     @slow
-    def test_listings_and_a_replay_cover_all_pages(self) -> None:
+    def test_a_listing_of_actors_covers_all_pages(self) -> None:
+        self.host(self.peer)
+        jobs = range(1010)
+        for first in range(0, len(jobs), 200):
+            for ask in [self.send("ask", job, method="add", arg=1) for job in jobs[first:first + 200]]:
+                ask.result()
+        self.assertCountEqual(self.listed(), map(self.actor, jobs))
+
+    @slow
+    def test_dead_letters_and_their_replay_cover_all_pages(self) -> None:
         self.host(self.peer, retry=ONE_ATTEMPT)
         self.block()
-        jobs, repeats = range(1010), 110
+        jobs, repeats = range(110), 110
         told = [*jobs, *[0] * (repeats - 1)]
-        for first in range(0, len(told), 100):
-            batch = told[first:first + 100]
-            for tell in [self.send_run(job, "tell", outage=self.name, n=1) for job in batch]:
-                tell.result()
-            for wait in [self.send("wait_idle", job) for job in set(batch)]:
-                wait.result()
-        self.assertCountEqual(self.listed(), map(self.actor, jobs))
+        for tell in [self.send_run(job, "tell", outage=self.name, n=1) for job in told]:
+            tell.result()
+        for job in jobs:
+            self.call("wait_idle", job)
         self.assertEqual(self.call("status", 0)["dead_letter_count"], repeats)
         numbers = [each.int64("number") for each in self.call("dead_letters", 0)["dead_letters"]]
         self.assertEqual((len(numbers), numbers), (repeats, sorted(set(numbers))))
@@ -304,14 +318,12 @@ class JobTimeoutTest(JobScenario):
 
 
 class JobCapacityTest(JobScenario):
-    @slow
     def test_a_full_inbox_refuses_tells_but_not_sends(self) -> None:
         self.start_held(self.host(self.peer, inbox_capacity=2), "a")
         self.tell("a", "add", 10)
-        # An SDK may retry this until shortly before its deadline.
-        self.assert_fails(self.send("tell", "a", method="add", arg=5, timeout_ms=3000), "RESOURCE_EXHAUSTED")
+        self.assert_fails(self.send("tell", "a", method="add", arg=5), "RESOURCE_EXHAUSTED")
         self.ask("b", "forward", arg={"to": self.actor("a"), "n": 100})
-        node.wait_until("the send is accepted", lambda: self.call("status", "a")["queued"] == 3)
+        self.await_status("a", "queued", 3)
         self.unblock()
         self.assert_ends_with("a", 111)
         self.tell("a", "add", 1000)

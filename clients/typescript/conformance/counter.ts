@@ -151,6 +151,11 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
       context.passivate();
       return context.state.count;
     },
+    destroy(context: Context, { to, n, fail }: { to?: string; n?: number; fail?: boolean }) {
+      if (to !== undefined) (context as Durable).send(to, "add", n);
+      (context as Durable).deleteActor();
+      return fail ? refuse() : context.state.count;
+    },
     run: (context: Context, steps?: Steps) => run(context, steps ?? {}, around),
     ...(command.extended && {
       label(context: Context, label: string) {
@@ -186,11 +191,6 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
         context.state.count += n;
       },
       clear: (context: Durable) => context.deleteState(),
-      destroy(context: Durable, { to, n, fail }: { to?: string; n?: number; fail?: boolean }) {
-        if (to !== undefined) context.send(to, "add", n);
-        context.deleteActor();
-        return fail ? refuse() : context.state.count;
-      },
       request(context: Durable, order: Target & { context?: unknown; times?: number; timeout_ms?: number }) {
         const { to, method, arg, times = 1 } = order;
         const options = { replyTo: "replied", context: order.context, timeoutMs: order.timeout_ms };

@@ -44,7 +44,7 @@ for program in page example; do
   dart compile js --verbosity=warning -O2 --no-source-maps "$program.dart" -o "$target/site/$program.js"
 done
 echo '<!doctype html><output></output>
-<script>dartPrint = (line) => document.querySelector("output").append(line, "\n")</script>
+<script>dartPrint = (line) => document.querySelector("output").append(line, " ")</script>
 <script src="example.js"></script>' >"$target/site/example.html"
 lacks+=', "client_certificates", "environment", "credential_files"'
 printf '{"transport": "websocket", "sends_origin": true, "lacks": [%s]}\n' "$lacks" >"$target/driver-browser.json"

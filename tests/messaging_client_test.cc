@@ -30,13 +30,11 @@ void WaitUntil(const std::function<bool()>& condition) {
   EXPECT_TRUE(condition());
 }
 
-std::atomic<bool> jobs_may_finish = false;
 std::atomic<bool> jobs_fail = false;
 
-class HeldJob : public DurableActor<Balance> {
+class FailingJob : public DurableActor<Balance> {
  public:
   absl::StatusOr<Balance> Handle(const Deposit& deposit, Context&) {
-    if (!jobs_may_finish) return absl::UnavailableError("not yet");
     if (jobs_fail) return absl::InvalidArgumentError("broken");
     mutable_state().set_amount(deposit.amount());
     return state();
@@ -47,7 +45,9 @@ class MessagingClientTest : public ::testing::Test {
  protected:
   static std::unique_ptr<Node> Start(const std::string& listen) {
     App app;
-    app.Virtual<HeldJob, Deposit>("job", VirtualOptions{.retry = {.max_attempts = 10'000, .backoff_multiplier = 1}});
+    app.Virtual<FailingJob, Deposit>("job", VirtualOptions{.retry = {.max_attempts = 1}});
+    app.Virtual<FailingJob, Deposit>("retried",
+                                     VirtualOptions{.retry = {.max_attempts = 10'000, .backoff_multiplier = 1}});
     NodeOptions options;
     options.config.listen = listen;
     options.config.name = "n1";
@@ -199,21 +199,26 @@ TEST_F(MessagingClientTest, AStatePoolIsListedUpdatedAndWatchedUntilItIsDeleted)
   EXPECT_EQ(seen, "3;;");
 }
 
+TEST_F(MessagingClientTest, AWaitForAJobOutlastsARestart) {
+  jobs_fail = true;
+  VirtualActorClient jobs({node_->address()});
+  ASSERT_EQ(ActorClient({node_->address()}).Tell("retried:1", DepositOf(5), {.timeout = kLong}).Wait().status().code(),
+            kOk);
+  EXPECT_EQ(jobs.StatusOf("retried:1", kLong).value().queued(), 1U);
+  EXPECT_EQ(jobs.WaitUntilIdle("retried:1", absl::Milliseconds(200)).status().code(), kDeadlineExceeded);
+  const std::jthread waiter([&] { EXPECT_TRUE(jobs.WaitUntilIdle("retried:1", kLong).value().has_state()); });
+  const std::string address = node_->address();
+  node_.reset();
+  jobs_fail = false;
+  node_ = Start(address);
+}
+
 TEST_F(MessagingClientTest, AJobIsAwaitedReplayedListedAndDeleted) {
-  jobs_may_finish = false;
   jobs_fail = true;
   VirtualActorClient jobs({node_->address()});
   ASSERT_EQ(ActorClient({node_->address()}).Tell("job:1", DepositOf(5), {.timeout = kLong}).Wait().status().code(),
             kOk);
-  EXPECT_EQ(jobs.StatusOf("job:1", kLong).value().queued(), 1U);
-  EXPECT_EQ(jobs.WaitUntilIdle("job:1", absl::Milliseconds(200)).status().code(), kDeadlineExceeded);
-  {
-    const std::jthread waiter([&] { EXPECT_EQ(jobs.WaitUntilIdle("job:1", kLong).value().dead_letter_count(), 1U); });
-    const std::string address = node_->address();
-    node_.reset();
-    jobs_may_finish = true;
-    node_ = Start(address);
-  }
+  EXPECT_EQ(jobs.WaitUntilIdle("job:1", kLong).value().dead_letter_count(), 1U);
   int letters = 0;
   for (const char* of : {"job", "job:1", "job:2"}) {
     EXPECT_EQ(jobs.ForEachDeadLetter(

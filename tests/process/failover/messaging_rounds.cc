@@ -32,9 +32,11 @@ int main(int /*argc*/, char** argv) {
   client.state_pool("sums").Create(R"({"n":0})", 0, kTimeout).value();
 
   std::atomic<uint64_t> consumed = 0, watched = 0;
+  // Without a group, an acknowledged publish counts this subscriber twice until its old node is declared dead.
   const std::jthread subscriber([&](std::stop_token stop) {
     Require(client.Subscribe(
-        "news", [](const auto&) { return absl::OkStatus(); }, {.concurrency = 2, .drain = stop}, kTimeout));
+        "news", [](const auto&) { return absl::OkStatus(); }, {.group = "g", .concurrency = 2, .drain = stop},
+        kTimeout));
   });
   const std::jthread worker([&](std::stop_token stop) {
     Require(client.worker_pool("echo").Serve([](const auto& task) { return task.data; }, {.drain = stop}, kTimeout));

@@ -15,6 +15,19 @@ namespace troupe {
 
 using VirtualStub = actor::v1::VirtualActorService::Stub;
 
+namespace {
+
+// For a change that is safe to repeat and may take many commits. An attempt lasts as long as its node is healthy.
+FailoverOptions LongChangeFailover(absl::Duration timeout) {
+  FailoverOptions options = OwnerFailover(timeout);
+  options.first_share = 1;
+  options.writes = true;
+  options.health = FailoverOptions::kInMajority;
+  return options;
+}
+
+}  // namespace
+
 VirtualActorClient::VirtualActorClient(std::vector<std::string> endpoints, ClientOptions options)
     : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
                                              "an earlier release, which lacks this call")) {}
@@ -62,7 +75,7 @@ absl::StatusOr<uint32_t> VirtualActorClient::Replay(const std::string& actor, ab
   actor::v1::ReplayDeadLettersRequest request;
   request.set_actor(actor);
   request.set_all(true);
-  const auto response = ReplayDeadLetters(request, timeout);
+  const auto response = calls_->Call(&VirtualStub::ReplayDeadLetters, request, LongChangeFailover(timeout));
   if (!response.ok()) return response.status();
   return response->count();
 }
@@ -74,7 +87,7 @@ absl::StatusOr<actor::v1::ReplayDeadLettersResponse> VirtualActorClient::ReplayT
   request.set_all(true);
   actor::v1::ReplayDeadLettersResponse sums;
   do {
-    const auto page = ReplayDeadLetters(request, timeout);
+    const auto page = calls_->Call(&VirtualStub::ReplayDeadLetters, request, LongChangeFailover(timeout));
     if (!page.ok()) return page.status();
     sums.set_count(sums.count() + page->count());
     sums.set_skipped(sums.skipped() + page->skipped());
@@ -152,8 +165,7 @@ absl::StatusOr<actor::v1::DeleteActorResponse> VirtualActorClient::DeleteActor(
     identified.mutable_request_id()->set_first_unacked(id.first_unacked);
   }
   // The actor remembers the ID for longer than this.
-  return calls_->Call(&VirtualStub::DeleteActor, identified,
-                      {.timeout = std::min(timeout, kWritesComeAgain), .writes = true});
+  return calls_->Call(&VirtualStub::DeleteActor, identified, LongChangeFailover(std::min(timeout, kWritesComeAgain)));
 }
 
 absl::StatusOr<actor::v1::ForgetTypeResponse> VirtualActorClient::ForgetType(

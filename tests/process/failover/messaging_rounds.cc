@@ -10,6 +10,7 @@
 
 #include "absl/time/clock.h"
 #include "clients/cpp/messaging/messaging_client.h"
+#include "clients/cpp/virtual_actor_client.h"
 
 namespace {
 
@@ -28,6 +29,8 @@ int main(int /*argc*/, char** argv) {
   // These calls must find out by themselves that their node has failed.
   troupe::MessagingClient producer({argv[1]}, {.ordered_endpoints = true});
   troupe::MessagingClient submitter({argv[1]}, {.ordered_endpoints = true});
+  troupe::VirtualActorClient deleter({argv[1]}, {.ordered_endpoints = true});
+  troupe::VirtualActorClient replayer({argv[1]}, {.ordered_endpoints = true});
   client.topic("log").Create({}, kTimeout).value();
   client.state_pool("sums").Create(R"({"n":0})", 0, kTimeout).value();
 
@@ -62,6 +65,8 @@ int main(int /*argc*/, char** argv) {
     client.state_pool("sums").Update({troupe::StateEdit::Add({"n"}, "1")}, 0, kTimeout).value();
     const std::string echo = submitter.worker_pool("echo").Submit(line, kTimeout).value();
     client.PublishAcked({"news"}, {.max_attempts = 100}, kTimeout).value();
+    deleter.Delete("counter:a", kTimeout).value();
+    replayer.Replay("counter:a", kTimeout).value();
     const absl::Time deadline = absl::Now() + kTimeout;
     while ((consumed < round || watched < round) && absl::Now() < deadline) absl::SleepFor(absl::Milliseconds(10));
     std::cout << echo << " " << sequence << " " << consumed << " " << watched << "\n" << std::flush;

@@ -82,6 +82,23 @@ class BacklogOfFormat12Test(FixtureTest):
         self.backlog.start_worker("shop", "ledger")
         self.assert_books(1600, ticks=[["kept", 1500]])
 
+    def test_messages_keep_their_stored_ids(self):
+        self.assertTrue(all(each.isascii() for each in self.ids.values()), self.ids)
+        self.assert_keeps_ids()
+
+    def test_a_suspect_keeps_its_count_of_crashes(self):
+        # It has crashed four workers. The first made it a suspect, and a suspect gets five starts.
+        for _ in range(2):
+            self.assertEqual(self.backlog.start_worker("crasher").wait(node.DEADLINE), 1)
+        survivor = self.backlog.start_worker("crasher")
+        node.wait_until("it is a dead letter", lambda: self.backlog.describe("crasher:a").dead_letters == 1)
+        self.assertIsNone(survivor.poll())
+
+
+class TimersOfFormat12Test(FixtureTest):
+    FORMAT = "12"
+    BACKUP_FORMAT = 5
+
     def actor_rows(self, backup):
         """The keys and values by their first letter. The manifest must have counted them."""
         actors = json.loads((backup / "MANIFEST").read_text().splitlines()[0])["actors"]
@@ -112,24 +129,16 @@ class BacklogOfFormat12Test(FixtureTest):
         outcomes = [[number, "timeout" if late else number + 1] for number, late in enumerate(expired)]
         self.assertEqual(self.backlog.final_state(WAITER)["outcomes"], outcomes)
 
-    def test_messages_keep_their_stored_ids(self):
-        self.assertTrue(all(each.isascii() for each in self.ids.values()), self.ids)
-        self.assert_keeps_ids()
-
-    def test_a_suspect_keeps_its_count_of_crashes(self):
-        # It has crashed four workers. The first made it a suspect, and a suspect gets five starts.
-        for _ in range(2):
-            self.assertEqual(self.backlog.start_worker("crasher").wait(node.DEADLINE), 1)
-        survivor = self.backlog.start_worker("crasher")
-        node.wait_until("it is a dead letter", lambda: self.backlog.describe("crasher:a").dead_letters == 1)
-        self.assertIsNone(survivor.poll())
-
 
 class RestoredBacklogOfRelease04Test(BacklogOfRelease04Test):
     FROM_BACKUP = True
 
 
 class RestoredBacklogOfFormat12Test(BacklogOfFormat12Test):
+    FROM_BACKUP = True
+
+
+class RestoredTimersOfFormat12Test(TimersOfFormat12Test):
     FROM_BACKUP = True
 
 

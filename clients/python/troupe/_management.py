@@ -14,7 +14,6 @@ from ._proto import virtual_pb2 as pb
 from ._retry import Retry, pauses
 from ._shapes import Shape
 from .errors import (
-    Code,
     DeadlineExceededError,
     InvalidArgumentError,
     OverloadedError,
@@ -38,6 +37,8 @@ _DEAD_LETTERS = Rpc(_SERVICE + "ListDeadLetters", pb.ListDeadLettersResponse)
 _REPLAY = Rpc(_SERVICE + "ReplayDeadLetters", pb.ReplayDeadLettersResponse, Retry.WRITE)
 
 _LONG_POLL = 10.0
+# A call needs a finite timeout. This one lets a large status cross a slow link.
+_MAX_POLL_TIMEOUT = 600.0
 # The last long poll ends this much before the deadline, since a call that times out makes the client change nodes.
 _ANSWER_TIME = 0.1
 _PAGE_SIZE = 1000
@@ -83,6 +84,13 @@ class ActorStatus(Generic[S]):
     dead_letter_count: int
     # The oldest ones, at most 10.
     dead_letters: list[DeadLetter]
+
+
+@dataclasses.dataclass(frozen=True)
+class Replayed:
+    count: int
+    # The dead letters that are left, because their actor's inbox is full.
+    skipped: int
 
 
 def _dead_letter(wire: pb.DeadLetterInfo) -> DeadLetter:
@@ -141,7 +149,7 @@ async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: D
     while (left := deadline - time.monotonic()) > margin:
         wait, next_poll = min(left - margin, _LONG_POLL), time.monotonic() + next(backoff)
         try:
-            wire = await _poll(connection, actor, wait, min(left, 2 * _LONG_POLL))
+            wire = await _poll(connection, actor, wait, min(left, _MAX_POLL_TIMEOUT))
             if wire.idle:
                 return _status(wire, shape)
             cause = wire.last_error or "it still has work"
@@ -149,7 +157,7 @@ async def wait_idle(connection: Connection, actor: str, shape: Shape, timeout: D
             cause = str(error)
         await asyncio.sleep(min(next_poll, deadline) - time.monotonic())
     await asyncio.sleep(left)
-    raise DeadlineExceededError(f"{actor} is not idle after {budget:g} s: {cause}")
+    raise DeadlineExceededError(f"{actor} was not reported idle within {budget:g} s: {cause}")
 
 
 async def delete(connection: Connection, actor: str, timeout: Duration | None) -> bool:
@@ -195,7 +203,7 @@ async def dead_letters_of_type(
             yield _dead_letter(each)
 
 
-async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> int:
+async def replay_type(connection: Connection, name: str, timeout: Duration | None) -> Replayed:
     request = pb.ReplayDeadLettersRequest(type=_type_name(name), all=True)
     deadline, count, skipped = time.monotonic() + connection.budget(timeout), 0, 0
     while True:
@@ -207,8 +215,4 @@ async def replay_type(connection: Connection, name: str, timeout: Duration | Non
             raise UnknownOutcomeError(f"at least {count} are replayed; call again for the rest: {error}") from None
         count, skipped, request.page_token = count + page.count, skipped + page.skipped, page.next_page_token
         if not request.page_token:
-            break
-    if skipped:
-        text = f"{count} dead letters are replayed, but {skipped} are left because inboxes are full; call again later"
-        raise TroupeError(text, code=Code.RESOURCE_EXHAUSTED, reason="MAILBOX_FULL")
-    return count
+            return Replayed(count, skipped)

@@ -114,6 +114,7 @@ uint32_t CountOverdueReminders(const pb::ActorHead& head, int64_t now_ms) {
 }
 
 bool HasStoredWork(const pb::ActorHead& head, int64_t now_ms) {
+  if (head.has_requests() && head.requests().due_ms() <= now_ms) return true;
   return head.inbox().size() > 0 || head.outbox().size() > 0 || head.deleting() ||
          CountOverdueReminders(head, now_ms) > 0 || (head.has_requests() && head.requests().due_ms() <= now_ms);
 }

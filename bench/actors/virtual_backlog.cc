@@ -165,7 +165,7 @@ absl::Status MeasureBacklog(const BenchRun& run) {
 
 absl::Status MeasureStatusUnderBacklog(const BenchRun& run) {
   constexpr uint32_t kMedium = 4, kLarge = 16;
-  constexpr absl::Duration kTimeForSetup = absl::Seconds(3);
+  constexpr absl::Duration kTimeForSetup = absl::Seconds(6);
   const size_t done_meanwhile =
       (1 + kMedium + kLarge) * ((run.config.runs * run.config.seconds + kTimeForSetup) / kJobLength);
   BacklogCluster backlog(run);

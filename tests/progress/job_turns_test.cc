@@ -111,6 +111,19 @@ TEST_F(JobTurnsTest, WaitingMessagesOutliveASelfDeletionButTicksDoNot) {
   EXPECT_EQ(Stored("probe:b"), "response 1 OK 2");
 }
 
+TEST_F(JobTurnsTest, ATickThatIsLoadedLongAfterASelfDeletionDoesNotReviveTheActor) {
+  Block("probe:a", "deletes: true");
+  for (size_t i = 1; i <= 3; ++i) {
+    Act("probe:b", Repeated("sends { actor: 'probe:a' }", kMaxTurnRows));
+    ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").inbox().size() == 1 + i * kMaxTurnRows; }));
+  }
+  Act("probe:a", "reminders { name: 'r' every_ms: 100 act { append: 'tick' } }");
+  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").overflow().ticks_size() == 1; }));
+  Drain();
+  EXPECT_EQ(Runs("tick"), 0U);
+  EXPECT_FALSE(durable::HoldsData(Head("probe:a")));
+}
+
 TEST_F(JobTurnsTest, TheTurnsThatAWorkerRunsAfterADeletionRunAgain) {
   const FakeWorker& worker = Connect("n1", Clerk());
   Call("clerk:a", "add", "40");

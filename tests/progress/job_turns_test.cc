@@ -124,6 +124,22 @@ TEST_F(JobTurnsTest, ATickThatIsLoadedLongAfterASelfDeletionDoesNotReviveTheActo
   EXPECT_FALSE(durable::HoldsData(Head("probe:a")));
 }
 
+TEST_F(JobTurnsTest, ADeletionDropsTheNextStepThatAJobHasSentToItself) {
+  durable::pb::OwnerCall pause;
+  pause.set_kind(durable::pb::OwnerCall::PAUSE);
+  pause.set_shard(cluster_.ShardOf("probe:a"));
+  pause.set_number(1);
+  pause.set_pause_ms(5000);
+  ASSERT_TRUE(cluster_.Route(pause).ok());
+  Act("probe:a", "sends { actor: 'probe:a' act { append: 'old' } } sends { actor: 'probe:b' act { append: 'sent' } }");
+  Delete("probe:a");
+  Act("probe:a", "sends { actor: 'probe:a' act { append: 'new' } }");
+  RestartAll();
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "new");
+  EXPECT_EQ(Stored("probe:b"), "sent");
+}
+
 TEST_F(JobTurnsTest, TheTurnsThatAWorkerRunsAfterADeletionRunAgain) {
   const FakeWorker& worker = Connect("n1", Clerk());
   Call("clerk:a", "add", "40");

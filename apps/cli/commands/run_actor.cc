@@ -273,7 +273,8 @@ Command DefineActor() {
           .summary_column = 33,
           .summary = "inspect and delete virtual actors, and replay dead letters",
           .details =
-              "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist.\n"
+              "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist,\n"
+              "except that every actor of a known type has a status.\n"
               "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
           .examples = "actor replay counter:a 3 --discard"};
 }

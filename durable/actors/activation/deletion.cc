@@ -26,6 +26,16 @@ void MarkDeleted(ActorRecord& record) {
   journal.set_snapshot(journal.last());
 }
 
+// A job that sends each step to itself would outlive its deletion. The mark makes duplicates of such messages, also of
+// those whose delivery is in flight.
+void DropSendsToSelf(ActorRecord& record, const ActorTime& now) {
+  if (record.head().outbox().size() == 0) return;
+  pb::ExpiringRow mark;
+  mark.set_mark(record.head().outbox().last());
+  *mark.mutable_written() = now.Stamp();
+  record.Put(record.keys().Mark(record.name()), mark.SerializeAsString());
+}
+
 }  // namespace
 
 void BeginSelfDeletion(ActorRecord& record) {
@@ -42,6 +52,7 @@ std::optional<CallResult> Deletion::Accept(const pb::OwnerCall& call, const Acto
   pb::TurnOutcome outcome;
   outcome.mutable_reply()->set_json(HoldsData(record_.head()) || !calls_.asks().empty() ? "true" : "false");
   StoreReceipt(record_, call, outcome, now);
+  DropSendsToSelf(record_, now);
   Begin();
   return std::nullopt;
 }

@@ -61,8 +61,8 @@ type VirtualActorServiceClient interface {
 	// moved. A retry is safe. With `skip`, it makes a dead letter of the message that holds up an inbox instead.
 	ReplayDeadLetters(ctx context.Context, in *ReplayDeadLettersRequest, opts ...grpc.CallOption) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
-	// requests get ABORTED. What it has sent is still delivered, and what it has received is still recognized as a
-	// duplicate. A later message activates it with a fresh state. Needs cluster version 11.
+	// requests get ABORTED. What it has sent to others is still delivered, and what it has received is still recognized
+	// as a duplicate. A later message activates it with a fresh state. Needs cluster version 11.
 	DeleteActor(ctx context.Context, in *DeleteActorRequest, opts ...grpc.CallOption) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(ctx context.Context, in *ForgetTypeRequest, opts ...grpc.CallOption) (*ForgetTypeResponse, error)
@@ -195,8 +195,8 @@ type VirtualActorServiceServer interface {
 	// moved. A retry is safe. With `skip`, it makes a dead letter of the message that holds up an inbox instead.
 	ReplayDeadLetters(context.Context, *ReplayDeadLettersRequest) (*ReplayDeadLettersResponse, error)
 	// Removes a durable actor's state, journal, reminders, inbox and dead letters, without a host. The senders of waiting
-	// requests get ABORTED. What it has sent is still delivered, and what it has received is still recognized as a
-	// duplicate. A later message activates it with a fresh state. Needs cluster version 11.
+	// requests get ABORTED. What it has sent to others is still delivered, and what it has received is still recognized
+	// as a duplicate. A later message activates it with a fresh state. Needs cluster version 11.
 	DeleteActor(context.Context, *DeleteActorRequest) (*DeleteActorResponse, error)
 	// Removes a durable type from ListTypes. FAILED_PRECONDITION while it has a host, or an actor with stored data.
 	ForgetType(context.Context, *ForgetTypeRequest) (*ForgetTypeResponse, error)

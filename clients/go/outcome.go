@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"encoding/json"
+	"errors"
 
 	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
@@ -15,9 +16,10 @@ type Outcome[Context, Reply any] struct {
 	Reply   Reply
 	// Err is nil, or an *Error with the failure's code. It matches ErrApplication, or with TimedOut ErrUnknownOutcome.
 	Err error
-	// TimedOut means that the timeout of RequestWithin has passed. The target may still commit.
-	TimedOut bool
 }
+
+// TimedOut reports that the timeout of RequestWithin has passed. The target may still commit.
+func (o Outcome[Context, Reply]) TimedOut() bool { return errors.Is(o.Err, ErrUnknownOutcome) }
 
 func (Outcome[Context, Reply]) markOutcome() {}
 
@@ -48,6 +50,6 @@ func (o *Outcome[Context, Reply]) UnmarshalJSON(text []byte) error {
 		failure.Code = codes.Unknown
 	}
 	failure.OutcomeUnknown = wire.TimedOut
-	o.Err, o.TimedOut = failure, wire.TimedOut
+	o.Err = failure
 	return nil
 }

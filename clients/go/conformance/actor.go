@@ -129,7 +129,7 @@ func counterType[S any, Counting interface {
 		return troupe.None{}, nil
 	})
 	troupe.Handle(t, "replied", func(_ context.Context, t *troupe.Turn[S], o outcome) (troupe.None, error) {
-		event := object{"step": "replied", "sender": t.Sender, "context": o.Context, "timed_out": o.TimedOut}
+		event := object{"step": "replied", "sender": t.Sender, "context": o.Context, "timed_out": o.TimedOut()}
 		if o.Err != nil {
 			event["failure"] = describe(o.Err)
 		} else {

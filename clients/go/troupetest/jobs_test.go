@@ -83,7 +83,7 @@ func TestRequestTimeouts(t *testing.T) {
 			},
 		})
 		timed.Handle(actorType, func(_ context.Context, turn *turn, o outcome) (none, error) {
-			if o.TimedOut != (o.Err != nil) || o.TimedOut != errors.Is(o.Err, troupe.ErrUnknownOutcome) {
+			if o.TimedOut() != (o.Err != nil) || o.TimedOut() != errors.Is(o.Err, troupe.ErrUnknownOutcome) {
 				f.Error(o)
 			}
 			turn.State.Balance += o.Reply

@@ -1,4 +1,4 @@
-import { ActorRef, type ManagedActorRef } from "./actor-ref.js";
+import { ActorRef, type ManagedActorRef, type TypedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
 import { Caller, type CallOptions, type Settings } from "./caller.js";
 import { type DeadLetterInfo, listDeadLetters, replayDeadLetters, type Replayed } from "./dead-letters.js";
@@ -94,16 +94,24 @@ export class Client {
   }
 
   /** Calls are checked against the type: `actor(stock, "tea")`. */
-  actor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): ManagedActorRef<Api>;
-  actor<Api extends ActorApi>(name: ActorName<Api>): ManagedActorRef<Api>;
+  actor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): TypedActorRef<Api>;
+  actor<Api extends ActorApi>(name: ActorName<Api>): TypedActorRef<Api>;
   /** `name` is that of an exposed actor, or the type and ID of a virtual one, such as "counter:42". */
   actor(name: string): ActorRef;
   /** Calls are checked without the definition's code: `actor<typeof stock>("stock:tea")`. */
-  actor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): ManagedActorRef<ApiOf<Type>>;
+  actor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): TypedActorRef<ApiOf<Type>>;
   // `ReturnType`, and a function that is passed on, see only the last signature.
   // eslint-disable-next-line @typescript-eslint/unified-signatures
   actor(name: string): ActorRef;
   actor(type: ActorType | string, id?: string): unknown {
+    return new ActorRef(this.caller, joinName(type, id));
+  }
+
+  /** Like a typed `actor`, and also with its status, deletion and dead letters. */
+  managedActor<Api extends ActorApi>(type: TypedActorType<Api>, id: string): ManagedActorRef<Api>;
+  managedActor<Api extends ActorApi>(name: ActorName<Api>): ManagedActorRef<Api>;
+  managedActor<Type extends ActorType>(name: NameOf<ApiOf<Type>>): ManagedActorRef<ApiOf<Type>>;
+  managedActor(type: ActorType | string, id?: string): unknown {
     return new ActorRef(this.caller, joinName(type, id));
   }
 

@@ -617,6 +617,19 @@ class NodeProcessTest(unittest.TestCase):
 
 
 @needs_node
+class ConsumerTest(unittest.IsolatedAsyncioTestCase):
+    async def test_the_last_commit_of_a_loop_does_not_undo_a_deletion(self):
+        async with troupe.AsyncClient(self.enterContext(Node()).endpoint, timeout=30) as client:
+            topic = client.topic("t")
+            await topic.create()
+            await topic.append_all(3 * [("", "x")])
+            async with contextlib.aclosing(topic.consume("c")) as records:
+                self.assertEqual([(await anext(records)).sequence for _ in range(2)], [1, 2])
+                await topic.delete_consumer("c")
+            self.assertEqual((await topic.describe()).consumers, {})
+
+
+@needs_node
 class DurationTest(unittest.TestCase):
     def test_a_client_takes_a_timedelta_for_each_duration(self):
         long, short = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=1)

@@ -224,7 +224,13 @@ class TextFormTest(RoundTrips):
             cls = type(value)
             self.assertEqual(repr(self.round_trip(value, stored=stored)), repr(value))
             self.round_trip({value: (value, None)}, dict[cls, tuple[cls | None, ...]], {stored: [stored, None]})
-            self.round_trip({"at": value}, TypedDict("Item", {"at": cls}))
+
+    def test_a_typed_dict_holds_plain_json_whatever_its_annotations(self):
+        class Item(TypedDict):
+            price: Decimal
+
+        self.round_trip({"price": 1.5}, Item)
+        self.assert_not_stored({"price": Decimal(1)}, ".*price", Item)
 
     def test_a_union_tells_its_members_apart(self):
         hint = list[datetime.date | datetime.datetime | UUID | Decimal | Literal["never"] | int]

@@ -1,6 +1,5 @@
 """Converts between JSON values and annotated types, such as dataclasses. What does not fit is refused."""
 
-import contextlib
 import dataclasses
 import decimal
 import enum
@@ -208,17 +207,17 @@ class _Dict(Shape):
     kinds = frozenset({dict})
 
     def __init__(self, item: Shape, key: Shape | None = None) -> None:
-        self._item, self._key, self.members = item, key, {}
+        self._item, self._key = item, key
 
     def load(self, value: Any) -> Any:
         self._require(self.holds(value), value)
-        loaded = {key: member(self.members.get(key, self._item).load, value, key, item) for key, item in value.items()}
+        loaded = {key: member(self._item.load, value, key, item) for key, item in value.items()}
         return _rekeyed(self._key.load, loaded) if self._key else loaded
 
     def dump(self, value: Any) -> Any:
         self._require(self.holds(value), value)
         items = (_rekeyed(self._key.dump, value) if self._key else value).items()
-        return {key: member(self.members.get(key, self._item).dump, value, key, item) for key, item in items}
+        return {key: member(self._item.dump, value, key, item) for key, item in items}
 
     def holds(self, value: Any) -> bool:
         return isinstance(value, dict)
@@ -323,22 +322,6 @@ def resolve(annotated: Any, name: str, local_names: dict[str, Any]) -> dict[str,
         raise TypeError(f"cannot read the annotations of {name}: {error}; define it earlier in the module") from None
 
 
-def _needs_conversion(hint: Any) -> bool:
-    if isinstance(hint, type) and (hint in TEXT_FORMS or is_model(hint) or typing.is_typeddict(hint)):
-        return True
-    return any(map(_needs_conversion, typing.get_args(hint)))
-
-
-def _typed_dict(cls: type, seen: dict[type, Shape]) -> Shape:
-    """Its items are plain JSON and unchecked, except models and the types that JSON holds as strings."""
-    shape = seen[cls] = _Dict(ANY)
-    with contextlib.suppress(NameError):
-        for key, hint in typing.get_type_hints(cls).items():
-            if _needs_conversion(hint) and (item := try_build(hint, seen)):
-                shape.members[key] = item
-    return shape
-
-
 def try_build(hint: Any, seen: dict[type, Shape]) -> Shape | None:
     known = len(seen)
     try:
@@ -372,7 +355,8 @@ def _build(hint: Any, seen: dict[type, Shape]) -> Shape:
     if origin is dict and (key := _build(arguments[0], seen)).kinds == {str}:
         return _Dict(_build(arguments[1], seen), key)
     if typing.is_typeddict(hint):
-        return seen.get(hint) or _typed_dict(hint, seen)
+        # Its items stay plain JSON: stored ones were never checked against their annotations.
+        return _Dict(ANY)
     if hint in TEXT_FORMS:
         return _Text(hint)
     if is_model(hint):

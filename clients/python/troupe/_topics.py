@@ -5,9 +5,10 @@ import contextlib
 import dataclasses
 import datetime
 import math
+import time
 from collections.abc import AsyncGenerator, Iterable
 
-from ._connection import JOBS_VERSION, Connection, Rpc
+from ._connection import JOBS_VERSION, Connection, Rpc, time_left
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
@@ -88,6 +89,12 @@ def _record(wire: pb.StoredMessage) -> Record:
     return Record(wire.sequence, to_time(wire.time_ms), wire.subject, wire.data)
 
 
+async def _flush_loops(connection: Connection, topic: str, consumer: str | None = None) -> None:
+    """Python closes an async generator some time after a `break`, so an earlier loop may not have committed yet."""
+    loops = connection.consumer_flushes.items()
+    await asyncio.gather(*(flush() for flush, (of, by) in loops if of == topic and consumer in (None, by)))
+
+
 class _Progress:
     """How far one consumer loop has come. Its commits never undo what another client has done to the cursor."""
 
@@ -101,10 +108,8 @@ class _Progress:
         self.rewinds: int | None = None
 
     async def begin(self) -> None:
-        """Python closes an async generator some time after a `break`, so an earlier loop may not have committed yet."""
-        flushes, name = self._connection.consumer_flushes, (self._topic, self._consumer)
-        await asyncio.gather(*(flush() for flush, each in flushes.items() if each == name))
-        flushes[self._flush] = name
+        await _flush_loops(self._connection, self._topic, self._consumer)
+        self._connection.consumer_flushes[self._flush] = self._topic, self._consumer
 
     def end(self) -> asyncio.Task[None] | None:
         """Starts the last commit, unless the client is closed or this is the child of a fork."""
@@ -186,6 +191,7 @@ class AsyncTopic:
         return _info(await self._connection.write(_UPDATE, request, timeout))
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
+        timeout = await self._before_deletion(None, timeout)
         return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
 
     async def describe(self, *, timeout: Duration | None = None) -> TopicInfo:
@@ -245,7 +251,15 @@ class AsyncTopic:
 
     async def delete_consumer(self, consumer: str, *, timeout: Duration | None = None) -> bool:
         request = pb.DeleteConsumerRequest(topic=self._name, consumer=consumer)
+        timeout = await self._before_deletion(consumer, timeout)
         return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted
+
+    async def _before_deletion(self, consumer: str | None, timeout: Duration | None) -> float:
+        """A loop's late commit would create its consumer again. Returns what is left of the timeout."""
+        deadline = time.monotonic() + self._connection.budget(timeout)
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(_flush_loops(self._connection, self._name, consumer), time_left(deadline))
+        return time_left(deadline)
 
     async def consume(
         self, consumer: str, *, filter: str = "", max_messages: int = 0

@@ -7,7 +7,8 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 NODE = ("durable/actors/**/*.[ch]*", "cluster/app/*.h")
-KITS = ("clients/python/troupe/testing/*.py", "clients/typescript/src/testing/*.ts", "clients/go/internal/memnode/*.go")
+KITS = ("clients/python/troupe/testing/*.py clients/python/troupe/_worker.py", "clients/typescript/src/testing/*.ts",
+        "clients/go/internal/memnode/*.go")
 # The name in the node, and those in KITS. None means that the kit has no such constant.
 LIMITS = {
     "kMaxStateBytes": ("_MAX_STATE_BYTES", "stateBytes", "maxStateBytes"),
@@ -26,7 +27,7 @@ LIMITS = {
     "kMaxMethodsOfType": ("_MAX_METHODS", "methods", "maxMethods"),
     "kMaxTypesOfWorker": (None, None, "maxTypes"),
     "kMaxVirtualIdBytes": ("_MAX_ID_BYTES", "idBytes", "maxIDBytes"),
-    "kMaxQueueMessages": ("_MAX_INBOX_MESSAGES", "queueMessages", "maxQueueMessages"),
+    "kMaxQueueMessages": ("MAX_INBOX_CAPACITY", "queueMessages", "maxQueueMessages"),
     "kMaxQueueBytes": (None, "queueBytes", None),
     "kMaxDeadLetters": ("_MAX_DEAD_LETTERS", "deadLetters", "maxDeadLetters"),
     "kDeadLettersFullPause": ("_DEAD_LETTERS_FULL_PAUSE", "DEAD_LETTERS_FULL_PAUSE_MS", "deadLettersFullPause"),
@@ -58,7 +59,7 @@ def value_of(name: str, source: str) -> int:
 
 
 def main() -> None:
-    node, kits = read(*NODE), [read(each) for each in KITS]
+    node, kits = read(*NODE), [read(*each.split()) for each in KITS]
     differences = []
     for limit, names in LIMITS.items():
         expected = value_of(limit, node)

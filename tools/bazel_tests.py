@@ -30,6 +30,14 @@ def build(job: Job, config: str, *targets: str) -> bool:
         return job.check("build", *command, progress=PROGRESS, cases=0)
 
 
+def build_tests(job: Job) -> None:
+    """Builds all before any test runs. Beside gigabytes of new programs, a test can wait tens of seconds for a disk."""
+    with job.line("build", "the programs and their tests"):
+        targets = (f"--build_tag_filters={ORDINARY}", "--", "//...", "-//bench/...")
+        job.check("build", "tools/run_bazel.sh", "build", "--config=quick", *targets, progress=PROGRESS, cases=0)
+        job.call("sync", "sync", "--file-system", "bazel-quick-bin/")
+
+
 @dataclasses.dataclass(frozen=True)
 class Tests:
     """A selection of test targets. Calling it runs them, and counts each of their cases."""

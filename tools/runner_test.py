@@ -127,7 +127,7 @@ class TestAndLintTest(RunnerCase):
         self.replies["layering_test"] = lambda _: (1, f"wrong layer {both.wait()}")
         self.replies["run_bazel.sh test"] = lambda _: (0, str(both.wait()))
         self.call("test", 1, "run it again: tests/layering_test.sh", r"\d+ passed, 1 failed")
-        self.assert_called("run_bazel.sh build --config=quick //apps:programs")
+        self.assert_called("run_bazel.sh build --config=quick .* -- //... -//bench/...$")
         self.assert_called("run_bazel.sh test --config=quick .* -- //... -//bench/...$")
         self.assert_called("console_test|--cache_test_results", 0)
         self.assert_called("thread_safety.sh")

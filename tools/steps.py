@@ -7,7 +7,7 @@ from functools import partial
 import actions
 import platforms
 from actions import checks, with_go_program
-from bazel_tests import ORDINARY, Tests, build, process_tests
+from bazel_tests import ORDINARY, Tests, build_tests, process_tests
 from job import Job
 
 
@@ -50,10 +50,8 @@ CHECKS = Step("checks", packages="test quick", background=True, run=checks("laye
 
 TEST = [
     CHECKS,
-    # The programs come first, so that the process tests, which mostly wait, run while the others compile.
-    Step("build", lambda job: build(job, "quick", "//apps:programs"), essential=True),
-    Step("tests", Tests("quick", "//... -//bench/...", ORDINARY,
-                        ("--nobuild_tests_only", f"--build_tag_filters={ORDINARY}"))),
+    Step("build", build_tests, essential=True),
+    Step("tests", Tests("quick", "//... -//bench/...", ORDINARY)),
     Step("reference", checks("the reference pages; each library links alone", {
         "reference": "tests/reference_docs_test.py",
         "tables": "tools/reference_tables.py --check",

@@ -235,7 +235,7 @@ Command DefineActor() {
   const std::vector<std::string_view> listing = {"--limit", "--after", "--attention", "--watch"};
   const std::vector<std::string_view> paging = {"--limit", "--after", "--from", "--watch"};
   const std::vector<Subcommand> subcommands = {
-      {"list", ListActorTypes, "print the types, with their workers, backlog and dead letters", {}, {"--watch"}},
+      {"list", ListActorTypes, "print types, workers, backlog and dead letters; + means at least", {}, {"--watch"}},
       {"list", ListActorsOfType, "print the type's durable actors that have stored data", {type}, listing},
       {"describe",
        DescribeVirtualActor,
@@ -255,7 +255,7 @@ Command DefineActor() {
       {"dead-letters", ListActorDeadLetters, "print the failed messages of a type, or of one actor", {either}, paging},
       {"replay", RunActorReplay, "move them all, or one, to the end of their inboxes", {either, number}, {"--discard"}},
       {"skip", RunActorSkip, "make a dead letter of the message that holds up its inbox", {one, number}},
-      {"delete", RunActorDelete, "remove its state, journal, reminders, inbox and dead letters", {one}},
+      {"delete", RunActorDelete, "remove its state, journal, reminders and messages, irreversibly", {one}},
       {"forget", RunActorForget, "remove a type that has no host and no actors from the list", {type}},
   };
   return {.name = "actor",
@@ -272,10 +272,6 @@ Command DefineActor() {
           .subcommands = subcommands,
           .summary_column = 33,
           .summary = "inspect and delete virtual actors, and replay dead letters",
-          .details =
-              "A deletion cannot be undone. Exits with 1 if the type, actor or message does not exist,\n"
-              "except that every actor of a known type has a status.\n"
-              "Times are in UTC, and + marks a count that may be too low. For named actors, use actors.",
           .examples = "actor replay counter:a 3 --discard"};
 }
 

@@ -227,14 +227,13 @@ Command DefineAuth() {
                     {"--role", "ROLE", "user: a role to grant or revoke"},
                     {"--ttl", "TIME", "token: expire after this time, such as 24h or 30d (default: never)"}},
           .subcommands = subcommands,
-          .summary = "manage users, roles and tokens",
+          .summary = "manage users, roles and tokens, which apply only with TLS",
           .details =
-              "auth role add|grant|revoke NAME [PERMISSION...]    create a role, or change its permissions\n"
+              "auth role add|grant|revoke NAME [--FLAG...]        create or change a role; its flags can repeat\n"
               "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
               "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
               "auth role|user remove NAME, auth token revoke ID   delete one; a user's tokens are revoked too\n"
-              "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller\n"
-              "A PERMISSION is a \"role\" flag, repeatable; an empty prefix matches all. Roles apply only with TLS.",
+              "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller",
           .examples = "auth role add app --read=app/ --write=app/ --call=calculator"};
 }
 

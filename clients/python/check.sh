@@ -38,7 +38,7 @@ selection=''
   -W error::pytest.PytestAssertRewriteWarning -k "$selection" orders_test.py guide_test.py)
 awk '/^```python$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$out/example.py"
 launcher() {
-  printf '#!/usr/bin/env bash\nexec %s\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"
+  printf '#!/usr/bin/env bash\nexec %s"$@"\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"
   chmod +x "$out/$1"
 }
 launcher driver "$out/conformance_driver.py"

@@ -50,7 +50,10 @@ class ReadMemoryTest(node.NodeTest):
                     next(call)
                     served += 1
                 except grpc.RpcError as error:
-                    self.assertIn(error.code(), OVERLOADED, f"{name}: {error.details()}")
+                    # A transaction may have written, so a reply that exceeds the budget must not invite a retry.
+                    dropped = name.startswith("Txn") and "too many unread replies" in error.details()
+                    expected = (grpc.StatusCode.UNKNOWN,) if dropped else OVERLOADED
+                    self.assertIn(error.code(), expected, f"{name}: {error.details()}")
                 call.cancel()
             self.assertGreater(served, 0, name)
             self.assert_bounded(f"{name}, {served} served")

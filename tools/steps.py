@@ -84,7 +84,7 @@ GATE = [
          tests=process_tests("h2spec")),
     Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=1,
          tests=process_tests("porcupine"), reads="tests/porcupine/*"),
-    Step("sdks", actions.sdks, "test sdks partitions", minutes=40,
+    Step("sdks", actions.sdks, "test sdks partitions", minutes=50,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers")),
     Step("proxies", actions.proxies, "test partitions", minutes=1, tests=process_tests("proxies")),

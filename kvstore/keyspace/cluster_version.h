@@ -32,6 +32,8 @@ inline constexpr uint32_t kDataRowsVersion = 11;
 inline constexpr uint32_t kActorOperationsVersion = 11;
 // Release 0.5. Transactions wait by age and share locks, and a batch read is one message for each shard.
 inline constexpr uint32_t kProgressVersion = 12;
+// The keyspaces of etcd's API.
+inline constexpr uint32_t kKeyspacesVersion = 12;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = kProgressVersion;
 

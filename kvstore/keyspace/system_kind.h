@@ -11,6 +11,7 @@ enum class SystemKind : uint8_t {
   kAuth = 1,      // users, roles and tokens
   kActor = 2,     // durable actors (durable/actors/actor_rows.h)
   kActorDue = 3,  // when each of them has work to do
+  kEtcd = 4,      // the keyspaces of etcd's API (kvstore/etcd/model/rows.h)
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
   kLease = 128,      // kvstore/leases
   kHistory = 129,    // the changes that watches read (replica/history.h)
@@ -22,7 +23,7 @@ constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease;
 
 // For kinds that come from another process.
 constexpr bool IsKnownKind(uint32_t kind) {
-  return kind <= static_cast<uint32_t>(SystemKind::kActorDue) ||
+  return kind <= static_cast<uint32_t>(SystemKind::kEtcd) ||
          (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kActorType));
 }
 

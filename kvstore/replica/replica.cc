@@ -277,6 +277,23 @@ void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& cont
   Advance(context);
 }
 
+void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
+  Parts& p = *parts_;
+  if (!p.leads()) p.Wake();
+  for (auto& [call, reply] : calls) {
+    if (host_.listener == nullptr) {
+      reply(absl::UnimplementedError(absl::StrCat(ShardName(shard_), " has no listener")));
+    } else if (!call.writes) {
+      p.reads.Add(std::move(call), std::move(reply));
+    } else if (p.leads()) {
+      host_.listener->OnCall(shard_, /*confirmed=*/nullptr, call, reply);
+    } else {
+      reply(replica::NotLeaderError(shard_));
+    }
+  }
+  Advance(context);
+}
+
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
   if (p.reads.scans() + p.reader.running_scans() >= kMaxScans) return reply(replica::BusyError(shard_));

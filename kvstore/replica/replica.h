@@ -65,6 +65,7 @@ class Replica : public Actor<Replica> {
   void Handle(GoOnReading, Context& context);
   void Handle(Batch<WriteKeys>& writes, Context& context);
   void Handle(Batch<ReadKey>& reads, Context& context);
+  void Handle(Batch<ListenerCall>& calls, Context& context);
   void Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& context);
   void Handle(ScanShard scan, Reply<ScanResult> reply, Context& context);
   void Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context);

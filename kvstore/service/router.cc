@@ -94,7 +94,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
       span_.SetAttribute("troupe.leader", router_.routes_.NodeNameOf(target->replica));
       span_.SetAttribute("troupe.attempts", absl::StrCat(number));
     }
-    const Duration patience = target->watched ? left : std::min(left, kPatience);
+    const Duration patience = target->watched || AtMostOnce() ? left : std::min(left, kPatience);
     const bool at_local_leader = target->here && !target->guessed;
     is_away_ = true;
     target->address.Ask(M(message_), patience)
@@ -102,7 +102,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
                tried = std::move(tried)](Outcome<Result> outcome) mutable {
           self->Take(number, target, patience, std::move(tried), std::move(outcome));
         });
-    if (!at_local_leader) FollowLeader();
+    if (!at_local_leader && !AtMostOnce()) FollowLeader();
   }
 
   void TryNewLeader() override {
@@ -115,6 +115,12 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   static constexpr int kGivenUp = -1;  // for `tries_`
 
   bool MaybeDone() const { return unanswered_ > 0 || maybe_done_; }
+
+  // Such a request has one try at a time, and the next only after a refusal.
+  bool AtMostOnce() const {
+    if constexpr (std::is_same_v<M, ListenerCall>) return message_.writes;
+    return false;
+  }
 
   void WaitForNewLeader() {
     if (!waits_for_leader_.exchange(true)) router_.WaitForNewLeader(shard_, this->shared_from_this());
@@ -144,7 +150,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     }
     const absl::Status& status = outcome.status();
     const bool refused = absl::IsUnavailable(status), late = absl::IsDeadlineExceeded(status);
-    const bool unknown = late || absl::IsUnknown(status) || (std::is_same_v<M, WriteKeys> && AnswerWasLost(status));
+    const bool writes = std::is_same_v<M, WriteKeys> || AtMostOnce();
+    const bool unknown = late || absl::IsUnknown(status) || (writes && AnswerWasLost(status));
     if (unknown) maybe_done_ = true;
     --unanswered_;
     bool may_queue = false;  // then silence says nothing about the leader
@@ -152,6 +159,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     if (refused || (unknown && (!late || (patience >= kTimeToAnswer && !may_queue)))) {
       router_.routes_.Refused(shard_, target);  // the next try, or the next request, may find another leader
     }
+    if (unknown && AtMostOnce()) return Answer(late ? status : absl::UnknownError(status.message()));
     if (number != tries_) return;
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
@@ -175,7 +183,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const Instant next = executor.Now() + kRetryPause;
     if (next + kAnswerBefore < deadline_) {
       is_away_ = false;
-      WaitForNewLeader();
+      if (!AtMostOnce()) WaitForNewLeader();
       (void)executor.RunAt(next, [self = this->shared_from_this(), number] { self->TryAfter(number); });
     } else {
       GiveUp(number, why);
@@ -405,6 +413,10 @@ Future<std::vector<WriteOutcome>> Router::WriteLocally(WriteKeys request, Durati
 
 Future<ChangePage> Router::Changes(ShardId shard, ReadChanges read, Duration timeout) {
   return AskShard(shard, std::move(read), timeout);
+}
+
+Future<ListenerAnswer> Router::CallListener(ShardId shard, ListenerCall call, Duration timeout) {
+  return AskShard(shard, std::move(call), timeout);
 }
 
 absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& what) const {

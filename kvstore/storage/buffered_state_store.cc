@@ -76,6 +76,8 @@ absl::StatusOr<StateReading> BufferedStateStore::Read(StateId state, const std::
     lock.Unlock();
     return store_->Read(state, keys, from);
   }
+  // The buffered rows would hide that the others are gone.
+  if (deferred->dropped) return absl::UnavailableError("the state is being dropped");
   StateReading reading{.records = std::vector<std::optional<Record>>(keys.size())};
   if (from == ReadFrom::kDisk) {
     reading.revision = deferred->buffer.merged().applied->revision;

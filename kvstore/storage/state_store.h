@@ -77,7 +77,7 @@ struct StateStats {
   // than 2,048 of either. Above that the number of keys comes from a sample, and bytes may be those on disk.
   uint64_t approximate_keys = 0;
   uint64_t approximate_bytes = 0;
-  uint64_t actor_bytes = 0;  // an estimate of the actors' rows alone, before compression
+  uint64_t actor_bytes = 0;  // an estimate of the rows of actors and etcd keyspaces alone, before compression
 };
 
 // A state as it was at one moment. Holds disk space while it lives, and must not outlive its store. One thread at a

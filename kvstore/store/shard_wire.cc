@@ -61,9 +61,37 @@ struct WireFormat<ShardState> {
   }
 };
 
+template <>
+struct WireFormat<ListenerCall> {
+  using Proto = internal::v1::ShardListenerCall;
+  static constexpr std::string_view kName = "kv.ListenerCall";
+  static Proto ToProto(ListenerCall call) {
+    Proto out;
+    out.set_payload(std::move(call.payload));
+    out.set_writes(call.writes);
+    return out;
+  }
+  static absl::StatusOr<ListenerCall> FromProto(Proto proto) {
+    return ListenerCall{std::move(*proto.mutable_payload()), proto.writes()};
+  }
+};
+
+template <>
+struct WireFormat<ListenerAnswer> {
+  using Proto = internal::v1::ShardListenerAnswer;
+  static Proto ToProto(ListenerAnswer answer) {
+    Proto out;
+    out.set_payload(std::move(answer.payload));
+    return out;
+  }
+  static absl::StatusOr<ListenerAnswer> FromProto(Proto proto) {
+    return ListenerAnswer{std::move(*proto.mutable_payload())};
+  }
+};
+
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
-                 ReadBucketPart, ReadChanges, BarrierStep, ReadKeyBatch>();
+                 ReadBucketPart, ReadChanges, BarrierStep, ReadKeyBatch, ListenerCall>();
   cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles, ScanShards>();
 }
 

@@ -101,6 +101,7 @@ WriteKey Get(ShardWriteKey& from) {
 }
 
 char FormatOf(const WriteKey& write) {
+  if (write.kind == SystemKind::kEtcd) return replica::kProgressFormat;
   if (write.kind >= SystemKind::kTxn) return replica::kTransactionsFormat;
   if (write.lease != 0 || write.stamped || write.step != TxnStep() || IsTransient(write.kind)) {
     return replica::kCoordinationFormat;

@@ -297,6 +297,18 @@ constexpr uint64_t PinnedView(uint32_t node, uint64_t token) {
 constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
 constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
 
+// A request for the ShardListener on the shard's leader. The replica passes it on unread. Needs cluster version 12.
+struct ListenerAnswer {
+  std::string payload;
+};
+struct ListenerCall {
+  using Result = ListenerAnswer;
+  std::string payload;
+  // A read is confirmed first, like any linearizable one. A write has no request ID, so the router retries it only
+  // after kUnavailable, which must mean that it had no effect.
+  bool writes = false;
+};
+
 struct CopyState {
   uint32_t node = 0;  // the number of the copy's node
   bool voter = false;

@@ -11,6 +11,12 @@
 
 namespace troupe {
 
+template <typename R>
+class Reply;
+struct ConfirmedState;
+struct ListenerAnswer;
+struct ListenerCall;
+
 // An attempt of a transaction across shards that has an intent or a decision in a shard.
 struct UnfinishedAttempt {
   std::string name;
@@ -35,6 +41,10 @@ class ShardListener {
   virtual void OnAttemptOverdue(ShardId /*shard*/, const UnfinishedAttempt& /*attempt*/) {}
   // An older request, or a snapshot, waits for the attempt's locks. Called again and again while that is so.
   virtual void OnYieldWanted(const UnfinishedAttempt& /*attempt*/) {}
+  // One listener answers or takes the reply. `confirmed` is null for a write. The state does not change during this
+  // call, so it may be read from memory.
+  virtual void OnCall(ShardId /*shard*/, const ConfirmedState* /*confirmed*/, ListenerCall& /*call*/,
+                      Reply<ListenerAnswer>& /*reply*/) {}
 };
 
 }  // namespace troupe

@@ -64,6 +64,8 @@ struct StateDamaged {
 struct ConfirmedState {
   StateId state;       // has every acknowledged write, unless it has been dropped since
   uint64_t clock = 0;  // the shard's
+  raft::Term term = {};
+  std::shared_ptr<const ShardClock> running_clock = nullptr;  // for later readings in this term
 };
 struct ConfirmRead {
   using Result = ConfirmedState;

@@ -10,7 +10,8 @@ namespace troupe::replica {
 
 template <typename Predicate>
 void ReadQueue::RemoveIf(ReadBatch& batch, Predicate remove) {
-  keys_ -= std::erase_if(batch.keys, remove) + std::erase_if(batch.key_batches, remove);
+  keys_ -=
+      std::erase_if(batch.keys, remove) + std::erase_if(batch.key_batches, remove) + std::erase_if(batch.calls, remove);
   scans_ -= std::erase_if(batch.scans, remove) + std::erase_if(batch.confirmations, remove);
   changes_ -= std::erase_if(batch.changes, remove);
 }
@@ -31,6 +32,12 @@ void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
   if (changes_ >= kMaxWaitingReads) return reply(BusyError(shard_));
   ++changes_;
   waiting_.changes.emplace_back(std::move(read), std::move(reply));
+}
+
+void ReadQueue::Add(ListenerCall&& call, Reply<ListenerAnswer>&& reply) {
+  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  ++keys_;
+  waiting_.calls.emplace_back(std::move(call), std::move(reply));
 }
 
 void ReadQueue::Add(ScanShard&& scan, Reply<ScanResult>&& reply) {
@@ -91,6 +98,7 @@ void ReadQueue::OnSharedRound(uint64_t id, bool confirmed, const raft::Raft& raf
 void ReadQueue::Retry(ReadBatch batch) {
   std::ranges::move(batch.keys, std::back_inserter(waiting_.keys));
   std::ranges::move(batch.key_batches, std::back_inserter(waiting_.key_batches));
+  std::ranges::move(batch.calls, std::back_inserter(waiting_.calls));
   std::ranges::move(batch.scans, std::back_inserter(waiting_.scans));
   std::ranges::move(batch.changes, std::back_inserter(waiting_.changes));
   std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
@@ -116,7 +124,7 @@ std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
   confirmed_.pop_front();
   if (batch.last_proposed > applied) HoldScansAfterProposals(batch);
   DropAbandoned(batch);
-  keys_ -= batch.keys.size() + batch.key_batches.size();
+  keys_ -= batch.keys.size() + batch.key_batches.size() + batch.calls.size();
   scans_ -= batch.scans.size() + batch.confirmations.size();
   changes_ -= batch.changes.size();
   return batch;

@@ -31,10 +31,12 @@ struct ReadBatch {
   ChangeReads changes;
   std::vector<std::pair<ConfirmRead, Reply<ConfirmedState>>> confirmations;  // these count as scans
   KeyBatchReads key_batches;                                                 // each counts as one key
+  std::vector<std::pair<ListenerCall, Reply<ListenerAnswer>>> calls;         // likewise
   raft::LogIndex last_proposed = {};                                         // when the round began
 
   bool empty() const {
-    return keys.empty() && scans.empty() && changes.empty() && confirmations.empty() && key_batches.empty();
+    return keys.empty() && scans.empty() && changes.empty() && confirmations.empty() && key_batches.empty() &&
+           calls.empty();
   }
 };
 
@@ -46,6 +48,7 @@ class ReadQueue {
   void Add(ReadKey&& read, Reply<KeyReading>&& reply);
   void Add(ReadKeyBatch&& read, Reply<KeyReadings>&& reply);
   void Add(ReadChanges&& read, Reply<ChangePage>&& reply);
+  void Add(ListenerCall&& call, Reply<ListenerAnswer>&& reply);
   // The caller limits scans, because running ones count too.
   void Add(ScanShard&& scan, Reply<ScanResult>&& reply);
   void Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply);

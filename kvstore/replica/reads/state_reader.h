@@ -178,9 +178,11 @@ class StateReader {
   template <typename Context, typename OnError>
   bool ServeBatch(ReadBatch batch, ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
     for (auto& [scan, reply] : batch.scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
-    for (auto& [confirm, reply] : batch.confirmations) {
-      ++reads_served_;
-      reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
+    if (!batch.confirmations.empty() || !batch.calls.empty()) {
+      const ConfirmedState confirmed{state_.id(), host_.shard_clock->Now(context.Now()), term, host_.shard_clock};
+      reads_served_ += batch.confirmations.size() + batch.calls.size();
+      for (auto& [confirm, reply] : batch.confirmations) reply(confirmed);
+      for (auto& [call, reply] : batch.calls) host_.listener->OnCall(shard_, &confirmed, call, reply);
     }
     std::ranges::move(batch.changes, std::back_inserter(confirmed_changes_));
     while (!batch.keys.empty() || !batch.key_batches.empty()) {

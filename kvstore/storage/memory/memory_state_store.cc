@@ -213,8 +213,9 @@ absl::StatusOr<StateStats> MemoryStateStore::Stats(const std::vector<StateId>& s
     const MemoryState& content = Find(disk_->now(), state);
     stats.approximate_keys += content.records.size();
     for (const auto& [key, record] : content.records) stats.approximate_bytes += key.size() + record.value.size();
-    for (const auto& [key, row] : RecordsOf(content, SystemKind::kActor))
-      stats.actor_bytes += key.size() + row.value.size();
+    for (const SystemKind kind : {SystemKind::kActor, SystemKind::kEtcd}) {
+      for (const auto& [key, row] : RecordsOf(content, kind)) stats.actor_bytes += key.size() + row.value.size();
+    }
   }
   stats.approximate_bytes += stats.actor_bytes;
   return stats;

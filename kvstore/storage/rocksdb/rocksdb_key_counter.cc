@@ -169,7 +169,7 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
     known_keys += all_keys;
     uncompressed_bytes += std::max(stored, Scale(scaled_bytes, all_keys, keys));
   }
-  if (kind_ == SystemKind::kActor) total.actor_bytes = uncompressed_bytes;
+  if (kind_ != SystemKind::kNone) total.actor_bytes = uncompressed_bytes;
   // States that the scan has not reached are assumed to have as many keys per byte as the others.
   total.approximate_keys = known_keys + std::max(unread_keys, Scale(known_keys, unread_bytes, known_bytes));
   return total;

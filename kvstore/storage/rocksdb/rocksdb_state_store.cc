@@ -209,7 +209,8 @@ RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rock
       damage_(std::move(damage)),
       layouts_(*db_),
       key_counter_(*db_, FirstEmptyState(*db_, {kOrdered, kData})),
-      actor_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kActor) {}
+      actor_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kActor),
+      etcd_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kEtcd) {}
 
 RocksDbStateStore::~RocksDbStateStore() {
   const rocksdb::Status closed = db_->Close();
@@ -250,6 +251,7 @@ void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
   sparse_prefixes_.Record(state, change);
   key_counter_.Record(state, change);
   actor_row_counter_.Record(state, change);
+  etcd_row_counter_.Record(state, change);
   if (!change.layout.has_value()) return;
   layouts_.Set(state, *change.layout);
   // The old rows are compacted while the conversion goes on, so that it needs little space however large the state is.
@@ -443,6 +445,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   sparse_prefixes_.Forget(state);
   key_counter_.Forget(state);
   actor_row_counter_.Forget(state);
+  etcd_row_counter_.Forget(state);
   layouts_.Forget(state);
   DeleteTablesOf(state, *db_);
   for (const RowType& type : RowTypes()) {
@@ -459,10 +462,12 @@ absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& 
   if (const rocksdb::Status damage = damage_->status(); !damage.ok()) return ToStatus(damage, "compact", directory_);
   absl::StatusOr<StateStats> stats = key_counter_.Count(states, kStatsScanTime);
   if (!stats.ok()) return stats;
-  const absl::StatusOr<StateStats> actor_rows = actor_row_counter_.Count(states, kStatsScanTime / 3);
-  if (!actor_rows.ok()) return actor_rows.status();
-  stats->approximate_bytes += actor_rows->approximate_bytes;
-  stats->actor_bytes = actor_rows->actor_bytes;
+  for (KeyCounter* counter : {&actor_row_counter_, &etcd_row_counter_}) {
+    const absl::StatusOr<StateStats> rows = counter->Count(states, kStatsScanTime / 3);
+    if (!rows.ok()) return rows.status();
+    stats->approximate_bytes += rows->approximate_bytes;
+    stats->actor_bytes += rows->actor_bytes;
+  }
   return stats;
 }
 

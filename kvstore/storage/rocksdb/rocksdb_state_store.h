@@ -95,6 +95,7 @@ class RocksDbStateStore final : public StateStore {
   LayoutCache layouts_;
   KeyCounter key_counter_;
   KeyCounter actor_row_counter_;
+  KeyCounter etcd_row_counter_;
   DeletedRanges dropped_;
   DeletedRanges slow_ranges_;
   SparsePrefixes sparse_prefixes_;

@@ -86,7 +86,11 @@ std::shared_ptr<const TlsCredentials> TlsContext::credentials() const {
 std::unique_ptr<TlsStream> TlsContext::Accept(int fd, Protocol protocol) const {
   SSL* ssl = NewSsl(*credentials());
   SSL_set_accept_state(ssl);
-  SSL_set_app_data(ssl, const_cast<char*>(protocol == Protocol::kHttp2 ? "h2" : "http/1.1"));
+  // For SelectProtocol in tls_credentials.cc: names by preference, each after its length.
+  const char* names = protocol == Protocol::kHttp2   ? "\x02h2"
+                      : protocol == Protocol::kHttp1 ? "\x08http/1.1"
+                                                     : "\x08http/1.1\x02h2";
+  SSL_set_app_data(ssl, const_cast<char*>(names));
   return std::make_unique<TlsStream>(fd, ssl);
 }
 

@@ -43,8 +43,8 @@ struct TlsState {
 // Thread-safe.
 class TlsContext {
  public:
-  // What a server selects by ALPN.
-  enum class Protocol { kHttp2, kHttp1 };
+  // What a server selects by ALPN. kHttp1OrHttp2 prefers HTTP/1.1, which gRPC clients do not offer.
+  enum class Protocol { kHttp2, kHttp1, kHttp1OrHttp2 };
 
   // An error names the file, what is wrong with it, and the remedy.
   static absl::StatusOr<std::shared_ptr<TlsContext>> Load(TlsOptions options);

@@ -148,14 +148,10 @@ absl::StatusOr<Certificates> VerifyChain(X509_STORE* roots, const Certificates& 
 int SelectProtocol(SSL* ssl, const unsigned char** selected, unsigned char* selected_size, const unsigned char* offered,
                    unsigned offered_size, void* /*unused*/) {
   const std::string_view wanted = static_cast<const char*>(SSL_get_app_data(ssl));
-  // OpenSSL has checked that the list consists of names, each after its length.
-  for (unsigned at = 0; at < offered_size; at += 1 + offered[at]) {
-    if (std::string_view(reinterpret_cast<const char*>(offered) + at + 1, offered[at]) != wanted) continue;
-    *selected = offered + at + 1;
-    *selected_size = offered[at];
-    return SSL_TLSEXT_ERR_OK;
-  }
-  return SSL_TLSEXT_ERR_ALERT_FATAL;
+  const int outcome = SSL_select_next_proto(const_cast<unsigned char**>(selected), selected_size,
+                                            reinterpret_cast<const unsigned char*>(wanted.data()),
+                                            static_cast<unsigned>(wanted.size()), offered, offered_size);
+  return outcome == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 
 OpenSslPtr<SSL_CTX> NewSslContext(const Certificates& cas) {

@@ -40,8 +40,8 @@ rlim_t MostDescriptors() {
 
 class NodePort::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls)
-      : loop_(std::move(loop)), tls_(std::move(tls)) {}
+  Impl(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls, ClientProtocols protocols)
+      : loop_(std::move(loop)), tls_(std::move(tls)), serves_http1_(protocols == ClientProtocols::kGrpcAndHttp1) {}
   ~Impl() {
     for (const int fd : listeners_) close(fd);
   }
@@ -71,6 +71,7 @@ class NodePort::Impl : public std::enable_shared_from_this<Impl> {
 
   const std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<TlsContext> tls_;
+  const bool serves_http1_;
   std::string address_;
   LaneHandler on_lane_;
   ClientHandler on_client_;
@@ -139,7 +140,8 @@ class NodePort::Impl::Newcomer final : public EventLoop::Watcher {
     if (state_ == State::kReading) return;
     // A socket that has been reset no longer tells its address.
     address_ = RemotePeerOf(fd_, nullptr).address;
-    tls_ = port_->tls_->Accept(fd_, TlsContext::Protocol::kHttp2);
+    tls_ = port_->tls_->Accept(
+        fd_, port_->serves_http1_ ? TlsContext::Protocol::kHttp1OrHttp2 : TlsContext::Protocol::kHttp2);
   }
 
   void ContinueHandshake() {
@@ -169,9 +171,9 @@ class NodePort::Impl::Newcomer final : public EventLoop::Watcher {
     if (WouldBlock(got)) return;
     if (got <= 0) return End();
     first_.append(buffer.data(), static_cast<size_t>(got));
-    // The beginning of a greeting may become one.
+    // The beginning of a greeting or preface may become one.
     const bool partial = first_.size() < kLaneGreetingBytes && LaneGreeting(Lane::kControl).starts_with(first_);
-    if (partial) return;
+    if (partial || (port_->serves_http1_ && kHttp2PrefaceStart.starts_with(first_))) return;
     if (port_->listeners_.empty()) return End();
     if (const std::optional<Lane> lane = LaneOf(std::string_view(first_).substr(0, kLaneGreetingBytes))) {
       return port_->on_lane_({Leave(), first_.substr(kLaneGreetingBytes), std::move(tls_)}, *lane);
@@ -272,8 +274,8 @@ void NodePort::Impl::Close() {
 }
 
 NodePort::NodePort(std::shared_ptr<EventLoop> loop) : NodePort(std::move(loop), nullptr) {}
-NodePort::NodePort(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls)
-    : impl_(std::make_shared<Impl>(std::move(loop), std::move(tls))) {}
+NodePort::NodePort(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls, ClientProtocols protocols)
+    : impl_(std::make_shared<Impl>(std::move(loop), std::move(tls), protocols)) {}
 NodePort::~NodePort() = default;
 
 absl::Status NodePort::Listen(const std::string& host_port) { return impl_->Listen(host_port); }

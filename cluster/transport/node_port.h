@@ -29,9 +29,13 @@ class NodePort {
   using LaneHandler = std::function<void(AcceptedConnection connection, Lane lane)>;
   using ClientHandler = std::function<void(AcceptedConnection connection)>;
 
+  // What clients may speak. With kGrpcAndHttp1, the handler tells them apart with AcceptedConnection::IsHttp2.
+  enum class ClientProtocols { kGrpc, kGrpcAndHttp1 };
+
   explicit NodePort(std::shared_ptr<EventLoop> loop);
   // Accepts both TLS and plaintext; what plaintext may do is up to the handlers.
-  NodePort(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls);
+  NodePort(std::shared_ptr<EventLoop> loop, std::shared_ptr<TlsContext> tls,
+           ClientProtocols protocols = ClientProtocols::kGrpc);
   ~NodePort();
 
   // Takes `host_port` at all addresses of the host, with any free port if it is 0, but accepts nothing yet.

@@ -3,7 +3,6 @@
 #include <fcntl.h>
 #include <glog/logging.h>
 #include <microhttpd.h>
-#include <netdb.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -52,16 +51,10 @@ HttpAnswer ResponseDropped() {
 }
 
 // HTTP gets a quarter of the file descriptors. A connection with a TLS relay takes three.
-size_t AffordableConnections(bool tls) {
+size_t AffordableConnections(bool relayed) {
   rlimit descriptors{};
   if (getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return HttpLimits().connections;
-  return std::max<size_t>(HttpLimits().connections, descriptors.rlim_cur / 4 / (tls ? 3 : 1));
-}
-
-std::string NumericHost(const sockaddr_storage& address, socklen_t size) {
-  char host[NI_MAXHOST] = "";
-  getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
-  return host;
+  return std::max<size_t>(HttpLimits().connections, descriptors.rlim_cur / 4 / (relayed ? 3 : 1));
 }
 
 }  // namespace
@@ -117,12 +110,15 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
       : loop_(loop),
         limits_(limits),
         listeners_(std::move(listeners)),
-        relays_(tls == nullptr ? nullptr : std::make_shared<TlsRelays>(std::move(tls), 2 * limits.connections)) {}
+        relays_(tls == nullptr && !listeners_.empty()
+                    ? nullptr
+                    : std::make_shared<TlsRelays>(std::move(tls), 2 * limits.connections)) {}
   ~Impl() {
     for (const int fd : listeners_) close(fd);
   }
 
   void Start(Handler handler, BodyScreen screen);
+  void Add(AcceptedConnection client);
   void Stop();
 
  private:
@@ -171,7 +167,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   // Counts a body of this size in place of the exchange's last one. Returns false, and counts none, if there is no
   // room.
   bool Buffer(Exchange& exchange, size_t bytes);
-  void Refuse(int fd);
+  void Refuse(const AcceptedConnection& client);
   void Run();
   void RunSoon();
   void Look();
@@ -181,7 +177,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   const HttpLimits limits_;
   size_t buffered_bytes_ = 0;
   std::vector<int> listeners_;
-  std::shared_ptr<TlsRelays> relays_;                           // null without TLS
+  std::shared_ptr<TlsRelays> relays_;                           // null for a port without TLS
   std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
   Handler handler_;
   BodyScreen screen_;
@@ -298,28 +294,33 @@ void HttpServer::Impl::Look() {
 
 void HttpServer::Impl::Accept(int listener) {
   for (int i = 0; i < kAcceptsAtOnce; ++i) {
-    sockaddr_storage from{};
-    socklen_t size = sizeof from;
-    const int fd = accept4(listener, reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd < 0) {
       // Without a pause the loop would be woken for the same connection again and again.
       if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) loop_.Unwatch(listener);
       return;
     }
-    if (!HasRoom()) {
-      Refuse(fd);
-      continue;
-    }
     PrepareSocket(fd);
-    const auto peer = std::make_shared<RemotePeer>(RemotePeer{.address = NumericHost(from, size)});
-    // The library has a connection from its first moment, so its limits also cover handshakes.
-    const int served = relays_ == nullptr ? fd : relays_->Add(fd, peer, upgraded());
-    if (served < 0) continue;
-    new_peers_[served] = peer;
-    // A socket that the library does not take is closed by it.
-    (void)MHD_add_connection(daemon_, served, reinterpret_cast<sockaddr*>(&from), size);
-    Run();
+    Add({.fd = fd});
   }
+}
+
+void HttpServer::Impl::Add(AcceptedConnection client) {
+  sockaddr_storage from{};
+  socklen_t size = sizeof from;
+  if (daemon_ == nullptr || getpeername(client.fd, reinterpret_cast<sockaddr*>(&from), &size) != 0) {
+    close(client.fd);
+    return;
+  }
+  if (!HasRoom()) return Refuse(client);
+  const auto peer = std::make_shared<RemotePeer>(RemotePeerOf(client.fd, client.tls.get()));
+  // The library has a connection from its first moment, so its limits also cover handshakes.
+  const int served = relays_ == nullptr ? client.fd : relays_->Add(std::move(client), peer, upgraded());
+  if (served < 0) return;
+  new_peers_[served] = peer;
+  // A socket that the library does not take is closed by it.
+  (void)MHD_add_connection(daemon_, served, reinterpret_cast<sockaddr*>(&from), size);
+  Run();
 }
 
 bool HttpServer::Impl::HasRoom() {
@@ -347,9 +348,14 @@ bool HttpServer::Impl::Buffer(Exchange& exchange, size_t bytes) {
   return true;
 }
 
-void HttpServer::Impl::Refuse(int fd) {
+void HttpServer::Impl::Refuse(const AcceptedConnection& client) {
   static const std::string* const full = new std::string(Full());
-  (void)!send(fd, full->data(), full->size(), MSG_NOSIGNAL);
+  const int fd = client.fd;
+  if (client.tls != nullptr) {
+    client.tls->Send(full->data(), full->size());
+  } else {
+    (void)!send(fd, full->data(), full->size(), MSG_NOSIGNAL);
+  }
   shutdown(fd, SHUT_WR);
   if (refused_.size() < kMaxRefused) {
     refused_.push_back(fd);
@@ -410,7 +416,7 @@ MHD_Result HttpServer::Impl::OnRequest(void* self, MHD_Connection* connection, c
 
 // Called when the headers are there, for each part of the body, at its end, and when the answer is there.
 MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data) {
-  const HttpAnswer too_large{413, absl::StrCat("a request has at most ", kMaxBodyBytes, " bytes\n")};
+  const HttpAnswer too_large{413, absl::StrCat("a request has at most ", limits_.body_bytes, " bytes\n")};
   HttpRequest& request = exchange->request;
   if (!std::exchange(exchange->has_headers, true)) {
     if (const std::optional<HttpAnswer> refusal = ReadRequestHead(connection, request)) {
@@ -422,18 +428,18 @@ MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr&
     const bool asks = !request.Header("expect").empty() || length > kMostDroppedBytes;
     const bool has_body = length > 0 || request.headers.contains("transfer-encoding");
     if (has_body && screen_ != nullptr) exchange->refusal = screen_(request);
-    if (!exchange->refusal.has_value() && given && length > kMaxBodyBytes) exchange->refusal = too_large;
+    if (!exchange->refusal.has_value() && given && length > limits_.body_bytes) exchange->refusal = too_large;
     return asks && exchange->refusal.has_value() ? Send(connection, *exchange->refusal) : MHD_YES;
   }
   if (!data.empty()) {
     // The rest is read and dropped.
     if (exchange->refusal.has_value()) return MHD_YES;
     const size_t bytes = request.body.size() + data.size();
-    if (bytes <= kMaxBodyBytes && Buffer(*exchange, bytes)) {
+    if (bytes <= limits_.body_bytes && Buffer(*exchange, bytes)) {
       request.body.append(data);
       return MHD_YES;
     }
-    exchange->refusal = bytes > kMaxBodyBytes ? too_large : BuffersFull();
+    exchange->refusal = bytes > limits_.body_bytes ? too_large : BuffersFull();
     Buffer(*exchange, 0);
     std::string().swap(request.body);
     return MHD_YES;
@@ -499,7 +505,7 @@ void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, con
 }
 
 MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
-  if (answer.stream != nullptr && streams_.size() >= kMaxStreams) {
+  if (answer.stream != nullptr && streams_.size() >= std::min(limits_.streams, limits_.connections * 3 / 4)) {
     answer.stream->End();
     return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
   }
@@ -535,6 +541,17 @@ absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Listen(const std::string
   std::unique_ptr<HttpServer> server(new HttpServer(std::move(taken->address), limits.connections));
   server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets), std::move(tls), limits);
   return server;
+}
+
+std::unique_ptr<HttpServer> HttpServer::WithoutPort(HttpLimits limits) {
+  limits.connections = std::min(limits.connections, AffordableConnections(/*relayed=*/true));
+  std::unique_ptr<HttpServer> server(new HttpServer("", limits.connections));
+  server->impl_ = std::make_shared<Impl>(server->loop_, std::vector<int>(), nullptr, limits);
+  return server;
+}
+
+void HttpServer::Adopt(AcceptedConnection connection) {
+  loop_.Post([impl = impl_, connection = std::move(connection)]() mutable { impl->Add(std::move(connection)); });
 }
 
 void HttpServer::Serve(Handler handler, BodyScreen screen) {

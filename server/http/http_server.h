@@ -21,6 +21,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
 #include "cluster/tls/remote_peer.h"
+#include "cluster/transport/accepted_connection.h"
 #include "cluster/transport/event_loop.h"
 
 namespace troupe {
@@ -59,6 +60,7 @@ class HttpStream {
   // Calls back once when nothing waits, in a later task of the loop; never, if the caller goes before.
   void WhenTaken(std::function<void()> then);
   bool gone() const { return gone_; }
+  bool drained() const { return waiting_.empty(); }
 
  private:
   friend class HttpServer;
@@ -93,17 +95,17 @@ struct HttpLimits {
   // For all bodies above 4 KiB that are being received or sent. Beyond it, a request gets 503, and a response is
   // replaced by 503, or by 502 if its request may have had an effect.
   size_t buffered_bytes = 64 << 20;
+  size_t streams = 48;          // at most three quarters of the connections
+  size_t body_bytes = 1 << 20;  // a larger request gets 413
 };
 
-//   Limits:   48 connections may be streams. A connection beyond the limit gets 503, unless an old one gives way: one
-//             that is idle between two requests, or has sent no whole request for 5 s.
-//             A body has at most 1 MiB (413). A request may take 30 s from its first bytes to the last ones of its
-//             answer. A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
-//   Threads:  Serve, loop and Stop may be used on any thread but the loop's.
+//   Limits:   A connection beyond the limit gets 503, unless an old one gives way: one that is idle between two
+//             requests, or has sent no whole request for 5 s.
+//             A request may take 30 s from its first bytes to the last ones of its answer.
+//             A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
+//   Threads:  Serve, Adopt, loop and Stop may be used on any thread but the loop's.
 class HttpServer {
  public:
-  static constexpr size_t kMaxStreams = 48;
-  static constexpr size_t kMaxBodyBytes = 1 << 20;
   static constexpr Duration kMaxTime = absl::Seconds(30);
 
   // Called once for each request, on any thread, with a function that the loop's thread then calls.
@@ -119,6 +121,8 @@ class HttpServer {
   static absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& host_port,
                                                             std::shared_ptr<TlsContext> tls = nullptr,
                                                             HttpLimits limits = {});
+  // A server that gets its connections from Adopt.
+  static std::unique_ptr<HttpServer> WithoutPort(HttpLimits limits);
   ~HttpServer();
 
   // host:port, with the port that was taken.
@@ -128,6 +132,8 @@ class HttpServer {
   EventLoop& loop() { return loop_; }
 
   void Serve(Handler handler, BodyScreen screen = nullptr);
+  // Takes over a connection. Only for a server without a port, after Serve.
+  void Adopt(AcceptedConnection connection);
   // Ends all connections. The handler is not called any more, and answers that come later are dropped. Upgraded
   // connections go on until the server is destroyed.
   void Stop();

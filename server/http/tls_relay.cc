@@ -27,12 +27,16 @@ bool HasHungUp(int fd) {
   return poll(&socket, 1, 0) > 0;
 }
 
-TlsRelay::TlsRelay(TlsContext& context, int client, int server, std::shared_ptr<RemotePeer> peer)
+TlsRelay::TlsRelay(TlsContext* context, AcceptedConnection client, int server, std::shared_ptr<RemotePeer> peer)
     : context_(context),
-      client_(client),
+      client_(client.fd),
       server_(server),
       peer_(std::move(peer)),
-      deadline_(EventLoop::Now() + kHandshakeTimeout) {}
+      tls_(std::move(client.tls)),
+      state_(context == nullptr ? State::kRelaying : State::kFirstByte),
+      to_server_(std::move(client.first_bytes)) {
+  if (state_ == State::kFirstByte) deadline_ = EventLoop::Now() + kHandshakeTimeout;
+}
 
 TlsRelay::~TlsRelay() {
   close(client_);
@@ -67,7 +71,7 @@ void TlsRelay::CheckDeadlines(Instant now) {
 }
 
 void TlsRelay::GiveUp(const char* cause) {
-  if (state_ == State::kHandshake) context_.ReportFailedHandshake(peer_->address, absl::DeadlineExceededError(cause));
+  if (state_ == State::kHandshake) context_->ReportFailedHandshake(peer_->address, absl::DeadlineExceededError(cause));
   state_ = State::kFinished;
 }
 
@@ -78,7 +82,7 @@ void TlsRelay::ReadFirstByte() {
   if (count <= 0) {
     state_ = State::kFinished;
   } else if (first == kTlsHandshakeByte) {
-    tls_ = context_.Accept(client_, TlsContext::Protocol::kHttp1);
+    tls_ = context_->Accept(client_, TlsContext::Protocol::kHttp1);
     state_ = State::kHandshake;
   } else {
     state_ = State::kRelaying;
@@ -89,7 +93,7 @@ void TlsRelay::ReadFirstByte() {
 void TlsRelay::Handshake() {
   const absl::StatusOr<TlsStream::Progress> progress = tls_->Handshake();
   if (!progress.ok()) {
-    context_.ReportFailedHandshake(peer_->address, progress.status());
+    context_->ReportFailedHandshake(peer_->address, progress.status());
     return BeginClosing();
   }
   handshake_needs_write_ = *progress == TlsStream::Progress::kNeedsWrite;

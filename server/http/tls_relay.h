@@ -1,6 +1,7 @@
 // One connection to an HTTP port that has TLS. Debian's libmicrohttpd knows only GnuTLS, so it gets one end of a socket
 // pair, and the relay moves bytes between the other end and the client. The client's first byte tells TLS from
-// plaintext, which is passed on unchanged.
+// plaintext, which is passed on unchanged. A connection from another port also needs a relay, to replay its first
+// bytes.
 #ifndef TROUPE_SERVER_HTTP_TLS_RELAY_H_
 #define TROUPE_SERVER_HTTP_TLS_RELAY_H_
 
@@ -15,6 +16,7 @@
 #include "actor/base/time.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tls/tls_stream.h"
+#include "cluster/transport/accepted_connection.h"
 
 namespace troupe {
 
@@ -28,8 +30,9 @@ class TlsRelay {
   // Once the server has closed its end, the client has this long to take the rest and close.
   static constexpr Duration kCloseTimeout = absl::Seconds(10);
 
-  // Takes over both sockets. `peer` is completed before the first byte reaches the server.
-  TlsRelay(TlsContext& context, int client, int server, std::shared_ptr<RemotePeer> peer);
+  // Takes over both sockets. `peer` is completed before the first byte reaches the server. Without `context`,
+  // the client is past any handshake, and `peer` is complete.
+  TlsRelay(TlsContext* context, AcceptedConnection client, int server, std::shared_ptr<RemotePeer> peer);
   ~TlsRelay();
   TlsRelay(const TlsRelay&) = delete;
   TlsRelay& operator=(const TlsRelay&) = delete;
@@ -62,12 +65,12 @@ class TlsRelay {
   void DiscardInput(std::span<char> buffer);
   void GiveUp(const char* cause);
 
-  TlsContext& context_;
+  TlsContext* const context_;
   const int client_;
   const int server_;
   const std::shared_ptr<RemotePeer> peer_;
-  std::unique_ptr<TlsStream> tls_;  // null for plaintext
-  State state_ = State::kFirstByte;
+  std::shared_ptr<TlsStream> tls_;  // null for plaintext
+  State state_;
   std::optional<Instant> deadline_;
   bool handshake_needs_write_ = false;
   bool client_ended_ = false;

@@ -25,7 +25,7 @@ TlsRelays::TlsRelays(std::shared_ptr<TlsContext> context, size_t limit)
 
 TlsRelays::~TlsRelays() { close(epoll_); }
 
-int TlsRelays::Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded) {
+int TlsRelays::Add(AcceptedConnection client, std::shared_ptr<RemotePeer> peer, size_t upgraded) {
   const auto closing = [](const Entries::value_type& entry) { return entry.second.relay->closing(); };
   if (std::ranges::count_if(entries_, closing) >= kMaxClosingRelays) Remove(std::ranges::find_if(entries_, closing));
   const size_t limit = limit_ + upgraded;
@@ -36,11 +36,11 @@ int TlsRelays::Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded
   std::array<int, 2> pair{};
   if (entries_.size() >= limit ||
       socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair.data()) != 0) {
-    close(client);
+    close(client.fd);
     return -1;
   }
   for (const int fd : pair) setsockopt(fd, SOL_SOCKET, SO_SNDBUF, &kPairBufferBytes, sizeof kPairBufferBytes);
-  auto relay = std::make_unique<TlsRelay>(*context_, client, pair[0], std::move(peer));
+  auto relay = std::make_unique<TlsRelay>(context_.get(), std::move(client), pair[0], std::move(peer));
   Update(entries_.emplace(next_id_++, Entry{.relay = std::move(relay)}).first);
   return pair[1];
 }

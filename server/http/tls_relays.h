@@ -17,6 +17,7 @@ namespace troupe {
 class TlsRelays final : public EventLoop::Watcher {
  public:
   // `limit` must be above the server's limit on connections. The rest is for relays that are closing.
+  // `context` is null if another port does the handshakes.
   TlsRelays(std::shared_ptr<TlsContext> context, size_t limit);
   ~TlsRelays() override;
 
@@ -24,7 +25,7 @@ class TlsRelays final : public EventLoop::Watcher {
 
   // Takes over a client's socket, and returns the one that the server uses in its place; -1 if there is none to be had.
   // The relays of `upgraded` connections come on top of the limit.
-  int Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded);
+  int Add(AcceptedConnection client, std::shared_ptr<RemotePeer> peer, size_t upgraded);
   // To be called about once a second.
   void CheckDeadlines();
   void OnReady(bool, bool) override;

@@ -29,7 +29,7 @@ absl::Status AuthorizeWatch(const FilterContext& context, const HttpRequest& req
 class WatchApi : public std::enable_shared_from_this<WatchApi> {
  public:
   // The other streams are left to the console's view of the cluster.
-  static constexpr size_t kMaxWatches = HttpServer::kMaxStreams * 2 / 3;
+  static constexpr size_t kMaxWatches = HttpLimits().streams * 2 / 3;
 
   // The loop and the service must outlive this object.
   WatchApi(EventLoop& loop, WatchService& service) : loop_(loop), service_(service) {}

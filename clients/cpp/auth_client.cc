@@ -44,7 +44,11 @@ absl::StatusOr<auth::v1::ListUsersResponse> AuthClient::ListUsers(absl::Duration
 
 absl::StatusOr<auth::v1::User> AuthClient::UpdateUser(const auth::v1::UpdateUserRequest& request,
                                                       absl::Duration timeout) {
-  return calls_->Call(&AuthStub::UpdateUser, request, {timeout, RetryIfNotApplied});
+  absl::StatusOr<auth::v1::User> user = calls_->Call(&AuthStub::UpdateUser, request, {timeout, RetryIfNotApplied});
+  if (!user.ok() || !request.has_grant_keyspace() || user->has_keyspace()) return user;
+  return absl::UnimplementedError(
+      "the node runs a release without keyspaces, and has applied only the rest of the change; upgrade all nodes, run "
+      "`troupe upgrade finalize`, and grant the keyspace again");
 }
 
 absl::Status AuthClient::DeleteUser(const std::string& name, absl::Duration timeout) {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
+#include "kvstore/keyspace/keyspace_name.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe::auth {
@@ -97,6 +98,32 @@ absl::Status RevokePermissions(const std::string& name, const v1::Permissions& r
   return absl::OkStatus();
 }
 
+absl::Status ChangeKeyspace(const v1::UpdateUserRequest& request, UserRow& user) {
+  const v1::KeyspaceAccess &granted = request.grant_keyspace(), &revoked = request.revoke_keyspace();
+  if ((request.has_grant_keyspace() && !IsKeyspaceName(granted.name())) ||
+      (request.has_revoke_keyspace() && !IsKeyspaceName(revoked.name()))) {
+    return absl::InvalidArgumentError("a keyspace name has 1 to 63 letters, digits and hyphens");
+  }
+  if (request.has_revoke_keyspace()) {
+    if (revoked.name() != user.keyspace() || revoked.read_only() != user.keyspace_read_only()) {
+      return absl::NotFoundError(absl::StrCat("user ", request.name(), " does not have this access to keyspace ",
+                                              revoked.name(), "; see `troupe auth user list`"));
+    }
+    user.clear_keyspace();
+    user.clear_keyspace_read_only();
+  }
+  if (!request.has_grant_keyspace()) return absl::OkStatus();
+  // Replacing it would silently point the user's running clients at other data.
+  if (!user.keyspace().empty() && user.keyspace() != granted.name()) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("a user has only one keyspace; first run `troupe auth user revoke ", request.name(),
+                     " --keyspace=", user.keyspace(), user.keyspace_read_only() ? ":read" : "", "`"));
+  }
+  user.set_keyspace(granted.name());
+  user.set_keyspace_read_only(granted.read_only());
+  return absl::OkStatus();
+}
+
 // Bounds the work for a request before any of it is done.
 absl::Status CheckListSizes(std::initializer_list<const RepeatedStrings*> lists) {
   const auto fits = [](const RepeatedStrings* list) { return static_cast<size_t>(list->size()) <= kMaxRows; };
@@ -165,6 +192,7 @@ absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request) {
     return absl::NotFoundError(
         absl::StrCat("user ", name, " does not have role ", *role, "; see `troupe auth user list`"));
   }
+  if (status = ChangeKeyspace(request, user); !status.ok()) return status;
   if (request.grant_roles().empty()) return absl::OkStatus();
   AddAll(request.grant_roles(), *user.mutable_roles());
   return CheckPrefixLimits("user " + name, rows.PermissionsOf(user));

@@ -248,5 +248,20 @@ TEST_F(AuthChangesTest, ThePrefixesOfARoleAndOfAUserAreLimited) {
   EXPECT_THAT(User("name: 'alice' grant_roles: 'one'"), FailsWith(Code::kOutOfRange, "limits are 256"));
 }
 
+TEST_F(AuthChangesTest, AUserHasAtMostOneKeyspace) {
+  const auto alice = [this] { return *Rows().ToPolicy().FindUser("alice"); };
+  EXPECT_THAT(User("name: 'alice' grant_keyspace {}"), FailsWith(Code::kInvalidArgument, "keyspace name"));
+  EXPECT_THAT(User("name: 'alice' grant_keyspace {name: 'a}b'}"), FailsWith(Code::kInvalidArgument, "keyspace name"));
+  ASSERT_THAT(User("name: 'alice' grant_keyspace {name: 'blue'}"), IsOk());
+  ASSERT_THAT(User("name: 'alice' grant_keyspace {name: 'blue' read_only: true}"), IsOk());
+  ASSERT_THAT(User("name: 'alice' revoke_roles: 'app'"), IsOk());
+  EXPECT_EQ(alice().keyspace, "blue");
+  EXPECT_TRUE(alice().keyspace_read_only);
+  EXPECT_THAT(User("name: 'alice' grant_keyspace {name: 'red'}"), FailsWith(Code::kFailedPrecondition, "=blue:read"));
+  ASSERT_THAT(User("name: 'alice' revoke_keyspace {name: 'blue' read_only: true}"), IsOk());
+  EXPECT_EQ(alice().keyspace, "");
+  EXPECT_FALSE(alice().keyspace_read_only);
+}
+
 }  // namespace
 }  // namespace troupe::auth

@@ -32,7 +32,12 @@ v1::User ReportUser(const AuthRows& rows, const std::string& name) {
     user.set_built_in(true);
     return user;
   }
-  *user.mutable_roles() = rows.users.at(name).roles();
+  const internal::v1::UserRow& row = rows.users.at(name);
+  *user.mutable_roles() = row.roles();
+  if (!row.keyspace().empty()) {
+    user.mutable_keyspace()->set_name(row.keyspace());
+    user.mutable_keyspace()->set_read_only(row.keyspace_read_only());
+  }
   for (const auto& [id, token] : rows.tokens) {
     if (token.user() == name) *user.add_tokens() = ReportToken(rows, id);
   }

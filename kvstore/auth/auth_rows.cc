@@ -7,11 +7,13 @@
 #include "absl/strings/ascii.h"
 #include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
+#include "kvstore/keyspace/keyspace_name.h"
 
 namespace troupe {
 namespace {
 
 bool IsValidRow(const std::string& name, const internal::v1::UserRow& user) {
+  if (!user.keyspace().empty() && !IsKeyspaceName(user.keyspace())) return false;
   return IsAuthName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
 }
 
@@ -109,7 +111,9 @@ Permissions AuthRows::PermissionsOf(const internal::v1::UserRow& user) const {
 AuthPolicy AuthRows::ToPolicy() const {
   std::vector<AuthUser> all_users;
   all_users.reserve(users.size());
-  for (const auto& [name, user] : users) all_users.push_back({name, PermissionsOf(user)});
+  for (const auto& [name, user] : users) {
+    all_users.push_back({name, PermissionsOf(user), user.keyspace(), user.keyspace_read_only()});
+  }
   std::vector<HashedToken> all_tokens;
   all_tokens.reserve(tokens.size());
   for (const auto& [id, token] : tokens) all_tokens.push_back({id, token.sha256(), token.user(), ExpiryOf(token)});

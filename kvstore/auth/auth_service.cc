@@ -183,7 +183,11 @@ void AuthService::ListUsers(const auth::v1::ListUsersRequest&, Duration timeout,
 }
 
 void AuthService::UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done) {
-  const bool grants = request.create() || !request.grant_roles().empty();
+  if (request.has_grant_keyspace()) {
+    const absl::Status supported = router_.CheckClusterVersion(kProgressVersion, "granting a keyspace");
+    if (!supported.ok()) return done(supported);
+  }
+  const bool grants = request.create() || !request.grant_roles().empty() || request.has_grant_keyspace();
   Submit<auth::v1::User>([request](AuthRows& rows) { return auth::UpdateUser(rows, request); },
                          [name = request.name()](const AuthRows& rows) { return auth::ReportUser(rows, name); }, grants,
                          timeout, std::move(done));

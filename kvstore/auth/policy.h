@@ -47,6 +47,9 @@ struct Permissions {
 struct AuthUser {
   std::string name;
   Permissions permissions;
+  // What it reaches through etcd's API. Empty if it was given none.
+  std::string keyspace = {};
+  bool keyspace_read_only = false;
 };
 
 struct TokenGrant {

@@ -1,5 +1,6 @@
 #include "apps/cli/commands/auth_output.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -31,6 +32,15 @@ std::string PermissionFlags(const auth::v1::Permissions& permissions) {
 }
 
 std::string RoleNames(const auth::v1::User& user) { return Escaped(absl::StrJoin(user.roles(), ",")); }
+
+// As the value of --keyspace.
+std::string KeyspaceAccessText(const auth::v1::KeyspaceAccess& keyspace) {
+  return Escaped(keyspace.name()) + (keyspace.read_only() ? ":read" : "");
+}
+
+std::string KeyspaceAccessJson(const auth::v1::KeyspaceAccess& keyspace) {
+  return JsonObject().Text("name", keyspace.name()).Bool("read_only", keyspace.read_only()).ToString();
+}
 
 std::string TextOrNone(const std::string& text) { return text.empty() ? "none" : text; }
 
@@ -78,6 +88,7 @@ std::string RoleJson(const auth::v1::Role& role) {
 std::string UserJson(const auth::v1::User& user) {
   JsonObject json;
   AddJsonStrings(json.Text("name", user.name()), "roles", user.roles());
+  if (user.has_keyspace()) json.Raw("keyspace", KeyspaceAccessJson(user.keyspace()));
   return json.Number("tokens", static_cast<uint64_t>(user.tokens_size())).Bool("built_in", user.built_in()).ToString();
 }
 
@@ -103,11 +114,13 @@ void PrintIdentity(Printer& print, const auth::v1::WhoAmIResponse& identity) {
     JsonObject json;
     json.Text("user", identity.user()).Text("authenticated_by", identity.authenticated_by());
     json.Raw("permissions", PermissionsJson(identity.permissions())).Text("tls_mode", identity.tls_mode());
+    if (identity.has_keyspace()) json.Raw("keyspace", KeyspaceAccessJson(identity.keyspace()));
     return print.Line(json.ToString());
   }
   PrintLabeled(print, "User", identity.user().empty() ? "(anonymous)" : Escaped(identity.user()));
   PrintLabeled(print, "Login", Escaped(identity.authenticated_by()));
   PrintLabeled(print, "Access", TextOrNone(PermissionFlags(identity.permissions())));
+  if (identity.has_keyspace()) PrintLabeled(print, "Keyspace", KeyspaceAccessText(identity.keyspace()));
 }
 
 void PrintRoles(Printer& print, const auth::v1::ListRolesResponse& roles) {
@@ -120,10 +133,14 @@ void PrintRoles(Printer& print, const auth::v1::ListRolesResponse& roles) {
 }
 
 void PrintUsers(Printer& print, const auth::v1::ListUsersResponse& users) {
-  Table table({{"USER"}, {"ROLES"}, {"TOKENS", true}});
+  const bool has_keyspaces = std::ranges::any_of(users.users(), &auth::v1::User::has_keyspace);
+  std::vector<Table::Column> columns = {{"USER"}, {"ROLES"}, {"TOKENS", true}};
+  if (has_keyspaces) columns.push_back({"KEYSPACE"});
+  Table table(std::move(columns));
   for (const auth::v1::User& user : users.users()) {
-    AddAuthRow(print, table, UserJson(user), {Escaped(user.name()), RoleNames(user), absl::StrCat(user.tokens_size())},
-               user.built_in() ? "(built in)" : nullptr);
+    std::vector<std::string> row = {Escaped(user.name()), RoleNames(user), absl::StrCat(user.tokens_size())};
+    if (has_keyspaces) row.push_back(KeyspaceAccessText(user.keyspace()));
+    AddAuthRow(print, table, UserJson(user), std::move(row), user.built_in() ? "(built in)" : nullptr);
   }
   table.Print(print);
 }
@@ -153,7 +170,8 @@ void PrintChangedRole(Printer& print, const auth::v1::Role& role) {
 
 void PrintChangedUser(Printer& print, const auth::v1::User& user) {
   if (print.format() == Format::kJson) return print.Line(UserJson(user));
-  print.Ok(absl::StrCat("user ", Escaped(user.name()), ", roles: ", TextOrNone(RoleNames(user))));
+  print.Ok(absl::StrCat("user ", Escaped(user.name()), ", roles: ", TextOrNone(RoleNames(user)),
+                        user.has_keyspace() ? ", keyspace: " + KeyspaceAccessText(user.keyspace()) : ""));
 }
 
 void PrintNewToken(Printer& print, const std::string& user, const auth::v1::CreateTokenResponse& created) {

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "apps/cli/commands/auth_output.h"
 #include "apps/cli/commands/command_call.h"
 #include "clients/cpp/auth_api.h"
@@ -122,6 +123,12 @@ ExitCode AuthUpdateUser(CommandCall call) {
   for (const std::string& list : call.invocation.ValuesOf("--role")) {
     for (const absl::string_view role : absl::StrSplit(list, ',')) roles.Add(std::string(role));
   }
+  for (const std::string& value : call.invocation.ValuesOf("--keyspace")) {
+    auto& keyspace =
+        action.ends_with("revoke") ? *request.mutable_revoke_keyspace() : *request.mutable_grant_keyspace();
+    keyspace.set_name(std::string(absl::StripSuffix(value, ":read")));
+    keyspace.set_read_only(keyspace.name() != value);
+  }
   return ChangeAuth(call, "user", [&] {
     const auto user = call.auth->UpdateUser(request, call.invocation.settings.timeout);
     if (user.ok()) PrintChangedUser(call.print, *user);
@@ -185,6 +192,7 @@ absl::Status CheckAuthInvocation(Invocation& invocation) {
   const Subcommand& subcommand = *invocation.subcommand;
   if (subcommand.run == AuthRevokeToken) return absl::OkStatus();
   if (TokenIdOf(AuthName(invocation)).has_value()) return absl::InvalidArgumentError("takes a name, not a token");
+  if (invocation.ValuesOf("--keyspace").size() > 1) return absl::InvalidArgumentError("takes only one --keyspace");
   const bool needs_flag = subcommand.name.ends_with("grant") || subcommand.name.ends_with("revoke");
   if (!needs_flag || !invocation.flags.empty()) return absl::OkStatus();
   return absl::InvalidArgumentError("needs " + absl::StrJoin(subcommand.flags, " or ", absl::StreamFormatter()));
@@ -203,9 +211,9 @@ Command DefineAuth() {
       {"role revoke", AuthUpdateRole, "take permissions from a role", {{"NAME"}}, permissions},
       {"role remove", AuthRemoveRole, "delete a role", {{"NAME"}}},
       {"user list", AuthListUsers, "list the users"},
-      {"user add", AuthUpdateUser, "create a user", {{"NAME"}}, {"--role"}},
-      {"user grant", AuthUpdateUser, "give roles to a user", {{"NAME"}}, {"--role"}},
-      {"user revoke", AuthUpdateUser, "take roles from a user", {{"NAME"}}, {"--role"}},
+      {"user add", AuthUpdateUser, "create a user", {{"NAME"}}, {"--role", "--keyspace"}},
+      {"user grant", AuthUpdateUser, "give roles or a keyspace to a user", {{"NAME"}}, {"--role", "--keyspace"}},
+      {"user revoke", AuthUpdateUser, "take roles or the keyspace from a user", {{"NAME"}}, {"--role", "--keyspace"}},
       {"user remove", AuthRemoveUser, "delete a user, and revoke its tokens", {{"NAME"}}},
       {"token list", AuthListTokens, "list all tokens, or those of a user", {{.name = "USER", .optional = true}}},
       {"token create", AuthCreateToken, "print a new token; it is shown only once", {{"USER"}}, {"--ttl"}},
@@ -225,12 +233,12 @@ Command DefineAuth() {
                     {"--monitor", "", "role: read the status, members, shards, events and metrics"},
                     {"--admin", "", "role: do everything"},
                     {"--role", "ROLE", "user: a role to grant or revoke"},
+                    {"--keyspace", "NAME", "user: its keyspace in etcd's API; NAME:read allows only reads"},
                     {"--ttl", "TIME", "token: expire after this time, such as 24h or 30d (default: never)"}},
           .subcommands = subcommands,
           .summary = "manage users, roles and tokens, which apply only with TLS",
           .details =
-              "auth role add|grant|revoke NAME [--FLAG...]        create or change a role; its flags can repeat\n"
-              "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
+              "auth role|user add|grant|revoke NAME [--FLAG...]   create or change one; most flags can repeat\n"
               "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
               "auth role|user remove NAME, auth token revoke ID   delete one; a user's tokens are revoked too\n"
               "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller",

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <utility>
 
 #include "absl/strings/ascii.h"
@@ -209,6 +210,23 @@ absl::StatusOr<JsonFrame> ParseJsonFrame(std::string_view text) {
     frame->message.emplace(absl::InvalidArgumentError("a string has half a surrogate pair; use valid Unicode"));
   }
   return frame;
+}
+
+absl::StatusOr<std::vector<std::string>> SplitJsonValues(const std::string& text, size_t max_count) {
+  std::vector<std::string> values;
+  std::istringstream input(text);
+  JsonSizeCheck check;
+  while ((input >> std::ws).good()) {
+    if (values.size() == max_count) return absl::InvalidArgumentError("the body has too many messages");
+    const auto begin = static_cast<size_t>(input.tellg());
+    if (!Json::sax_parse(input, &check, Json::input_format_t::json, /*strict=*/false)) {
+      return absl::InvalidArgumentError(check.exceeded() ? "the JSON is nested too deeply, or has too many values"
+                                                         : "the body is not valid JSON");
+    }
+    const size_t end = input.eof() ? text.size() : static_cast<size_t>(input.tellg());
+    values.push_back(text.substr(begin, end - begin));
+  }
+  return values;
 }
 
 std::optional<MethodTypes> FindMethodTypes(const std::string& path) {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
@@ -32,6 +33,9 @@ struct JsonFrame {
 
 // Fails with kDataLoss if the text is not JSON, with kOutOfRange above the two limits, or else with kInvalidArgument.
 absl::StatusOr<JsonFrame> ParseJsonFrame(std::string_view text);
+
+// Splits a sequence of JSON values. kInvalidArgument if it is malformed, or as a whole exceeds the limits of a frame.
+absl::StatusOr<std::vector<std::string>> SplitJsonValues(const std::string& text, size_t max_count);
 
 // The type URLs of a method's messages.
 struct MethodTypes {

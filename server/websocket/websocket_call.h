@@ -1,5 +1,5 @@
 // One call on a WebSocket. Its handler queues serialized responses on any thread, and the connection's thread takes
-// them out.
+// them out. etcd's JSON gateway queues its responses in the same way.
 #ifndef TROUPE_SERVER_WEBSOCKET_WEBSOCKET_CALL_H_
 #define TROUPE_SERVER_WEBSOCKET_WEBSOCKET_CALL_H_
 
@@ -66,7 +66,7 @@ class WebSocketCaller {
   std::vector<uint64_t> ready_ TROUPE_GUARDED_BY(mutex_);
 };
 
-class WebSocketCall final : public RpcCall {
+class WebSocketCall : public RpcCall {
  public:
   // What goes into one frame, or a callback of WhenTaken that is due.
   struct Output {

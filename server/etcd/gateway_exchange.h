@@ -1,0 +1,49 @@
+// One request to the gateway, from the call of its method to the end of its response.
+#ifndef TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_
+#define TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_
+
+#include <cstddef>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "server/etcd/gateway_routes.h"
+#include "server/http/http_server.h"
+#include "server/websocket/websocket_call.h"
+
+namespace troupe::etcd {
+
+// Only the HTTP server's thread may use it. Its destruction cancels the call.
+class GatewayExchange {
+ public:
+  // The `wake` of `caller` must schedule Advance.
+  GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller, HttpServer::Respond respond);
+  ~GatewayExchange();
+
+  // After an error, the method was not called, and nothing is sent.
+  absl::Status Start(const RpcMethod& method, const HttpRequest& request);
+  // Passes on what the method has sent, as far as the client takes it. Returns false when the exchange is over.
+  bool Advance();
+  void Drain();
+
+ private:
+  absl::Status Append(const std::string& serialized);
+  void SendPiece();
+  void Finish(const absl::Status& status);
+  void SendAnswer(HttpAnswer answer);
+
+  const GatewayRoute& route_;
+  const std::shared_ptr<WebSocketCaller> caller_;
+  const HttpServer::Respond respond_;
+  std::shared_ptr<WebSocketCall> call_;
+  std::unique_ptr<RpcStream> rpc_stream_;
+  std::shared_ptr<HttpStream> http_stream_;   // of a watch, from its first message on
+  Instant waiting_since_ = EventLoop::Now();  // for the response to begin, or for the client to take a piece
+  std::string json_;
+  size_t sent_ = 0;     // the bytes of json_ that http_stream_ has got
+  size_t charged_ = 0;  // to the caller's share, for json_
+};
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_

@@ -1,0 +1,124 @@
+#include "server/etcd/gateway_routes.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "grpc/health/v1/health.pb.h"
+#include "server/etcd/version.h"
+#include "server/http/answers.h"
+#include "server/websocket/json_frames.h"
+#include "support/text.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr size_t kMaxMessagesInBody = 128;
+
+constexpr GatewayRoute kGatewayRoutes[] = {
+    {"/v3/kv/range", "/etcdserverpb.KV/Range"},
+    {"/v3/kv/put", "/etcdserverpb.KV/Put"},
+    {"/v3/kv/deleterange", "/etcdserverpb.KV/DeleteRange"},
+    {"/v3/kv/txn", "/etcdserverpb.KV/Txn"},
+    {"/v3/kv/compaction", "/etcdserverpb.KV/Compact"},
+    {"/v3/watch", "/etcdserverpb.Watch/Watch", GatewayRoute::Kind::kWatch},
+    {"/v3/lease/grant", "/etcdserverpb.Lease/LeaseGrant"},
+    {"/v3/lease/keepalive", "/etcdserverpb.Lease/LeaseKeepAlive", GatewayRoute::Kind::kBatch},
+    {"/v3/lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
+    {"/v3/lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
+    {"/v3/lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
+    {"/v3/kv/lease/revoke", "/etcdserverpb.Lease/LeaseRevoke"},
+    {"/v3/kv/lease/timetolive", "/etcdserverpb.Lease/LeaseTimeToLive"},
+    {"/v3/kv/lease/leases", "/etcdserverpb.Lease/LeaseLeases"},
+    {"/v3/cluster/member/list", "/etcdserverpb.Cluster/MemberList"},
+    {"/v3/maintenance/status", "/etcdserverpb.Maintenance/Status"},
+    {"/v3/maintenance/alarm", "/etcdserverpb.Maintenance/Alarm"},
+    {"/v3/maintenance/defragment", "/etcdserverpb.Maintenance/Defragment"},
+    {"/v3/auth/authenticate", "/etcdserverpb.Auth/Authenticate", GatewayRoute::Kind::kLogin},
+    {"/health", "/grpc.health.v1.Health/Check", GatewayRoute::Kind::kHealth},
+    {"/version", nullptr, GatewayRoute::Kind::kVersion},
+};
+
+// As google.rpc.Code specifies. The native API differs in two codes.
+int GatewayCodeOf(const absl::Status& status) {
+  if (absl::IsFailedPrecondition(status)) return 400;
+  return absl::IsUnimplemented(status) ? 501 : HttpCodeOf(status);
+}
+
+// A message may quote a part of the request.
+std::string ErrorTextOf(const absl::Status& status) {
+  const std::string text(status.message());
+  return IsUtf8(text) ? text : Escaped(text);
+}
+
+HttpAnswer JsonWithCode(int code, const JsonObject& json) {
+  HttpAnswer answer = JsonAnswer(json.ToString());
+  answer.code = code;
+  if (code == 401) answer.headers["WWW-Authenticate"] = "Bearer realm=\"troupe\"";
+  return answer;
+}
+
+JsonObject StatusAsJson(const absl::Status& status) {
+  return JsonObject().Number("code", static_cast<uint64_t>(status.code())).Text("message", ErrorTextOf(status));
+}
+
+absl::StatusOr<std::string> PrintHealth(const std::string& serialized) {
+  grpc::health::v1::HealthCheckResponse health;
+  if (!health.ParseFromString(serialized) || health.status() != grpc::health::v1::HealthCheckResponse::SERVING) {
+    return absl::UnavailableError("this node is not ready; see `troupe status`");
+  }
+  return JsonObject().Text("health", "true").Text("reason", "").ToString() + "\n";
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<std::string>> GatewayRoute::ParseRequests(const std::string& body) const {
+  absl::StatusOr<std::vector<std::string>> messages = SplitJsonValues(body, streams() ? kMaxMessagesInBody : 1);
+  if (!messages.ok()) return messages;
+  for (std::string& message : *messages) {
+    absl::StatusOr<std::string> serialized = MessageFromJson(FindMethodTypes(rpc).value().request, message);
+    if (!serialized.ok()) return serialized.status();
+    message = *std::move(serialized);
+  }
+  if (messages->empty()) messages->emplace_back();
+  return messages;
+}
+
+absl::StatusOr<std::string> GatewayRoute::PrintResponse(const std::string& serialized) const {
+  if (kind == Kind::kHealth) return PrintHealth(serialized);
+  absl::StatusOr<std::string> json = MessageToJson(FindMethodTypes(rpc).value().response, serialized);
+  if (!json.ok()) return json;
+  return streams() ? absl::StrCat(R"({"result":)", *json, "}\n") : *std::move(json) + "\n";
+}
+
+HttpAnswer GatewayRoute::Failure(const absl::Status& status) const {
+  if (kind == Kind::kHealth) {
+    return JsonWithCode(503, JsonObject().Text("health", "false").Text("reason", ErrorTextOf(status)));
+  }
+  if (!streams()) return GatewayFailure(status);
+  // Clients of etcd 3.5 and earlier read these two fields.
+  const int code = GatewayCodeOf(status);
+  JsonObject error = StatusAsJson(status);
+  error.Number("grpc_code", static_cast<uint64_t>(status.code())).Number("http_code", static_cast<uint64_t>(code));
+  return JsonWithCode(code, JsonObject().Raw("error", error.ToString()));
+}
+
+const GatewayRoute* FindGatewayRoute(std::string_view path) {
+  for (const GatewayRoute& route : kGatewayRoutes) {
+    if (route.path == path) return &route;
+  }
+  return nullptr;
+}
+
+HttpAnswer GatewaySuccess(std::string json) { return {200, std::move(json), {{"Content-Type", "application/json"}}}; }
+
+HttpAnswer GatewayFailure(const absl::Status& status) {
+  return JsonWithCode(GatewayCodeOf(status), StatusAsJson(status).Text("error", ErrorTextOf(status)));
+}
+
+HttpAnswer GatewayVersion() {
+  return JsonWithCode(
+      200,
+      JsonObject().Text("etcdserver", kEtcdVersion).Text("etcdcluster", kEtcdVersion).Text("storage", kEtcdVersion));
+}
+
+}  // namespace troupe::etcd

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Prints the path of a virtual environment with the linters of lint_requirements.txt, under the directory $1.
-# Needs the network only to create it.
+# $2 names other requirements. Needs the network only to create it.
 set -euo pipefail
 
-requirements=$(dirname "${BASH_SOURCE[0]}")/lint_requirements.txt
+requirements=${2:-$(dirname "${BASH_SOURCE[0]}")/lint_requirements.txt}
 venv=$1/$({ /usr/bin/python3 --version && cat "$requirements"; } | sha256sum | cut -c-16)
 mkdir -p "$1"
 # Other checkouts share the directory.

@@ -20,6 +20,7 @@ for_fuzz=(libfuzzer-14-dev)
 for_go=()
 command -v go >/dev/null || for_go=(golang-go)
 for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
+for_patroni=(postgresql python3-venv)
 for_partitions=(iproute2)
 for_package=(ca-certificates dpkg-dev libstdc++-12-pic patchelf python3 python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.

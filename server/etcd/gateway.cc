@@ -37,7 +37,7 @@ absl::Status CheckBodyLength(const GatewayRoute& route, const HttpRequest& reque
 
 }  // namespace
 
-Gateway::Gateway(const ClientMethods& methods, size_t buffer_bytes)
+JsonGateway::JsonGateway(const ClientMethods& methods, size_t buffer_bytes)
     : methods_(methods),
       ledger_(NewGatewayLedger(buffer_bytes)),
       server_(HttpServer::WithoutPort({.connections = kGatewayConnections,
@@ -52,11 +52,11 @@ Gateway::Gateway(const ClientMethods& methods, size_t buffer_bytes)
   loop_.Post([this] { Sweep(); });
 }
 
-Gateway::~Gateway() { Stop(EventLoop::Now()); }
+JsonGateway::~JsonGateway() { Stop(EventLoop::Now()); }
 
-void Gateway::Serve(AcceptedConnection connection) { server_->Adopt(std::move(connection)); }
+void JsonGateway::Serve(AcceptedConnection connection) { server_->Adopt(std::move(connection)); }
 
-void Gateway::Stop(Instant deadline) {
+void JsonGateway::Stop(Instant deadline) {
   loop_.Post([this] {
     stopping_ = true;
     for (const auto& [id, exchange] : exchanges_) exchange->Drain();
@@ -69,7 +69,7 @@ void Gateway::Stop(Instant deadline) {
   server_->Stop();
 }
 
-std::optional<HttpAnswer> Gateway::Screen(const HttpRequest& request) const {
+std::optional<HttpAnswer> JsonGateway::Screen(const HttpRequest& request) const {
   // Browsers send it with every POST, so this also defeats DNS rebinding.
   if (request.headers.contains("origin")) {
     return GatewayFailure(absl::PermissionDeniedError("web pages may not use etcd's API; send no Origin header"));
@@ -90,7 +90,7 @@ std::optional<HttpAnswer> Gateway::Screen(const HttpRequest& request) const {
   return route->Failure(status);
 }
 
-std::optional<HttpAnswer> Gateway::Start(const HttpRequest& request, const HttpServer::Respond& respond) {
+std::optional<HttpAnswer> JsonGateway::Start(const HttpRequest& request, const HttpServer::Respond& respond) {
   // The server screens only requests with a body.
   if (std::optional<HttpAnswer> refusal = Screen(request)) return refusal;
   const GatewayRoute& route = *FindGatewayRoute(request.path);
@@ -105,12 +105,12 @@ std::optional<HttpAnswer> Gateway::Start(const HttpRequest& request, const HttpS
   return std::nullopt;
 }
 
-void Gateway::Advance(uint64_t id) {
+void JsonGateway::Advance(uint64_t id) {
   const auto found = exchanges_.find(id);
   if (found != exchanges_.end() && !found->second->Advance()) exchanges_.erase(found);
 }
 
-void Gateway::Sweep() {
+void JsonGateway::Sweep() {
   std::erase_if(exchanges_, [](const auto& entry) { return !entry.second->Advance(); });
   loop_.PostAfter(absl::Seconds(1), [this] { Sweep(); });
 }

@@ -25,12 +25,12 @@ namespace troupe::etcd {
 class GatewayExchange;
 
 // Works on a thread of its own. Its functions may be called on any other.
-class Gateway {
+class JsonGateway {
  public:
   // `methods` must outlive it. `buffer_bytes` limits each of: HTTP bodies, running requests, queued responses, and
   // unread messages of streams. One call may have half of each.
-  Gateway(const ClientMethods& methods, size_t buffer_bytes);
-  ~Gateway();
+  JsonGateway(const ClientMethods& methods, size_t buffer_bytes);
+  ~JsonGateway();
 
   void Serve(AcceptedConnection connection);
   // Refuses new requests, drains streams, and waits for running calls until `deadline`. Afterwards no method is called

@@ -54,6 +54,8 @@ HttpAnswer JsonWithCode(int code, const JsonObject& json) {
   HttpAnswer answer = JsonAnswer(json.ToString());
   answer.code = code;
   if (code == 401) answer.headers["WWW-Authenticate"] = "Bearer realm=\"troupe\"";
+  // A load balancer can send only a new connection to a better node.
+  if (code == 503) answer.headers["Connection"] = "close";
   return answer;
 }
 

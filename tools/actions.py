@@ -17,7 +17,7 @@ from job import CORES, Job, log_of
 
 SDK_LANGUAGES = ("python", "typescript", "go", "dart")
 SDK_RELEASES = ("0.3", "0.4")
-GENERATED_HEADERS = "kind(genrule, //proto/...) + //bench:etcd_cc + kind(_protoc, //...)"
+GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
@@ -64,6 +64,29 @@ def with_go_program(job: Job, installer: str) -> None:
     """Builds the Go program of the step NAME, and runs the process test NAME_test with its path in $NAME."""
     if program := job.install("install", installer, f"{job.cache}/{job.name}", needs="Go's module proxy"):
         process_tests(job.name)(job, **{job.name.upper(): program})
+
+
+def etcd_programs(job: Job, kind: str) -> str | None:
+    return job.install(kind, "tests/etcd/install.sh", f"{job.cache}/etcd", kind, needs="Go's module proxy")
+
+
+def etcd(job: Job) -> None:
+    """Other projects' programs against the nodes' etcd endpoint. They run in turn, since each keeps two cores busy."""
+    if tools := etcd_programs(job, "tools"):
+        process_tests("etcd_differential")(job, "differential", ETCD_TOOLS=tools)
+        process_tests("etcdctl")(job, "etcdctl", ETCD_TOOLS=tools)
+        if checker := job.install("checker", "tests/porcupine/install.sh", f"{job.cache}/porcupine"):
+            process_tests("etcd_porcupine")(job, "history", ETCD_TOOLS=tools, PORCUPINE=checker)
+    if kubernetes := deploy_tool(job, "kubernetes"):
+        process_tests("etcd_kubernetes")(job, "apiserver", KUBERNETES_TOOLS=kubernetes)
+    requirements = "tests/process/etcd/requirements.txt"
+    if venv := job.install("patroni", "tools/lint_venv.sh", f"{job.cache}/patroni", requirements, needs="PyPI"):
+        process_tests("python_clients")(job, "python-clients", ETCD_PYTHON_CLIENTS=venv)
+
+
+def kubernetes_storage(job: Job) -> None:
+    if tests := etcd_programs(job, "storage"):
+        process_tests("etcd_storage")(job, STORAGE_TESTS=tests)
 
 
 def proxies(job: Job) -> None:

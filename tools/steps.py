@@ -84,6 +84,9 @@ GATE = [
          tests=process_tests("h2spec")),
     Step("porcupine", partial(with_go_program, installer="tests/porcupine/install.sh"), "test go partitions", minutes=1,
          tests=process_tests("porcupine"), reads="tests/porcupine/*"),
+    Step("etcd", actions.etcd, "test go partitions patroni", minutes=10,
+         reads="tests/etcd/* tests/porcupine/* tests/process/etcd/requirements.txt",
+         tests=process_tests("etcd_differential", "etcdctl", "etcd_porcupine", "etcd_kubernetes", "python_clients")),
     Step("sdks", actions.sdks, "test sdks partitions", minutes=50,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers")),
@@ -147,6 +150,8 @@ LONG = [
     tagged("churn", "--minutes=60", SECONDS, "nodes and names come and go; memory and idle traffic level off"),
     Step("fuzz", lambda job: actions.fuzz(job, int(job.flags["minutes"])), "fuzz", flags="--minutes=60",
          about="libFuzzer on the gRPC server and the peer protocols, one target after the other"),
+    Step("kubernetes", actions.kubernetes_storage, "test go",
+         about="the storage tests of k8s.io/apiserver, against the etcd endpoint of three nodes"),
     Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release or --fresh",
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
     Step("arm64", platforms.arm64, "test arm64",

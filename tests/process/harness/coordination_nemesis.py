@@ -50,12 +50,16 @@ class NemesisTest(WorkloadTest):
         self.add_channel(added)
         return added
 
+    def flags_of(self, member):
+        """Further flags for each start of a node."""
+        return []
+
     def restart(self, stopped, **options):
         others = ",".join(each.address for each in self.running() if each.address)
         first = stopped.process is None
         flags = [] if not first else ["--join=" + others] if others else [f"--shards={SHARDS}"]
         # With the least memory, logs are short, so replicas soon need snapshots.
-        stopped.start("--memory=256MiB", *flags, listen=f"10.0.{host_of(stopped)}.2:7101",
+        stopped.start("--memory=256MiB", *flags, *self.flags_of(stopped), listen=f"10.0.{host_of(stopped)}.2:7101",
                       tracer=self._hosts[stopped.name], **options)
 
     def truncate_logs(self):

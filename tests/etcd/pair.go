@@ -1,0 +1,169 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"log"
+	"maps"
+	"math"
+	"slices"
+	"sort"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protopath"
+	"google.golang.org/protobuf/reflect/protorange"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+const maxMismatches = 10
+
+type response interface {
+	proto.Message
+	GetHeader() *pb.ResponseHeader
+}
+
+// Sends each request to etcd and to one of Troupe's nodes, and compares the outcomes.
+type pair struct {
+	etcd                *grpc.ClientConn
+	nodes               []*grpc.ClientConn
+	requests            int
+	revision, compacted int64          // etcd's
+	outcomes            map[string]int // counts what has been compared
+	mismatches          int
+}
+
+func connectPair(etcd string, nodes []string) *pair {
+	dial := func(address string) *grpc.ClientConn {
+		return must(grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
+			grpc.WithDefaultCallOptions(grpc.WaitForReady(true), grpc.MaxCallRecvMsgSize(math.MaxInt32))))
+	}
+	p := &pair{etcd: dial(etcd), revision: 1, outcomes: map[string]int{}}
+	for _, address := range nodes {
+		p.nodes = append(p.nodes, dial(address))
+	}
+	return p
+}
+
+func (p *pair) nextNode() *grpc.ClientConn {
+	p.requests++
+	return p.nodes[p.requests%len(p.nodes)]
+}
+
+func (p *pair) call(request proto.Message) {
+	want, wantErr := send(p.etcd, request)
+	got, gotErr := send(p.nextNode(), request)
+	name := request.ProtoReflect().Descriptor().Name()
+	p.outcomes[fmt.Sprint(name, " ", status.Code(wantErr), " ", status.Convert(wantErr).Message())]++
+	if wantErr != nil || gotErr != nil {
+		if fmt.Sprint(wantErr) != fmt.Sprint(gotErr) {
+			p.mismatch(request, fmt.Sprint(wantErr), fmt.Sprint(gotErr))
+		}
+	} else {
+		p.compare(request, want, got)
+	}
+	p.revision = max(p.revision, want.GetHeader().GetRevision())
+	if compaction, ok := request.(*pb.CompactionRequest); ok && wantErr == nil {
+		p.compacted = compaction.Revision
+	}
+}
+
+func (p *pair) compare(request, want, got proto.Message) {
+	normalize(want)
+	normalize(got)
+	if !proto.Equal(want, got) {
+		p.mismatch(request, fmt.Sprint(want), fmt.Sprint(got))
+	}
+}
+
+// Prints both texts from shortly before their first difference.
+func (p *pair) mismatch(request proto.Message, want, got string) {
+	same := 0
+	for same < min(len(want), len(got)) && want[same] == got[same] {
+		same++
+	}
+	from := max(0, same-200)
+	log.Printf("mismatch in request %d, at revision %d, compacted to %d: %T %.2000v\n  etcd:   %.500s\n  troupe: %.500s",
+		p.requests, p.revision, p.compacted, request, request, want[from:], got[from:])
+	if p.mismatches++; p.mismatches == maxMismatches {
+		log.Fatal("too many mismatches")
+	}
+}
+
+func (p *pair) finish() {
+	for _, outcome := range slices.Sorted(maps.Keys(p.outcomes)) {
+		log.Printf("%7d %s", p.outcomes[outcome], outcome)
+	}
+	if p.mismatches > 0 {
+		log.Fatalf("%d mismatches", p.mismatches)
+	}
+}
+
+// Removes what may differ between two etcd clusters too, and shortens large values.
+func normalize(message proto.Message) {
+	check(protorange.Range(message.ProtoReflect(), func(path protopath.Values) error {
+		part, ok := path.Index(-1).Value.Interface().(protoreflect.Message)
+		if !ok {
+			return nil
+		}
+		switch m := part.Interface().(type) {
+		case *pb.ResponseHeader:
+			m.ClusterId, m.MemberId, m.RaftTerm = min(m.ClusterId, 1), min(m.MemberId, 1), min(m.RaftTerm, 1)
+		case *mvccpb.KeyValue:
+			if len(m.Value) > 100 {
+				m.Value = fmt.Appendf(nil, "%d bytes, SHA-256 %x", len(m.Value), sha256.Sum256(m.Value))
+			}
+		case *pb.LeaseLeasesResponse:
+			sort.Slice(m.Leases, func(i, j int) bool { return m.Leases[i].ID < m.Leases[j].ID })
+		case *pb.LeaseTimeToLiveResponse:
+			slices.SortFunc(m.Keys, bytes.Compare)
+			if elapsed := m.GrantedTTL - m.TTL; m.TTL >= 0 && elapsed >= 0 && elapsed < 600 {
+				m.TTL = m.GrantedTTL
+			}
+		}
+		return nil
+	}))
+}
+
+func send(server *grpc.ClientConn, request proto.Message) (response, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), deadline)
+	defer cancel()
+	kv, leases := pb.NewKVClient(server), pb.NewLeaseClient(server)
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		return kv.Range(ctx, r)
+	case *pb.PutRequest:
+		return kv.Put(ctx, r)
+	case *pb.DeleteRangeRequest:
+		return kv.DeleteRange(ctx, r)
+	case *pb.TxnRequest:
+		return kv.Txn(ctx, r)
+	case *pb.CompactionRequest:
+		return kv.Compact(ctx, r)
+	case *pb.LeaseGrantRequest:
+		return leases.LeaseGrant(ctx, r)
+	case *pb.LeaseRevokeRequest:
+		return leases.LeaseRevoke(ctx, r)
+	case *pb.LeaseTimeToLiveRequest:
+		return leases.LeaseTimeToLive(ctx, r)
+	case *pb.LeaseLeasesRequest:
+		return leases.LeaseLeases(ctx, r)
+	case *pb.LeaseKeepAliveRequest:
+		stream := must(leases.LeaseKeepAlive(ctx))
+		check(stream.Send(r))
+		check(stream.CloseSend())
+		renewed, err := stream.Recv()
+		if _, end := stream.Recv(); err == nil && end != io.EOF {
+			err = fmt.Errorf("the half-closed stream did not end: %v", end)
+		}
+		return renewed, err
+	}
+	panic(request)
+}

@@ -17,6 +17,7 @@
 #include "bench/harness/machine.h"
 #include "bench/kv/client_driver.h"
 #include "bench/kv/cluster_benchmark.h"
+#include "bench/kv/etcd_benchmark.h"
 #include "bench/kv/kv_benchmark.h"
 #include "bench/load/load_config.h"
 #include "bench/load/load_tester.h"
@@ -46,6 +47,7 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
                          : config.suite == BenchSuite::kProduction ? RunProductionBenchmark
                          : config.suite == BenchSuite::kVirtual    ? bench::RunVirtualBenchmark
                          : config.suite == BenchSuite::kRaft       ? RunRaftBenchmark
+                         : config.suite == BenchSuite::kEtcd       ? RunEtcdBenchmark
                          : config.nodes > 1                        ? RunClusterBenchmark
                                                                    : RunKvBenchmark;
   LiveReport report({.machine = DescribeMachine(), .runs = config.runs, .seconds = config.seconds}, config.json,

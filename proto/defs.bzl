@@ -24,7 +24,7 @@ def _generate(name, src, suffix, cmd):
     )
     return base
 
-def _library(name, bases, deps):
+def _library(name, bases, deps, tags = []):
     unity_library(
         name = name,
         srcs = [base + ".cc" for base in bases],
@@ -32,6 +32,7 @@ def _library(name, bases, deps):
         copts = _COPTS,
         # The .proto files import each other from proto/, so the generated files do too.
         includes = ["."],
+        tags = tags,
         deps = deps,
     )
 
@@ -51,17 +52,18 @@ def proto_messages(name, protos, deps = []):
         native.alias(name = label, actual = name, visibility = visibility)
     _library(name, bases, deps + ["//third_party:protobuf"])
 
-def proto_stubs(name, protos, visibility):
+def proto_stubs(name, protos, visibility, tags = []):
     """A library of gRPC stubs. They are apart from the messages because gRPC's headers cost seconds a file.
 
     Args:
       name: the library, which is private.
       protos: maps the label of a file's messages to that file. Other packages depend on LABEL_grpc.
       visibility: that of these labels.
+      tags: those of the library and these labels.
     """
     bases = []
     for label, src in protos.items():
         plugin = "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin --grpc_out=$(RULEDIR) "
         bases.append(_generate(label + "_grpc_cc", src, ".grpc.pb", _PROTOC + plugin + src))
-        native.alias(name = label + "_grpc", actual = name, visibility = visibility)
-    _library(name, bases, [":" + label for label in protos] + ["//third_party:grpc"])
+        native.alias(name = label + "_grpc", actual = name, tags = tags, visibility = visibility)
+    _library(name, bases, [":" + label for label in protos] + ["//third_party:grpc"], tags)

@@ -32,7 +32,7 @@ bench() {
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
   fi
-  if [[ " $* " != *' load '* && " $* " =~ \ --nodes[=\ ]3\  && ! " $* " =~ \ --(etcd|down|watched) ]]; then
+  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched) ]]; then
     steps=3
     packages "${for_build[@]}"
     build //apps:troupe-bench

@@ -362,6 +362,8 @@ expect 'the virtual benchmark gets its peers' test "$status/$(cat out)" = '0/vir
 call ./run bench load --nodes=3 --html=a.html --html b.html
 expect 'the load tester gets no etcd, and whole paths' \
   test "$(cat out)" = "load --nodes=3 --html=$PWD/a.html --html $PWD/b.html"
+call ./run bench etcd
+expect 'the etcd benchmark gets that etcd too' test "$(cat out)" = 'etcd --etcd=.troupe/peers/etcd_peer'
 call ./run bench kv --nodes=3 --etcd=/opt/etcd
 expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
 

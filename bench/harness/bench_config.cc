@@ -21,6 +21,7 @@ constexpr std::string_view kHelp =
 troupe-bench kv --json >results.jsonl       one JSON object a line: name, value, unit, min, max
 troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
 troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 35 minutes
+troupe-bench etcd [--etcd=PATH]             the etcd endpoint of three nodes, compared with etcd, in about 5 minutes
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
@@ -39,22 +40,22 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --json              JSON lines instead of the table
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
---runs=N            timed runs of each case (default 5; for scale 1; production and virtual measure memory once;
+--runs=N            timed runs of each case (default 5; for etcd 3, for scale 1; memory is measured once;
                     virtual kills ten owners for each run, and measures drain once)
 --quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
-                    production: any of tls,memory;
+                    production: any of tls,memory; etcd: any of put,update,get,range,watch,list,memory;
                     virtual: any of ask,durable,hot,memory,failover,backlog,drain,status
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
                     them), which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
---etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed);
+--etcd=PATH         etcd, kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if installed);
                     with "off", neither etcd nor Redis is run
---troupe-node=PATH  kv, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
+--troupe-node=PATH  kv, etcd, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
@@ -70,7 +71,8 @@ logs stay.
 )";
 
 // In the order of BenchSuite.
-const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production", "virtual", "load"};
+const std::vector<std::string> kSuites = {"kv",         "raft",    "actors", "remote", "scale",
+                                          "production", "virtual", "etcd",   "load"};
 
 bench::BenchFlag SecondsFlag(const std::string& name, absl::Duration& duration) {
   return {name, "a number from 0.05 to 3600", [&duration](const std::string& value) {
@@ -155,7 +157,9 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   if (config.round_trip_ms > 0 && (config.nodes == 1 || config.watched || config.down > absl::ZeroDuration())) {
     return absl::InvalidArgumentError("--round-trip: belongs to --nodes=3, without --watched and --down");
   }
-  if (config.nodes == 1 && !config.etcd.empty()) return absl::InvalidArgumentError("--etcd: belongs to --nodes=3");
+  if (config.nodes == 1 && suite != "etcd" && !config.etcd.empty()) {
+    return absl::InvalidArgumentError("--etcd: belongs to etcd, and to --nodes=3");
+  }
   if (!config.etcd.empty() && (config.watched || config.down > absl::ZeroDuration())) {
     return absl::InvalidArgumentError("--etcd: --watched and --down compare with no other store");
   }
@@ -172,7 +176,8 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   }
   const bool starts_no_node = suite == "raft" || suite == "actors" || suite == "remote" || !config.endpoint.empty();
   if (starts_no_node && config.troupe_node != BenchConfig().troupe_node) {
-    return absl::InvalidArgumentError("--troupe-node: belongs to kv without --endpoint, scale, production and virtual");
+    return absl::InvalidArgumentError(
+        "--troupe-node: belongs to kv without --endpoint, scale, production, virtual and etcd");
   }
   if (!config.peers.empty() && suite != "actors" && suite != "remote" && suite != "virtual" && !suite.empty()) {
     return absl::InvalidArgumentError("--peers: belongs to actors, remote and virtual");
@@ -180,10 +185,11 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   const char* selection = config.quick ? "--quick" : !config.only.empty() ? "--only" : nullptr;
   if ((suite == "kv" || suite == "raft") && config.nodes == 1 && selection != nullptr) {
     return absl::InvalidArgumentError(
-        absl::StrCat(selection, ": belongs to actors, remote, scale, production and virtual"));
+        absl::StrCat(selection, ": belongs to actors, remote, scale, production, virtual and etcd"));
   }
   if (suite == "scale" && !given->flags.contains("--runs")) config.runs = 1;
-  if ((suite == "kv" || suite == "production" || suite == "virtual") && config.quick) {
+  if (suite == "etcd" && !given->flags.contains("--runs")) config.runs = 3;
+  if ((suite == "kv" || suite == "etcd" || suite == "production" || suite == "virtual") && config.quick) {
     config.runs = 1;
     config.seconds = absl::Milliseconds(500);
   }

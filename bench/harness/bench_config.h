@@ -11,7 +11,7 @@
 
 namespace troupe {
 
-enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction, kVirtual };
+enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction, kVirtual, kEtcd };
 
 // The settings of one run of troupe-bench.
 struct BenchConfig : bench::CommonBenchFlags {
@@ -23,7 +23,7 @@ struct BenchConfig : bench::CommonBenchFlags {
   int runs = 5;
   // For kv only: 1, or 3 for a cluster of the benchmark's own, beside etcd.
   int nodes = 1;
-  // For kv with three nodes only: the path of the etcd to compare with; if empty, Debian's, where it is installed.
+  // For etcd and kv with three nodes: the path of the etcd to compare with; if empty, Debian's, where it is installed.
   // With "off", no other store is run.
   std::string etcd;
   // The program of the nodes that a benchmark starts: an absolute path, or a name in the directory of this program.
@@ -37,7 +37,7 @@ struct BenchConfig : bench::CommonBenchFlags {
   // For all but raft and kv with one node: keeps everything small, to see that the programs work.
   bool quick = false;
   // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
-  // figures are measured. For scale, production and virtual: the names of their parts.
+  // figures are measured. For scale, production, virtual and etcd: the names of their parts.
   std::vector<std::string> only;
   // For actors, remote and virtual: the directory of the peers' programs, which ./run bench compiles; if empty, none
   // are run.

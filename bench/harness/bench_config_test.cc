@@ -44,9 +44,9 @@ TEST(BenchConfigTest, TakesCredentialsOnlyForARunningNode) {
 }
 
 TEST(BenchConfigTest, NamesWhatItDoesNotKnow) {
-  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale production virtual load");
+  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale production virtual etcd load");
   EXPECT_EQ(ErrorOf({"disk"}),
-            "no such benchmark: \"disk\"; there is: kv raft actors remote scale production virtual load");
+            "no such benchmark: \"disk\"; there is: kv raft actors remote scale production virtual etcd load");
   EXPECT_EQ(ErrorOf({"kv", "--second=1"}), "no such flag: \"--second\"; nearest: --seconds");
   EXPECT_EQ(ErrorOf({"kv", "--down=3"}), "--down: belongs to --nodes=3");
   EXPECT_THAT(ErrorOf({"kv", "--round-trip=40"}), HasSubstr("--round-trip: belongs to --nodes=3"));
@@ -60,7 +60,7 @@ TEST(BenchConfigTest, QuickAndPeersBelongToActors) {
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->quick);
   EXPECT_EQ(config->peers, ".troupe/peers");
-  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote, scale, production and virtual");
+  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote, scale, production, virtual and etcd");
   EXPECT_EQ(ErrorOf({"raft", "--peers=x"}), "--peers: belongs to actors, remote and virtual");
   EXPECT_THAT(ErrorOf({"actors", "--peers=it's"}), HasSubstr("must be a directory without a quote"));
 }
@@ -86,7 +86,8 @@ TEST(BenchConfigTest, EtcdBelongsToTheClusterBenchmark) {
   absl::StatusOr<BenchConfig> config = ParseBenchConfig({"kv", "--nodes=3", "--etcd", "/opt/my etcd"});
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_EQ(config->etcd, "/opt/my etcd");
-  EXPECT_EQ(ErrorOf({"kv", "--etcd=x"}), "--etcd: belongs to --nodes=3");
+  EXPECT_EQ(ErrorOf({"kv", "--etcd=x"}), "--etcd: belongs to etcd, and to --nodes=3");
+  EXPECT_EQ(ParseBenchConfig({"etcd", "--etcd=x", "--only=put"})->suite, BenchSuite::kEtcd);
   EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--etcd=x", "--down=5"}), HasSubstr("compare with no other store"));
   EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--etcd="}), HasSubstr("must be the path of an etcd"));
 }
@@ -115,7 +116,7 @@ TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   EXPECT_FALSE(config->Wants("actors.ping_pong_across.ns"));
   EXPECT_FALSE(config->Wants("actors.ask_outside.us"));
   EXPECT_TRUE(BenchConfig().Wants("actors.ring.ns"));
-  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote, scale, production and virtual");
+  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote, scale, production, virtual and etcd");
   EXPECT_THAT(ErrorOf({"actors", "--only=,"}), HasSubstr("must be names of figures"));
 }
 

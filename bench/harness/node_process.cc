@@ -62,10 +62,9 @@ std::string EndOf(const std::string& path) {
 std::optional<std::string> ToldIn(const std::string& banner, const std::string& what) {
   if (banner.find("\nready\n") == std::string::npos) return std::nullopt;
   std::istringstream lines(banner);
-  std::string line, word, told;
-  while (std::getline(lines, line)) {
-    std::istringstream words(line);
-    if (words >> word && word == what && words >> told) return told;
+  std::string line, told;
+  while (std::getline(lines >> std::ws, line)) {
+    if (line.starts_with(what + " ") && std::istringstream(line.substr(what.size())) >> told) return told;
   }
   return std::nullopt;
 }
@@ -225,6 +224,7 @@ absl::Status NodeProcess::AwaitBanner(const std::atomic<bool>& stop) {
     if (count > 0) banner.append(bytes, static_cast<size_t>(count));
     if (std::optional<std::string> address = ToldIn(banner, "gRPC"); address.has_value()) {
       address_ = *std::move(address);
+      etcd_address_ = ToldIn(banner, "etcd API").value_or("");
       // The banner has a link there: http://127.0.0.1:7301/
       const std::string console = ToldIn(banner, "console").value_or("");
       if (absl::StartsWith(console, "http://")) http_address_ = console.substr(7, console.size() - 8);

@@ -60,6 +60,8 @@ class NodeProcess {
   const std::string& address() const { return address_; }
   // Where the node serves HTTP.
   const std::string& http_address() const { return http_address_; }
+  // Empty without --etcd-listen.
+  const std::string& etcd_address() const { return etcd_address_; }
   pid_t pid() const { return pid_; }
 
   // What the program prints until it ends: at most 4 KiB, within 10 s.
@@ -87,7 +89,7 @@ class NodeProcess {
   pid_t pid_;
   int output_;  // the reading end of its stdout
   std::string log_;
-  std::string address_, http_address_;
+  std::string address_, http_address_, etcd_address_;
   bool ended_ = false;
   int wait_status_ = 0;  // the status that waitpid gave, once it has ended
 };

@@ -76,7 +76,7 @@ absl::Status CheckSwapped(bool succeeded) {
 SwappedKeys NewSwappedKeys(CallKind kind) {
   const std::string prefix = kind == CallKind::kTransferTag ? absl::StrCat("{", UnusedPrefix(), "}") : UnusedPrefix();
   const std::string first = NumberedKey(prefix, 0);
-  if (kind == CallKind::kSwap) return {{first}};
+  if (kind == CallKind::kSwap || kind == CallKind::kSwapOrGet) return {{first}};
   const ShardMap map = ShardMap::Founding(kShardsOfCluster);
   uint64_t second = 1;
   while (kind == CallKind::kTransfer && map.ShardOf(NumberedKey(prefix, second)) == map.ShardOf(first)) ++second;

@@ -28,6 +28,11 @@ enum class CallKind {
   kBatchGet,          // kKeysPerRead of kPlainKeys
   kAtomicGet,         // the same at one point in time
   kSetWithSnapshots,  // kSet, while a hundred keys are scanned from a snapshot of the cluster every 2 s
+
+  // Only in etcd's API.
+  kSwapOrGet,    // kSwap, which reads the key if the comparison fails, as Kubernetes does
+  kListOfKeys,   // kList of the given keys
+  kListInPages,  // all given keys, once, however long that takes
 };
 inline constexpr int kBatchKeys = 100;
 inline constexpr int kHotKeys = 10;
@@ -35,7 +40,8 @@ inline constexpr int kKeysPerRead = 10;
 
 // Whether each caller compares and writes keys of its own.
 inline bool IsSwap(CallKind kind) {
-  return kind == CallKind::kSwap || kind == CallKind::kTransfer || kind == CallKind::kTransferTag;
+  return kind == CallKind::kSwap || kind == CallKind::kSwapOrGet || kind == CallKind::kTransfer ||
+         kind == CallKind::kTransferTag;
 }
 
 struct SwappedKey {
@@ -73,7 +79,7 @@ inline constexpr BenchKeys kTaggedKeys = {TaggedKey, 0, 100'000};
 struct CallPlan {
   CallKind kind;
   int callers;
-  BenchKeys keys = kPlainKeys;  // for kGet and kSet
+  BenchKeys keys = kPlainKeys;  // for kGet, kSet, kListOfKeys and kListInPages
 };
 
 // One of kMillionKeys, of which a few are drawn most of the time, as in YCSB.

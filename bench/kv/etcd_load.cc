@@ -11,14 +11,16 @@
 #include "absl/time/clock.h"
 #include "bench/harness/call_loop.h"
 #include "bench/kv/store.h"
-#include "bench/peers/etcd.grpc.pb.h"
 #include "clients/cpp/internal/connections/channel_factory.h"
+#include "troupe/etcd/v3/etcd.grpc.pb.h"
 
 namespace troupe {
 namespace {
 
 // etcd allows 128 by default.
 constexpr size_t kPutsPerTxn = 100;
+// The default of kubectl.
+constexpr int kKeysPerPage = 500;
 constexpr int kCallersOfFill = 16;
 // Old revisions stay, so sets of large values could fill the default of 2 GiB.
 constexpr char kEtcdQuota[] = "--quota-backend-bytes=8589934592";
@@ -45,39 +47,21 @@ absl::StatusOr<std::vector<std::string>> FreeLoopbackAddresses(size_t count) {
   return addresses;
 }
 
-class EtcdStore final : public ComparedStore {
+// A client of any three servers of etcd's API.
+class EtcdApiStore : public ComparedStore {
  public:
-  explicit EtcdStore(const std::atomic<bool>& stop) : stop_(stop), members_(stop) {}
+  explicit EtcdApiStore(const std::atomic<bool>& stop) : stop_(stop) {}
 
-  absl::Status Start(const std::string& program, const std::string& path_prefix) {
-    const absl::StatusOr<std::vector<std::string>> addresses = FreeLoopbackAddresses(2 * kNodes);
-    if (!addresses.ok()) return addresses.status();
-    const auto url = [&](size_t i) { return "http://" + (*addresses)[i]; };
-    std::string all;
-    for (size_t i = 0; i < kNodes; ++i) absl::StrAppend(&all, i == 0 ? "" : ",", "n", i, "=", url(kNodes + i));
-    for (size_t i = 0; i < kNodes; ++i) {
-      const std::string client = url(i), peer = url(kNodes + i), path = absl::StrCat(path_prefix, i);
-      const absl::Status started = members_.AddProgram(
-          {program, "--name", absl::StrCat("n", i), "--data-dir", path, "--listen-client-urls", client,
-           "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-           "--initial-cluster", all, "--initial-cluster-state", "new", kEtcdQuota},
-          path + ".log", (*addresses)[i]);
-      if (!started.ok()) return started;
-    }
-    if (absl::Status healthy = AwaitHealth(); !healthy.ok()) return healthy;
-    for (const std::string& endpoint : members_.endpoints()) {
-      stubs_.push_back(etcdserverpb::KV::NewStub(ChannelFactory({}).Connect(endpoint)));
-    }
-    return absl::OkStatus();
-  }
-
-  std::string name() const override { return "etcd"; }
-  ProcessCluster& nodes() override { return members_; }
   size_t LeaderOf(const std::string& /*key*/) override { return leader_; }
-  std::unique_ptr<StoreConnection> Connect(size_t node) override { return ConnectToEtcd(members_.endpoint(node)); }
+  std::unique_ptr<StoreConnection> Connect(size_t node) override { return ConnectToEtcd(endpoint(node)); }
 
   absl::Status AwaitHealth() override {
-    return members_.Await("etcd serves", absl::Minutes(1), absl::Milliseconds(50), [this] { return FindLeader(); });
+    absl::Status status =
+        nodes().Await("it serves", absl::Minutes(1), absl::Milliseconds(50), [this] { return FindLeader(); });
+    while (status.ok() && stubs_.size() < kNodes) {
+      stubs_.push_back(etcdserverpb::KV::NewStub(ChannelFactory({}).Connect(endpoint(stubs_.size()))));
+    }
+    return status;
   }
 
   absl::Status Fill(const BenchKeys& keys) override {
@@ -95,7 +79,8 @@ class EtcdStore final : public ComparedStore {
     auto wants_more = [&](SteadyTime) { return next < keys.end; };
     const LoadResult result = ClosedLoop(kCallersOfFill, wants_more, stop_).Run(begin);
     if (stop_) return absl::CancelledError("interrupted");
-    return result.failed == 0 ? absl::OkStatus() : absl::UnavailableError("etcd: " + result.first_failure);
+    return result.failed == 0 ? absl::OkStatus()
+                              : absl::UnavailableError("cannot fill " + name() + ": " + result.first_failure);
   }
 
   LoadResult Run(const CallPlan& calls, absl::Duration duration) override {
@@ -107,6 +92,8 @@ class EtcdStore final : public ComparedStore {
     if (kind == CallKind::kMostlyGet) return MostlyGet(callers, wants_more);
     if (kind == CallKind::kList) return List(callers, kMillionKeys, wants_more);
     if (kind == CallKind::kListTag) return List(callers, kTaggedKeys, wants_more);
+    if (kind == CallKind::kListOfKeys) return List(callers, calls.keys, wants_more);
+    if (kind == CallKind::kListInPages) return ListInPages(calls.keys);
     if (IsSwap(kind)) return Swap(kind, callers, wants_more);
     return Put(caller_, callers, uniform, calls.keys.value_bytes, wants_more);
   }
@@ -119,6 +106,8 @@ class EtcdStore final : public ComparedStore {
     Random random;
     size_t next = 0;
   };
+
+  virtual std::string endpoint(size_t node) const = 0;
 
   etcdserverpb::KV::Stub& Stub(Caller& caller) { return *stubs_[caller.next++ % stubs_.size()]; }
 
@@ -167,6 +156,30 @@ class EtcdStore final : public ComparedStore {
     return ClosedLoop(callers, wants_more, stop_).Run(begin, check);
   }
 
+  // Each page begins after the last key of the one before, and is read at the revision of the first.
+  LoadResult ListInPages(const BenchKeys& keys) {
+    etcdserverpb::RangeRequest list;
+    list.set_key(keys.key_of(keys.begin));
+    list.set_range_end(keys.key_of(keys.end));
+    list.set_limit(kKeysPerPage);
+    auto left = static_cast<int64_t>(keys.end - keys.begin);
+    bool more = true;
+    auto begin = [&](NextCall call) { return Stub(caller_).AsyncRange(call.context, list, call.queue); };
+    auto check = [&](size_t, const etcdserverpb::RangeResponse& page) {
+      if (page.count() != left || page.kvs_size() != std::min(left, list.limit())) {
+        return absl::DataLossError(
+            absl::StrCat("a page has ", page.kvs_size(), " of ", page.count(), " keys, but ", left, " are left"));
+      }
+      left -= page.kvs_size();
+      more = left > 0;
+      list.set_key(page.kvs().rbegin()->key() + '\0');
+      if (list.revision() == 0) list.set_revision(page.header().revision());
+      return absl::OkStatus();
+    };
+    auto wants_more = [&](SteadyTime) { return std::exchange(more, false); };
+    return ClosedLoop(1, wants_more, stop_).Run(begin, check);
+  }
+
   LoadResult Swap(CallKind kind, int callers, const ClosedLoop::WantsMore& wants_more) {
     std::vector<SwappedKeys> keys(callers);
     for (SwappedKeys& own : keys) own = NewSwappedKeys(kind);
@@ -181,6 +194,7 @@ class EtcdStore final : public ComparedStore {
         etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
         put.set_key(each.key);
         *put.mutable_value() = DrawValue(caller_.random);
+        if (kind == CallKind::kSwapOrGet) txn.add_failure()->mutable_request_range()->set_key(each.key);
       }
       return Stub(caller_).AsyncTxn(call.context, txn, call.queue);
     };
@@ -195,7 +209,7 @@ class EtcdStore final : public ComparedStore {
   absl::Status FindLeader() {
     size_t leaders = 0;
     for (size_t member = 0; member < kNodes; ++member) {
-      const std::shared_ptr<grpc::Channel> channel = ChannelFactory({}).Connect(members_.endpoint(member));
+      const std::shared_ptr<grpc::Channel> channel = ChannelFactory({}).Connect(endpoint(member));
       grpc::ClientContext read_context, status_context;
       read_context.set_deadline(absl::ToChronoTime(absl::Now() + absl::Seconds(1)));
       status_context.set_deadline(read_context.deadline());
@@ -214,13 +228,74 @@ class EtcdStore final : public ComparedStore {
   }
 
   const std::atomic<bool>& stop_;
-  ProcessCluster members_;
   size_t leader_ = 0;
   std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
   Caller caller_{Random(1)}, second_caller_{Random(2)};
 };
 
+class EtcdStore final : public EtcdApiStore {
+ public:
+  explicit EtcdStore(const std::atomic<bool>& stop) : EtcdApiStore(stop), members_(stop) {}
+
+  absl::Status Start(const std::string& program, const std::string& path_prefix) {
+    const absl::StatusOr<std::vector<std::string>> addresses = FreeLoopbackAddresses(2 * kNodes);
+    if (!addresses.ok()) return addresses.status();
+    const auto url = [&](size_t i) { return "http://" + (*addresses)[i]; };
+    std::string all;
+    for (size_t i = 0; i < kNodes; ++i) absl::StrAppend(&all, i == 0 ? "" : ",", "n", i, "=", url(kNodes + i));
+    for (size_t i = 0; i < kNodes; ++i) {
+      const std::string client = url(i), peer = url(kNodes + i), path = absl::StrCat(path_prefix, i);
+      const absl::Status started = members_.AddProgram(
+          {program, "--name", absl::StrCat("n", i), "--data-dir", path, "--listen-client-urls", client,
+           "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+           "--initial-cluster", all, "--initial-cluster-state", "new", kEtcdQuota},
+          path + ".log", (*addresses)[i]);
+      if (!started.ok()) return started;
+    }
+    return AwaitHealth();
+  }
+
+  std::string name() const override { return "etcd"; }
+  ProcessCluster& nodes() override { return members_; }
+
+ private:
+  std::string endpoint(size_t node) const override { return members_.endpoint(node); }
+
+  ProcessCluster members_;
+};
+
+class TroupeAsEtcd final : public EtcdApiStore {
+ public:
+  TroupeAsEtcd(const BenchRun& run, const ClusterSetup& setup)
+      : EtcdApiStore(run.stop), name_(setup.name_prefix), nodes_(run, setup) {}
+
+  std::string name() const override { return name_; }
+  TroupeCluster& nodes() override { return nodes_; }
+
+  // A leader that moves can fail a write, which this client does not retry.
+  absl::Status AwaitHealth() override {
+    absl::Status status = nodes_.AwaitHealth();
+    if (status.ok()) status = nodes_.AwaitBalance();
+    return status.ok() ? EtcdApiStore::AwaitHealth() : status;
+  }
+
+ private:
+  std::string endpoint(size_t node) const override { return nodes_.process(node).etcd_address(); }
+
+  const std::string name_;
+  TroupeCluster nodes_;
+};
+
 }  // namespace
+
+absl::StatusOr<std::unique_ptr<ComparedStore>> StartTroupeAsEtcd(const BenchRun& run, const std::string& name,
+                                                                 std::vector<std::string> flags) {
+  flags.emplace_back("--etcd-listen=127.0.0.1:0");
+  auto store = std::make_unique<TroupeAsEtcd>(run, ClusterSetup{.name_prefix = name, .flags = std::move(flags)});
+  if (absl::Status started = store->nodes().AddNodes(ComparedStore::kNodes); !started.ok()) return started;
+  if (absl::Status healthy = store->AwaitHealth(); !healthy.ok()) return healthy;
+  return store;
+}
 
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
                                                          const std::atomic<bool>& stop) {

@@ -68,6 +68,10 @@ absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::strin
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
                                                          const std::atomic<bool>& stop);
 
+// Starts three nodes with these flags, which get the same calls as etcd at their etcd endpoint.
+absl::StatusOr<std::unique_ptr<ComparedStore>> StartTroupeAsEtcd(const BenchRun& run, const std::string& name,
+                                                                 std::vector<std::string> flags = {});
+
 // Where Debian's package redis-server puts the program.
 inline constexpr char kRedisProgram[] = "/usr/bin/redis-server";
 

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "bench/peers/etcd.grpc.pb.h"
 #include "clients/cpp/internal/connections/channel_factory.h"
+#include "troupe/etcd/v3/etcd.grpc.pb.h"
 #include "troupe/kv/v1/coordination.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 

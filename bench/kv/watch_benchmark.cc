@@ -8,8 +8,6 @@
 namespace troupe {
 namespace {
 
-// The backlog lets both stores put many events into one message.
-constexpr DeliveryLoad kFanOut = {.watchers = 1000, .writers = 64, .backlog = 1000};
 constexpr size_t kIdleWatchers = 10'000;
 constexpr int kCallersBesideWatchers = 64;
 // Turns are short, so that both clusters see the same noise, and no watch times out while its cluster is frozen.

@@ -25,6 +25,9 @@ struct DeliveryLoad {
   size_t backlog = 1;
 };
 
+// The backlog lets both stores put many events into one message.
+inline constexpr DeliveryLoad kFanOut = {.watchers = 1000, .writers = 64, .backlog = 1000};
+
 // Writes for `duration`, and waits for the remaining events. Each event is one operation of the result, timed from when
 // its write was sent. Fails if an event is missing or repeated.
 absl::StatusOr<LoadResult> DeliverEvents(ComparedStore& cluster, const DeliveryLoad& load, absl::Duration duration,

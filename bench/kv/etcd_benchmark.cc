@@ -1,0 +1,148 @@
+#include "bench/kv/etcd_benchmark.h"
+
+#include <functional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "bench/harness/machine.h"
+#include "bench/kv/peer_programs.h"
+#include "bench/kv/store.h"
+#include "bench/kv/watch_load.h"
+
+namespace troupe {
+namespace {
+
+// One part of the benchmark, with clusters of its own. Its results are WORKLOAD.STORE.RESULT and WORKLOAD.ratio.
+class EtcdComparison {
+ public:
+  explicit EtcdComparison(const BenchRun& run) : run_(run) {}
+
+  // `etcd` is the path of the server, or empty.
+  absl::Status Start(const std::string& etcd) {
+    absl::Status status = Add(StartTroupeAsEtcd(run_, "troupe"));
+    return status.ok() && !etcd.empty() ? Add(StartEtcd(etcd, run_.directory + "/etcd", run_.stop)) : status;
+  }
+
+  absl::Status Put() { return MeasureCalls("put", {CallKind::kSet, kCallers, Scaled(kPlainKeys)}); }
+  absl::Status Update() { return MeasureCalls("update", {CallKind::kSwapOrGet, kCallers, Scaled(kPlainKeys)}); }
+  absl::Status Get() { return MeasureCalls("get", {CallKind::kGet, kCallers, Scaled(kPlainKeys)}); }
+  absl::Status Range() { return MeasureCalls("range", {CallKind::kListOfKeys, kCallers, Scaled(kPlainKeys)}); }
+
+  absl::Status Watch() {
+    return MeasureRate("watch", "events/s", [&](ComparedStore& store, absl::Duration duration) {
+      return DeliverEvents(store, kFanOut, duration, run_.stop);
+    });
+  }
+
+  absl::Status List() {
+    BenchKeys keys = Scaled(kPlainKeys);
+    absl::Status status = Fill(keys);
+    const uint64_t most = keys.end;
+    for (keys.end = most / 4; keys.end <= most && status.ok(); keys.end *= 2) {
+      const std::string workload = absl::StrCat("list_", keys.end);
+      Compare(workload, "ms");
+      status = UseInTurns(run_, stores_, run_.config.runs, [&](ComparedStore& store, size_t) {
+        const LoadResult pages = store.Run({CallKind::kListInPages, 1, keys}, run_.config.seconds);
+        run_.results.CountFailures(NameOf(workload, store), pages);
+        run_.results.Add(NameOf(workload, store) + ".ms", pages.seconds * 1000, "ms");
+        return absl::OkStatus();
+      });
+    }
+    return status;
+  }
+
+  // By default, a node sizes its caches by the machine's memory. So a third cluster has the budget of kv3.keys_1m.
+  absl::Status Memory() {
+    const BenchKeys keys = Scaled(kMillionKeys);
+    if (absl::Status added = Add(StartTroupeAsEtcd(run_, "budget", {"--memory=512MiB"})); !added.ok()) return added;
+    Compare("memory", "rss_mib");
+    run_.results.Compare("memory.budget.ratio", "memory.budget.rss_mib", "memory.etcd.rss_mib");
+    return UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) {
+      if (absl::Status filled = store.Fill(keys); !filled.ok()) return filled;
+      const std::string name = NameOf("memory", store);
+      run_.results.CountFailures(name, store.Run({CallKind::kGet, kCallers, keys}, run_.config.seconds));
+      run_.results.Add(name + ".rss_mib", store.nodes().Max(ResidentMib), "MiB");
+      run_.results.Add(name + ".peak_mib", store.nodes().Max(PeakResidentMib), "MiB");
+      return absl::OkStatus();
+    });
+  }
+
+ private:
+  static constexpr int kCallers = 64;
+
+  static std::string NameOf(const std::string& workload, const ComparedStore& store) {
+    return absl::StrCat(workload, ".", store.name());
+  }
+
+  BenchKeys Scaled(BenchKeys keys) const {
+    if (run_.config.quick) keys.end /= 50;
+    return keys;
+  }
+
+  absl::Status Add(absl::StatusOr<std::unique_ptr<ComparedStore>> store) {
+    if (!store.ok()) return store.status();
+    stores_.emplace_back(*std::move(store))->nodes().SetFrozen(true);
+    return absl::OkStatus();
+  }
+
+  absl::Status Fill(const BenchKeys& keys) {
+    return UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) { return store.Fill(keys); });
+  }
+
+  void Compare(const std::string& workload, const std::string& result) {
+    run_.results.Compare(workload + ".ratio", workload + ".troupe." + result, workload + ".etcd." + result);
+  }
+
+  absl::Status MeasureCalls(const std::string& workload, const CallPlan& calls) {
+    if (absl::Status filled = Fill(calls.keys); !filled.ok()) return filled;
+    return MeasureRate(workload, "ops/s",
+                       [&](ComparedStore& store, absl::Duration duration) { return store.Run(calls, duration); });
+  }
+
+  absl::Status MeasureRate(const std::string& workload, const std::string& unit,
+                           const std::function<absl::StatusOr<LoadResult>(ComparedStore&, absl::Duration)>& load) {
+    Compare(workload, "per_s");
+    return UseInTurns(run_, stores_, run_.config.runs, [&](ComparedStore& store, size_t) {
+      return run_.MeasureLoad(NameOf(workload, store), store.nodes(), std::bind_front(load, std::ref(store)), unit);
+    });
+  }
+
+  const BenchRun& run_;
+  ComparedStores stores_;
+};
+
+}  // namespace
+
+absl::Status RunEtcdBenchmark(const BenchRun& run) {
+  std::string etcd;
+  absl::Status found = run.InNewDirectory([&](const BenchRun& scratch) {
+    if (run.config.etcd == "off") return absl::OkStatus();
+    const absl::StatusOr<std::vector<PeerProgram>> peers = FindPeerPrograms(run.config.etcd, scratch.directory);
+    if (peers.ok() && !peers->empty() && peers->front().name == "etcd") {
+      etcd = peers->front().path;
+      run.report.Describe("; compared with etcd " + peers->front().version);
+    }
+    return peers.status();
+  });
+  if (!found.ok()) return found;
+  const auto part = [&etcd](absl::Status (EtcdComparison::*measure)()) {
+    return [&etcd, measure](const BenchRun& scratch) {
+      EtcdComparison comparison(scratch);
+      absl::Status status = comparison.Start(etcd);
+      if (status.ok()) status = (comparison.*measure)();
+      if (status.ok()) scratch.results.Flush();
+      return status;
+    };
+  };
+  return run.MeasureParts("etcd", {{"put", part(&EtcdComparison::Put)},
+                                   {"update", part(&EtcdComparison::Update)},
+                                   {"get", part(&EtcdComparison::Get)},
+                                   {"range", part(&EtcdComparison::Range)},
+                                   {"watch", part(&EtcdComparison::Watch)},
+                                   {"list", part(&EtcdComparison::List)},
+                                   {"memory", part(&EtcdComparison::Memory)}});
+}
+
+}  // namespace troupe

@@ -1,0 +1,67 @@
+#include "kvstore/etcd/owner/keyspace_client.h"
+
+#include <utility>
+
+#include "cluster/remote/wire_status.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/router.h"
+
+namespace troupe::etcd {
+namespace {
+
+absl::Status ToEtcdError(const absl::Status& routing) {
+  if (absl::IsUnavailable(routing)) return kNoLeader();
+  if (absl::IsResourceExhausted(routing)) return kTooManyRequests();
+  return absl::IsDeadlineExceeded(routing) || absl::IsUnknown(routing) ? kTimedOut() : routing;
+}
+
+template <typename Result>
+Future<Result> Unwrap(Future<ListenerAnswer> sent, Result* (EtcdAnswer::*field)(), bool etcd_errors = true) {
+  auto [result, reply] = MakeFuture<Result>();
+  std::move(sent).Then([field, etcd_errors, reply = std::move(reply)](absl::StatusOr<ListenerAnswer> bytes) mutable {
+    EtcdAnswer answer;
+    if (bytes.ok() && !answer.ParseFromString(bytes->payload)) bytes = absl::UnknownError("the answer is malformed");
+    if (!bytes.ok()) return reply(etcd_errors ? ToEtcdError(bytes.status()) : bytes.status());
+    if (answer.error_code() != 0) return reply(FromWireStatus(answer.error_code(), answer.error_message()));
+    reply(std::move(*(answer.*field)()));
+  });
+  return std::move(result);
+}
+
+}  // namespace
+
+ShardId KeyspaceClient::ShardOf(const std::string& keyspace) const {
+  return router_.map().ShardOf(RowKeys(keyspace).Head());
+}
+
+Future<ListenerAnswer> KeyspaceClient::Send(const std::string& keyspace, ListenerCall call, Duration timeout) const {
+  absl::Status possible = router_.CheckClusterVersion(kKeyspacesVersion, "etcd's API");
+  if (!possible.ok()) return ResolvedFuture<ListenerAnswer>(std::move(possible));
+  return router_.CallListener(ShardOf(keyspace), std::move(call), timeout);
+}
+
+Future<EtcdWriteResult> KeyspaceClient::Write(const std::string& keyspace, EtcdWrite write, Duration timeout) const {
+  write.set_keyspace(keyspace);
+  return Unwrap(Send(keyspace, {.payload = write.SerializeAsString(), .writes = true}, timeout),
+                &EtcdAnswer::mutable_written, /*etcd_errors=*/!write.has_admin());
+}
+
+Future<EtcdRangePage> KeyspaceClient::ReadRange(const std::string& keyspace, EtcdRangeQuery query,
+                                                Duration timeout) const {
+  EtcdRead read;
+  read.set_keyspace(keyspace);
+  *read.mutable_range() = std::move(query);
+  return Unwrap(Send(keyspace, {read.SerializeAsString()}, timeout), &EtcdAnswer::mutable_range);
+}
+
+Future<EtcdEventPage> KeyspaceClient::ReadEvents(const std::string& keyspace, EtcdEventQuery query, Duration wait,
+                                                 Duration timeout) const {
+  EtcdRead read;
+  read.set_keyspace(keyspace);
+  *read.mutable_events() = std::move(query);
+  read.set_wait_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(wait)));
+  return Unwrap(Send(keyspace, {read.SerializeAsString()}, timeout), &EtcdAnswer::mutable_events);
+}
+
+}  // namespace troupe::etcd

@@ -1,0 +1,180 @@
+#include "kvstore/etcd/owner/keyspace_host.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/validation.h"
+#include "kvstore/etcd/owner/keyspace_owner.h"
+#include "kvstore/etcd/owner/page_server.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr size_t kMailboxCapacity = 4 * OwnerCore::kMaxWaiting;
+constexpr size_t kMaxPollsPerShard = 4096;
+constexpr size_t kMaxBytesReadInTurn = 64 << 10;
+// Roughly what a waiting request takes besides its payload.
+constexpr size_t kRequestOverheadBytes = 512;
+
+template <typename Call>
+absl::Status ParseCall(const std::string& payload, const ShardMap& map, ShardId shard, Call& call) {
+  if (!call.ParseFromString(payload)) return absl::InvalidArgumentError("the call for a keyspace is malformed");
+  if (absl::Status valid = CheckKeyspaceName(call.keyspace()); !valid.ok()) return valid;
+  return map.ShardOf(RowKeys(call.keyspace()).Head()) == shard ? absl::OkStatus() : NotOwner();
+}
+
+}  // namespace
+
+KeyspaceHost::KeyspaceHost(Cluster& cluster, Router& router, Disk disk, Random random, const OwnerOptions& options)
+    : cluster_(cluster),
+      router_(router),
+      states_(disk.states),
+      options_(options),
+      pages_(cluster.system().Spawn<PageServer>(SpawnOptions{.mailbox_capacity = kMailboxCapacity}, &cluster, disk)),
+      write_memory_(router.budget().read_bytes),
+      random_(random) {}
+
+bool KeyspaceHost::Leads(ShardId shard, raft::Term term) const {
+  return shards_.contains(shard) && shards_.at(shard).term == term;
+}
+
+// The heads that the scan misses, because they are not applied yet, come to OnSystemRowWritten.
+void KeyspaceHost::OnLeadershipGained(ShardId shard, SlotRange, raft::Term term) {
+  OnLeadershipLost(shard);
+  {
+    MutexLock lock(mutex_);
+    shards_[shard].term = term;
+  }
+  const auto wanted = [this, shard, term] {
+    MutexLock lock(mutex_);
+    return Leads(shard, term);
+  };
+  const auto found = [this, shard, term](const std::string& keyspace) {
+    MutexLock lock(mutex_);
+    if (Leads(shard, term)) Host(shard, keyspace);
+  };
+  pages_.Tell(FindKeyspaces{shard, wanted, found});
+}
+
+void KeyspaceHost::OnLeadershipLost(ShardId shard) {
+  ReleasableMutexLock lock(mutex_);
+  const auto lost = shards_.extract(shard);
+  lock.Unlock();
+  if (lost.empty()) return;
+  for (const auto& [name, keyspace] : lost.mapped().keyspaces) keyspace.owner.Tell(ResignKeyspace{});
+}
+
+KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::string& keyspace) {
+  HostedShard& led = shards_.at(shard);
+  HostedKeyspace& hosted = led.keyspaces[keyspace];
+  if (hosted.owner.alive()) return hosted;
+  hosted.owner = cluster_.system().Spawn<KeyspaceOwner>(
+      SpawnOptions{.mailbox_capacity = kMailboxCapacity},
+      KeyspaceAssignment{
+          .cluster = cluster_,
+          .router = router_,
+          .shard = shard,
+          .term = led.term,
+          .source = {.store = &states_, .keyspace = keyspace, .limits = options_.limits},
+          .purge_delay = options_.purge_delay,
+          .seed = random_.Next(),
+          .on_finished = [this, shard, term = led.term, keyspace] { OnOwnerFinished(shard, term, keyspace); }});
+  return hosted;
+}
+
+void KeyspaceHost::OnOwnerFinished(ShardId shard, raft::Term term, const std::string& keyspace) {
+  MutexLock lock(mutex_);
+  if (!Leads(shard, term)) return;
+  const auto finished = shards_.at(shard).keyspaces.extract(keyspace);
+  // A creation that had timed out may have landed since the owner found no head.
+  if (!finished.empty() && finished.mapped().head.has_value()) Host(shard, keyspace);
+}
+
+void KeyspaceHost::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
+  if (write.kind != SystemKind::kEtcd || !write.key.starts_with(RowKeys::kHead)) return;
+  const std::string keyspace(KeyspaceOfRow(write.key));
+  std::optional<EtcdHead> head;
+  if (write.value.has_value() && !head.emplace().ParseFromString(*write.value)) return;
+  MutexLock lock(mutex_);
+  if (!shards_.contains(shard)) return;
+  std::erase_if(shards_.at(shard).polls, [&](const LongPoll& poll) {
+    return poll.keyspace == keyspace && !(head.has_value() && poll.WaitsAt(*head));
+  });
+  Host(shard, keyspace).head = std::move(head);
+}
+
+std::vector<OwnedKeyspace> KeyspaceHost::Owned() const {
+  std::vector<OwnedKeyspace> owned;
+  MutexLock lock(mutex_);
+  for (const auto& [shard, led] : shards_) {
+    for (const auto& [name, keyspace] : led.keyspaces) {
+      if (keyspace.head.has_value()) owned.push_back({name, shard, *keyspace.head});
+    }
+  }
+  return owned;
+}
+
+void KeyspaceHost::OnCall(ShardId shard, const ConfirmedState* confirmed, ListenerCall& call,
+                          Reply<ListenerAnswer>& reply) {
+  call.writes ? Write(shard, call.payload, std::move(reply)) : Read(shard, *confirmed, call.payload, std::move(reply));
+}
+
+void KeyspaceHost::Write(ShardId shard, const std::string& payload, Reply<ListenerAnswer> reply) {
+  OwnerRequest request{.bytes = payload.size() + kRequestOverheadBytes};
+  if (absl::Status valid = ParseCall(payload, router_.map(), shard, request.write); !valid.ok()) return reply(valid);
+  // A backlog of writes must not make leases expire.
+  if (!request.write.has_renew() || payload.size() > kRequestOverheadBytes) {
+    request.memory = write_memory_.TryReserve(request.bytes);
+    if (request.memory == nullptr) return reply(kTooManyRequests());
+  }
+  Address<KeyspaceOwner> owner;
+  if (MutexLock lock(mutex_); shards_.contains(shard)) owner = Host(shard, request.write.keyspace()).owner;
+  if (!owner) return reply(NotOwner());
+  owner.Forward(std::move(request), std::move(reply));
+}
+
+void KeyspaceHost::Read(ShardId shard, const ConfirmedState& confirmed, const std::string& payload,
+                        Reply<ListenerAnswer> reply) {
+  ServePage page{.cluster_id = cluster_.self().cluster_id, .shard = shard, .term = confirmed.term};
+  if (absl::Status valid = ParseCall(payload, router_.map(), shard, page.read); !valid.ok()) return reply(valid);
+  page.source = {&states_, confirmed.state, page.read.keyspace(), StateStore::ReadFrom::kMemory, options_.limits};
+  const EtcdRangeQuery& range = page.read.range();
+  if (page.read.has_range() && range.range_end().empty() && range.max_bytes() <= kMaxBytesReadInTurn) {
+    if (absl::StatusOr<ListenerAnswer> answer = AnswerWithPage(page); answer.ok()) return reply(std::move(answer));
+  } else if (page.read.wait_ms() > 0) {
+    if (absl::Status subscribed = Subscribe(page, reply.deadline()); !subscribed.ok()) return reply(subscribed);
+  }
+  pages_.Forward(std::move(page), std::move(reply));
+}
+
+bool KeyspaceHost::LongPoll::WaitsAt(const EtcdHead& head) const {
+  return head.closed() == EtcdHead::OPEN && head.revision() < revision &&
+         (incarnation == 0 || incarnation == head.incarnation());
+}
+
+// This and OnSystemRowWritten both run in the replica's turns, so no change is missed.
+absl::Status KeyspaceHost::Subscribe(ServePage& page, Instant deadline) {
+  LongPoll poll{page.read.keyspace(), page.read.events().incarnation(), page.read.events().from().revision()};
+  MutexLock lock(mutex_);
+  if (!Leads(page.shard, page.term)) return NotOwner();
+  HostedShard& led = shards_.at(page.shard);
+  const auto hosted = led.keyspaces.find(poll.keyspace);
+  // An owner that has written no head yet is about to, with its fence.
+  const bool waits = hosted == led.keyspaces.end()
+                         ? poll.keyspace == kDefaultKeyspace && poll.WaitsAt(EmptyHead())
+                         : !hosted->second.head.has_value() || poll.WaitsAt(*hosted->second.head);
+  if (!waits) return absl::OkStatus();
+  std::erase_if(led.polls, [](const LongPoll& each) { return !each.wake.awaited(); });
+  if (led.polls.size() >= kMaxPollsPerShard) return kTooManyRequests();
+  const Instant now = router_.executor().Now();
+  // The router may have given this attempt less time than the caller has.
+  const Duration wait = std::min(absl::Milliseconds(page.read.wait_ms()), (deadline - now) * 3 / 4);
+  auto [ready, wake] = MakeFuture<void>(router_.executor(), now + wait);
+  page.ready = std::move(ready);
+  poll.wake = std::move(wake);
+  led.polls.push_back(std::move(poll));
+  return absl::OkStatus();
+}
+
+}  // namespace troupe::etcd

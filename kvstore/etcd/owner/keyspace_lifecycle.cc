@@ -1,0 +1,105 @@
+#include "kvstore/etcd/owner/keyspace_lifecycle.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/store/raise_revision.h"
+
+namespace troupe::etcd {
+
+void KeyspaceLifecycle::PrepareHead() {
+  head_ = EmptyHead();
+  head_.set_id(NewId());
+  head_.set_incarnation(NewId());
+  head_.set_cluster_id(env_.cluster_id);
+  head_.set_checkpoint_ms(env_.clock);
+}
+
+absl::Status KeyspaceLifecycle::Change(const EtcdAdminChange& change, bool exists) {
+  const auto it = [this](const char* state) { return absl::StrCat("keyspace ", env_.source.keyspace, " ", state); };
+  if (!exists) {
+    if (change.action() != EtcdAdminChange::CREATE) return absl::NotFoundError(it("does not exist"));
+    head_.set_creation_id(change.creation_id());
+    head_.set_closed(change.loading() ? EtcdHead::LOADING : EtcdHead::OPEN);
+    return Configure(change);
+  }
+  const bool deleting = head_.closed() == EtcdHead::DELETING, open = head_.closed() == EtcdHead::OPEN;
+  const bool by_creator = change.creation_id() != 0 && change.creation_id() == head_.creation_id();
+  switch (change.action()) {
+    case EtcdAdminChange::CREATE:
+      if (deleting) return absl::AlreadyExistsError(it("is still being deleted"));
+      return by_creator ? absl::OkStatus() : absl::AlreadyExistsError(it("already exists"));
+    case EtcdAdminChange::UPDATE:
+      if (deleting) break;
+      return Configure(change);
+    case EtcdAdminChange::DELETE:
+      if (change.creation_id() != 0 && (open || !by_creator)) break;
+      head_.set_closed(EtcdHead::DELETING);
+      head_.clear_staged();
+      writes_.changed = true;
+      return absl::OkStatus();
+    case EtcdAdminChange::LOAD:
+      if (deleting || open || !by_creator) break;
+      return Load(change);
+    case EtcdAdminChange::OPEN:
+      if (deleting || !by_creator) break;
+      return open ? absl::OkStatus() : FinishLoading(change);
+    default:
+      return absl::UnimplementedError("the keyspace's owner does not know this change");
+  }
+  return absl::FailedPreconditionError(it(deleting ? "is being deleted" : "is not being loaded by this caller"));
+}
+
+absl::Status KeyspaceLifecycle::Configure(const EtcdAdminChange& change) {
+  if (change.has_quota_bytes()) head_.set_quota_bytes(change.quota_bytes());
+  if (change.has_history_ms()) head_.set_history_ms(change.history_ms());
+  writes_.changed = true;
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceLifecycle::Load(const EtcdAdminChange& change) {
+  // Opening has begun, so this is a repetition, which would bring back the keys that were deleted since.
+  if (head_.has_staged()) return absl::OkStatus();
+  const RowBatch before = writes_;
+  absl::Status status;
+  for (const etcdserverpb::KeyValue& row : change.rows()) {
+    if (status.ok()) status = evaluator_.Restore(row.key(), row.value());
+  }
+  for (const etcdserverpb::KeyValue& key : change.keys()) {
+    if (status.ok()) status = evaluator_.Import(key);
+  }
+  if (!status.ok()) writes_ = before;
+  // It had the batch to itself, so it would not fit in a later one.
+  return IsDeferred(status) ? absl::InvalidArgumentError("too much to load in one request") : status;
+}
+
+absl::Status KeyspaceLifecycle::FinishLoading(const EtcdAdminChange& change) {
+  // A staged deletion shows that an earlier step has taken the backup's head. Its last stage also opens the keyspace.
+  if (change.has_head() && !head_.has_staged()) {
+    const EtcdHead own = std::exchange(head_, change.head());
+    head_.set_id(own.id());
+    head_.set_incarnation(own.incarnation());
+    head_.set_creation_id(own.creation_id());
+    head_.set_closed(own.closed());
+    writes_.changed = true;
+  }
+  if (head_.has_staged()) {
+    absl::Status continued = evaluator_.ContinueDeletion().status();
+    unfinished_ = head_.has_staged();
+    if (unfinished_) return continued;
+  }
+  return Open(change.above_revision());
+}
+
+absl::Status KeyspaceLifecycle::Open(int64_t above_revision) {
+  const int64_t gap =
+      static_cast<int64_t>(kRevisionGap) + std::max(above_revision, head_.revision()) - head_.revision();
+  if (absl::Status opened = evaluator_.Open(env_.cluster_id, NewId(), gap); !opened.ok()) return opened;
+  head_.set_opened_ms(env_.clock);
+  head_.set_checkpoint_ms(env_.clock);
+  head_.set_checkpoint_revision(head_.revision());
+  return absl::OkStatus();
+}
+
+}  // namespace troupe::etcd

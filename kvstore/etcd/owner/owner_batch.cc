@@ -1,0 +1,243 @@
+#include "kvstore/etcd/owner/owner_batch.h"
+
+#include <algorithm>
+
+#include "actor/base/random.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/evaluator.h"
+#include "kvstore/etcd/owner/keyspace_lifecycle.h"
+
+namespace troupe::etcd {
+namespace {
+
+// Such an error ends the whole batch. Any other is the answer to one request.
+bool IsStoreFailure(const absl::Status& status) {
+  return (absl::IsUnavailable(status) || absl::IsDataLoss(status)) && !IsEtcdError(status) && !IsDeferred(status);
+}
+
+class BatchEvaluation {
+ public:
+  BatchEvaluation(const BatchPlan& plan, const BatchEnv& env)
+      : plan_(plan), env_(env), result_{.writes = {.head = plan.head}, .head_version = plan.head_version} {}
+
+  absl::StatusOr<BatchResult> Run() && {
+    const absl::Status status = plan_.kind == BatchPlan::Kind::kFence ? Fence() : ServeAndMaintain();
+    if (IsStoreFailure(status)) return status;
+    // Rows that were dropped or changed meanwhile prove nothing, not even that they are malformed.
+    RowReader reader(env_.source);
+    uint64_t version = 0;
+    reader.Head(&version);
+    if (!reader.status().ok()) return reader.status();
+    if (version != result_.head_version) return NotOwner();
+    if (!status.ok() && !IsDeferred(status)) return status;
+
+    if (result_.deletes_head || (!exists() && !writes_.changed)) {
+      head_ = EmptyHead();
+    } else if (head_.closed() == EtcdHead::OPEN) {
+      result_.until_compaction = UntilCompaction();
+      result_.needs_adoption = head_.cluster_id() != env_.cluster_id;
+    }
+    return std::move(result_);
+  }
+
+ private:
+  bool exists() const { return result_.head_version != 0; }
+
+  Duration Since(uint64_t time) const { return absl::Milliseconds(env_.clock - std::min(env_.clock, time)); }
+
+  // Negative once the TTL has passed. Opening a keyspace restarts it.
+  Duration TimeLeft(const LeaseRecord& lease) const {
+    return absl::Seconds(lease.ttl_seconds) - Since(std::max(lease.renewed_ms.value_or(env_.clock), head_.opened_ms()));
+  }
+  Duration UntilExpiry(const LeaseRecord& lease) const { return TimeLeft(lease) + absl::Milliseconds(kClocksDiffer); }
+
+  Duration UntilCompaction() const {
+    if (head_.history_ms() == 0 || head_.compacted() >= head_.revision()) return absl::InfiniteDuration();
+    return absl::Milliseconds(static_cast<double>(head_.history_ms())) - Since(head_.checkpoint_ms());
+  }
+
+  absl::Status Fence() {
+    RowReader reader(env_.source);
+    head_ = reader.Head(&result_.head_version).value_or(EmptyHead());
+    writes_.changed = exists();
+    if (exists() && head_.closed() == EtcdHead::OPEN) {
+      for (const auto& [id, lease] : reader.Leases()) result_.leases.emplace_back(id, UntilExpiry(lease));
+    }
+    return reader.status();
+  }
+
+  absl::Status ServeAndMaintain() {
+    if (!exists()) lifecycle_.PrepareHead();
+    result_.requests.resize(plan_.requests.size());
+    for (size_t i = 0; i < plan_.requests.size(); ++i) {
+      const EtcdWrite& request = plan_.requests[i];
+      if (absl::Status served = Serve(request, result_.requests[i]); !served.ok()) return served;
+      if (request.has_renew()) {
+        // Renewals have space of their own in the log entry, or a request that needs a whole batch would starve.
+        writes_.bytes = 0;
+      } else if (!result_.requests[i].answer.has_value() || !env_.has_time()) {
+        break;
+      }
+    }
+    return plan_.kind == BatchPlan::Kind::kMaintenance ? Maintain() : absl::OkStatus();
+  }
+
+  absl::Status Serve(const EtcdWrite& request, RequestResult& result) {
+    const bool was_staged = head_.has_staged();
+    writes_.adds_data = false;
+    EtcdWriteResult answer;
+    absl::Status status = Dispatch(request, answer);
+    if (IsStoreFailure(status)) return status;
+    const bool staging = !was_staged && head_.has_staged() && !request.has_admin();
+    // The tombstones of so many keys could use up a full disk's reserve, and the first stage is irrevocable.
+    result = {.adds_data = writes_.adds_data || (staging && request.has_delete_range()), .staged = staging};
+    if (IsDeferred(status) || (request.has_admin() && status.ok() && lifecycle_.unfinished())) return absl::OkStatus();
+    if (request.has_admin()) *answer.mutable_head() = head_;
+    answer.mutable_head()->set_revision(head_.revision());
+    status.ok() ? result.answer.emplace(std::move(answer)) : result.answer.emplace(std::move(status));
+    return absl::OkStatus();
+  }
+
+  absl::Status Dispatch(const EtcdWrite& request, EtcdWriteResult& answer) {
+    const auto keep = [&answer](absl::StatusOr<EtcdOutcome> outcome) {
+      if (outcome.ok()) answer.mutable_outcome()->Swap(&*outcome);
+      return outcome.status();
+    };
+    if (request.has_admin()) return lifecycle_.Change(request.admin(), exists());
+    if (!exists() && env_.source.keyspace != kDefaultKeyspace) return kNoKeyspace();
+    if (head_.closed() != EtcdHead::OPEN) return kKeyspaceClosed();
+    switch (request.request_case()) {
+      case EtcdWrite::kPut:
+        return keep(evaluator_.Put(request.put()));
+      case EtcdWrite::kDeleteRange:
+        return keep(evaluator_.DeleteRange(request.delete_range()));
+      case EtcdWrite::kTxn:
+        return keep(evaluator_.Txn(request.txn()));
+      case EtcdWrite::kCompact:
+        return evaluator_.Compact(request.compact());
+      case EtcdWrite::kGrant: {
+        const int64_t chosen = request.grant().id();
+        const int64_t lease = chosen != 0 ? chosen : static_cast<int64_t>(1 + random_.Below(kMaxLeaseId));
+        return StartTtl(lease, evaluator_.Grant(lease, request.grant().ttl()), answer);
+      }
+      case EtcdWrite::kRenew:
+        return StartTtl(request.renew(), evaluator_.Renew(request.renew()), answer);
+      case EtcdWrite::kRevoke:
+        return keep(Revoke(request.revoke()));
+      case EtcdWrite::kTimeToLive:
+        return Describe(request.time_to_live(), answer);
+      case EtcdWrite::kListLeases:
+        return absl::OkStatus();  // the core has them in memory
+      default:
+        return absl::UnimplementedError("the keyspace's owner does not know this request");
+    }
+  }
+
+  absl::Status StartTtl(int64_t lease, const absl::StatusOr<int64_t>& ttl, EtcdWriteResult& answer) {
+    answer.set_lease(lease);
+    answer.set_ttl(ttl.value_or(0));
+    if (answer.ttl() > 0) result_.leases.emplace_back(lease, UntilExpiry({.ttl_seconds = *ttl}));
+    return ttl.status();
+  }
+
+  absl::StatusOr<EtcdOutcome> Revoke(int64_t lease) {
+    absl::StatusOr<EtcdOutcome> outcome = evaluator_.Revoke(lease);
+    if (outcome.ok() && !head_.has_staged()) result_.leases.emplace_back(lease, std::nullopt);
+    return outcome;
+  }
+
+  absl::Status Describe(const EtcdWrite::TimeToLive& request, EtcdWriteResult& answer) {
+    const absl::StatusOr<std::optional<LeaseRecord>> lease = evaluator_.FindLease(request.lease());
+    answer.set_ttl(-1);
+    if (!lease.ok() || !lease->has_value()) return lease.status();
+    answer.set_ttl(std::max<int64_t>(0, absl::ToInt64Seconds(TimeLeft(**lease))));
+    answer.set_granted_ttl((*lease)->ttl_seconds);
+    if (!request.keys()) return absl::OkStatus();
+    absl::StatusOr<Evaluator::AttachedKeys> attached = evaluator_.KeysOfLease(request.lease(), request.from_key());
+    if (!attached.ok()) return attached.status();
+    for (std::string& key : attached->keys) answer.add_keys(std::move(key));
+    answer.set_next_key(attached->next_key);
+    return absl::OkStatus();
+  }
+
+  absl::Status Maintain() {
+    if (head_.closed() == EtcdHead::DELETING) return Erase();
+    if (head_.has_staged()) return ContinueDeletion();
+    if (head_.cluster_id() != env_.cluster_id) return lifecycle_.Open(/*above_revision=*/0);
+    if (absl::Status compacted = CompactIfDue(); !compacted.ok()) return compacted;
+    for (const int64_t lease : plan_.due_leases) {
+      if (absl::Status expired = ExpireIfDue(lease); !expired.ok() || !env_.has_time()) return expired;
+    }
+    return NeedsPurge(head_, plan_.purge_below) ? evaluator_.Purge(plan_.purge_below) : absl::OkStatus();
+  }
+
+  absl::Status Erase() {
+    const absl::StatusOr<bool> only_head = evaluator_.Erase();
+    result_.deletes_head = only_head.value_or(false);
+    writes_.changed = true;
+    return only_head.status();
+  }
+
+  absl::Status ContinueDeletion() {
+    const int64_t lease = head_.staged().lease();
+    absl::StatusOr<EtcdOutcome> outcome = evaluator_.ContinueDeletion();
+    if (!outcome.ok() || head_.has_staged()) return outcome.status();
+    result_.finished_deletion = *std::move(outcome);
+    if (lease != 0) result_.leases.emplace_back(lease, std::nullopt);
+    return absl::OkStatus();
+  }
+
+  absl::Status CompactIfDue() {
+    if (UntilCompaction() > absl::ZeroDuration()) return absl::OkStatus();
+    const int64_t revision = head_.checkpoint_revision();
+    head_.set_checkpoint_revision(head_.revision());
+    head_.set_checkpoint_ms(env_.clock);
+    writes_.changed = true;
+    return revision > head_.compacted() ? evaluator_.Compact(revision) : absl::OkStatus();
+  }
+
+  // The owner's schedule is only a hint. The row decides, with the renewals of this batch.
+  absl::Status ExpireIfDue(int64_t id) {
+    const absl::StatusOr<std::optional<LeaseRecord>> lease = evaluator_.FindLease(id);
+    if (!lease.ok()) return lease.status();
+    const std::optional<Duration> left = lease->has_value() ? std::optional(UntilExpiry(**lease)) : std::nullopt;
+    if (left.has_value() && *left <= absl::ZeroDuration()) return Revoke(id).status();
+    result_.leases.emplace_back(id, left);
+    return absl::OkStatus();
+  }
+
+  const BatchPlan& plan_;
+  const BatchEnv& env_;
+  BatchResult result_;
+  RowBatch& writes_ = result_.writes;
+  EtcdHead& head_ = writes_.head;
+  Random random_{env_.seed};
+  Evaluator evaluator_{env_.source, /*in_flight=*/nullptr, writes_};
+  KeyspaceLifecycle lifecycle_{env_, evaluator_, writes_, random_};
+};
+
+}  // namespace
+
+absl::StatusOr<BatchResult> EvaluateBatch(const BatchPlan& plan, const BatchEnv& env) {
+  return BatchEvaluation(plan, env).Run();
+}
+
+WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result) {
+  WriteKeys commit{.all_or_none = true, .adds_data = std::ranges::any_of(result.requests, &RequestResult::adds_data)};
+  RowWrites& rows = result.writes.rows;
+  commit.writes.reserve(1 + rows.size());
+  commit.writes.push_back(
+      {.key = RowKeys(keyspace).Head(),
+       .value = result.deletes_head ? std::nullopt : std::optional(result.writes.head.SerializeAsString()),
+       .condition = result.head_version == 0 ? Condition::IfAbsent() : Condition::IfVersion(result.head_version),
+       .kind = SystemKind::kEtcd});
+  while (!rows.empty()) {
+    auto row = rows.extract(rows.begin());
+    const bool stamped = row.mapped().has_value() && IsStampedRow(row.key());
+    commit.writes.push_back(
+        {.key = std::move(row.key()), .value = std::move(row.mapped()), .kind = SystemKind::kEtcd, .stamped = stamped});
+  }
+  return commit;
+}
+
+}  // namespace troupe::etcd

@@ -1,0 +1,71 @@
+// One commit of a keyspace's owner: what it should do, and what evaluating that gave.
+#ifndef TROUPE_KVSTORE_ETCD_OWNER_OWNER_BATCH_H_
+#define TROUPE_KVSTORE_ETCD_OWNER_OWNER_BATCH_H_
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "actor/base/time.h"
+#include "kvstore/etcd/model/row_batch.h"
+#include "kvstore/etcd/owner/messages.h"
+
+namespace troupe::etcd {
+
+struct BatchPlan {
+  enum class Kind {
+    kFence,        // loads the head and the leases, and rewrites the head
+    kRequests,     // serves clients
+    kMaintenance,  // serves renewals, and does the owner's own work
+  };
+
+  Kind kind = Kind::kFence;
+  EtcdHead head = {};
+  uint64_t head_version = 0;             // of its row; 0 if the keyspace does not exist
+  std::vector<EtcdWrite> requests = {};  // renewals come first, and at most they accompany an EtcdAdminChange
+  std::vector<int64_t> due_leases = {};
+  int64_t purge_below = 0;
+};
+
+struct BatchEnv {
+  RowSource source;
+  std::string cluster_id;
+  uint64_t clock = 0;  // the shard's
+  uint64_t seed = 0;   // for new IDs
+  // Once this is false, further requests are deferred, so that costly ones cannot hold up the next renewals.
+  std::function<bool()> has_time = [] { return true; };
+};
+
+struct RequestResult {
+  std::optional<absl::StatusOr<EtcdWriteResult>> answer = std::nullopt;  // none if it was deferred
+  bool adds_data = false;
+  bool staged = false;  // it began a staged deletion, so its outcome comes with the last stage
+};
+
+struct BatchResult {
+  RowBatch writes;
+  uint64_t head_version = 0;  // all of this holds only if the head's row still has this version
+  bool deletes_head = false;
+  std::vector<RequestResult> requests = {};
+  std::optional<EtcdOutcome> finished_deletion = std::nullopt;
+  // In order: when each of these leases expires, or none if it has ended.
+  std::vector<std::pair<int64_t, std::optional<Duration>>> leases = {};
+  Duration until_compaction = absl::InfiniteDuration();
+  bool needs_adoption = false;  // the head is that of the cluster before a recovery
+};
+
+// Changes nothing, so it may be repeated. Fails with kUnavailable if ReadFrom::kMemory does not suffice.
+absl::StatusOr<BatchResult> EvaluateBatch(const BatchPlan& plan, const BatchEnv& env);
+
+// Moves the rows into a request. Its first write is that of the head, which guards all others.
+WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result);
+
+inline absl::Status NotOwner() { return absl::UnavailableError("the keyspace's owner has changed; nothing was done"); }
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_KVSTORE_ETCD_OWNER_OWNER_BATCH_H_

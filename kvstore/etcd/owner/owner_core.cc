@@ -1,0 +1,219 @@
+#include "kvstore/etcd/owner/owner_core.h"
+
+#include <algorithm>
+
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/evaluator.h"
+#include "kvstore/leases/reaper_schedule.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr size_t kWritesPerBatch = 512;
+constexpr size_t kExpiriesPerBatch = 1000;
+// Leases that expire within one such interval share a commit.
+constexpr Duration kExpiryInterval = absl::Milliseconds(100);
+constexpr Duration kPauseAfterFailure = absl::Milliseconds(250);
+
+absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interrupted; the outcome is not known"); }
+
+Outcome<ListenerAnswer> RefusalFor(const absl::Status& error) {
+  if (IsDiskFull(error)) return FinalError(kNoSpace());
+  return absl::IsDeadlineExceeded(error) || absl::IsUnknown(error) ? NotOwner() : error;
+}
+
+}  // namespace
+
+void OwnerCore::Add(OwnerRequest request, Reply<ListenerAnswer> reply) {
+  if (resigned_) return reply(NotOwner());
+  const bool renews = request.write.has_renew();
+  std::deque<WaitingRequest>& queue = renews ? renewals_ : writes_;
+  if (queue.size() >= kMaxWaiting || (!renews && waiting_bytes_ + request.bytes > kMaxWaitingBytes))
+    return reply(kTooManyRequests());
+  waiting_bytes_ += request.bytes;
+  queue.push_back({std::move(request), std::move(reply)});
+}
+
+void OwnerCore::Resign() {
+  resigned_ = true;
+  RejectWaiting(NotOwner());
+  if (plan_ == nullptr) deleter_(OutcomeUnknown());
+}
+
+void OwnerCore::RejectWaiting(const absl::Status& error) {
+  for (WaitingRequest& request : std::exchange(renewals_, {})) request.reply(RefusalFor(error));
+  for (WaitingRequest& request : std::exchange(writes_, {})) request.reply(RefusalFor(error));
+  waiting_bytes_ = 0;
+}
+
+bool OwnerCore::finished() const {
+  return plan_ == nullptr && (resigned_ || (fenced_ && head_version_ == 0 && !has_requests()));
+}
+
+Instant OwnerCore::MaintenanceDue() const {
+  if (!fenced_ || holds_writes() || head_.closed() == EtcdHead::DELETING) return paused_until_;
+  if (!is_open()) return Instant::Never();
+  if (NeedsPurge(head_, purge_below_)) return paused_until_;
+  const Instant expiry = expiries_.empty() ? Instant::Never() : expiries_.begin()->first;
+  return std::max(paused_until_, std::min({expiry, compaction_due_, next_purge_due_}));
+}
+
+Instant OwnerCore::NextDue() const { return plan_ != nullptr || resigned_ ? Instant::Never() : MaintenanceDue(); }
+
+std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
+  if (plan_ != nullptr || resigned_) return nullptr;
+  SchedulePurge(now);
+  const bool due = MaintenanceDue() <= now;
+  if (!due && (!has_requests() || holds_writes())) return nullptr;
+  plan_ = std::make_shared<BatchPlan>();
+  if (!fenced_) return plan_;
+
+  const bool maintains = due && (holds_writes() || writes_.empty() || !maintained_last_);
+  maintained_last_ = maintains;
+  plan_->kind = maintains ? BatchPlan::Kind::kMaintenance : BatchPlan::Kind::kRequests;
+  plan_->head = head_;
+  plan_->head_version = head_version_;
+  while (!needs_adoption_ && !renewals_.empty() && taken_.size() < kMaxWaiting) TakeFront(renewals_);
+  if (!maintains) {
+    TakeWrites();
+    return plan_;
+  }
+  plan_->purge_below = purge_below_;
+  for (const auto& [time, lease] : expiries_) {
+    if (time > now || plan_->due_leases.size() == kExpiriesPerBatch) break;
+    plan_->due_leases.push_back(lease);
+  }
+  return plan_;
+}
+
+void OwnerCore::TakeFront(std::deque<WaitingRequest>& queue) {
+  WaitingRequest& request = queue.front();
+  waiting_bytes_ -= request.bytes;
+  // A write whose caller has given up must not take effect later.
+  if (request.reply.awaited()) {
+    plan_->requests.push_back(std::move(request.write));
+    taken_.push_back(std::move(request));
+  }
+  queue.pop_front();
+}
+
+void OwnerCore::TakeWrites() {
+  const size_t limit = std::exchange(retried_writes_, std::nullopt).value_or(kWritesPerBatch);
+  for (size_t count = 0; count < limit && !writes_.empty(); ++count) {
+    // These concern the whole keyspace, as it is between two batches.
+    const bool alone = writes_.front().write.has_admin() || writes_.front().write.has_list_leases();
+    if (!alone || count == 0) TakeFront(writes_);
+    if (alone) return;
+  }
+}
+
+void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) {
+  const bool fence = plan_->kind == BatchPlan::Kind::kFence;
+  const bool replaced = head_.incarnation() != result.writes.head.incarnation();
+  // A keyspace that was just opened has leases which were never loaded.
+  fenced_ = fence || !replaced || head_version_ == 0;
+  head_ = std::move(result.writes.head);
+  head_version_ = result.deletes_head ? 0 : head_version;
+  needs_adoption_ = result.needs_adoption;
+  compaction_due_ = now + result.until_compaction;
+  if (replaced) {
+    purge_below_ = head_.purge_floor();
+    next_purge_due_ = Instant::Never();
+  }
+  if (fence) {
+    expiry_of_.clear();
+    expiries_.clear();
+  }
+  for (const auto& [lease, delay] : result.leases)
+    ScheduleExpiry(lease, fence ? std::max(*delay, leases::ReaperSchedule::kGracePeriod) : delay, now);
+
+  if (result.finished_deletion.has_value()) {
+    EtcdWriteResult deleted;
+    *deleted.mutable_outcome() = *std::move(result.finished_deletion);
+    deleted.mutable_head()->set_revision(head_.revision());
+    Answer(deleter_, std::move(deleted));
+  }
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    std::optional<absl::StatusOr<EtcdWriteResult>>& answer = result.requests[i].answer;
+    if (!answer.has_value()) continue;
+    if (result.requests[i].staged) {
+      deleter_ = std::move(taken_[i].reply);
+    } else if (!answer->ok()) {
+      taken_[i].reply(FinalError(answer->status()));
+    } else {
+      if (plan_->requests[i].has_list_leases()) {
+        for (const auto& [time, lease] : expiries_) (*answer)->add_leases(lease);
+      }
+      Answer(taken_[i].reply, **std::move(answer));
+    }
+  }
+  EndBatch();
+}
+
+void OwnerCore::Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const {
+  result.mutable_head()->set_id(head_.id());
+  result.mutable_head()->set_incarnation(head_.incarnation());
+  result.set_term(term_);
+  EtcdAnswer answer;
+  *answer.mutable_written() = std::move(result);
+  reply(ListenerAnswer{answer.SerializeAsString()});
+}
+
+void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, Instant now) {
+  if (attempted != nullptr && IsDiskFull(error) &&
+      std::ranges::any_of(attempted->requests, &RequestResult::adds_data)) {
+    retried_writes_ = 0;
+    for (size_t i = 0; i < taken_.size(); ++i) {
+      if (attempted->requests[i].adds_data) taken_[i].reply(RefusalFor(error));
+      if (taken_[i].reply.asked() && !plan_->requests[i].has_renew()) ++*retried_writes_;
+    }
+    return EndBatch();
+  }
+  const bool may_land = attempted != nullptr && !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    const bool evaluated = may_land && attempted->requests[i].answer.has_value();
+    taken_[i].reply(evaluated ? OutcomeUnknown() : RefusalFor(may_land ? NotOwner() : error));
+  }
+  if (may_land || absl::IsUnavailable(error)) {
+    fenced_ = false;
+    deleter_(OutcomeUnknown());
+  }
+  if (plan_->kind == BatchPlan::Kind::kFence) RejectWaiting(error);
+  if (plan_->kind != BatchPlan::Kind::kRequests) paused_until_ = now + kPauseAfterFailure;
+  EndBatch();
+}
+
+void OwnerCore::EndBatch() {
+  for (; !taken_.empty(); taken_.pop_back()) {
+    WaitingRequest& request = taken_.back();
+    if (!request.reply.asked()) continue;
+    request.write = std::move(plan_->requests[taken_.size() - 1]);
+    waiting_bytes_ += request.bytes;
+    std::deque<WaitingRequest>& queue = request.write.has_renew() ? renewals_ : writes_;
+    queue.push_front(std::move(request));
+  }
+  plan_ = nullptr;
+  if (resigned_) Resign();
+}
+
+void OwnerCore::ScheduleExpiry(int64_t lease, std::optional<Duration> delay, Instant now) {
+  if (const auto known = expiry_of_.extract(lease)) expiries_.erase({known.mapped(), lease});
+  if (!delay.has_value()) return;
+  const Instant time = Instant() + absl::Ceil(now - Instant() + *delay, kExpiryInterval);
+  expiry_of_.emplace(lease, time);
+  expiries_.emplace(time, lease);
+}
+
+// One compaction waits at a time, so that frequent ones cannot put the purge off.
+void OwnerCore::SchedulePurge(Instant now) {
+  if (next_purge_due_ <= now) {
+    purge_below_ = next_purge_below_;
+    next_purge_due_ = Instant::Never();
+  }
+  if (next_purge_due_ == Instant::Never() && head_.compacted() > purge_below_) {
+    next_purge_below_ = head_.compacted();
+    next_purge_due_ = now + purge_delay_;
+  }
+}
+
+}  // namespace troupe::etcd

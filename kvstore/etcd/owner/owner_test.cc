@@ -1,0 +1,324 @@
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/remote/wire_status.h"
+#include "gtest/gtest.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/owner/keyspace_client.h"
+#include "kvstore/etcd/owner/keyspace_host.h"
+#include "kvstore/etcd/owner/owner_core.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/test_service.h"
+
+namespace troupe::etcd {
+namespace {
+
+EtcdWrite PutOf(const std::string& key, int64_t lease = 0) {
+  EtcdWrite write;
+  write.mutable_put()->set_key(key);
+  write.mutable_put()->set_lease(lease);
+  return write;
+}
+
+EtcdWrite DeletionOf(const std::string& key, const std::string& end = "") {
+  EtcdWrite write;
+  write.mutable_delete_range()->set_key(key);
+  write.mutable_delete_range()->set_range_end(end);
+  return write;
+}
+
+EtcdWrite GrantOf(int64_t lease, int64_t ttl) {
+  EtcdWrite write;
+  write.mutable_grant()->set_id(lease);
+  write.mutable_grant()->set_ttl(ttl);
+  return write;
+}
+
+EtcdWrite RenewalOf(int64_t lease) {
+  EtcdWrite write;
+  write.set_renew(lease);
+  return write;
+}
+
+EtcdWrite ChangeOf(EtcdAdminChange::Action action) {
+  EtcdWrite write;
+  write.mutable_admin()->set_action(action);
+  return write;
+}
+
+// Holds kCancelled until the future ends.
+template <typename R>
+std::shared_ptr<absl::StatusOr<R>> Track(Future<R> future) {
+  auto outcome = std::make_shared<absl::StatusOr<R>>(absl::CancelledError());
+  std::move(future).Then([outcome](absl::StatusOr<R> ended) { *outcome = std::move(ended); });
+  return outcome;
+}
+
+class OwnerCoreTest : public testing::Test {
+ protected:
+  OwnerCoreTest() { Succeed(*core_.Begin(now_)); }
+
+  std::shared_ptr<absl::StatusOr<ListenerAnswer>> Add(EtcdWrite write, size_t bytes = 1) {
+    auto [future, reply] = MakeFuture<ListenerAnswer>();
+    core_.Add({std::move(write), bytes}, std::move(reply));
+    return Track(std::move(future));
+  }
+  BatchResult Evaluated(const BatchPlan& plan) const {
+    BatchResult result{.writes = {.head = head_}};
+    for (const EtcdWrite& write : plan.requests) result.requests.push_back({EtcdWriteResult(), write.has_put()});
+    return result;
+  }
+  void Succeed(const BatchPlan& plan) { core_.Succeed(Evaluated(plan), ++version_, now_); }
+
+  EtcdHead head_ = EmptyHead();
+  uint64_t version_ = 0;
+  Instant now_;
+  OwnerCore core_{/*term=*/1, absl::Minutes(1)};
+};
+
+TEST_F(OwnerCoreTest, FencesAfterACommitWithAnUnknownOutcome) {
+  const auto first = Add(PutOf("a"));
+  const BatchResult attempted = Evaluated(*core_.Begin(now_));
+  const auto second = Add(PutOf("b"));
+  EXPECT_EQ(core_.Begin(now_), nullptr);
+  core_.Fail(absl::DeadlineExceededError(""), &attempted, now_);
+  EXPECT_TRUE(absl::IsUnknown(first->status()));
+
+  const auto fence = core_.Begin(now_);
+  EXPECT_EQ(fence->kind, BatchPlan::Kind::kFence);
+  Succeed(*fence);
+  const auto next = core_.Begin(now_);
+  EXPECT_EQ(next->head_version, version_);
+  EXPECT_EQ(next->requests.size(), 1);
+  EXPECT_TRUE(absl::IsCancelled(second->status()));
+  Succeed(*next);
+  EXPECT_TRUE(second->ok());
+}
+
+TEST_F(OwnerCoreTest, ResigningRefusesOnlyWhatHasNotBegun) {
+  const auto begun = Add(PutOf("a"));
+  const auto plan = core_.Begin(now_);
+  const auto waiting = Add(PutOf("b"));
+  core_.Resign();
+  EXPECT_TRUE(absl::IsUnavailable(waiting->status()));
+  EXPECT_FALSE(core_.finished());
+  Succeed(*plan);
+  EXPECT_TRUE(begun->ok());
+  EXPECT_TRUE(core_.finished());
+}
+
+TEST_F(OwnerCoreTest, RenewalsPassAFullQueue) {
+  Add(PutOf("a"), OwnerCore::kMaxWaitingBytes);
+  EXPECT_EQ(Add(PutOf("b"))->status(), kTooManyRequests());
+  Add(RenewalOf(1));
+  EXPECT_TRUE(core_.Begin(now_)->requests.at(0).has_renew());
+}
+
+TEST_F(OwnerCoreTest, RepeatsABatchWithoutItsPutsOnAFullDisk) {
+  const auto put = Add(PutOf("a"));
+  Add(DeletionOf("b"));
+  const BatchResult attempted = Evaluated(*core_.Begin(now_));
+  Add(PutOf("c"));
+  absl::Status full = absl::ResourceExhaustedError("");
+  full.SetPayload(kDiskFullPayload, absl::Cord());
+  core_.Fail(full, &attempted, now_);
+  EXPECT_EQ(put->value().payload, FinalError(kNoSpace()).payload);
+  const auto repeated = core_.Begin(now_);
+  ASSERT_EQ(repeated->requests.size(), 1);
+  EXPECT_TRUE(repeated->requests[0].has_delete_range());
+}
+
+TEST_F(OwnerCoreTest, AStagedDeletionHoldsWritesAndIsNeverRefused) {
+  const auto deletion = Add(DeletionOf("a", "z"));
+  head_.mutable_staged();
+  BatchResult staged = Evaluated(*core_.Begin(now_));
+  staged.requests[0].staged = true;
+  core_.Succeed(staged, ++version_, now_);
+  Add(PutOf("a"));
+  Add(RenewalOf(1));
+  const auto stage = core_.Begin(now_);
+  ASSERT_EQ(stage->requests.size(), 1);
+  EXPECT_TRUE(stage->requests[0].has_renew());
+  const BatchResult attempted = Evaluated(*stage);
+  core_.Fail(NotOwner(), &attempted, now_);
+  EXPECT_TRUE(absl::IsUnknown(deletion->status()));
+}
+
+class KeyspaceClientTest : public LoneStoreFixture {
+ protected:
+  KeyspaceClientTest() : LoneStoreFixture(1) { SetClusterVersion(kKeyspacesVersion); }
+  ~KeyspaceClientTest() override { system_.reset(); }
+
+  template <typename R>
+  absl::StatusOr<R> Await(Future<R> future) {
+    const auto outcome = Track(std::move(future));
+    simulator_.RunUntil([&] { return !absl::IsCancelled(outcome->status()); }, kMaxTimeout);
+    return *outcome;
+  }
+  Future<EtcdWriteResult> Send(EtcdWrite write) {
+    return client_.Write(kDefaultKeyspace, std::move(write), kDefaultTimeout);
+  }
+  absl::StatusOr<EtcdWriteResult> Write(EtcdWrite write) { return Await(Send(std::move(write))); }
+
+  KeyspaceClient client_{router_};
+};
+
+struct FailingListener : ShardListener {
+  void OnLeadershipGained(ShardId, SlotRange, raft::Term) override {}
+  void OnLeadershipLost(ShardId) override {}
+  void OnSystemRowWritten(ShardId, const KeyWrite&) override {}
+  void OnCall(ShardId, const ConfirmedState*, ListenerCall&, Reply<ListenerAnswer>& reply) override {
+    next_error.ok() ? reply(ListenerAnswer()) : reply(std::exchange(next_error, absl::OkStatus()));
+  }
+
+  absl::Status next_error;
+};
+
+TEST_F(KeyspaceClientTest, RetriesAWriteOnlyIfItHadNoEffect) {
+  const auto listener = std::make_shared<FailingListener>();
+  StartStore(listener);
+  listener->next_error = NotOwner();
+  EXPECT_TRUE(Write(PutOf("a")).ok());
+  for (const absl::Status& error : {absl::UnknownError(""), absl::DeadlineExceededError(""), AnswerLostError("")}) {
+    listener->next_error = error;
+    EXPECT_EQ(Write(PutOf("a")).status(), kTimedOut()) << error;
+  }
+  listener->next_error = absl::UnknownError("");
+  EXPECT_TRUE(Await(client_.ReadRange(kDefaultKeyspace, {}, kDefaultTimeout)).ok());
+}
+
+class KeyspaceHostTest : public KeyspaceClientTest {
+ protected:
+  KeyspaceHostTest() {
+    StartStore(host_);
+    simulator_.RunFor(absl::Seconds(1));
+  }
+  ~KeyspaceHostTest() override { system_.reset(); }
+
+  EtcdHead Head() { return Await(client_.ReadRange(kDefaultKeyspace, {}, kDefaultTimeout)).value().head(); }
+  ShardState Shard() { return Await(router_.State(0, kDefaultTimeout)).value(); }
+  void ReplaceOwner() { host_->OnLeadershipGained(0, map_.RangeOf(0), raft::Term(Shard().term)); }
+  void OverwriteHead(const EtcdHead& head) {
+    WriteKey row{.key = RowKeys(kDefaultKeyspace).Head(), .value = head.SerializeAsString(), .kind = SystemKind::kEtcd};
+    ASSERT_TRUE(Await(router_.Write(OneWrite(std::move(row)), kDefaultTimeout)).ok());
+  }
+
+  const std::shared_ptr<KeyspaceHost> host_ =
+      std::make_shared<KeyspaceHost>(cluster_, router_, disk_.disk(), Random(1),
+                                     OwnerOptions{.limits = {.commit_bytes = 4096}, .purge_delay = absl::Seconds(5)});
+};
+
+TEST_F(KeyspaceHostTest, OnlyAChangeAtVersion12CreatesTheDefaultKeyspace) {
+  const uint64_t before = Shard().revision;
+  EXPECT_EQ(Write(DeletionOf("a")).value().head().incarnation(), 0);
+  EXPECT_EQ(Await(client_.Write("blue", PutOf("a"), kDefaultTimeout)).status(), kNoKeyspace());
+  SetClusterVersion(kKeyspacesVersion - 1);
+  EXPECT_TRUE(absl::IsFailedPrecondition(Write(PutOf("a")).status()));
+  EXPECT_EQ(Shard().revision, before);
+  SetClusterVersion(kKeyspacesVersion);
+  EXPECT_EQ(Write(PutOf("a")).value().head().revision(), 2);
+  EXPECT_EQ(host_->Owned().size(), 1);
+}
+
+TEST_F(KeyspaceHostTest, AnOwnerWithAStaleHeadNeitherWritesNorAnswers) {
+  ASSERT_TRUE(Write(PutOf("a")).ok());
+  EtcdHead head = Head();
+  head.set_revision(10);
+  OverwriteHead(head);
+  EXPECT_EQ(Write(DeletionOf("missing")).value().head().revision(), 10);
+  head.set_revision(20);
+  OverwriteHead(head);
+  EXPECT_EQ(Write(PutOf("a")).value().head().revision(), 21);
+}
+
+TEST_F(KeyspaceHostTest, LeasesKeepTheirTtlUnderANewOwnerAndExpireTogether) {
+  for (int lease = 1; lease <= 20; ++lease) Track(Send(GrantOf(lease, 10)));
+  simulator_.RunFor(absl::Seconds(5));
+  ReplaceOwner();
+  EXPECT_EQ(Write(RenewalOf(1)).value().ttl(), 10);
+  simulator_.RunFor(absl::Milliseconds(4700));
+  EXPECT_EQ(Head().leases(), 20);
+  const uint64_t rows_written = Shard().revision;
+  simulator_.RunFor(absl::Seconds(1));
+  EXPECT_EQ(Head().leases(), 1);
+  EXPECT_LE(Shard().revision - rows_written, 19 + 2);
+  EXPECT_EQ(Write(RenewalOf(2)).value().ttl(), 0);
+}
+
+TEST_F(KeyspaceHostTest, ANewOwnerGrantsAGracePeriod) {
+  ASSERT_TRUE(Write(GrantOf(1, 2)).ok());
+  host_->OnLeadershipLost(0);
+  simulator_.RunFor(absl::Seconds(5));
+  ReplaceOwner();
+  simulator_.RunFor(absl::Milliseconds(2900));
+  EXPECT_EQ(Head().leases(), 1);
+  simulator_.RunFor(absl::Seconds(1));
+  EXPECT_EQ(Head().leases(), 0);
+}
+
+TEST_F(KeyspaceHostTest, AStagedDeletionIsOneRevision) {
+  for (int i = 0; i < 50; ++i) Track(Send(PutOf(absl::StrCat("k", i))));
+  const auto deleted = Track(Send(DeletionOf("k", "l")));
+  EXPECT_EQ(Write(PutOf("k1")).value().head().revision(), 53);
+  EXPECT_EQ(deleted->value().outcome().revision(), 52);
+  EXPECT_EQ(deleted->value().outcome().operations(0).count(), 50);
+}
+
+TEST_F(KeyspaceHostTest, ALongPollWakesOnlyForEvents) {
+  EtcdEventQuery query;
+  query.mutable_from()->set_revision(2);
+  const auto page = Track(client_.ReadEvents(kDefaultKeyspace, query, absl::Seconds(10), kMaxTimeout));
+  ASSERT_TRUE(Write(GrantOf(1, 60)).ok());
+  simulator_.RunFor(absl::Milliseconds(200));
+  EXPECT_TRUE(absl::IsCancelled(page->status()));
+  ASSERT_TRUE(Write(PutOf("a", 1)).ok());
+  simulator_.RunFor(absl::Milliseconds(100));
+  EXPECT_EQ(page->value().events_size(), 1);
+}
+
+TEST_F(KeyspaceHostTest, CompactsAndPurgesByItselfAndThenWritesNothing) {
+  EtcdWrite create = ChangeOf(EtcdAdminChange::CREATE);
+  create.mutable_admin()->set_history_ms(10'000);
+  for (const EtcdWrite& write : {create, PutOf("a"), PutOf("a"), PutOf("a")}) ASSERT_TRUE(Write(write).ok());
+  const uint64_t bytes = Head().bytes();
+  simulator_.RunFor(absl::Seconds(15));
+  EXPECT_EQ(Head().compacted(), 0);
+  simulator_.RunFor(absl::Seconds(7));
+  EXPECT_EQ(Head().compacted(), 4);
+  EXPECT_EQ(Head().bytes(), bytes);
+  simulator_.RunFor(absl::Seconds(5));
+  EXPECT_LT(Head().bytes(), bytes);
+  const uint64_t rows_written = Shard().revision;
+  simulator_.RunFor(absl::Seconds(30));
+  EXPECT_EQ(Shard().revision, rows_written);
+}
+
+TEST_F(KeyspaceHostTest, AdoptsTheKeyspaceOfARecoveredCluster) {
+  ASSERT_TRUE(Write(PutOf("a")).ok());
+  EtcdHead head = Head();
+  head.set_cluster_id("former");
+  OverwriteHead(head);
+  ReplaceOwner();
+  EXPECT_EQ(Write(PutOf("a")).value().head().revision(), (int64_t{1} << 32) + 3);
+  EXPECT_NE(Head().incarnation(), head.incarnation());
+}
+
+TEST_F(KeyspaceHostTest, RenewsAndDeletesOnAFullDisk) {
+  for (const EtcdWrite& write : {GrantOf(1, 60), PutOf("a", 1)}) ASSERT_TRUE(Write(write).ok());
+  disk_room_ = DiskRoom::kLow;
+  simulator_.RunFor(absl::Seconds(3));
+  EXPECT_EQ(Write(PutOf("b")).status(), kNoSpace());
+  for (const EtcdWrite& write : {RenewalOf(1), DeletionOf("a"), ChangeOf(EtcdAdminChange::DELETE)})
+    EXPECT_TRUE(Write(write).ok());
+  simulator_.RunFor(absl::Seconds(1));
+  const ScanShard scan{.request = {.max_entries = 1, .kind = SystemKind::kEtcd}};
+  EXPECT_TRUE(Await(router_.Scan(0, scan, kDefaultTimeout)).value().entries.empty());
+  EXPECT_TRUE(host_->Owned().empty());
+}
+
+}  // namespace
+}  // namespace troupe::etcd

@@ -1,0 +1,91 @@
+#include "kvstore/etcd/owner/page_server.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/pages.h"
+#include "kvstore/etcd/owner/local_replica.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr size_t kMinPageReservation = 128 << 10;
+constexpr Duration kRescanDelay = absl::Seconds(1);
+
+absl::StatusOr<ScanResult> ScanHeads(const Disk& disk, ShardId shard) {
+  const std::map<ShardId, Copy> replicas = disk.logs.Copies();
+  if (!replicas.contains(shard)) return ScanResult();
+  const absl::StatusOr<std::unique_ptr<StateView>> view = disk.states.OpenView(replicas.at(shard).state);
+  if (!view.ok()) return view.status();
+  return (*view)->Scan({0, kSlots - 1}, {.prefix = std::string(1, RowKeys::kHead),
+                                         .max_entries = SIZE_MAX,
+                                         .max_bytes = SIZE_MAX,
+                                         .keys_only = true,
+                                         .kind = SystemKind::kEtcd});
+}
+
+}  // namespace
+
+absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page) {
+  EtcdAnswer answer;
+  const auto wrap = [&](auto read, auto* field) -> absl::StatusOr<ListenerAnswer> {
+    if (IsEtcdError(read.status())) return FinalError(read.status());
+    if (!read.ok()) return read.status();
+    *field = *std::move(read);
+    field->set_term(page.term.value());
+    return ListenerAnswer{answer.SerializeAsString()};
+  };
+  if (page.read.has_events())
+    return wrap(ReadEventPage(page.source, page.cluster_id, page.read.events()), answer.mutable_events());
+  return wrap(ReadRangePage(page.source, page.cluster_id, page.read.range()), answer.mutable_range());
+}
+
+void PageServer::Handle(ServePage page, Reply<ListenerAnswer> reply, Context& context) {
+  std::optional<Future<void>> ready = std::exchange(page.ready, std::nullopt);
+  if (!ready.has_value()) return Admit(std::move(page), std::move(reply), context);
+  context.Then(*std::move(ready),
+               [this, context, page = std::move(page), reply = std::move(reply)](const absl::Status&) mutable {
+                 Admit(std::move(page), std::move(reply), context);
+               });
+}
+
+void PageServer::Admit(ServePage page, Reply<ListenerAnswer> reply, Context& context) {
+  const size_t wanted = page.read.has_events() ? kPageBytes : page.read.range().max_bytes();
+  const size_t bytes = std::clamp(wanted, kMinPageReservation, kPageBytes);
+  if (ReadReservation at_once = budget_.TryReserve(bytes))
+    return Read(std::move(page), std::move(at_once), std::move(reply), context);
+  Future<ReadReservation> reserved =
+      budget_.Reserve(bytes, context.system().executor(), reply.deadline(), page.read.ByteSizeLong());
+  context.Then(std::move(reserved), [this, context, page = std::move(page),
+                                     reply = std::move(reply)](absl::StatusOr<ReadReservation> memory) mutable {
+    memory.ok() ? Read(std::move(page), *std::move(memory), std::move(reply), context) : reply(memory.status());
+  });
+}
+
+void PageServer::Read(ServePage page, ReadReservation memory, Reply<ListenerAnswer> reply, Context& context) {
+  if (!reply.awaited()) return;
+  auto finish = [this, shard = page.shard, state = page.source.state, memory = std::move(memory),
+                 reply = std::move(reply)](absl::StatusOr<ListenerAnswer> answer) mutable {
+    ReportIfDamaged(cluster_, shard, state, answer.status());
+    reply(std::move(answer));
+  };
+  page.source.from = StateStore::ReadFrom::kDisk;
+  context.RunBlocking([page = std::move(page)] { return AnswerWithPage(page); }, std::move(finish));
+}
+
+void PageServer::Handle(FindKeyspaces find, Context& context) {
+  if (!find.wanted()) return;
+  auto scan = [disk = disk_, shard = find.shard] { return ScanHeads(disk, shard); };
+  context.RunBlocking(scan, [context, find = std::move(find)](const absl::StatusOr<ScanResult>& heads) mutable {
+    if (heads.ok()) {
+      for (const KeyRecord& head : heads->entries) find.found(std::string(KeyspaceOfRow(head.key)));
+    } else {
+      context.After(kRescanDelay, std::move(find));
+    }
+  });
+}
+
+}  // namespace troupe::etcd

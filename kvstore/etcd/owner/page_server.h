@@ -1,0 +1,59 @@
+// The actor that reads keyspaces for a KeyspaceHost on blocking threads. It shares no queue with the owners.
+#ifndef TROUPE_KVSTORE_ETCD_OWNER_PAGE_SERVER_H_
+#define TROUPE_KVSTORE_ETCD_OWNER_PAGE_SERVER_H_
+
+#include <functional>
+#include <optional>
+#include <string>
+
+#include "actor/actor.h"
+#include "cluster/cluster.h"
+#include "kvstore/etcd/model/row_reader.h"
+#include "kvstore/etcd/owner/messages.h"
+#include "kvstore/replica/host/read_budget.h"
+#include "kvstore/storage/disk.h"
+
+namespace troupe::etcd {
+
+// A read that the shard's leader has confirmed.
+struct ServePage {
+  using Result = ListenerAnswer;
+  EtcdRead read;
+  RowSource source;
+  std::string cluster_id;
+  ShardId shard = 0;
+  raft::Term term;
+  std::optional<Future<void>> ready = std::nullopt;  // a long poll is read when this ends, however it does
+};
+
+// Fails only if the store does.
+absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page);
+
+// Lists the heads in this node's state of a shard, without asking its replica or a quorum.
+struct FindKeyspaces {
+  static constexpr bool kControl = true;
+  ShardId shard = 0;
+  std::function<bool()> wanted;  // a scan that fails is repeated while this holds
+  std::function<void(const std::string& keyspace)> found;
+};
+
+class PageServer : public Actor<PageServer> {
+ public:
+  PageServer(Cluster* cluster, Disk disk) : cluster_(*cluster), disk_(disk) {}
+
+  void Handle(ServePage page, Reply<ListenerAnswer> reply, Context& context);
+  void Handle(FindKeyspaces find, Context& context);
+
+ private:
+  void Admit(ServePage page, Reply<ListenerAnswer> reply, Context& context);
+  void Read(ServePage page, ReadReservation memory, Reply<ListenerAnswer> reply, Context& context);
+
+  Cluster& cluster_;
+  const Disk disk_;
+  // It is small, because other work for the blocking threads waits behind the pages that were admitted.
+  const ReadBudget budget_{4 * kPageBytes};
+};
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_KVSTORE_ETCD_OWNER_PAGE_SERVER_H_

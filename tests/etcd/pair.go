@@ -37,6 +37,7 @@ type pair struct {
 	requests            int
 	revision, compacted int64          // etcd's
 	outcomes            map[string]int // counts what has been compared
+	ambiguous           map[int64]bool // the watched revisions that change a key twice
 	mismatches          int
 }
 
@@ -45,7 +46,7 @@ func connectPair(etcd string, nodes []string) *pair {
 		return must(grpc.NewClient("passthrough:///"+address, grpc.WithTransportCredentials(insecure.NewCredentials()),
 			grpc.WithDefaultCallOptions(grpc.WaitForReady(true), grpc.MaxCallRecvMsgSize(math.MaxInt32))))
 	}
-	p := &pair{etcd: dial(etcd), revision: 1, outcomes: map[string]int{}}
+	p := &pair{etcd: dial(etcd), revision: 1, outcomes: map[string]int{}, ambiguous: map[int64]bool{}}
 	for _, address := range nodes {
 		p.nodes = append(p.nodes, dial(address))
 	}

@@ -195,7 +195,10 @@ func compareRandom(p *pair, seed uint64, steps int) {
 			default:
 				// What a compaction does to a watch that is behind depends on timing.
 				watches.compareEvents()
-				p.call(&pb.CompactionRequest{Revision: g.revision(), Physical: g.oneIn(2)})
+				// etcd 3.7.4 loses a key if it compacts to a revision that has deleted it and put it again.
+				if revision := g.revision(); !p.ambiguous[revision] {
+					p.call(&pb.CompactionRequest{Revision: revision, Physical: g.oneIn(2)})
+				}
 			}
 		}
 		watches.compareEvents()

@@ -156,6 +156,17 @@ func (w *watchPair) cancel(id int64) {
 	}
 }
 
+func (p *pair) noteAmbiguous(events []*mvccpb.Event) {
+	changed := map[string]int64{}
+	for _, event := range events {
+		key, revision := string(event.Kv.Key), event.Kv.ModRevision
+		if changed[key] == revision {
+			p.ambiguous[revision] = true
+		}
+		changed[key] = revision
+	}
+}
+
 // Compares all events up to now. It relies on progress, so it also fails if that comes too early.
 func (w *watchPair) compareEvents() {
 	if len(w.active) == 0 {
@@ -172,6 +183,7 @@ func (w *watchPair) compareEvents() {
 	w.want.awaitProgress(revision)
 	w.got.awaitProgress(revision)
 	for _, id := range slices.Sorted(maps.Keys(w.active)) {
+		w.noteAmbiguous(w.want.events[id])
 		w.outcomes["Watch events"] += len(w.want.events[id])
 		w.compare(w.active[id], &pb.WatchResponse{Events: w.want.events[id]}, &pb.WatchResponse{Events: w.got.events[id]})
 		delete(w.want.events, id)

@@ -34,7 +34,7 @@ readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fi
 # shellcheck disable=SC2034
 readonly durable_rooms=(actors messaging)
 # shellcheck disable=SC2034
-readonly server_rooms=('config,console,node,otlp,rpc' 'access,peer,websocket' api 'grpc,http' runtime testing)
+readonly server_rooms=('config,console,node,otlp,rpc' 'access,peer,websocket' api 'grpc,http' etcd runtime testing)
 
 # A subshell for each #include would take most of a minute, so these functions return their results in variables.
 reason=''

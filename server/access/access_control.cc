@@ -94,6 +94,14 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return permissions.CanHost(access.target) ? absl::OkStatus() : denied("may not host the actor type ");
     case AccessKind::kManage:
       return permissions.CanManage(access.target) ? absl::OkStatus() : denied("may not manage ");
+    case AccessKind::kWriteKeyspace:
+      if (principal.user->keyspace_read_only) {
+        return Lacks(principal, "may not write to the keyspace " + principal.user->keyspace);
+      }
+      [[fallthrough]];
+    case AccessKind::kReadKeyspace:
+      if (permissions.admin || !principal.user->keyspace.empty()) return absl::OkStatus();
+      return Lacks(principal, "has no keyspace");
   }
   return denied("may not use ");
 }
@@ -118,6 +126,10 @@ auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode m
   out.mutable_manage()->Add(permissions.manage.begin(), permissions.manage.end());
   out.set_monitor(permissions.monitor);
   out.set_admin(permissions.admin);
+  if (!principal.user->keyspace.empty()) {
+    response.mutable_keyspace()->set_name(principal.user->keyspace);
+    response.mutable_keyspace()->set_read_only(principal.user->keyspace_read_only);
+  }
   response.set_tls_mode(TlsModeName(mode));
   return response;
 }
@@ -147,6 +159,15 @@ absl::StatusOr<Principal> AccessControl::Admit(const GuardedOperation& operation
 absl::Status AccessControl::Check(const Principal& principal, std::string_view operation, const Access& access) {
   absl::Status status = CheckGrant(principal, access);
   if (!status.ok()) RecordDenial(principal, operation, status);
+  return status;
+}
+
+absl::Status AccessControl::CheckLogin(std::string_view operation, const RemotePeer& peer, std::string_view user,
+                                       std::string_view token) {
+  Principal principal{.user = Nobody(), .address = peer.address};
+  absl::Status status = peer.tls ? AuthenticateToken(token, principal) : Authenticate(peer, "", principal);
+  if (status.ok() && principal.user->name != user) status = absl::UnauthenticatedError("the token is another user's");
+  if (absl::IsUnauthenticated(status)) RecordDenial(principal, operation, status);
   return status;
 }
 

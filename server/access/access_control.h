@@ -57,6 +57,9 @@ enum class AccessKind {
   kPool,
   kHost,
   kManage,  // an actor, or "TYPE:" for all of a type
+  // These two have no target, since a user reaches only one keyspace.
+  kReadKeyspace,
+  kWriteKeyspace,
 };
 
 struct Access {
@@ -79,6 +82,9 @@ class AccessControl {
   // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
   absl::StatusOr<Principal> Admit(const GuardedOperation& operation, const RemotePeer& peer, std::string_view token);
   absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
+  // Whether `token` is a valid token of `user`. For etcd's clients, which log in with a name and a password.
+  absl::Status CheckLogin(std::string_view operation, const RemotePeer& peer, std::string_view user,
+                          std::string_view token);
   // Audits a call whose rule asks for more than denials. `request` is a summary.
   void RecordCall(const Principal& principal, const GuardedOperation& operation, std::string_view request,
                   const absl::Status& outcome);

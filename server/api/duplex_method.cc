@@ -2,10 +2,10 @@
 
 #include <atomic>
 #include <cstdint>
-#include <string_view>
 #include <utility>
 
 #include "absl/status/status.h"
+#include "server/api/call_sink.h"
 #include "server/node/node.h"
 
 namespace troupe {
@@ -13,19 +13,6 @@ namespace {
 
 constexpr Duration kHeartbeatInterval = absl::Seconds(2);
 constexpr int kMaxSilentIntervals = 5;
-
-class CallSink final : public ClientSink {
- public:
-  explicit CallSink(std::shared_ptr<RpcCall> call) : call_(std::move(call)) {}
-
-  void Send(std::string_view response) override { call_->SendBytes(response); }
-  size_t unread_bytes() const override { return call_->untaken(); }
-  void WhenRead(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
-  void Finish(const absl::Status& status) override { call_->Finish(status); }
-
- private:
-  const std::shared_ptr<RpcCall> call_;
-};
 
 // Silence is counted in intervals and not in time, so that a pause of this process ends no stream.
 struct HeartbeatState {

@@ -78,6 +78,7 @@ const std::vector<SettingInfo>& Settings() {
       {"gossip-period", "TROUPE_GOSSIP_PERIOD", "500ms", &NodeConfig::gossip_period},
       {"suspect-timeout", "TROUPE_SUSPECT_TIMEOUT", "2s", &NodeConfig::suspect_timeout},
       {"pin-threads", "TROUPE_PIN_THREADS", "0-3,8", &NodeConfig::pin_threads},
+      {"etcd-listen", "TROUPE_ETCD_LISTEN", "HOST:PORT", &NodeConfig::etcd_listen},
   };
   return *settings;
 }
@@ -305,6 +306,13 @@ std::string AdvertisedAddress(const NodeConfig& config, const std::string& liste
                       port.empty() || std::stoi(port) == 0 ? PortOf(listening) : port);
 }
 
+std::string AdvertisedEtcdAddress(const NodeConfig& config, const std::string& listening,
+                                  const std::string& advertised) {
+  const std::string host = HostOf(config.etcd_listen);
+  return absl::StrCat(IsWildcard(host) || host == HostOf(config.listen) ? HostOf(advertised) : host, ":",
+                      PortOf(listening));
+}
+
 absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::string& listening) {
   if (!config.http.empty()) return config.http == "off" ? "" : config.http;
   // A port that was chosen by chance has no neighbour that anybody would guess.
@@ -320,6 +328,10 @@ TlsMode TlsModeOf(const NodeConfig& config) {
 }
 
 bool ListensOnLoopback(const NodeConfig& config) { return IsLoopback(HostOf(config.listen)); }
+
+bool ExposesEtcdApi(const NodeConfig& config) {
+  return !config.etcd_listen.empty() && !IsLoopback(HostOf(config.etcd_listen));
+}
 
 std::vector<std::string> NodeVariables() {
   std::vector<std::string> variables = {"TROUPE_CONFIG"};

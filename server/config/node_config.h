@@ -97,6 +97,8 @@ struct NodeConfig {
   std::string suspect_timeout;
   // "on" binds each worker to one of the allowed CPUs, and a list such as 0-3,8 to one of those.
   std::string pin_threads = "off";
+  // HOST:PORT for etcd's v3 API, whose keyspaces are separate from the native keys. Empty for none.
+  std::string etcd_listen;
 };
 
 // A setting as it is in force, with its origin.
@@ -140,6 +142,11 @@ std::string PrintNodeConfig(const ParsedConfig& parsed);
 // that stands for every address of the machine, such as 0.0.0.0, cannot be called: `machine_name` takes its place.
 std::string AdvertisedAddress(const NodeConfig& config, const std::string& listening, const std::string& machine_name);
 
+// The HOST:PORT at which clients reach etcd's API, which has taken `listening`. The host is that of `advertised`,
+// unless the API listens on one of its own.
+std::string AdvertisedEtcdAddress(const NodeConfig& config, const std::string& listening,
+                                  const std::string& advertised);
+
 // Where the node serves HTTP; empty if it does not. By default that is on loopback, at a port that is greater by
 // kHttpPortAfter than the one taken at `listening`; kOutOfRange: there is none.
 inline constexpr int kHttpPortAfter = 200;
@@ -149,6 +156,8 @@ TlsMode TlsModeOf(const NodeConfig& config);
 
 // Whether only this machine can reach the gRPC port.
 bool ListensOnLoopback(const NodeConfig& config);
+// Whether other machines can reach etcd's API.
+bool ExposesEtcdApi(const NodeConfig& config);
 
 // The names of the environment variables that ParseNodeConfig reads.
 std::vector<std::string> NodeVariables();

@@ -75,7 +75,7 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   EXPECT_THAT(
       parsed->origins,
       ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
-                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
+                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("etcd-listen", "default"),
                   Pair("gossip-period", "default"), Pair("http", "default"), Pair("join", "default"),
                   Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
                   Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
@@ -164,7 +164,8 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "trace-sample-ratio = \"0\"    # default\n"
             "gossip-period = \"500ms\"     # default\n"
             "suspect-timeout = \"\"        # default\n"
-            "pin-threads = \"off\"         # default\n");
+            "pin-threads = \"off\"         # default\n"
+            "etcd-listen = \"\"            # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -289,6 +290,20 @@ TEST(NodeConfigTest, ThreadsMemoryAndModeAreChecked) {
   }
 }
 
+TEST(NodeConfigTest, EtcdListenIsAnAddressOrOff) {
+  EXPECT_EQ(Machine().Parse({"--etcd-listen=Off"}).value().config.etcd_listen, "");
+  EXPECT_THAT(Machine().Error({"--etcd-listen=http://127.0.0.1:2379"}), HasSubstr("is neither HOST:PORT"));
+}
+
+TEST(NodeConfigTest, TheEtcdApiHasTheAdvertisedHostUnlessItListensOnAnother) {
+  const auto advertised = [](const std::string& host) {
+    return AdvertisedEtcdAddress({.listen = "10.0.0.1:7101", .etcd_listen = host + ":0"}, host + ":2379", "a:7101");
+  };
+  EXPECT_EQ(advertised("0.0.0.0"), "a:2379");
+  EXPECT_EQ(advertised("10.0.0.1"), "a:2379");
+  EXPECT_EQ(advertised("[::1]"), "[::1]:2379");
+}
+
 TEST(NodeConfigTest, PinThreadsIsASwitchOrAListOfCpus) {
   Machine machine{{}, {{"a", "pin-threads = true"}}};
   EXPECT_EQ(machine.Parse({"--config=a"}).value().config.pin_threads, "on");
@@ -350,7 +365,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout, pin-threads");
+            "suspect-timeout, pin-threads, etcd-listen");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -177,6 +177,7 @@ std::optional<std::string> ProductionSettingError(const std::string& name, const
     return "is neither required nor transitional; for a node without TLS, set none of the tls settings";
   }
   if (name == "metrics-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 0.0.0.0:7401, nor off";
+  if (name == "etcd-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 127.0.0.1:2379, nor off";
   if (name == "threads" && !IsNumberUpTo(value, NodeConfig::kMaxThreads)) {
     return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxThreads);
   }

@@ -137,6 +137,10 @@ class GrpcGuard::Stream final : public RpcStream {
 };
 
 absl::Status GrpcGuard::Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) {
+  if (path.starts_with(kEtcdPathPrefix)) {
+    return absl::UnimplementedError(
+        "this port serves Troupe's native API; start the node with --etcd-listen=HOST:PORT, and connect to that port");
+  }
   if (access_.mode() == TlsMode::kOff) return absl::OkStatus();
   const GuardedOperation operation = path == kWebSocketHello.name ? kWebSocketHello : OperationOfRpc(path);
   return access_.Admit(operation, peer, BearerToken(authorization)).status();

@@ -24,6 +24,7 @@ class ObservedCall final : public RpcCall {
   const std::string& authorization() const override { return call_->authorization(); }
   std::string_view traceparent() const override { return call_->traceparent(); }
   std::string_view tracestate() const override { return call_->tracestate(); }
+  bool requires_leader() const override { return call_->requires_leader(); }
   uint64_t partial_reads() const override { return call_->partial_reads(); }
   void Send(const google::protobuf::MessageLite& message) override { call_->Send(message); }
   void SendBytes(std::string_view serialized) override { call_->SendBytes(serialized); }

@@ -2,6 +2,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "server/rpc/rpc_call.h"
 #include "server/rpc/rpc_wire.h"
 
 namespace troupe {
@@ -30,8 +31,10 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     post_ = value == "POST";
   } else if (name == "content-type") {
     grpc_content_ = IsGrpcContentType(value);
-  } else if (name == "authorization") {
+  } else if (name == "authorization" || (name == "token" && path_.starts_with(kEtcdPathPrefix))) {
     authorization_ = value;
+  } else if (name == "hasleader") {
+    requires_leader_ = value == "true";
   } else if (name == "traceparent") {
     traceparent_ = value.size() <= kMaxTraceparentBytes ? value : "";
   } else if (name == "tracestate" && tracestate_.size() + value.size() <= kMaxTracestateHeaderBytes) {

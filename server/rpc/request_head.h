@@ -35,6 +35,7 @@ class RequestHead {
   absl::Duration timeout() const { return timeout_; }
   // Whether the messages that are marked as compressed use gzip.
   bool gzip() const { return gzip_; }
+  bool requires_leader() const { return requires_leader_; }
 
  private:
   size_t bytes_ = 0;
@@ -46,6 +47,7 @@ class RequestHead {
   bool post_ = false;
   bool grpc_content_ = false;
   bool gzip_ = false;
+  bool requires_leader_ = false;
 };
 
 }  // namespace troupe

@@ -22,6 +22,9 @@ namespace troupe {
 class EventLoop;
 struct RemotePeer;
 
+// The paths of etcd's services begin with this.
+inline constexpr std::string_view kEtcdPathPrefix = "/etcdserverpb.";
+
 // One call under way. Any thread may call any function. When the caller has gone, nothing happens any more.
 class RpcCall {
  public:
@@ -32,11 +35,13 @@ class RpcCall {
   // Whether the caller has gone, or the call has been given up.
   virtual bool gone() const = 0;
   virtual const RemotePeer& peer() const = 0;
-  // The value of the request's "authorization" metadata; empty if it has none.
+  // The value of the request's "authorization" metadata, or for etcd's API also of "token"; empty if it has none.
   virtual const std::string& authorization() const = 0;
   // The same for "traceparent" and "tracestate". They have not been validated.
   virtual std::string_view traceparent() const { return {}; }
   virtual std::string_view tracestate() const { return {}; }
+  // Whether the request has etcd's metadata "hasleader: true".
+  virtual bool requires_leader() const { return false; }
   // Grows whenever the call's connection receives a part of a message that is still incomplete.
   virtual uint64_t partial_reads() const { return 0; }
 
@@ -109,13 +114,16 @@ struct RpcMethod {
   // One such call on each connection does not count against the limits on calls and watches. For the health watch that
   // a load-balancing client keeps on every connection.
   bool one_free_per_connection = false;
-  // Counts a long poll as a subscription, of which a node admits many more. For those that cost as little.
+  // Counts a long poll or a stream as a subscription, of which a node admits many more. For those that cost as little.
   bool counts_as_subscription = false;
   // The handler sends a message only when the last one is taken, limits the number of its calls, and ends idle ones
   // when it needs their place. So a message may stay unread for kSlowReaderPatience.
   bool allows_slow_readers = false;
+  // Its clients resume where they were after INTERNAL. So a stream that has ended, and whose client does not take the
+  // rest, is reset with that code after a second, which frees its memory.
+  bool resumes_after_reset = false;
 
-  bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll; }
+  bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll || counts_as_subscription; }
 };
 
 }  // namespace troupe

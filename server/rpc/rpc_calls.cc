@@ -28,6 +28,8 @@ constexpr size_t kAheadOfCaller = 4 << 20;
 constexpr Duration kReadUsesNode = absl::Milliseconds(200);
 // A read whose turn does not come is refused so long before its caller's deadline, or he would never hear why.
 constexpr Duration kAnswerBefore = absl::Milliseconds(300);
+// See RpcMethod::resumes_after_reset.
+constexpr Duration kTimeUntilReset = absl::Seconds(1);
 // nghttp2 sends a WINDOW_UPDATE when half of a window is used, and the other half still holds the largest message.
 constexpr int32_t kPeerWindowBytes = 16 << 20;
 
@@ -349,7 +351,8 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
   call.not_taken = call.out.size() - call.out_sent;
   if (end) {
     call.ended = true;
-    call.status = *end;
+    const RpcServer::ErrorTranslation translate = connection.server_.translate_;
+    call.status = end->ok() || translate == nullptr ? *end : translate(*end);
     connection.ReconnectIfCutOff(call);
   }
   // Each answer must be taken in time, whatever is sent after it.
@@ -406,6 +409,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
   }
   if (connection.waiting_reads_.erase(call.id) > 0) call.answered = true;  // no handler ever sees it
   std::string().swap(call.out);
+  call.out_sent = 0;
   call.not_taken = 0;
   // The stream holds the call. It may end here and now, but not under this lock.
   if (call.work != nullptr) connection.loop_->Post([work = std::move(call.work)]() mutable { work = nullptr; });
@@ -440,7 +444,10 @@ void RpcConnection::Callbacks::LookAt(Call& call, Instant now) {
     ++connection.server_.refused_as_too_much_;
     return Refuse(call, TooManyAnswers());
   }
-  nghttp2_submit_rst_stream(connection.session_, NGHTTP2_FLAG_NONE, call.id, NGHTTP2_CANCEL);
+  const bool resumes = call.ResumesAfterReset();
+  nghttp2_submit_rst_stream(connection.session_, NGHTTP2_FLAG_NONE, call.id,
+                            resumes ? NGHTTP2_INTERNAL_ERROR : NGHTTP2_CANCEL);
+  if (resumes) Gone(call);  // already now, since a blocked socket holds the reset back
 }
 
 // A call whose caller has gone stays counted until its handler comes back, since that uses the node.
@@ -457,6 +464,7 @@ void RpcConnection::Callbacks::LeaveIfDone(Call& call) {
 }
 
 Instant RpcConnection::Call::NextTakeBy() const {
+  if (ended && ResumesAfterReset()) return EventLoop::Now() + kTimeUntilReset;
   return EventLoop::Now() + (AllowsSlowReader() ? kSlowReaderPatience : connection->server_.limits_.answer_patience);
 }
 

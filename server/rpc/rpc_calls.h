@@ -37,6 +37,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   const std::string& authorization() const override { return head.authorization(); }
   std::string_view traceparent() const override { return head.traceparent(); }
   std::string_view tracestate() const override { return head.tracestate(); }
+  bool requires_leader() const override { return head.requires_leader(); }
   uint64_t partial_reads() const override { return connection->partial_reads_; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override;
@@ -60,6 +61,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   // `bytes` begin with the message's prefix.
   void SendFramed(std::string bytes);
   bool AllowsSlowReader() const { return method != nullptr && method->allows_slow_readers && status.ok(); }
+  bool ResumesAfterReset() const { return method != nullptr && method->resumes_after_reset; }
   // When the caller must have taken more, counted from now.
   Instant NextTakeBy() const;
   // Whether LookAt may have something to do later.

@@ -161,6 +161,8 @@ size_t RpcConnection::DecompressAndDeliver(Message& message) {
   absl::StatusOr<std::string> plain = call.Decompress(message.bytes);
   if (!plain.ok()) {
     call.undecodable = true;
+    const absl::Status& too_large = message.method->request_too_large;
+    if (absl::IsInvalidArgument(plain.status()) && !too_large.ok()) plain = too_large;
     // A stream may have acted on earlier messages.
     const bool is_stream = message.method->kind == RpcMethod::Kind::kStream;
     call.Finish(is_stream ? plain.status() : AsRefusal(plain.status()), nullptr);

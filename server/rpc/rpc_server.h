@@ -71,7 +71,7 @@ class RpcServer {
   // other names. Call it at most once.
   void ServeUntilOpen(std::map<std::string, RpcMethod> methods);
 
-  // The two hooks must be set before the first connection. They run under a connection's lock, so they must be short
+  // The hooks must be set before the first connection. They run under a connection's lock, so they must be short
   // and must not use an RpcCall. `path` is the caller's text, and may name no method.
   using Admission =
       std::function<absl::Status(const std::string& path, const RemotePeer& peer, const std::string& authorization)>;
@@ -81,6 +81,9 @@ class RpcServer {
   void SetAdmission(Admission admission) { admission_ = std::move(admission); }
   // Sees every call that the server ends by itself, also for an error of the admission.
   void SetRefusalObserver(RefusalObserver observer) { refusal_observer_ = std::move(observer); }
+  // Replaces each error before it is sent, for clients that expect other errors than the server's own.
+  using ErrorTranslation = absl::Status (*)(const absl::Status& error);
+  void SetErrorTranslation(ErrorTranslation translation) { translate_ = translation; }
 
   // Takes over the socket of a caller, which has said `first_bytes`. Must be called on the loop's thread.
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
@@ -119,6 +122,7 @@ class RpcServer {
   std::map<std::string, RpcMethod> later_methods_;  // constant once open_ is set
   Admission admission_;
   RefusalObserver refusal_observer_;
+  ErrorTranslation translate_ = nullptr;
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};

@@ -16,7 +16,7 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
       return absl::InvalidArgumentError(absl::StrCat("the program declares --", flag.name, " twice"));
     }
   }
-  // Programs written for release 0.2 or 0.3 may use these names. The node then reads them from its environment or file.
+  // Programs written for earlier releases may use these names. The node then reads them from its environment or file.
   const std::set<std::string> newer = {"--zone",
                                        "--storage",
                                        "--replace-after",
@@ -36,6 +36,7 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--otlp-headers-file",
                                        "--trace-sample-ratio",
                                        "--pin-threads",
+                                       "--etcd-listen",
                                        "--reinitialize"};
   for (const std::string& flag : NodeFlags()) {
     if (!values.contains(flag) || newer.contains(flag)) continue;

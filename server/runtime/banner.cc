@@ -28,6 +28,10 @@ std::string ShardsLine(const NodeConfig& config, size_t replicas) {
   return config.storage == "off" ? "none (--storage=off)" : "none yet; troupe status shows where the replicas are";
 }
 
+std::string EtcdLine(const std::string& address) {
+  return address.empty() ? "" : absl::StrCat("  etcd API ", address, "  (keyspaces are separate from native keys)\n");
+}
+
 // These lines appear only with one of their settings, so that a first try has a short banner.
 std::string ProductionLines(const NodeConfig& config, const NodeRuntime& runtime) {
   const TlsMode mode = TlsModeOf(config);
@@ -90,8 +94,8 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
             << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
             << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
             << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
-            << ProductionLines(config, runtime) << WarningLines(config) << "  try      "
-            << ExampleCommand(config, address, self.address) << "\n"
+            << EtcdLine(runtime.etcd_address()) << ProductionLines(config, runtime) << WarningLines(config)
+            << "  try      " << ExampleCommand(config, address, self.address) << "\n"
             << "ready\n"
             << std::flush;
 }

@@ -18,6 +18,8 @@ constexpr size_t kRequestBytesOfOneConnection = 2 * kMaxRequestBytes + (1 << 20)
 // What is read ahead of a caller, and the largest response on top. A stream's buffer may be twice what is unsent.
 constexpr size_t kAnswerBytesOfOneConnection = 8 << 20;
 constexpr size_t kStreamBytesOfOneConnection = 2 * kAnswerBytesOfOneConnection;
+// A connection may have an eighth in flight. Its client queues the rest.
+constexpr size_t kEtcdCalls = 16'384;
 
 size_t& AmountOf(Amounts& amounts, Held kind) { return amounts[static_cast<size_t>(kind)]; }
 
@@ -52,6 +54,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);
   scale(budgets.store.read_bytes, 16);
+  scale(budgets.store.etcd_reply_bytes, 16);
   scale(budgets.store.active_actor_bytes, 8);
   scale(budgets.lane_queue_bytes, 32);
 
@@ -69,6 +72,17 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   AmountOf(rpc.min_connection_share, Held::kRequestBytes) = kRequestBytesOfOneConnection;
   AmountOf(rpc.min_connection_share, Held::kAnswerBytes) = kAnswerBytesOfOneConnection;
   AmountOf(rpc.min_connection_share, Held::kStreamBytes) = kStreamBytesOfOneConnection;
+
+  // etcd's clients are few and large, and do not retry after an overload. So one address may hold half of the calls and
+  // request bytes, and one connection the largest reply.
+  RpcLimits& etcd = budgets.etcd_rpc = rpc;
+  AmountOf(etcd.held, Held::kCalls) = kEtcdCalls;
+  for (const Held kind : {Held::kCalls, Held::kRequestBytes}) {
+    size_t& share = AmountOf(etcd.min_connection_share, kind);
+    share = std::max(share, AmountOf(etcd.held, kind) / 4);
+  }
+  AmountOf(etcd.min_connection_share, Held::kAnswerBytes) += budgets.store.etcd_reply_bytes;
+  AmountOf(etcd.held, Held::kAnswerBytes) += budgets.store.etcd_reply_bytes;
   return budgets;
 }
 

@@ -32,6 +32,7 @@ struct MemoryBudgets {
   size_t max_log_bytes = 64 << 20;  // see ReplicaHost
   SessionLimits sessions;
   RpcLimits rpc;
+  RpcLimits etcd_rpc;
   size_t lane_queue_bytes = 32 << 20;    // for each peer and lane
   size_t actor_call_bytes = 128 << 20;   // see CallRouter
   size_t http_buffer_bytes = 128 << 20;  // see HttpLimits

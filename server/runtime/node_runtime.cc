@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <future>
 #include <map>
 #include <optional>
 #include <random>
@@ -93,7 +94,8 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   if (status.ok()) status = tracing_.Configure(options_.config);
   if (status.ok()) status = Listen();
   if (!status.ok()) return status;
-  status = ListenForHttp();
+  status = ListenForEtcd();
+  if (status.ok()) status = ListenForHttp();
   if (status.ok()) status = OpenFiles();
   grpc_->ReleaseConnections();
   if (status.ok()) StartNode(parsed, app);
@@ -129,6 +131,16 @@ absl::Status NodeRuntime::Listen() {
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
   return absl::OkStatus();
+}
+
+absl::Status NodeRuntime::ListenForEtcd() {
+  if (options_.config.etcd_listen.empty()) return absl::OkStatus();
+  etcd_ = std::make_unique<etcd::EtcdServer>(etcd::EtcdServerOptions{.tls = tls_,
+                                                                     .limits = budgets_.etcd_rpc,
+                                                                     .http_buffer_bytes = budgets_.http_buffer_bytes,
+                                                                     .loops = threads_.rpc_loops});
+  const absl::Status listening = etcd_->Listen(options_.config.etcd_listen);
+  return {listening.code(), absl::StrCat("--etcd-listen: ", listening.message())};
 }
 
 // The node goes on without HTTP if the default port is taken.
@@ -300,7 +312,8 @@ absl::Status NodeRuntime::Serve() {
                         tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
-  return absl::OkStatus();
+  if (etcd_ == nullptr) return absl::OkStatus();
+  return etcd_->Serve(*api_, AdvertisedEtcdAddress(options_.config, etcd_address(), node_->identity().address));
 }
 
 absl::Status NodeRuntime::StopServing(const char* cause) {
@@ -309,6 +322,7 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   const Duration timeout = stop_timeout();
   ReportNotReady("the node stops");
   grpc_->AnnounceStop();
+  if (etcd_ != nullptr) etcd_->AnnounceStop();
   Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
   const bool handed_over = node_->HandOver(kHandOverShare * timeout).Wait().ok();
   LOG(INFO) << (handed_over ? "no shard is left to hand over" : "not all shards were handed over in time");
@@ -317,13 +331,20 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   LOG(INFO) << cause << ": no new requests; requests in flight finish";
   if (http_ != nullptr) http_->Close();
   if (websocket_ != nullptr) websocket_->Drain();
-  const auto stop_websockets = [this](Instant deadline) { return websocket_ == nullptr || websocket_->Stop(deadline); };
+  // Both ports drain at the same time, so that the calls of one cannot use up the other's time.
+  std::future<bool> etcd_finished;
+  if (etcd_ != nullptr)
+    etcd_finished = std::async(std::launch::async, [&] { return etcd_->Shutdown(kCallsShare * timeout); });
+  const auto stop_others = [&](Instant deadline) {
+    const bool websockets_finished = websocket_ == nullptr || websocket_->Stop(deadline);
+    return (etcd_ == nullptr || etcd_finished.get()) && websockets_finished;
+  };
   const auto after_calls = [&] {
     // Only now, since the server first tells its watchers to go elsewhere, and then ends their calls by itself.
     node_->watch().Stop();
     LeaveIfDispensable(kLeaveShare * timeout);
   };
-  const bool finished = grpc_->Shutdown(kCallsShare * timeout, after_calls, stop_websockets);
+  const bool finished = grpc_->Shutdown(kCallsShare * timeout, after_calls, stop_others);
   if (metrics_ != nullptr) metrics_->Close();
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.
   stopped_serving_ =

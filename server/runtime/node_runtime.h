@@ -14,6 +14,7 @@
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 #include "server/access/access_control.h"
+#include "server/etcd/etcd_server.h"
 #include "server/grpc/grpc_server.h"
 #include "server/http/door.h"
 #include "server/http/metrics_listener.h"
@@ -70,6 +71,7 @@ class NodeRuntime {
   const std::string& address() const { return grpc_->address(); }
   std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
   std::string metrics_address() const { return metrics_ == nullptr ? "" : metrics_->address(); }
+  std::string etcd_address() const { return etcd_ == nullptr ? "" : etcd_->address(); }
   const Resources& resources() const { return resources_; }
   Duration stop_timeout() const;
 
@@ -77,6 +79,7 @@ class NodeRuntime {
   ThreadExecutorOptions ExecutorOptionsFor(const App& app) const;
   absl::Status LoadTls();
   absl::Status Listen();
+  absl::Status ListenForEtcd();
   absl::Status ListenForHttp();
   absl::Status OpenFiles();
   absl::StatusOr<bool> Elect(DataDir& directory);
@@ -116,6 +119,7 @@ class NodeRuntime {
   std::unique_ptr<WebSocketServer> websocket_;  // null until Serve
   std::unique_ptr<Door> http_;                  // null if HTTP is off
   std::unique_ptr<MetricsListener> metrics_;
+  std::unique_ptr<etcd::EtcdServer> etcd_;  // null if etcd's API is off
   ThreadExecutor executor_;
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;

@@ -57,8 +57,10 @@ std::optional<Problem> TlsModeWarning(const NodeConfig& config) {
     return Problem{.summary = "TLS is transitional, so plaintext and anonymous callers still have full access",
                    .remedy = "once all nodes and clients use TLS, restart each node with --tls-mode=required"};
   }
-  if (mode == TlsMode::kRequired || ListensOnLoopback(config)) return std::nullopt;
-  return Problem{.summary = "TLS is off, so anyone who reaches the gRPC port can read and change all data",
+  if (mode == TlsMode::kRequired || (ListensOnLoopback(config) && !ExposesEtcdApi(config))) return std::nullopt;
+  const char* exposure = ListensOnLoopback(config) ? "the etcd port can read and change the default keyspace"
+                                                   : "the gRPC port can read and change all data";
+  return Problem{.summary = absl::StrCat("TLS is off, so anyone who reaches ", exposure),
                  .remedy = "turn on TLS (`troupe-node --help=security`), or listen on loopback only"};
 }
 

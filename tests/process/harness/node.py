@@ -146,6 +146,7 @@ class Node:
         self.process = None
         self.address = None
         self.http_address = None
+        self.etcd_address = None
         self.pid = None
         self.channel = None
 
@@ -213,6 +214,8 @@ class Node:
         self.address = re.search(r"^ +gRPC +(\S+)", self.output(), re.MULTILINE).group(1)
         console = re.search(r"^ +console +https?://(\S+)/$", self.output(), re.MULTILINE)
         self.http_address = console and console.group(1)
+        etcd = re.search(r"^ +etcd API +(\S+)", self.output(), re.MULTILINE)
+        self.etcd_address = etcd and etcd.group(1)
         # The limit allows for values of 1 MiB and pages of 2 MiB, with room to notice one that is too large.
         self.channel = grpc.insecure_channel(self.address, options=[("grpc.max_receive_message_length", 16 << 20)])
 

@@ -94,6 +94,7 @@ class FlagTest(ProcessTest):
             ("gossip-period", "500ms", "default"),
             ("suspect-timeout", "", "default"),
             ("pin-threads", "off", "default"),
+            ("etcd-listen", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

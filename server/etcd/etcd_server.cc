@@ -1,0 +1,159 @@
+#include "server/etcd/etcd_server.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "cluster/transport/node_port.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/limits.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "proto/rpc_status.h"
+#include "server/etcd/gateway.h"
+#include "server/etcd/members.h"
+#include "server/etcd/method_guard.h"
+#include "server/grpc/health_service.h"
+#include "server/node/node.h"
+#include "server/rpc/client_methods.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr Duration kTickInterval = absl::Milliseconds(500);
+// Time for clients to hang up after their last replies.
+constexpr Duration kHangUpTime = absl::Milliseconds(200);
+
+// The errors of RpcServer itself, as etcd's clients know them.
+absl::Status TranslateServerError(const absl::Status& error) {
+  if (IsEtcdError(error)) return error;
+  if (absl::IsResourceExhausted(error) && RetryHintOf(error).has_value()) return kTooManyRequests();
+  // The stop has interrupted the call. After CANCELLED, a client would not resume its watches.
+  return absl::IsCancelled(error) ? kTimedOut() : error;
+}
+
+}  // namespace
+
+class EtcdServer::Impl {
+ public:
+  explicit Impl(EtcdServerOptions options) : options_(std::move(options)) {
+    options_.limits.message_bytes = kMaxEtcdRequestBytes;
+    while (loops_.size() < options_.loops) loops_.push_back(std::make_shared<EventLoop>());
+  }
+  ~Impl() {
+    if (!stopped_) (void)Shutdown(absl::ZeroDuration());
+  }
+
+  absl::Status Listen(const std::string& host_port);
+  const std::string& address() const { return port_.address(); }
+  absl::Status Serve(const ApiBackend& api, const std::string& advertised);
+  void AnnounceStop() { health_.SetNoneServing(); }
+  bool Shutdown(Duration timeout);
+
+ private:
+  void Take(AcceptedConnection connection);
+  // Follows the node's health, its contact with the cluster, and its users.
+  void Tick(const ApiBackend& api);
+  bool DrainClients(Duration timeout);
+
+  EtcdServerOptions options_;
+  std::vector<std::shared_ptr<EventLoop>> loops_ = {std::make_shared<EventLoop>()};  // the first has the port
+  NodePort port_{loops_.front(), options_.tls, NodePort::ClientProtocols::kGrpcAndHttp1};
+  HealthService health_{std::set<std::string>{""}};
+  bool stopped_ = false;
+
+  // Serve sets these, and `serving_` last.
+  std::optional<EtcdGuard> guard_;
+  ClientMethods methods_;
+  std::optional<RpcServer> rpc_;
+  std::optional<JsonGateway> gateway_;
+  std::atomic<bool> serving_ = false;
+
+  // After Serve, only the port's thread touches these.
+  size_t next_loop_ = 0;
+  uint64_t reconnect_round_ = 0;
+};
+
+absl::Status EtcdServer::Impl::Listen(const std::string& host_port) {
+  if (absl::Status taken = port_.Listen(host_port); !taken.ok()) return taken;
+  port_.AcceptConnections([](const AcceptedConnection& peer, Lane) { close(peer.fd); },
+                          [this](AcceptedConnection client) { Take(std::move(client)); });
+  return absl::OkStatus();
+}
+
+void EtcdServer::Impl::Take(AcceptedConnection connection) {
+  if (!serving_) {
+    close(connection.fd);
+  } else if (connection.IsHttp2()) {
+    const std::shared_ptr<EventLoop>& loop = loops_[next_loop_++ % loops_.size()];
+    loop->Post(
+        [this, &loop, connection = std::move(connection)]() mutable { rpc_->Serve(std::move(connection), loop); });
+  } else {
+    gateway_->Serve(std::move(connection));
+  }
+}
+
+absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& advertised) {
+  if (absl::Status announced = AnnounceEtcdMember(api.node, advertised); !announced.ok()) return announced;
+  methods_.by_path = guard_.emplace(api).Bind();
+  methods_.admit = std::bind_front(&EtcdGuard::Admit, &*guard_);
+  health_.AddTo(methods_.by_path);
+  rpc_.emplace(options_.limits, methods_.by_path);
+  rpc_->SetAdmission(methods_.admit);
+  rpc_->SetErrorTranslation(TranslateServerError);
+  gateway_.emplace(methods_, options_.http_buffer_bytes);
+  Tick(api);
+  serving_ = true;
+  return absl::OkStatus();
+}
+
+void EtcdServer::Impl::Tick(const ApiBackend& api) {
+  const ReconnectRounds& rounds = api.reconnect_rounds;
+  const bool upgraded = api.node.kv().router().CheckClusterVersion(kKeyspacesVersion, "etcd's API").ok();
+  health_.SetServing("", upgraded && api.node.health().store_serves() && !rounds.cut_off());
+  rpc_->SetCutOff(rounds.cut_off());
+  if (rounds.DueSince(reconnect_round_)) {
+    reconnect_round_ = rounds.current();
+    // First, so that no client resumes a stream on its old connection.
+    rpc_->AskToReconnect();
+    guard_->EvictStreams();
+  }
+  guard_->RecheckStreams();
+  loops_.front()->PostAfter(kTickInterval, [this, &api] { Tick(api); });
+}
+
+bool EtcdServer::Impl::Shutdown(Duration timeout) {
+  stopped_ = true;
+  port_.Close();
+  const bool finished = !serving_ || DrainClients(timeout);
+  for (const std::shared_ptr<EventLoop>& loop : loops_) loop->Stop();
+  return finished;
+}
+
+bool EtcdServer::Impl::DrainClients(Duration timeout) {
+  const Instant deadline = EventLoop::Now() + timeout;
+  health_.EndWatches();
+  rpc_->Drain(std::max(timeout - kHangUpTime, timeout / 2));
+  rpc_->StartRefusing();
+  gateway_->Stop(deadline);
+  const bool finished = rpc_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));
+  rpc_->Close(finished ? kHangUpTime : absl::ZeroDuration());
+  return finished;
+}
+
+EtcdServer::EtcdServer(EtcdServerOptions options) : impl_(std::make_unique<Impl>(std::move(options))) {}
+EtcdServer::~EtcdServer() = default;
+
+absl::Status EtcdServer::Listen(const std::string& host_port) { return impl_->Listen(host_port); }
+const std::string& EtcdServer::address() const { return impl_->address(); }
+absl::Status EtcdServer::Serve(const ApiBackend& api, const std::string& advertised) {
+  return impl_->Serve(api, advertised);
+}
+void EtcdServer::AnnounceStop() { impl_->AnnounceStop(); }
+bool EtcdServer::Shutdown(Duration timeout) { return impl_->Shutdown(timeout); }
+
+}  // namespace troupe::etcd

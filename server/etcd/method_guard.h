@@ -1,0 +1,54 @@
+// Stands in front of the table of methods.h: checks each caller, selects its keyspace, and ends the streams that may
+// not go on. Callers get etcd's errors, and the audit log has the reasons.
+#ifndef TROUPE_SERVER_ETCD_METHOD_GUARD_H_
+#define TROUPE_SERVER_ETCD_METHOD_GUARD_H_
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "actor/base/mutex.h"
+#include "server/etcd/methods.h"
+
+namespace troupe::etcd {
+
+// Thread-safe. It must outlive the use of its methods, and so must the backend.
+class EtcdGuard {
+ public:
+  explicit EtcdGuard(const ApiBackend& backend) : backend_(backend) {}
+
+  // For RpcServer::SetAdmission. Takes any path that a client sends.
+  absl::Status Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) const;
+
+  // The table's methods, each with its check.
+  std::map<std::string, RpcMethod> Bind();
+
+  // Ends the streams whose callers have lost their access or have another keyspace now. Call it at least once a second.
+  void RecheckStreams();
+  // Ends the streams that should move away from a node that is cut off.
+  void EvictStreams();
+
+ private:
+  using TableRow = std::map<std::string, EtcdMethod>::value_type;
+  struct Admitted;
+  class Stream;
+
+  absl::StatusOr<Principal> Authorize(const TableRow& row, const RemotePeer& peer,
+                                      const std::string& authorization) const;
+  EtcdCall CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) const;
+  std::unique_ptr<RpcStream> Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc);
+  // Also forgets those that are over.
+  std::vector<std::shared_ptr<Admitted>> OpenStreams();
+
+  const ApiBackend& backend_;
+  const std::shared_ptr<std::atomic<size_t>> pending_renewals_ = std::make_shared<std::atomic<size_t>>(0);
+  Mutex mutex_;
+  std::vector<std::weak_ptr<Admitted>> streams_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_SERVER_ETCD_METHOD_GUARD_H_

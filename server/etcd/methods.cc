@@ -1,0 +1,206 @@
+#include "server/etcd/methods.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/etcd/etcd_service.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/validation.h"
+#include "kvstore/keyspace/limits.h"
+#include "server/etcd/members.h"
+#include "server/etcd/streams.h"
+#include "server/etcd/version.h"
+#include "server/node/node.h"
+#include "server/rpc/observed_call.h"
+#include "server/rpc/reconnect_rounds.h"
+
+namespace troupe::etcd {
+namespace {
+
+// Leaves a client time to try another node.
+constexpr Duration kTimeoutWhileCutOff = absl::Seconds(2);
+// How long a member list waits for the keyspace's ID and term, before it takes the last known ones.
+constexpr Duration kOptionalHeaderTimeout = absl::Milliseconds(500);
+
+// A call without a deadline gets the longest time, because Kubernetes sets none for its largest lists.
+Duration TimeoutFor(const EtcdCall& call) {
+  return std::min(call.rpc->timeout(), call.backend.reconnect_rounds.cut_off() ? kTimeoutWhileCutOff : kMaxTimeout);
+}
+
+// Finishes the call if it returns false.
+bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
+  if (request.ParseFromString(bytes)) return true;
+  call.rpc->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
+  return false;
+}
+
+auto ReplyTo(std::shared_ptr<RpcCall> rpc) {
+  return [rpc = std::move(rpc)](const auto& response) {
+    rpc->Finish(response.status(), response.ok() ? &*response : nullptr);
+  };
+}
+
+template <typename Request, typename Response>
+Request RequestOf(void (EtcdService::*)(const std::string&, Request, Duration, Done<Response>));
+
+template <auto kLogic>
+void ServeWith(const EtcdCall& call, const std::string& bytes) {
+  decltype(RequestOf(kLogic)) request;
+  if (!ParseRequest(call, bytes, request)) return;
+  (call.backend.node.etcd().*kLogic)(call.keyspace, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
+}
+
+void ServeTxn(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::TxnRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  if (!IsReadOnly(request) &&
+      !call.backend.access.Check(call.principal, call.operation.name, {AccessKind::kWriteKeyspace, ""}).ok()) {
+    return call.rpc->Finish(kPermissionDenied());
+  }
+  call.backend.node.etcd().Txn(call.keyspace, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
+}
+
+void ServeCompact(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::CompactionRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  const std::string summary = absl::StrCat("keyspace: ", call.keyspace, " revision: ", request.revision());
+  const auto audit = [&access = call.backend.access, principal = call.principal, operation = call.operation, summary](
+                         const absl::Status& outcome) { access.RecordCall(principal, operation, summary, outcome); };
+  call.backend.node.etcd().Compact(call.keyspace, std::move(request), TimeoutFor(call),
+                                   ReplyTo(std::make_shared<ObservedCall>(call.rpc, audit)));
+}
+
+// Unless it is linearizable, it needs no quorum: clients ask for it in order to find a node that has one.
+void ServeMemberList(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::MemberListRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  const bool linearizable = request.linearizable();
+  etcdserverpb::MemberListResponse list = ListEtcdMembers(call.backend.node, call.rpc->peer().tls);
+  *list.mutable_header() = call.backend.node.etcd().LocalHeader(call.keyspace);
+  auto reply = [rpc = call.rpc, linearizable,
+                list = std::move(list)](const absl::StatusOr<etcdserverpb::StatusResponse>& status) mutable {
+    if (status.ok()) *list.mutable_header() = status->header();
+    list.mutable_header()->clear_revision();
+    rpc->Finish(linearizable ? status.status() : absl::OkStatus(), &list);
+  };
+  const Duration timeout = linearizable ? TimeoutFor(call) : std::min(TimeoutFor(call) / 2, kOptionalHeaderTimeout);
+  call.backend.node.etcd().Status(call.keyspace, {}, timeout, std::move(reply));
+}
+
+void ServeStatus(const EtcdCall& call, const std::string& /*request*/) {
+  auto reply = [rpc = call.rpc, list = ListEtcdMembers(call.backend.node, call.rpc->peer().tls)](
+                   absl::StatusOr<etcdserverpb::StatusResponse> status) {
+    if (!status.ok()) return rpc->Finish(status.status());
+    status->set_version(kEtcdVersion);
+    status->set_storageversion(kEtcdVersion);
+    status->mutable_downgradeinfo();
+    // Clients look the leader up in the member list.
+    const auto leads = [&](const etcdserverpb::Member& member) { return member.id() == status->leader(); };
+    if (!list.members().empty() && std::none_of(list.members().begin(), list.members().end(), leads)) {
+      status->set_leader(list.members(0).id());
+    }
+    rpc->Finish(absl::OkStatus(), &*status);
+  };
+  call.backend.node.etcd().Status(call.keyspace, {}, TimeoutFor(call), std::move(reply));
+}
+
+void ServeAlarm(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::AlarmRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  if (request.action() == etcdserverpb::AlarmRequest::ACTIVATE) {
+    return call.rpc->Finish(absl::UnimplementedError("Troupe has no alarms; `troupe status` reports problems"));
+  }
+  const auto reply = [rpc = call.rpc](const absl::StatusOr<etcdserverpb::StatusResponse>& status) {
+    etcdserverpb::AlarmResponse response;
+    if (status.ok()) *response.mutable_header() = status->header();
+    rpc->Finish(status.status(), &response);
+  };
+  call.backend.node.etcd().Status(call.keyspace, {}, TimeoutFor(call), reply);
+}
+
+void ServeDefragment(const EtcdCall& call, const std::string& /*request*/) {
+  call.rpc->Finish(absl::OkStatus(), &etcdserverpb::DefragmentResponse::default_instance());
+}
+
+void ServeAuthenticate(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::AuthenticateRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  AccessControl& access = call.backend.access;
+  const RemotePeer& peer = call.rpc->peer();
+  if (!peer.tls && access.mode() != TlsMode::kRequired) return call.rpc->Finish(kAuthNotEnabled());
+  absl::Status status = access.CheckLogin(call.operation.name, peer, request.name(), request.password());
+  if (!status.ok() && peer.tls) status = absl::IsUnavailable(status) ? kNoLeader() : kAuthenticationFailed();
+  etcdserverpb::AuthenticateResponse response;
+  response.mutable_header();
+  response.set_token(request.password());
+  call.rpc->Finish(status, &response);
+}
+
+std::map<std::string, EtcdMethod> MakeEtcdMethods() {
+  constexpr AccessKind kRead = AccessKind::kReadKeyspace;
+  constexpr AccessKind kWrite = AccessKind::kWriteKeyspace;
+  const RpcMethod listing{.answers_may_be_large = true};
+  const RpcMethod writing{.reply_dropped = kTimedOut()};
+  const RpcMethod operating{.for_operators = true};
+  const RpcMethod renewing{.kind = RpcMethod::Kind::kStream, .counts_as_subscription = true};
+  const RpcMethod watching{.kind = RpcMethod::Kind::kStream,
+                           .counts_as_subscription = true,
+                           .allows_slow_readers = true,
+                           .resumes_after_reset = true};
+  return {
+      {"/etcdserverpb.KV/Range", {kRead, ServeWith<&EtcdService::Range>, nullptr, listing}},
+      {"/etcdserverpb.KV/Put", {kWrite, ServeWith<&EtcdService::Put>, nullptr, writing}},
+      {"/etcdserverpb.KV/DeleteRange", {kWrite, ServeWith<&EtcdService::DeleteRange>, nullptr, writing}},
+      {"/etcdserverpb.KV/Txn", {kRead, ServeTxn, nullptr, writing}},
+      {"/etcdserverpb.KV/Compact", {kWrite, ServeCompact, nullptr, writing, AccessRule::Audit::kAction}},
+      {"/etcdserverpb.Watch/Watch", {kRead, nullptr, OpenWatchStream, watching}},
+      {"/etcdserverpb.Lease/LeaseGrant", {kWrite, ServeWith<&EtcdService::LeaseGrant>}},
+      {"/etcdserverpb.Lease/LeaseRevoke", {kWrite, ServeWith<&EtcdService::LeaseRevoke>}},
+      {"/etcdserverpb.Lease/LeaseKeepAlive", {kWrite, nullptr, OpenKeepAliveStream, renewing}},
+      {"/etcdserverpb.Lease/LeaseTimeToLive", {kRead, ServeWith<&EtcdService::LeaseTimeToLive>, nullptr, listing}},
+      {"/etcdserverpb.Lease/LeaseLeases", {kRead, ServeWith<&EtcdService::LeaseLeases>, nullptr, listing}},
+      {"/etcdserverpb.Cluster/MemberList", {kRead, ServeMemberList}},
+      {"/etcdserverpb.Maintenance/Status", {kRead, ServeStatus}},
+      {"/etcdserverpb.Maintenance/Alarm", {kRead, ServeAlarm}},
+      {"/etcdserverpb.Maintenance/Defragment", {kWrite, ServeDefragment}},
+      // Anybody may call it, so it must not use the budget of the other calls.
+      {"/etcdserverpb.Auth/Authenticate", {std::nullopt, ServeAuthenticate, nullptr, operating}},
+  };
+}
+
+}  // namespace
+
+const std::map<std::string, EtcdMethod>& EtcdMethods() {
+  static const auto* const methods = new std::map<std::string, EtcdMethod>(MakeEtcdMethods());
+  return *methods;
+}
+
+absl::Status UnsupportedMethod(const std::string& path) {
+  if (path.starts_with("/troupe.")) {
+    // Troupe's clients take UNIMPLEMENTED for an old release, and advise an upgrade.
+    return absl::FailedPreconditionError("this port serves etcd's API; Troupe's clients need the port of --listen");
+  }
+  // The first prefix that matches counts.
+  static constexpr std::pair<std::string_view, const char*> kRemedies[] = {
+      {"/etcdserverpb.KV/RangeStream", "Range"},
+      {"/etcdserverpb.Cluster/MemberRemove", "`troupe decommission`"},
+      {"/etcdserverpb.Cluster/MemberUpdate", "`troupe-node --advertise`"},
+      {"/etcdserverpb.Cluster/", "`troupe-node --join`"},
+      {"/etcdserverpb.Maintenance/Snapshot", "`troupe backup`"},
+      {"/etcdserverpb.Maintenance/Hash", "`troupe verify`"},
+      {"/etcdserverpb.Maintenance/MoveLeader", "`troupe drain`"},
+      {"/etcdserverpb.Maintenance/Downgrade", "`troupe upgrade`"},
+      {"/etcdserverpb.Auth/", "`troupe auth`"},
+      {"/v3lockpb.", "`etcdctl lock`, a client's own locks, or `troupe lock`"},
+      {"/v3electionpb.", "`etcdctl elect`, a client's own elections, or `troupe elect`"},
+  };
+  for (const auto& [prefix, remedy] : kRemedies) {
+    if (!path.starts_with(prefix)) continue;
+    return absl::UnimplementedError(absl::StrCat("Troupe does not serve this method of etcd; use ", remedy));
+  }
+  return absl::UnimplementedError("there is no such method");
+}
+
+}  // namespace troupe::etcd

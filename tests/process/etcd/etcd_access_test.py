@@ -1,0 +1,102 @@
+"""etcd's API with TLS: who reaches which keyspace, and what is audited."""
+
+import claims
+import etcd_api
+import grpc
+import node
+import tls_cluster
+from etcd_api import assert_error
+
+DENIED = ("PERMISSION_DENIED", "permission denied")
+
+
+class EtcdAccessTest(tls_cluster.TlsTest):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
+        self.anonymous = etcd_api.connect(self, self.n1, tls=True)
+
+    def token_of_new_user(self, name, *flags):
+        self.admin(self.n1, "auth", "user", "add", name, *flags)
+        return self.admin(self.n1, "auth", "token", "create", name).strip()
+
+    def test_every_method_needs_a_user_with_a_keyspace(self):
+        callers = [
+            (self.anonymous, ("INVALID_ARGUMENT", "user name is empty")),
+            (etcd_api.connect(self, self.n1, token="wrong"), ("UNAUTHENTICATED", "invalid auth token")),
+            (etcd_api.connect(self, self.n1, "alice"), DENIED),
+            (etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob")), DENIED),
+        ]
+        for client, error in callers:
+            for name in etcd_api.METHODS.keys() - {"Authenticate"}:
+                call = getattr(client, name)
+                with self.subTest(name):
+                    assert_error(self, *error, lambda call=call: next(call()))
+        self.n1.await_log('audit denial: user="bob".*/etcdserverpb.*has no keyspace')
+        plaintext = etcd_api.connect(self, self.n1)
+        for call in (plaintext.Status, plaintext.Authenticate):
+            self.assert_refused(grpc.StatusCode.UNAUTHENTICATED, call, says="requires TLS")
+        node.wait_until("anybody's health check passes", self.anonymous.healthy)
+
+    def test_the_user_selects_the_keyspace(self):
+        self.admin(self.n1, "keyspace", "create", "blue")
+        self.admin(self.n1, "auth", "user", "add", "alice", "--keyspace=blue")
+        reader = etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob", "--keyspace=blue:read"))
+        admin, alice = (etcd_api.connect(self, self.n1, name) for name in ("admin", "alice"))
+        watch = reader.watch(**etcd_api.ALL_KEYS)
+        admin.Put(key=b"a", value=b"default")
+        alice.Put(key=b"b", value=b"blue")
+        self.assertEqual(next(watch).events[0].kv.key, b"b")
+        self.assertEqual((admin.items(), reader.items()), ({b"a": b"default"}, {b"b": b"blue"}))
+        self.assertEqual(reader.MemberList().members[0].clientURLs, ["https://" + self.n1.etcd_address])
+
+        self.assertTrue(reader.Txn(success=[{"request_range": {"key": b"b"}}]).succeeded)
+        assert_error(
+            self, *DENIED, reader.Txn, failure=[{"request_txn": {"success": [{"request_put": {"key": b"b"}}]}}]
+        )
+        for call in (
+            reader.Put,
+            reader.DeleteRange,
+            reader.Compact,
+            reader.LeaseGrant,
+            reader.LeaseRevoke,
+            lambda: next(reader.LeaseKeepAlive()),
+        ):
+            assert_error(self, *DENIED, call)
+        self.n1.await_log('audit denial: user="bob".*KV/Txn.*may not write to the keyspace blue')
+        alice.Compact(revision=2)
+        self.n1.await_log('audit action: user="alice".*KV/Compact" request="keyspace: blue revision: 2" outcome=OK')
+
+    def test_a_token_is_the_password_of_its_user(self):
+        token = self.token_of_new_user("bob", "--keyspace=default")
+        login = self.anonymous.Authenticate(name="bob", password=token, metadata=[("token", "an expired one")])
+        self.assertEqual(login.token, token)
+        for metadata in [("token", token), ("authorization", token), ("authorization", "Bearer " + token)]:
+            self.anonymous.Range(key=b"a", metadata=[metadata])
+        for name, password in [("bob", "wrong"), ("bob", ""), ("admin", token)]:
+            assert_error(
+                self,
+                "INVALID_ARGUMENT",
+                "authentication failed, invalid user ID or password",
+                self.anonymous.Authenticate,
+                name=name,
+                password=password,
+            )
+        self.n1.await_log("audit denial: .*Auth/Authenticate.*another user")
+        self.assertNotIn(token, self.n1.log())
+
+    def test_streams_end_when_their_user_is_deleted_or_gets_another_keyspace(self):
+        bob = etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob", "--keyspace=default"))
+        carol = etcd_api.connect(self, self.n1, token=self.token_of_new_user("carol", "--role=admin"))
+        watch, renewals, moved = bob.watch(key=b"a"), bob.LeaseKeepAlive(), carol.watch(key=b"a")
+        renewals.send(ID=1)
+        next(renewals)
+        self.admin(self.n1, "auth", "user", "remove", "bob")
+        self.admin(self.n1, "auth", "user", "grant", "carol", "--keyspace=blue")
+        for stream in (watch, renewals):
+            assert_error(self, "UNAUTHENTICATED", "invalid auth token", stream.__next__)
+        assert_error(self, *DENIED, lambda: next(moved))
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -1,0 +1,109 @@
+"""The port of etcd's API under large clients, and on nodes that lose their cluster."""
+
+import socket
+
+import claims
+import etcd_api
+import grpc
+import http2
+import node
+from etcd_api import assert_error, pb
+
+WATCH = "/etcdserverpb.Watch/Watch"
+HEADERS, RST_STREAM, PING = 1, 3, 6
+
+
+class EtcdEndpointTest(node.NodeTest):
+    def start(self, *flags):
+        self.n1 = self.start_node(etcd_api.LISTEN, "--shards=1", *flags)
+        return etcd_api.connect(self, self.n1)
+
+    def test_one_connection_carries_thousands_of_watch_streams_and_calls(self):
+        etcd = self.start()
+        # One request and a half-close, which needs no thread for each stream.
+        watch = etcd.channel.unary_stream(WATCH, pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString)
+        watches = [watch(pb.WatchRequest(create_request={"key": b"7"}), 4 * node.DEADLINE) for _ in range(3000)]
+        self.assertTrue(all(next(each).created for each in watches))
+        kv = etcd_api.stubs.KVStub(etcd.channel)
+        # All calls arrive at once.
+        self.n1.pause()
+        puts = [kv.Put.future(pb.PutRequest(key=b"%d" % i)) for i in range(3000)]
+        ranges = [kv.Range.future(pb.RangeRequest(key=b"%d" % i)) for i in range(3000)]
+        self.n1.resume()
+        self.assertEqual({put.result(node.DEADLINE).header.revision for put in puts}, set(range(2, 3002)))
+        self.assertEqual({each.exception(node.DEADLINE) for each in ranges}, {None})
+        self.assertTrue(all(next(each).events for each in watches))
+        for each in watches[1:]:
+            each.cancel()
+        etcd.Put(key=b"7", value=b"again")
+        self.assertEqual(next(watches[0]).events[0].kv.value, b"again")
+
+    def test_streams_beyond_the_limit_are_too_many_requests(self):
+        etcd = self.start()
+        watch = etcd.channel.unary_stream(WATCH, pb.WatchRequest.SerializeToString, pb.WatchResponse.FromString)
+        watches = [watch(pb.WatchRequest(create_request={"key": b"a"}), 4 * node.DEADLINE) for _ in range(8192)]
+        self.assertTrue(all(next(each).created for each in watches))
+        assert_error(self, "RESOURCE_EXHAUSTED", "too many requests", etcd.watch, key=b"a")
+        etcd.Put(key=b"b")
+
+    def test_a_reply_may_be_larger_than_on_the_native_port(self):
+        etcd = self.start("--memory=1GiB")
+        for i in range(40):
+            etcd.Put(key=b"%d" % i, value=bytes(1 << 20))
+        self.assertEqual(len(etcd.items()), 40)
+
+    def test_pings_are_answered_and_an_ended_watch_that_is_not_read_is_reset(self):
+        self.start()
+        host, port = self.n1.etcd_address.split(":")
+        with socket.create_connection((host, int(port)), node.DEADLINE) as client, client.makefile("rb") as frames:
+
+            def next_frame(kind):
+                while True:
+                    head = frames.read(9)
+                    payload = frames.read(int.from_bytes(head[:3], "big"))
+                    if head[3] == kind:
+                        return payload
+
+            def message(content):
+                return http2.frame(0, 0, 1, len(content).to_bytes(5, "big") + content)
+
+            client.sendall(http2.greeting(window=0))
+            for _ in range(10):
+                client.sendall(http2.frame(PING, 0, 0, b"12345678"))
+                self.assertEqual(next_frame(PING), b"12345678")
+            create = pb.WatchRequest(create_request={"key": b"a"}).SerializeToString()
+            client.sendall(http2.headers(1, WATCH.encode()) + message(create))
+            next_frame(HEADERS)
+            client.sendall(message(b"\xff"))
+            self.assertEqual(next_frame(RST_STREAM), b"\0\0\0\2")  # INTERNAL_ERROR
+
+    def test_members_are_listed_and_clients_are_sent_away_without_a_quorum(self):
+        n1 = self.start_node("--shards=1")
+        n2, n3 = (self.start_node("--join=" + n1.address, etcd_api.LISTEN, name=name) for name in ("n2", "n3"))
+        self.await_copies(n1)
+        etcd = etcd_api.connect(self, n2)
+        expected = {each.name: ["http://" + each.etcd_address] for each in (n2, n3)}
+
+        def members():
+            return {member.name: member.clientURLs for member in etcd.MemberList().members}
+
+        node.wait_until("both members are listed", lambda: members() == expected)
+        self.assertIn(etcd.Status().leader, [member.ID for member in etcd.MemberList().members])
+        watch, strict = etcd.watch(key=b"a"), etcd.watch(key=b"a", metadata=[("hasleader", "true")])
+        renewals = etcd.LeaseKeepAlive()
+        renewals.send(ID=1)
+        next(renewals)
+
+        n1.kill()
+        n3.kill()
+        for stream in (renewals, watch):
+            self.assertEqual(stream.call.code(), grpc.StatusCode.UNAVAILABLE)
+            self.assertIn("cut off", stream.call.details())
+        assert_error(self, "UNAVAILABLE", "no leader", lambda: next(strict))
+        assert_error(self, "UNAVAILABLE", "no leader", etcd.Put, key=b"a", timeout=None)
+        self.assertFalse(etcd.healthy())
+        self.assertEqual(members(), expected)
+
+
+if __name__ == "__main__":
+    claims.main()

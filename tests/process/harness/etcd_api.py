@@ -1,0 +1,101 @@
+"""A client of etcd's API for tests.
+
+n1 = self.start_node(etcd_api.LISTEN)
+client = etcd_api.connect(self, n1)
+watch = client.watch(key=b"a")
+client.Put(key=b"a", value=b"1")
+next(watch).events
+"""
+
+import queue
+
+import grpc
+import node
+from standard.health.v1 import health_pb2, health_pb2_grpc
+from troupe.etcd.v3 import etcd_pb2 as pb
+from troupe.etcd.v3 import etcd_pb2_grpc as stubs
+
+LISTEN = "--etcd-listen=127.0.0.1:0"
+ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
+
+METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}
+
+
+class Stream:
+    """A bidirectional stream. It iterates over the responses."""
+
+    def __init__(self, method, request_type, **options):
+        self._request_type = request_type
+        self._requests = queue.SimpleQueue()
+        self.call = method(iter(self._requests.get, None), **options)
+        self.call.add_done_callback(lambda _: self.half_close())
+
+    def send(self, **fields):
+        self._requests.put(self._request_type(**fields))
+
+    def half_close(self):
+        self._requests.put(None)
+
+    def __iter__(self):
+        return self
+
+    def __next__(self):
+        return next(self.call)
+
+
+class Client:
+    """Has each RPC as a method. A unary one takes the fields of its request, and the others return a Stream."""
+
+    def __init__(self, channel, metadata=()):
+        self.channel = channel
+        self._metadata = metadata
+
+    def __getattr__(self, name):
+        if name not in METHODS:
+            raise AttributeError(name)
+        method = getattr(getattr(stubs, METHODS[name].containing_service.name + "Stub")(self.channel), name)
+        request_type = getattr(pb, METHODS[name].input_type.name)
+
+        def call(timeout=node.DEADLINE, metadata=(), **fields):
+            options = {"timeout": timeout, "metadata": (*self._metadata, *metadata)}
+            if isinstance(method, grpc.StreamStreamMultiCallable):
+                return Stream(method, request_type, **options)
+            return method(request_type(**fields), **options)
+
+        return call
+
+    def healthy(self):
+        response = health_pb2_grpc.HealthStub(self.channel).Check(health_pb2.HealthCheckRequest(), node.DEADLINE)
+        return response.status == response.SERVING
+
+    def items(self):
+        """All keys with their values."""
+        return {kv.key: kv.value for kv in self.Range(**ALL_KEYS).kvs}
+
+    def watch(self, timeout=node.DEADLINE, metadata=(), **fields):
+        """A stream with one watch, whose `created` has been read."""
+        stream = self.Watch(timeout, metadata)
+        stream.send(create_request=fields)
+        created = next(stream)
+        assert created.created and not created.canceled, created
+        return stream
+
+
+def assert_error(test, code, text, call, **fields):
+    """Expects one of etcd's errors, whose whole text counts. `code` is a name such as "NOT_FOUND"."""
+    with test.assertRaises(grpc.RpcError) as caught:
+        call(**fields)
+    test.assertEqual((caught.exception.code().name, caught.exception.details()), (code, "etcdserver: " + text))
+
+
+def connect(test, to, certificate=None, token=None, tls=False):
+    """A client of the node `to`, with its own connection. A certificate's name, a token or `tls` need a TlsTest."""
+    options = [("grpc.use_local_subchannel_pool", 1), ("grpc.max_receive_message_length", -1)]
+    if certificate or token or tls:
+        files = ["ca.crt", certificate + ".key", certificate + ".crt"] if certificate else ["ca.crt"]
+        credentials = grpc.ssl_channel_credentials(*(node.read_text(test.cert_file(name)).encode() for name in files))
+        channel = grpc.secure_channel(to.etcd_address, credentials, options)
+    else:
+        channel = grpc.insecure_channel(to.etcd_address, options)
+    test.addCleanup(channel.close)
+    return Client(channel, [("token", token)] if token else [])

@@ -232,10 +232,12 @@ void SwimDriver::SavePeers(Context& context) {
   if (peers.empty() || peers == saved_peers_) return;
   saving_peers_ = true;
   context.RunBlocking([memory = &memory_, peers] { return memory->SavePeers(peers); },
-                      [this, peers](absl::Status saved) {
+                      [this, context, peers](absl::Status saved) mutable {
                         saving_peers_ = false;
                         if (saved.ok()) {
                           saved_peers_ = peers;
+                          // What was saved may lack most peers, and --reinitialize counts them.
+                          SavePeers(context);
                         } else {
                           peers_changed_ = true;
                           if (unsaved_log_.NextWithoutTimer() > 0) LOG(WARNING) << saved.message();

@@ -44,6 +44,9 @@ class ReplacedTest(node.NodeTest):
             self.assertIn(each, target.log()[before:])
 
     def stop(self, target):
+        peers = os.path.join(target.data_dir, "PEERS")
+        node.wait_until("both peers are saved",
+                        lambda: os.path.exists(peers) and node.read_text(peers).count("127.0.0.1:") == 2)
         target.last_address = target.address
         target.stop()
 

@@ -33,6 +33,16 @@ TEST_F(JoinTest, ATakenNameIsRefusedAndItsHolderUndisturbed) {
   EXPECT_THAT(nodes_.refused("n2"), IsEmpty());
 }
 
+TEST_F(JoinTest, APeerThatAppearsWhileOthersAreSavedIsSavedNext) {
+  nodes_.SetExecutor({.blocking_min = absl::Milliseconds(100), .blocking_max = absl::Milliseconds(100)});
+  nodes_.Found("n1");
+  nodes_.SetExecutor({});
+  nodes_.Start("n2");
+  nodes_.Start("n3");
+  ASSERT_TRUE(nodes_.Await([&] { return nodes_.disk("n1").peers.size() == 1; }));
+  EXPECT_TRUE(nodes_.Await([&] { return nodes_.disk("n1").peers.size() == 2; }, absl::Milliseconds(150)));
+}
+
 TEST_F(JoinTest, ANodeOfAnotherClusterIsRefusedWithTheReason) {
   nodes_.Found("n1", 'c');
   nodes_.disk("n2").cluster_id = std::string(32, 'd');

@@ -41,8 +41,12 @@ Task<pb::PoolReading> ReadPoolWithinBudget(const BackingActors& pools, const api
   const auto load = [&pools, &request, deadline, traceparent](size_t bytes) {
     const TraceScope scope(traceparent);
     const Duration left = deadline - pools.executor().Now();
-    if (bytes >= kMaxPoolReadBytes || pools.router().routes().shared_map()->version < kProgressVersion) {
-      return pools.Ask(request.pool(), request, left);
+    if (bytes >= kMaxPoolReadBytes) return pools.Ask(request.pool(), request, left);
+    if (pools.router().routes().shared_map()->version < kProgressVersion) {
+      // An older owner cannot limit its reply, so the read has to reserve the largest.
+      pb::PoolReading largest;
+      largest.set_left_out_bytes(kMaxPoolReadBytes);
+      return ResolvedFuture<pb::PoolReading>(std::move(largest));
     }
     pb::ReadPoolUpTo read;
     *read.mutable_request() = request;

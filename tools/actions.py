@@ -20,6 +20,8 @@ SDK_RELEASES = ("0.3", "0.4")
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
+CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
+                             flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 
 
@@ -121,6 +123,8 @@ def sdk(job: Job, language: str, directory: Path) -> bool:
             process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
             print("  not tested, because this SDK does not offer them:", *lacks)
+    if (directory / "driver-portable").exists():
+        CONNECTION_SCENARIOS(job, f"{language}-portable", SDK_DIRECTORY=str(directory), SDK_DRIVER="driver-portable")
     if language == "typescript":
         process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
     for release in SDK_RELEASES:

@@ -16,7 +16,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import troupe
-from troupe import txn
+from troupe import _sockets, txn
 
 Json = dict[str, Any]
 
@@ -678,4 +678,6 @@ class Driver:
 
 
 if __name__ == "__main__":
+    if "--portable" in sys.argv:
+        _sockets.SUPPORTED = False
     asyncio.run(Driver(blocking="--sync" in sys.argv).run())

@@ -10,6 +10,7 @@ import os
 import pathlib
 import random
 import signal
+import socket
 import sys
 import tempfile
 import threading
@@ -119,6 +120,29 @@ class SocketsTest(ScriptedNode):
         self.assertEqual(raised.exception.code, troupe.errors.Code.UNAVAILABLE)
         released.set()
         await spared
+
+
+class TunnelTest(ScriptedNode):
+    def setUp(self):
+        self.enterContext(mock.patch.object(_sockets, "SUPPORTED", False))
+
+    async def test_closing_a_channel_ends_its_threads(self):
+        def threads():
+            return [each for each in threading.enumerate() if each.name == "troupe-tunnel"]
+
+        channel = Channel(self.endpoint.replace("127.0.0.1", "localhost"), None)
+        await channel.connect(30)
+        self.assertTrue(threads() and all(each.daemon for each in threads()))
+        await channel.close()
+        await until(lambda: not threads())
+
+    async def test_an_error_tells_why_the_node_is_not_reached(self):
+        unused = self.enterContext(socket.socket())
+        unused.bind(("127.0.0.1", 0))
+        channel = Channel(f"127.0.0.1:{unused.getsockname()[1]}", None)
+        self.addAsyncCleanup(channel.close)
+        with self.assertRaisesRegex(StatusError, "refused"):
+            await channel.connect(30)
 
 
 class RetryTest(ScriptedNode):

@@ -4,6 +4,7 @@ import dataclasses
 import datetime
 import enum
 import logging
+import os
 import unittest
 from decimal import Decimal
 from typing import Any, Literal, TypedDict
@@ -11,7 +12,7 @@ from uuid import UUID
 from zoneinfo import ZoneInfo
 
 import troupe
-from troupe.testing import LocalKit
+from troupe.testing import LocalKit, NodeKit
 
 logging.getLogger("troupe").addHandler(logging.NullHandler())
 
@@ -183,6 +184,9 @@ class RoundTrips(unittest.TestCase):
             def get(self, ctx):
                 return ctx.state.v[0]
 
+            def whole(self, ctx):
+                return ctx.state
+
         return LocalKit(worker)
 
     def round_trip(self, value, hint=None, stored=...):
@@ -191,7 +195,7 @@ class RoundTrips(unittest.TestCase):
             read = kit.ask("a:1", "get", reply_type=hint or type(value))
             self.assertEqual(read, value)
             if stored is not ...:
-                self.assertEqual(kit.ask("a:1", "get"), stored)
+                self.assertEqual(kit.ask("a:1", "whole"), {"v": [stored]})
             return read
 
     def assert_not_stored(self, value, error, hint=None):
@@ -225,12 +229,51 @@ class TextFormTest(RoundTrips):
             self.assertEqual(repr(self.round_trip(value, stored=stored)), repr(value))
             self.round_trip({value: (value, None)}, dict[cls, tuple[cls | None, ...]], {stored: [stored, None]})
 
-    def test_a_typed_dict_holds_plain_json_whatever_its_annotations(self):
+    def test_a_stored_typed_dict_holds_plain_json_whatever_its_annotations(self):
         class Item(TypedDict):
             price: Decimal
 
         self.round_trip({"price": 1.5}, Item)
+        self.round_trip({"price": "1.5"}, Item)
         self.assert_not_stored({"price": Decimal(1)}, ".*price", Item)
+
+    def test_a_message_keeps_its_values_where_no_annotation_converts_them(self):
+        class Item(TypedDict):
+            price: Decimal
+
+        worker, seen = troupe.Worker(), []
+
+        @worker.actor("a", state={}, typed=True)
+        class Actor:
+            def item(self, ctx, value: Item):
+                return self.bare(ctx, value)
+
+            def bare(self, ctx, value):
+                seen.append(value)
+                return value
+
+            def forward(self, ctx, value: Any):
+                ctx.request("a:2", "item", value, reply_to=self.replied, context=value)
+
+            @troupe.on_reply
+            def replied(self, ctx, outcome):
+                seen.extend([outcome.reply, outcome.context])
+
+        # Release 0.4 could send the strings, which stay strings.
+        values = [Decimal("1.50"), [NIGHT, UUID(int=1), b""], {DAY: b"\xff"}, "1.50", [DAY, str(DAY), '"\t \t']]
+        for kit_type in [LocalKit] + [NodeKit] * bool(os.environ.get("TROUPE_NODE")):
+            with kit_type(worker) as kit:
+                for item in ({"price": each} for each in values):
+                    seen.clear()
+                    self.assertEqual(kit.ask("a:1", "item", item, reply_type=Item), item)
+                    self.assertEqual(kit.ask("a:1", "bare", item), item)
+                    kit.ask("a:1", "forward", item)
+                    kit.advance_until(lambda: len(seen) == 5)
+                    self.assertEqual(seen, [item] * 5)
+
+    def test_an_argument_does_not_become_another_type(self):
+        self.assert_not_read({"id": UUID(int=1)}, "id must be str, not UUID", dict[str, str])
+        self.assert_not_read({"n": Decimal(1234)}, "n must be bytes", dict[str, bytes | None])
 
     def test_a_union_tells_its_members_apart(self):
         hint = list[datetime.date | datetime.datetime | UUID | Decimal | Literal["never"] | int]

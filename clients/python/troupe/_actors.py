@@ -8,12 +8,13 @@ from typing import Any, Generic
 from . import _management
 from ._callers import callers
 from ._connection import Connection, R, Rpc
-from ._encoding import Duration, from_json, to_text
+from ._encoding import Duration, to_text
 from ._management import ActorStatus, DeadLetter, S
+from ._messages import from_message, to_argument
 from ._places import asking
 from ._proto import actor_pb2
 from ._retry import Retry
-from ._shapes import shape_of, to_argument
+from ._shapes import shape_of
 
 _ASK = Rpc("/troupe.actor.v1.ActorService/Ask", actor_pb2.Reply, Retry.ACTOR)
 _TELL = Rpc("/troupe.actor.v1.ActorService/Tell", actor_pb2.Accepted, Retry.ACTOR)
@@ -30,7 +31,7 @@ def new_call(actor: str, method: str, argument: Any, idempotency_key: str) -> ac
 def reply_decoder(reply_type: Any) -> Callable[[str], Any]:
     """Refuses an unsupported type before the call is made."""
     shape = shape_of(reply_type)
-    return lambda text: shape.decode(from_json(text, _REPLY) if text else None, _REPLY)
+    return lambda text: shape.decode(from_message(text, _REPLY) if text else None, _REPLY)
 
 
 async def ask(connection: Connection, call: actor_pb2.Call, timeout: Duration | None) -> str:

@@ -15,6 +15,7 @@ from . import _sockets
 from ._fork import before_fork, keep_forever, on_fork
 from ._hosts import static_target
 from ._liveness import Liveness
+from ._tunnel import Tunnel, host_and_port
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
@@ -36,7 +37,7 @@ if tuple(map(int, grpc.__version__.split(".")[:2])) >= (1, 59):
     # These releases have one timeout for all pings. Those that measure the bandwidth wait behind large values, and
     # would exceed _FALLBACK_PING_TIMEOUT_MS on a slow link, so the window has a fixed size instead.
     _OPTIONS += [("grpc.http2.bdp_probe", 0), ("grpc.http2.lookahead_bytes", 4 << 20)]
-# Detects a frozen node where Liveness cannot see the sockets.
+# Detects a frozen node with neither the kernel's counts nor a tunnel, as in a sandbox that forbids listening.
 _FALLBACK_PING_TIMEOUT_MS = 3000
 _PROBE_TIMEOUT = 2.0
 _HEALTH_CHECK = "/grpc.health.v1.Health/Check"
@@ -132,13 +133,20 @@ class Call:
 
 class Channel:
     def __init__(self, endpoint: str, pem: Pem | None) -> None:
-        self._liveness = Liveness(self._probe)
-        ping_timeout = self._liveness.mark if _sockets.SUPPORTED else _FALLBACK_PING_TIMEOUT_MS
+        self._tunnel: Tunnel | None = None
+        host = endpoint.rpartition(":")[0]
+        if not _sockets.SUPPORTED and (address := host_and_port(endpoint)):
+            with contextlib.suppress(OSError, RuntimeError):
+                self._tunnel, host = Tunnel(*address), address[0]
+                # A program may drop a client without closing it, or use one while it exits.
+                weakref.finalize(self, self._tunnel.close).atexit = False
+        self._liveness = Liveness(self._probe, self._tunnel)
+        ping_timeout = self._liveness.mark if self._liveness.sees_bytes else _FALLBACK_PING_TIMEOUT_MS
         target = endpoint
         options = [*_OPTIONS, ("grpc.keepalive_timeout_ms", ping_timeout), ("grpc.http2.ping_timeout_ms", ping_timeout)]
-        if static := static_target(endpoint):
+        if static := self._tunnel.target if self._tunnel else static_target(endpoint):
             name_option = "grpc.default_authority" if pem is None else "grpc.ssl_target_name_override"
-            target, options = static, [*options, (name_option, endpoint.rpartition(":")[0])]
+            target, options = static, [*options, (name_option, host)]
         with _without_fork_handlers():
             self._channel: Any = (
                 grpc.aio.insecure_channel(target, options)
@@ -155,8 +163,10 @@ class Channel:
             # Unlike the channel's state, a call tells why the connection failed.
             await self.call(_HEALTH_CHECK, b"", timeout, ())
         except StatusError as error:
+            if error.code == Code.UNAVAILABLE and self._tunnel and self._tunnel.failure:
+                error = StatusError(error.code, self._tunnel.failure)
             if error.code == Code.CANCELLED or self._channel.get_state() != grpc.ChannelConnectivity.READY:
-                raise
+                raise error from None
         finally:
             self._liveness.note_reconnect()
         return True
@@ -190,3 +200,5 @@ class Channel:
 
     async def close(self) -> None:
         await self._channel.close()
+        if self._tunnel:
+            self._tunnel.close()

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 from ._actors import new_call, reply_decoder
 from ._asks import Asks
 from ._encoding import Duration, to_millis, to_seconds, to_text
+from ._messages import to_argument
 from ._proto import host_pb2
-from ._shapes import Shape, to_argument
+from ._shapes import Shape
 from ._streams import log
 from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, error_for
 

@@ -13,12 +13,13 @@ from ._asks import Asker, Asks
 from ._callers import calling_as
 from ._connection import JOBS_VERSION, Connection, Rpc
 from ._context import Context
-from ._encoding import BadValueError, Duration, from_json, to_count, to_json, to_millis
+from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
+from ._messages import from_message, to_message
 from ._places import current_occupant
 from ._proto import host_pb2 as pb
-from ._shapes import ANY, to_message
+from ._shapes import ANY
 from ._streams import AsyncService, start
 from ._tracing import trace
 from ._worker import Method, Worker
@@ -78,7 +79,7 @@ def _arguments(method: Method, turn: pb.Invocation.Turn) -> list[Any]:
         raise _UndecodableError(f"{turn.method!r} needs an argument")
     field = f"the argument of {turn.method!r}"
     try:
-        return [method.decode(from_json(turn.json, field), field)] if turn.json else []
+        return [method.decode(from_message(turn.json, field), field)] if turn.json else []
     except InvalidArgumentError as error:
         raise _UndecodableError(str(error)) from None
 
@@ -162,7 +163,9 @@ class _Invocation:
             return self._type.initial_state
         if self._type.migrate and version < self._type.declaration.schema_version:
             migrated = await self._job.call(self._type.migrate, json.loads(stored), version)
-            stored = (to_json if self._type.state_shape is ANY else to_message)(migrated, "state")
+            if (shape := self._type.state_shape) is not ANY:
+                migrated = shape.decode(from_message(to_message(migrated, "state"), "state"), "state")
+            stored = shape.encode(migrated, "state")
         return self._type.normalize_state(stored)
 
     async def _outcome(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:

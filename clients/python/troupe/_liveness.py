@@ -10,6 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from . import _sockets
+from ._tunnel import Tunnel
 
 # Silence is counted in ticks, so that a blocked event loop or a paused process does not blame the node.
 _TICK = 0.25
@@ -26,8 +27,10 @@ _MESSAGE_OVERHEAD = 256
 class Liveness:
     """Watches the connections of one channel. `probe` provokes a reply on the newest, which has no pings if idle."""
 
-    def __init__(self, probe: Callable[[], object]) -> None:
+    def __init__(self, probe: Callable[[], object], tunnel: Tunnel | None) -> None:
         self.mark = next(_sockets.marks)
+        self.sees_bytes = _sockets.SUPPORTED or tunnel is not None
+        self._sockets = tunnel or _sockets.Marked(self.mark)
         self._probe = probe
         self._waiting = 0
         self._timer: asyncio.TimerHandle | None = None
@@ -43,7 +46,7 @@ class Liveness:
 
     def is_quiet(self) -> bool:
         """Whether it is certain that only pings and heartbeats have moved of late."""
-        return _sockets.SUPPORTED and self._moved - self._history[0][0] < _MIN_TRANSFER_BYTES
+        return self.sees_bytes and self._moved - self._history[0][0] < _MIN_TRANSFER_BYTES
 
     def has_partial_message(self) -> bool:
         """Whether more has moved of late than the complete responses explain."""
@@ -52,7 +55,7 @@ class Liveness:
 
     async def wait_for(self, pending: Awaitable[Any]) -> Any:
         self._waiting += 1
-        if self._timer is None and _sockets.SUPPORTED:
+        if self._timer is None and self.sees_bytes:
             self._timer = asyncio.get_running_loop().call_later(_TICK, self._tick)
         try:
             response = await pending
@@ -70,7 +73,7 @@ class Liveness:
         self._ticks_until_search -= 1
         if self._ticks_until_search <= 0 or not self._connections:
             self._ticks_until_search = _TICKS_BETWEEN_SEARCHES
-            for fd in _sockets.find(self.mark):
+            for fd in self._sockets.find():
                 self._connections.setdefault(fd, (_sockets.ByteCounts(0, 0, 0), 0))
         for fd in list(self._connections):
             self._check(fd)
@@ -78,7 +81,7 @@ class Liveness:
 
     def _check(self, fd: int) -> None:
         before, silent = self._connections.pop(fd)
-        if (counts := _sockets.measure(fd, self.mark)) is None:
+        if (counts := self._sockets.measure(fd)) is None:
             self.note_reconnect()
             return
         # The counts fall if a new socket has taken over the descriptor.
@@ -90,7 +93,7 @@ class Liveness:
         # gRPC limits the handshake.
         silent = 0 if moved or not counts.received else silent + 1
         if silent >= _MAX_SILENT_TICKS:
-            _sockets.disconnect(fd, self.mark)
+            self._sockets.disconnect(fd)
             return
         self._connections[fd] = counts, silent
         if silent == _TICKS_UNTIL_PROBE:

@@ -3,13 +3,13 @@
 import asyncio
 import dataclasses
 import datetime
-import json
 import time
 from collections.abc import AsyncIterator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._connection import JOBS_VERSION, Connection, Rpc, time_left
 from ._encoding import Duration, from_json, to_millis, to_text, to_time
+from ._messages import from_message
 from ._proto import virtual_pb2 as pb
 from ._retry import Retry, pauses
 from ._shapes import Shape
@@ -95,7 +95,7 @@ class Replayed:
 
 def _dead_letter(wire: pb.DeadLetterInfo) -> DeadLetter:
     try:
-        argument = json.loads(wire.message.json)
+        argument = from_message(wire.message.json, "argument", strict=False)
     except (ValueError, RecursionError):
         # That may be why it is a dead letter, and must not hide the others.
         argument = wire.message.json.encode() or wire.message.protobuf or None

@@ -16,6 +16,7 @@ from pydantic.fields import FieldInfo
 
 from ._encoding import Unfit
 from ._equality import require_equal
+from ._messages import plain
 from ._shapes import ANY, Shape, member, try_build
 
 _CONFIG = pydantic.ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="constants")
@@ -56,6 +57,7 @@ class _Adapted(Shape):
         self._adapter = pydantic.TypeAdapter(list[hint], config=_CONFIG)
 
     def load(self, value: Any) -> Any:
+        value = plain(value)
         with _as_unfit(skipped_steps=1):
             (loaded,) = self._adapter.validate_json(json.dumps([value]))
         if isinstance(value, dict | list):

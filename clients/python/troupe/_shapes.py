@@ -35,11 +35,11 @@ class Shape:
     members: dict[str, "Shape"] = {}
 
     def decode(self, value: Any, field: str) -> Any:
-        """`value` is parsed JSON, and `field` is its name in errors."""
-        return _converted(self.load, value, field)
+        """`value` is parsed JSON or a parsed message, and `field` is its name in errors."""
+        return converted(self.load, value, field)
 
     def encode(self, value: Any, field: str) -> str:
-        return to_json(_converted(self.dump, value, field), field)
+        return to_json(converted(self.dump, value, field), field)
 
     def load(self, value: Any) -> Any:
         return value
@@ -57,7 +57,7 @@ class Shape:
             not tag.reads(value[key]) for key, tag in self.tags().items() if key in value
         ):
             return False
-        return type(value) in self.kinds
+        return _kind(value) in self.kinds
 
     def tags(self) -> dict[str, "Shape"]:
         """The fields that can tell classes apart in a union."""
@@ -71,12 +71,16 @@ class Shape:
 ANY = Shape()
 
 
+def _kind(value: Any) -> type:
+    return str if type(value) in TEXT_FORMS else type(value)
+
+
 def _shown(value: Any) -> str:
     short = isinstance(value, str | float | None) or (isinstance(value, int) and value.bit_length() <= 64)
     return f"{value!r:.40}" if short else type(value).__name__
 
 
-def _converted(convert: Callable[[Any], Any], value: Any, field: str) -> Any:
+def converted(convert: Callable[[Any], Any], value: Any, field: str) -> Any:
     try:
         return convert(value)
     except Unfit as unfit:
@@ -172,6 +176,8 @@ class _Text(Shape):
         self._pattern = re.compile(self._form.pattern, re.ASCII)
 
     def load(self, value: Any) -> Any:
+        if type(value) is self.cls:
+            return value
         if not self.reads(value):
             raise Unfit(f"must be {self.name}, as a string like {self._form.example!r}, not {_shown(value)}")
         try:
@@ -189,17 +195,17 @@ class _Text(Shape):
         return text_type(value) is self.cls
 
     def reads(self, value: Any) -> bool:
-        return isinstance(value, str) and bool(self._pattern.fullmatch(value))
+        return bool(self._pattern.fullmatch(value)) if isinstance(value, str) else self.holds(value)
 
 
-def _rekeyed(convert: Callable[[Any], Any], value: dict[Any, Any]) -> dict[Any, Any]:
+def rekeyed(convert: Callable[[Any], Any], value: dict[Any, Any]) -> dict[Any, Any]:
     try:
-        converted = {convert(key): item for key, item in value.items()}
+        result = {convert(key): item for key, item in value.items()}
     except Unfit as unfit:
         raise Unfit(f"has a key that {unfit.problem}") from None
-    if len(converted) < len(value):
+    if len(result) < len(value):
         raise Unfit("has two keys that would become one")
-    return converted
+    return result
 
 
 class _Dict(Shape):
@@ -212,11 +218,11 @@ class _Dict(Shape):
     def load(self, value: Any) -> Any:
         self._require(self.holds(value), value)
         loaded = {key: member(self._item.load, value, key, item) for key, item in value.items()}
-        return _rekeyed(self._key.load, loaded) if self._key else loaded
+        return rekeyed(self._key.load, loaded) if self._key else loaded
 
     def dump(self, value: Any) -> Any:
         self._require(self.holds(value), value)
-        items = (_rekeyed(self._key.dump, value) if self._key else value).items()
+        items = (rekeyed(self._key.dump, value) if self._key else value).items()
         return {key: member(self._item.dump, value, key, item) for key, item in items}
 
     def holds(self, value: Any) -> bool:
@@ -246,7 +252,7 @@ class _Union(Shape):
                 raise TypeError(f"JSON cannot tell {first.name} from {second.name}; give each a field of its own")
 
     def load(self, value: Any) -> Any:
-        options = [each for each in self._options if type(value) in each.kinds]
+        options = [each for each in self._options if _kind(value) in each.kinds]
         # A single one explains best what is wrong.
         if len(options) > 1:
             options = [each for each in options if each.reads(value)]
@@ -289,7 +295,7 @@ class _Record(Shape):
     def load(self, value: Any) -> Any:
         self._require(isinstance(value, dict), value)
         if unknown := value.keys() - self._fields.keys():
-            raise Unfit(f"has the field {min(unknown)!r:.40}, which {self.name} lacks")
+            raise Unfit(f"has the field {min(unknown, key=str)!r:.40}, which {self.name} lacks")
         if missing := [name for name in self._required if name not in value]:
             raise Unfit(f"lacks the field {missing[0]!r}, which has no default in {self.name}")
         loaded = {name: member(self.members[name].load, value, name, item) for name, item in value.items()}
@@ -355,7 +361,7 @@ def _build(hint: Any, seen: dict[type, Shape]) -> Shape:
     if origin is dict and (key := _build(arguments[0], seen)).kinds == {str}:
         return _Dict(_build(arguments[1], seen), key)
     if typing.is_typeddict(hint):
-        # Its items stay plain JSON: stored ones were never checked against their annotations.
+        # Its items are not converted: stored ones were never checked against their annotations.
         return _Dict(ANY)
     if hint in TEXT_FORMS:
         return _Text(hint)
@@ -383,39 +389,6 @@ def is_typed(value: Any) -> bool:
     return dataclasses.is_dataclass(value) or is_model(type(value)) or text_type(value) is not None
 
 
-def _plain_key(key: Any) -> Any:
-    return _plain(key) if text_type(key) or isinstance(key, enum.Enum) else key
-
-
-def _plain(value: Any) -> Any:
-    if isinstance(value, dict):
-        return {key: member(_plain, value, key, item) for key, item in _rekeyed(_plain_key, value).items()}
-    if isinstance(value, list | tuple):
-        return [member(_plain, value, i, item) for i, item in enumerate(value)]
-    if not is_typed(value) and not isinstance(value, enum.Enum):
-        return value
-    cls: Any = text_type(value) or type(value)
-    try:
-        shape = shape_of(cls)
-    except TypeError as error:
-        raise Unfit(f"cannot be encoded: {error}") from None
-    return shape.dump(value)
-
-
-def to_message(value: Any, field: str) -> str:
-    """Like `to_json`, but an argument or a reply may also contain typed values and enums."""
-    try:
-        return to_json(value, field)
-    except BadValueError:
-        pass
-    return to_json(_converted(_plain, value, field), field)
-
-
-def to_argument(value: Any, field: str = "argument") -> str:
-    """`...` stands for none."""
-    return "" if value is ... else to_message(value, field)
-
-
 def read_back(shape: Shape, value: Any, text: str, field: str) -> str:
     """Returns `text`, the encoded value, as its reader would write it: a model makes 1.0 of 1.
 
@@ -423,5 +396,5 @@ def read_back(shape: Shape, value: Any, text: str, field: str) -> str:
     """
     read = shape.decode(json.loads(text), field)
     if (rewritten := shape.encode(read, field)) != text:
-        _converted(functools.partial(require_equal, value), read, field)
+        converted(functools.partial(require_equal, value), read, field)
     return rewritten

@@ -5,6 +5,7 @@ channel's keepalive timeout (gRFC A18), so a unique timeout marks them among the
 """
 
 import contextlib
+import functools
 import itertools
 import os
 import random
@@ -46,6 +47,15 @@ def disconnect(fd: int, mark: int) -> None:
         if _has_mark(duplicate, mark):
             _libc.shutdown(duplicate, socket.SHUT_RDWR)
         os.close(duplicate)
+
+
+class Marked:
+    """The sockets that have one mark."""
+
+    def __init__(self, mark: int) -> None:
+        self.find = functools.partial(find, mark)
+        self.measure = functools.partial(measure, mark=mark)
+        self.disconnect = functools.partial(disconnect, mark=mark)
 
 
 def _has_mark(fd: int, mark: int) -> bool:

@@ -3,13 +3,13 @@
 import asyncio
 import dataclasses
 import datetime
-import json
 from collections.abc import Callable, Coroutine
 from typing import Any, Literal, Protocol, Self, TypeVar
 
 from .._actors import new_call, reply_decoder
 from .._encoding import Duration, to_time
 from .._loop import run
+from .._messages import from_message
 from .._proto import actor_pb2, host_pb2
 from .._worker import ActorType, Worker
 from ..errors import ClosedError, InvalidArgumentError, TroupeError
@@ -70,7 +70,7 @@ def type_of(actor: str) -> str:
 
 
 def parse(text: str) -> Any:
-    return json.loads(text) if text else None
+    return from_message(text, "argument", strict=False) if text else None
 
 
 def sent_by(actor: str, turn: host_pb2.InvocationResult.Turn) -> list[Sent]:

@@ -29,6 +29,8 @@ struct StoreBudget {
   size_t active_actor_bytes = 1 << 30;
   // For each kind of read in progress (service/read_memory.h, and ReplicaHost::loads).
   size_t read_bytes = 512 << 20;
+  // The largest reply of etcd's API. Its other budgets follow from this (kvstore/etcd).
+  size_t etcd_reply_bytes = 256 << 20;
 };
 
 struct SessionLimits {

@@ -52,6 +52,13 @@ void ServeWith(const EtcdCall& call, const std::string& bytes) {
   (call.backend.node.etcd().*kLogic)(call.keyspace, std::move(request), TimeoutFor(call), ReplyTo(call.rpc));
 }
 
+void ServeRange(const EtcdCall& call, const std::string& bytes) {
+  etcdserverpb::RangeRequest request;
+  if (!ParseRequest(call, bytes, request)) return;
+  const auto keep = [rpc = call.rpc](std::shared_ptr<void> memory) { rpc->KeepUntilOver(std::move(memory)); };
+  call.backend.node.etcd().PacedRange(call.keyspace, std::move(request), TimeoutFor(call), keep, ReplyTo(call.rpc));
+}
+
 void ServeTxn(const EtcdCall& call, const std::string& bytes) {
   etcdserverpb::TxnRequest request;
   if (!ParseRequest(call, bytes, request)) return;
@@ -150,7 +157,7 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
                            .allows_slow_readers = true,
                            .resumes_after_reset = true};
   return {
-      {"/etcdserverpb.KV/Range", {kRead, ServeWith<&EtcdService::Range>, nullptr, listing}},
+      {"/etcdserverpb.KV/Range", {kRead, ServeRange, nullptr, listing}},
       {"/etcdserverpb.KV/Put", {kWrite, ServeWith<&EtcdService::Put>, nullptr, writing}},
       {"/etcdserverpb.KV/DeleteRange", {kWrite, ServeWith<&EtcdService::DeleteRange>, nullptr, writing}},
       {"/etcdserverpb.KV/Txn", {kRead, ServeTxn, nullptr, writing}},

@@ -20,6 +20,7 @@
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/verifier.h"
+#include "kvstore/etcd/etcd_service.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/controller.h"
@@ -54,6 +55,10 @@ class ShardListeners final : public ShardListener {
   }
   void OnYieldWanted(const UnfinishedAttempt& attempt) override {
     for (const auto& listener : listeners_) listener->OnYieldWanted(attempt);
+  }
+  void OnCall(ShardId shard, const ConfirmedState* confirmed, ListenerCall& call,
+              Reply<ListenerAnswer>& reply) override {
+    for (const auto& listener : listeners_) listener->OnCall(shard, confirmed, call, reply);
   }
 
  private:
@@ -139,6 +144,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
       leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
       locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
+      etcd_(std::make_unique<etcd::EtcdService>(cluster_, router_, env.disk, env.random.Split("etcd"))),
       backup_(cluster_, router_, kv_.txn_writer()),
       placement_observer_(cluster_, router_, beats_, env.placement.replace_after),
       cluster_service_(cluster_, router_, placement_observer_, facts),
@@ -187,7 +193,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   const auto listener = std::make_shared<ShardListeners>(
-      std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener()});
+      std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener(), etcd_->listener()});
   const auto cut_off = [this](const std::set<std::string>& nodes) { virtual_actors_->hosts().SetCutOff(nodes); };
   const auto terms = std::make_shared<TermExchange>(cluster_, env.transport, env.random.Split("terms"));
   store_ = system_->Spawn<Store>(

@@ -52,6 +52,9 @@ class TxnService;
 class VirtualRuntime;
 class WatchService;
 class WorkerPools;
+namespace etcd {
+class EtcdService;
+}  // namespace etcd
 
 // The shards of a cluster that troupe-node founds.
 inline constexpr ShardId kFoundingShards = 64;
@@ -123,6 +126,7 @@ class TroupeNode {
   WatchService& watch() { return *watch_; }
   LeaseService& leases() { return *leases_; }
   LockService& locks() { return *locks_; }
+  etcd::EtcdService& etcd() { return *etcd_; }
   BackupService& backup() { return backup_; }
   ClusterService& cluster_service() { return cluster_service_; }
   PlacementService& placement_service() { return placement_service_; }
@@ -178,6 +182,7 @@ class TroupeNode {
   std::unique_ptr<WatchService> watch_;
   std::unique_ptr<LeaseService> leases_;
   std::unique_ptr<LockService> locks_;
+  std::unique_ptr<etcd::EtcdService> etcd_;
   BackupService backup_;
   PlacementObserver placement_observer_;
   ClusterService cluster_service_;

@@ -1,0 +1,147 @@
+#include "kvstore/etcd/reply_assembly.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/limits.h"
+
+namespace troupe::etcd {
+namespace {
+
+// Up to this size, the leader reads a single key without changing threads.
+constexpr size_t kFirstBytesOfKey = 64 << 10;
+constexpr size_t kFirstBytesOfRange = 512 << 10;
+// After this, only the transport counts an unread reply, so that a stalled client delays others no longer.
+constexpr Duration kMaxBackpressure = absl::Seconds(3);
+
+void MoveResult(etcdserverpb::RangeResponse& result, etcdserverpb::ResponseOp& into) {
+  if (into.has_response_delete_range()) {
+    into.mutable_response_delete_range()->mutable_prev_kvs()->Swap(result.mutable_kvs());
+  } else if (into.has_response_range()) {
+    etcdserverpb::RangeResponse& range = *into.mutable_response_range();
+    range.mutable_kvs()->Swap(result.mutable_kvs());
+    range.set_more(result.more());
+    range.set_count(result.count());
+  } else if (!result.kvs().empty()) {
+    into.mutable_response_put()->mutable_prev_kv()->Swap(result.mutable_kvs(0));
+  }
+}
+
+}  // namespace
+
+ReplyAssembly::ReplyAssembly(ReplyContext& context, std::string keyspace, Instant deadline,
+                             absl::AnyInvocable<void(absl::Status)> finish)
+    : context_(context), keyspace_(std::move(keyspace)), deadline_(deadline), finish_(std::move(finish)) {}
+
+// An executor that stops drops its blocking work.
+ReplyAssembly::~ReplyAssembly() {
+  if (finish_ != nullptr) Finish(kTimedOut());
+}
+
+void ReplyAssembly::ReadParts(std::vector<ReplyPart> parts, Keep keep) {
+  keep_ = std::move(keep);
+  parts_ = std::move(parts);
+  const bool single_key = parts_.front().range.range_end().empty();
+  allowance_ = context_.node.router().read_memory().AllowGet(single_key ? kFirstBytesOfKey : kFirstBytesOfRange);
+  BeginPart();
+}
+
+void ReplyAssembly::BeginPart() {
+  if (part_ == parts_.size()) return Finish(absl::OkStatus());
+  const ReplyPart& part = parts_[part_];
+  range_.emplace(part.range, context_.counts);
+  if (part.before.has_value()) range_->Pin(*part.before, part.incarnation);
+  used_bytes() < allowance_.bytes ? ReadPage() : ReserveFor(&ReplyAssembly::ReadPage);
+}
+
+void ReplyAssembly::ReadPage() {
+  EtcdRangeQuery query = range_->query();
+  if (query.max_items() > 0) query.set_max_bytes(memory_.has_value() ? kPageBytes : allowance_.bytes - used_bytes());
+  context_.node.leader()
+      .ReadRange(keyspace_, std::move(query), time_left())
+      .Then([self = shared_from_this()](absl::StatusOr<EtcdRangePage> page) {
+        if (!page.ok()) return self->Finish(page.status());
+        if (self->used_bytes() < kPageBytes) return self->OnPage(*page);
+        // Sorting and serializing this much would hold up the replica or the link that brought the page.
+        const auto add = [self, kept = std::make_shared<EtcdRangePage>(*std::move(page))] { self->OnPage(*kept); };
+        if (!self->context_.node.executor().RunBlocking(add)) add();
+      });
+}
+
+void ReplyAssembly::OnPage(EtcdRangePage& page) {
+  etcdserverpb::ResponseOp& into = *parts_[part_].into;
+  if (!range_->query().has_before()) {
+    *into.mutable_response_range()->mutable_header() = context_.node.Header(page.head(), page.term());
+  }
+  const bool complete = range_->Add(page);
+  if (!CheckSize()) return;
+  if (!complete) return range_->query().max_items() == 0 ? ReadPage() : ReserveFor(&ReplyAssembly::ReadPage);
+  MoveResult(range_->result(), into);
+  complete_bytes_ += range_->bytes();
+  range_.reset();
+  ++part_;
+  BeginPart();
+}
+
+void ReplyAssembly::ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into) {
+  lease_ = &into;
+  lease_query_.mutable_time_to_live()->set_lease(into.id());
+  lease_query_.mutable_time_to_live()->set_keys(with_keys);
+  with_keys ? ReserveFor(&ReplyAssembly::ReadLeasePage) : ReadLeasePage();
+}
+
+void ReplyAssembly::ReadLeasePage() {
+  context_.node.leader()
+      .Write(keyspace_, lease_query_, time_left())
+      .Then([self = shared_from_this()](absl::StatusOr<EtcdWriteResult> page) {
+        page.ok() ? self->OnLeasePage(*page) : self->Finish(page.status());
+      });
+}
+
+void ReplyAssembly::OnLeasePage(EtcdWriteResult& page) {
+  *lease_->mutable_header() = context_.node.Header(page.head(), page.term());
+  lease_->set_ttl(page.ttl());
+  lease_->set_grantedttl(page.granted_ttl());
+  if (page.granted_ttl() == 0) lease_->clear_keys();  // it may have expired since the previous page
+  for (std::string& key : *page.mutable_keys()) {
+    complete_bytes_ += key.size() + kItemOverheadBytes;
+    lease_->add_keys(std::move(key));
+  }
+  if (!CheckSize()) return;
+  if (page.next_key().empty()) return Finish(absl::OkStatus());
+  lease_query_.mutable_time_to_live()->set_from_key(page.next_key());
+  ReserveFor(&ReplyAssembly::ReadLeasePage);
+}
+
+void ReplyAssembly::ReserveFor(void (ReplyAssembly::*read)()) {
+  if (!memory_.has_value()) memory_.emplace(context_.pool);
+  memory_->Resize(used_bytes() + kPageBytes, context_.node.executor(), deadline_)
+      .Then([self = shared_from_this(), read](const absl::Status& reserved) {
+        if (!reserved.ok()) return self->Finish(kTooManyRequests());
+        self->allowance_ = {};
+        (*self.*read)();
+      });
+}
+
+bool ReplyAssembly::CheckSize() {
+  const size_t limit = context_.node.max_reply_bytes();
+  if (used_bytes() <= limit) return true;
+  Finish(absl::ResourceExhaustedError(absl::StrCat(kErrorPrefix, "the reply exceeds this node's limit of ", limit >> 20,
+                                                   " MiB; read fewer keys at once")));
+  return false;
+}
+
+void ReplyAssembly::Finish(absl::Status status) {
+  if (Keep keep = std::exchange(keep_, nullptr); keep != nullptr && status.ok() && memory_.has_value()) {
+    memory_->TryResize(used_bytes());
+    Executor& executor = context_.node.executor();
+    auto [released, release] = MakeFuture<void>(executor, executor.Now() + kMaxBackpressure);
+    std::move(released).Then([self = shared_from_this()](const absl::Status&) {});
+    keep(std::make_shared<Reply<void>>(std::move(release)));
+  }
+  std::exchange(finish_, nullptr)(std::move(status));
+}
+
+}  // namespace troupe::etcd

@@ -1,0 +1,378 @@
+#include "kvstore/etcd/watch_multiplexer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/etcd/model/errors.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe::etcd {
+namespace {
+
+constexpr int64_t kNoWatchId = -1;
+constexpr int kProgressSeconds = 5;
+constexpr int kStalledSeconds = 3;
+// Enough for any page, and for any revision that the feed keeps.
+constexpr size_t kFetchBytes = kRecentEventBytes + WatchOutput::kRoundBytes;
+
+constexpr size_t kBytesOfStream = (2 << 10) + WatchOutput::kUnreservedBytes;
+constexpr size_t kBytesOfWatch = 640;
+constexpr size_t kCopiesOfWatchedKey = 4;
+
+constexpr EtcdError kWatcherStalled{absl::StatusCode::kUnavailable, "the client does not read its watch stream"};
+
+}  // namespace
+
+class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::WatchRequest> {
+ public:
+  Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream)
+      : strand_(context.strand), registrations_(context.registrations), stream_(std::move(stream)) {
+    strand_->Post([stream = stream_, keyspace] {
+      ++stream->context_.streams;
+      stream->feed_ = &KeyspaceFeed::Join(stream->context_, keyspace, stream);
+    });
+    registration_ = Register(kBytesOfStream);
+  }
+
+  ~Session() override {
+    strand_->Post([stream = std::move(stream_), registration = std::move(registration_)] {
+      --stream->context_.streams;
+      stream->Stop();
+      stream->feed_->Leave(*stream);
+    });
+  }
+
+  void Receive(etcdserverpb::WatchRequest request) override {
+    request.DiscardUnknownFields();
+    ReadReservation registration = Register(kBytesOfWatch + kCopiesOfWatchedKey * request.ByteSizeLong());
+    if (registration == nullptr) return;
+    strand_->Post([stream = stream_, request = std::move(request), registration = std::move(registration)]() mutable {
+      if (stream->stopped_) return;
+      stream->requests_.push_back({std::move(request), std::move(registration), stream->feed_->Synchronize()});
+      stream->feed_->Notify(*stream);
+    });
+  }
+
+  bool Drain() override { return true; }
+
+ private:
+  // Finishes the stream if there is no room.
+  ReadReservation Register(size_t bytes) {
+    if (refused_) return nullptr;
+    ReadReservation registration = registrations_.TryReserve(bytes);
+    refused_ = registration == nullptr;
+    if (refused_) strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
+    return registration;
+  }
+
+  const std::shared_ptr<WatchStrand> strand_;
+  const ReadBudget registrations_;
+  std::shared_ptr<WatchMultiplexer> stream_;
+  ReadReservation registration_;
+  bool refused_ = false;
+};
+
+std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> WatchMultiplexer::Open(WatchContext& context,
+                                                                                  const std::string& keyspace,
+                                                                                  bool require_leader,
+                                                                                  std::shared_ptr<ClientSink> sink) {
+  auto stream = std::make_shared<WatchMultiplexer>(context, require_leader, std::move(sink));
+  return std::make_unique<Session>(context, keyspace, std::move(stream));
+}
+
+WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink)
+    : context_(context),
+      id_(++context.last_stream_id),
+      require_leader_(require_leader),
+      output_(std::move(sink), context.pool) {}
+
+void WatchMultiplexer::Answer(Request& request) {
+  if (request.message.has_create_request()) {
+    Create(std::move(*request.message.mutable_create_request()), std::move(request.registration));
+  } else if (request.message.has_cancel_request()) {
+    Cancel(request.message.cancel_request().watch_id());
+  } else if (request.message.has_progress_request()) {
+    ++progress_requests_;
+  }
+}
+
+void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, ReadReservation registration) {
+  if (request.key().empty()) request.set_key(std::string(1, '\0'));
+  const int64_t start = request.start_revision(), now = feed_->revision();
+  EventFilter filter{.keys = BoundsOfRange(request.key(), request.range_end()),
+                     .prev_kv = request.prev_kv(),
+                     .compacted = std::min(feed_->compacted(), now)};
+  for (const int excluded : request.filters()) {
+    if (excluded == etcdserverpb::WatchCreateRequest::NOPUT) filter.puts = false;
+    if (excluded == etcdserverpb::WatchCreateRequest::NODELETE) filter.deletes = false;
+  }
+
+  int64_t id = request.watch_id();
+  etcdserverpb::WatchResponse response = Response(kNoWatchId, now);
+  response.set_created(true);
+  if (start < 0) {
+    response.set_cancel_reason(std::string(kCompacted().message()));
+  } else if (!filter.keys.EndsAfter(filter.keys.begin)) {
+    response.set_cancel_reason("mvcc: watcher range is empty");
+  } else if (id != 0 && cursors_.contains(id)) {
+    response.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
+  }
+  response.set_canceled(!response.cancel_reason().empty());
+  if (response.canceled()) return output_.Send(std::move(response));
+  if (id == 0) {
+    while (cursors_.contains(next_watch_id_)) ++next_watch_id_;
+    id = next_watch_id_++;
+  }
+  response.set_watch_id(id);
+  output_.Send(std::move(response));
+
+  cursors_[id] = std::make_shared<EventCursor>(
+      EventCursor{*this, id, std::move(request), now, std::move(registration), std::move(filter)});
+  EventCursor& cursor = *cursors_[id];
+  cursor.indexed = feed_->cursors().Add(cursor.filter.keys, &cursor);
+  cursor.next = start == 0 ? now + 1 : start;
+  // The feed may already have a part of the next revision.
+  cursor.last = feed_->recent().end().index == 0 ? now : now + 1;
+  ++context_.watches;
+  if (cursor.idle()) return;
+  if (start != 0 && start < feed_->compacted()) cursor.compact_revision = feed_->compacted();
+  Schedule(cursor);
+}
+
+void WatchMultiplexer::Cancel(int64_t id) {
+  const auto found = cursors_.extract(id);
+  if (found.empty()) return;
+  EventCursor& cursor = *found.mapped();
+  if (cursor.compact_revision == 0 && cursor.next >= feed_->recent().first()) SendRecent(cursor);
+  Retire(cursor);
+  etcdserverpb::WatchResponse response = Response(id, feed_->revision());
+  response.set_canceled(true);
+  output_.Send(std::move(response));
+}
+
+void WatchMultiplexer::Retire(EventCursor& cursor) {
+  if (std::exchange(cursor.canceled, true)) return;
+  feed_->cursors().Remove(cursor.indexed);
+  --context_.watches;
+}
+
+void WatchMultiplexer::Finish(const absl::Status& status) {
+  if (!stopped_) output_.sink().Finish(status);
+  Stop();
+}
+
+void WatchMultiplexer::Stop() {
+  stopped_ = true;
+  for (const auto& [id, cursor] : std::exchange(cursors_, {})) Retire(*cursor);
+  requests_.clear();
+  fetch_ = nullptr;
+}
+
+void WatchMultiplexer::Offer(EventCursor& cursor, const etcdserverpb::Event& event) {
+  const int64_t revision = event.kv().mod_revision();
+  const bool deleted = event.type() == etcdserverpb::Event::DELETE;
+  if (revision < cursor.next || !cursor.filter.Matches(event.kv().key(), deleted)) return;
+  if (cursor.idle()) cursor.next = revision;
+  cursor.last = revision;
+  Schedule(cursor);
+}
+
+void WatchMultiplexer::CancelBelow(int64_t revision, int64_t compact_revision) {
+  for (const auto& [id, cursor] : cursors_) {
+    if (cursor->next >= revision) continue;
+    cursor->compact_revision = compact_revision;
+    Schedule(*cursor);
+  }
+}
+
+void WatchMultiplexer::Tick(bool leaderless, bool short_of_memory) {
+  if (leaderless && require_leader_) return Finish(kNoLeader());
+  const bool stalled = blocked_ && output_.CountStalledSeconds() >= kStalledSeconds;
+  if (stalled && short_of_memory && (output_.holds_memory() || fetch_ != nullptr)) return Finish(kWatcherStalled());
+  if (fetch_ != nullptr && fetch_->state == Fetch::State::kFailed && !leaderless) EndFetch();
+  if (++seconds_ % kProgressSeconds != 0) return;
+  for (const auto& [id, cursor] : cursors_) {
+    if (!cursor->request.progress_notify() || !std::exchange(cursor->quiet, true)) continue;
+    cursor->progress_due = true;
+    Schedule(*cursor);
+  }
+}
+
+void WatchMultiplexer::Schedule(EventCursor& cursor) {
+  if (std::exchange(cursor.queued, true)) return;
+  ready_.push_back(cursors_.at(cursor.id));
+  feed_->Notify(*this);
+}
+
+void WatchMultiplexer::Pump() {
+  if (blocked_ || stopped_) return;
+  const bool fetched = fetch_ != nullptr && fetch_->state == Fetch::State::kDone;
+  output_.BeginRound(fetched ? std::move(fetch_->memory) : nullptr);
+  ready_.splice(ready_.end(), ahead_);
+  if (fetched) SendFetched(*std::exchange(fetch_, nullptr));
+  while (output_.Reserve(0) && Step()) {
+  }
+  // The cursors that are left need the room of what was sent.
+  blocked_ = output_.EndRound() || !ready_.empty();
+  if (blocked_) {
+    return output_.sink().WhenRead(context_.strand->Bind(weak_from_this(), [this] {
+      blocked_ = false;
+      // Here too, or a busy cursor would keep the others from catching up.
+      BeginFetch();
+      Pump();
+    }));
+  }
+  BeginFetch();
+  if (!requests_.empty() || !ahead_.empty()) feed_->Notify(*this);
+}
+
+bool WatchMultiplexer::Step() {
+  if (progress_requests_ > 0 && ready_.empty() && behind_.empty() && fetch_ == nullptr) {
+    SendProgress();
+  } else if (!requests_.empty() && feed_->IsConfirmed(requests_.front().ticket)) {
+    Answer(requests_.front());
+    requests_.pop_front();
+  } else if (!ready_.empty() && Serve(ready_.front())) {
+    ready_.pop_front();
+  } else {
+    return false;
+  }
+  return true;
+}
+
+bool WatchMultiplexer::Serve(const Cursor& cursor) {
+  if (cursor->canceled) return true;
+  if (cursor->compact_revision != 0) {
+    // As in etcd, this header has no revision, and the ID stays taken until the client cancels it.
+    etcdserverpb::WatchResponse response = Response(cursor->id, 0);
+    response.set_canceled(true);
+    response.set_compact_revision(cursor->compact_revision);
+    output_.Send(std::move(response));
+    Retire(*cursor);
+  } else if (cursor->idle()) {
+    cursor->queued = false;
+    if (std::exchange(cursor->progress_due, false) && cursor->request.start_revision() <= feed_->revision()) {
+      output_.Send(Response(cursor->id, feed_->revision()));
+    }
+  } else if (cursor->next > feed_->revision()) {
+    ahead_.push_back(cursor);
+  } else if (const bool recent = cursor->next >= feed_->recent().first(); recent && SendRecent(*cursor)) {
+    ready_.push_back(cursor);
+  } else if (recent && output_.has_unread()) {
+    return false;
+  } else {
+    behind_.push_back(cursor);
+  }
+  return true;
+}
+
+bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
+  const int64_t through = std::min(cursor.last, feed_->revision());
+  for (const size_t max_bytes : {WatchOutput::kRoundBytes, WatchOutput::kUnreservedBytes}) {
+    const EventWindow::Selection selection = feed_->recent().Select(cursor.filter, cursor.next, through, max_bytes);
+    if (!output_.Reserve(selection.bytes)) continue;
+    SendEvents(cursor, selection);
+    return true;
+  }
+  return false;
+}
+
+void WatchMultiplexer::SendFetched(const Fetch& fetch) {
+  EventCursor& cursor = *fetch.cursor;
+  // Never beyond the feed, whose revision a later progress notification names.
+  const int64_t through = std::min(fetch.events.last(), feed_->revision());
+  // A cursor that only needed memory is the first to use it.
+  ready_.insert(cursor.next > through ? ready_.begin() : ready_.end(), fetch.cursor);
+  while (cursor.next <= through && cursor.compact_revision == 0 && !cursor.canceled) {
+    const auto selection = fetch.events.Select(cursor.filter, cursor.next, through, WatchOutput::kRoundBytes);
+    if (selection.bytes > context_.node.max_reply_bytes()) {
+      cursor.compact_revision = selection.last_event + 1;
+    } else {
+      SendEvents(cursor, selection);
+    }
+  }
+}
+
+void WatchMultiplexer::SendEvents(EventCursor& cursor, const EventWindow::Selection& selection) {
+  cursor.next = selection.next;
+  if (selection.events.empty()) return;
+  cursor.quiet = false;
+  cursor.progress_due = false;
+  context_.events_sent += selection.events.size();
+  output_.Send(Response(cursor.id, std::max(selection.last_event, cursor.created_revision)), selection,
+               cursor.request.fragment());
+}
+
+void WatchMultiplexer::SendProgress() {
+  --progress_requests_;
+  bool watching = false;
+  for (const auto& [id, cursor] : cursors_) {
+    if (cursor->canceled) continue;
+    if (cursor->request.start_revision() > feed_->revision()) return;
+    watching = true;
+  }
+  if (watching) output_.Send(Response(kNoWatchId, feed_->revision()));
+}
+
+etcdserverpb::WatchResponse WatchMultiplexer::Response(int64_t watch_id, int64_t revision) const {
+  etcdserverpb::WatchResponse response;
+  *response.mutable_header() = feed_->header();
+  response.mutable_header()->set_revision(revision);
+  response.set_watch_id(watch_id);
+  return response;
+}
+
+void WatchMultiplexer::BeginFetch() {
+  if (stopped_ || fetch_ != nullptr || behind_.empty()) return;
+  const Cursor& cursor = behind_.front();
+  fetch_ =
+      std::make_shared<Fetch>(Fetch{cursor, std::make_unique<ReplyMemory>(context_.pool), EventWindow(cursor->next)});
+  behind_.pop_front();
+  ReserveForFetch();
+}
+
+// It needs no deadline: the holders' reads have one, and their streams are finished if they stall.
+void WatchMultiplexer::ReserveForFetch() {
+  fetch_->memory->Resize(fetch_->events.bytes() + kFetchBytes, context_.node.executor(), Instant::Never())
+      .Then(context_.strand->Bind(
+          fetch_, [this](const absl::Status& reserved) { reserved.ok() ? FetchPage() : Finish(kNoLeader()); }));
+}
+
+void WatchMultiplexer::FetchPage() {
+  const EventCursor& cursor = *fetch_->cursor;
+  if (cursor.canceled || cursor.compact_revision != 0 || cursor.next >= feed_->recent().first()) return EndFetch();
+  EtcdEventQuery query;
+  *query.mutable_from() = fetch_->events.end().ToProto();
+  query.set_incarnation(feed_->incarnation());
+  query.set_key(cursor.request.key());
+  query.set_range_end(cursor.request.range_end());
+  query.set_prev_kv(cursor.request.prev_kv());
+  query.set_resumes(true);
+  context_.node.leader()
+      .ReadEvents(feed_->keyspace(), std::move(query), absl::ZeroDuration(), kMaxTimeout)
+      .Then(context_.strand->Bind(fetch_, [this](const auto& page) { OnFetched(page); }));
+}
+
+void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
+  EventCursor& cursor = *fetch_->cursor;
+  if (!page.ok()) {
+    *fetch_ = {fetch_->cursor, nullptr, EventWindow(cursor.next), Fetch::State::kFailed};
+    return;
+  }
+  fetch_->events.Append(*page, cursor.filter);
+  if (page->compacted()) {
+    cursor.compact_revision = page->head().compacted();
+  } else if (fetch_->events.last() < cursor.next) {
+    if (fetch_->events.bytes() <= context_.node.max_reply_bytes()) return ReserveForFetch();
+    // This makes clients list again. After any other error they would retry the same revision forever.
+    cursor.compact_revision = cursor.next + 1;
+  }
+  EndFetch();
+}
+
+void WatchMultiplexer::EndFetch() {
+  fetch_->state = Fetch::State::kDone;
+  Pump();
+}
+
+}  // namespace troupe::etcd

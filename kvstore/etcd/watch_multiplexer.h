@@ -1,0 +1,119 @@
+// One client's stream of watches. It answers requests in order, and moves its cursors in turn.
+#ifndef TROUPE_KVSTORE_ETCD_WATCH_MULTIPLEXER_H_
+#define TROUPE_KVSTORE_ETCD_WATCH_MULTIPLEXER_H_
+
+#include <cstdint>
+#include <list>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "kvstore/etcd/keyspace_feed.h"
+#include "kvstore/etcd/watch_output.h"
+
+namespace troupe::etcd {
+
+// One watch.
+struct EventCursor {
+  WatchMultiplexer& stream;
+  int64_t id;
+  etcdserverpb::WatchCreateRequest request;
+  int64_t created_revision;
+  ReadReservation registration;
+  EventFilter filter = {};
+  RangeIndex<EventCursor*>::Handle indexed = {};
+
+  // The revisions that remain to be read. The feed has seen nothing for this watch after `last`.
+  int64_t next = 0;
+  int64_t last = 0;
+  int64_t compact_revision = 0;  // if not 0, it is to be canceled with this
+  bool queued = false;           // in one of the stream's lists, or in its fetch
+  bool canceled = false;
+  bool quiet = true;  // no event was sent in this period of `progress_notify`
+  bool progress_due = false;
+
+  bool idle() const { return next > last; }
+};
+
+// Except for Open, it is used only in the WatchStrand.
+class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
+ public:
+  static std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Open(WatchContext& context,
+                                                                         const std::string& keyspace,
+                                                                         bool require_leader,
+                                                                         std::shared_ptr<ClientSink> sink);
+  WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink);
+
+  uint64_t id() const { return id_; }
+  // The feed calls these three, and then Pump if they have asked for it.
+  void Offer(EventCursor& cursor, const etcdserverpb::Event& event);
+  void CancelBelow(int64_t revision, int64_t compact_revision);
+  void Tick(bool leaderless, bool short_of_memory);
+  // Sends what is due and fits.
+  void Pump();
+  // What the client has not read stays reserved until the session is destroyed.
+  void Finish(const absl::Status& status);
+
+ private:
+  class Session;
+  using Cursor = std::shared_ptr<EventCursor>;
+  struct Request {
+    etcdserverpb::WatchRequest message;
+    ReadReservation registration;
+    uint64_t ticket;
+  };
+  // Gets a cursor the memory for its next revision, and the events too unless the feed has them.
+  struct Fetch {
+    enum class State { kRunning, kFailed, kDone };
+
+    Cursor cursor;
+    std::unique_ptr<ReplyMemory> memory;
+    EventWindow events;
+    State state = State::kRunning;
+  };
+
+  void Answer(Request& request);
+  void Create(etcdserverpb::WatchCreateRequest request, ReadReservation registration);
+  void Cancel(int64_t id);
+  void Retire(EventCursor& cursor);
+  void Stop();
+
+  void Schedule(EventCursor& cursor);
+  // Sends about one response. Returns false if there is none, or no room for it.
+  bool Step();
+  bool Serve(const Cursor& cursor);
+  // Returns false if the cursor's next revision does not fit.
+  bool SendRecent(EventCursor& cursor);
+  void SendFetched(const Fetch& fetch);
+  void SendEvents(EventCursor& cursor, const EventWindow::Selection& selection);
+  void SendProgress();
+  etcdserverpb::WatchResponse Response(int64_t watch_id, int64_t revision) const;
+
+  void BeginFetch();
+  void ReserveForFetch();
+  void FetchPage();
+  void OnFetched(const absl::StatusOr<EtcdEventPage>& page);
+  void EndFetch();
+
+  WatchContext& context_;
+  const uint64_t id_;
+  const bool require_leader_;
+  KeyspaceFeed* feed_ = nullptr;
+  WatchOutput output_;
+  bool blocked_ = false;  // until the client has read all
+  bool stopped_ = false;
+  uint64_t seconds_ = 0;
+
+  std::list<Request> requests_;
+  uint64_t progress_requests_ = 0;
+  std::map<int64_t, Cursor> cursors_;
+  int64_t next_watch_id_ = 0;
+  std::list<Cursor> ready_;
+  std::list<Cursor> ahead_;   // the feed has only a part of their next revision
+  std::list<Cursor> behind_;  // they wait for a fetch
+  std::shared_ptr<Fetch> fetch_;
+};
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_KVSTORE_ETCD_WATCH_MULTIPLEXER_H_

@@ -1,0 +1,88 @@
+"""Stalled watchers and huge ranges leave a node with --memory=256MiB within 512 MiB, and others are served."""
+
+import concurrent.futures
+
+import claims
+import etcd_api
+import grpc
+import node
+
+MIB = 1 << 20
+PATIENCE = 300
+
+
+def revisions(watch, count):
+    """Those of the watch's next events."""
+    seen = []
+    while len(seen) < count:
+        seen += [event.kv.mod_revision for event in next(watch).events]
+    return seen
+
+
+class EtcdMemoryTest(node.NodeTest):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node(etcd_api.LISTEN, "--memory=256MiB", "--shards=4")
+        self.client = etcd_api.connect(self, self.n1)
+        self.threads = self.enterContext(concurrent.futures.ThreadPoolExecutor(64))
+
+    def assert_bounded(self):
+        peak = self.n1.peak_memory()
+        print(f"peak memory: {peak // MIB} MiB")
+        self.assertLess(peak, 512 * MIB)
+
+    def put_large(self, count):
+        return [self.client.Put(key=b"%03d" % i, value=bytes(MIB)).header.revision for i in range(count)]
+
+    def stalled_watch(self):
+        # Otherwise gRPC widens its window, and buffers what the test does not read.
+        options = [("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)]
+        channel = self.enterContext(grpc.insecure_channel(self.n1.etcd_address, options))
+        return etcd_api.Client(channel).watch(PATIENCE, **etcd_api.ALL_KEYS)
+
+    def test_a_stalled_watcher_loses_nothing(self):
+        watch = self.stalled_watch()
+        written = self.put_large(64)
+        self.assertEqual(revisions(watch, len(written)), written)
+        self.assert_bounded()
+
+    def test_stalled_watchers_do_not_stop_a_healthy_one(self):
+        stalled = [self.stalled_watch() for _ in range(24)]
+        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 64)
+        written = self.put_large(64)
+        self.assertEqual(healthy.result(), written)
+        self.assert_bounded()
+        with self.assertRaises(grpc.RpcError) as reset:
+            for watch in stalled:
+                revisions(watch, len(written))
+        # etcd's client resumes after these.
+        self.assertIn(reset.exception.code(), (grpc.StatusCode.INTERNAL, grpc.StatusCode.UNAVAILABLE))
+
+    def test_thousands_of_watches_share_one_event(self):
+        stream = self.client.Watch(PATIENCE)
+        for _ in range(5000):
+            stream.send(create_request={"key": b"a"})
+        ids = [next(stream).watch_id for _ in range(5000)]
+        self.client.Put(key=b"a", value=bytes(128 << 10))
+        self.assertCountEqual([next(stream).watch_id for _ in ids], ids)
+        self.assert_bounded()
+
+    def test_huge_ranges_fail_alone(self):
+        self.put_large(40)
+
+        def read(client, limit):
+            try:
+                return len(client.Range(PATIENCE, limit=limit, **etcd_api.ALL_KEYS).kvs)
+            except grpc.RpcError as error:
+                return error.details()
+
+        limits = [0, 10] * 32
+        results = self.threads.map(read, [etcd_api.connect(self, self.n1) for _ in limits], limits)
+        self.assertEqual(len(self.client.Range(keys_only=True, **etcd_api.ALL_KEYS).kvs), 40)
+        too_large = "etcdserver: the reply exceeds this node's limit of 16 MiB; read fewer keys at once"
+        self.assertEqual(list(results), [too_large, 10] * 32)
+        self.assert_bounded()
+
+
+if __name__ == "__main__":
+    claims.main()

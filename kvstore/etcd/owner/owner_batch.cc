@@ -212,7 +212,7 @@ class BatchEvaluation {
   RowBatch& writes_ = result_.writes;
   EtcdHead& head_ = writes_.head;
   Random random_{env_.seed};
-  Evaluator evaluator_{env_.source, /*in_flight=*/nullptr, writes_};
+  Evaluator evaluator_{env_.source, writes_};
   KeyspaceLifecycle lifecycle_{env_, evaluator_, writes_, random_};
 };
 

@@ -1,0 +1,219 @@
+// Limits, errors and formats. mvcc_property_test.cc covers the meaning of requests.
+#include <functional>
+
+#include "absl/strings/escaping.h"
+#include "kvstore/etcd/model/test_keyspace.h"
+#include "kvstore/etcd/model/validation.h"
+
+namespace troupe::etcd {
+namespace {
+
+// Lets a test act between two reads.
+class InterruptedStore : public MemoryStateStore {
+ public:
+  InterruptedStore() : MemoryStateStore(std::make_shared<MemoryStateDisk>()) {}
+
+  absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override {
+    if (keys.front().key.starts_with(RowKeys::kEvent) && before_value) std::exchange(before_value, nullptr)();
+    return MemoryStateStore::Read(state, keys, from);
+  }
+
+  std::function<void()> before_value;
+};
+
+class EvaluatorTest : public ::testing::Test {
+ protected:
+  absl::Status Put(const std::string& key, const std::string& rest = "value: 'v'") {
+    return evaluator().Put(FromText<etcdserverpb::PutRequest>("key: '" + key + "' " + rest)).status();
+  }
+  absl::Status Txn(const std::string& text) {
+    return evaluator().Txn(FromText<etcdserverpb::TxnRequest>(text)).status();
+  }
+  absl::Status Delete(const std::string& text) {
+    return evaluator().DeleteRange(FromText<etcdserverpb::DeleteRangeRequest>(text)).status();
+  }
+  absl::StatusOr<EtcdRangePage> Range(const std::string& text) {
+    return ReadRangePage(keyspace_.source, "c", FromText<EtcdRangeQuery>("max_items: 2 max_bytes: 200 " + text));
+  }
+  void Fill(int keys, const std::string& rest = "value: 'v'") {
+    for (int i = 0; i < keys; ++i) ASSERT_TRUE(Put(absl::StrCat("k", 100 + i), rest).ok());
+    keyspace_.Commit();
+  }
+  Evaluator evaluator() { return keyspace_.evaluator(); }
+
+  InterruptedStore store_;
+  TestKeyspace keyspace_{store_, "blue"};
+  WorkLimits& limits_ = keyspace_.source.limits;
+  EtcdHead& head_ = keyspace_.batch.head;
+};
+
+TEST_F(EvaluatorTest, SingleKeysNeedNoScan) {
+  Fill(1);
+  keyspace_.source.from = StateStore::ReadFrom::kMemory;
+  EXPECT_TRUE(Put("new").ok());
+  EXPECT_TRUE(
+      Txn("compare {key: 'k100' target: MOD mod_revision: 2} success {request_put {key: 'k100' value: 'w'}}").ok());
+  EXPECT_TRUE(Delete("key: 'new' prev_kv: true").ok());
+  keyspace_.Commit();
+  EXPECT_EQ(Range("key: 'k100'").value().kvs(0).value(), "w");
+  EXPECT_EQ(Range("key: 'k100' revision: 2").value().kvs(0).value(), "v");
+  EXPECT_EQ(Range("key: 'missing'").value().count(), 0);
+  EXPECT_TRUE(absl::IsUnavailable(Delete("key: 'k' range_end: 'l'")));
+  EXPECT_FALSE(keyspace_.batch.changed);
+}
+
+TEST_F(EvaluatorTest, APageCountsTheRestOnlyOnRequestAndKeepsToItsBytes) {
+  ASSERT_TRUE(Put("large", "value: '" + std::string(200, 'v') + "'").ok());
+  Fill(150);
+  EXPECT_EQ(Range("key: 'k' range_end: 'l'").value().next_key(), "k102");
+  EXPECT_EQ(Range("key: 'k' range_end: 'l' count_rest: true").value().count(), 150);
+  EXPECT_EQ(Range("key: 'large'").value().next_key(), "large");
+}
+
+TEST_F(EvaluatorTest, ARequestBeyondALimitChangesNothing) {
+  Fill(20);
+  const std::string deletion =
+      "success {request_put {key: 'a'}} success {request_delete_range {key: 'k' range_end: 'l' prev_kv: true}}";
+  for (const WorkLimits& limits :
+       {WorkLimits{.commit_bytes = 999}, {.read_rows = 9}, {.read_bytes = 99}, {.reply_bytes = 99}}) {
+    limits_ = limits;
+    EXPECT_EQ(Txn(deletion), kRequestTooLarge());
+  }
+  EXPECT_EQ(Delete("key: 'k' range_end: 'l' prev_kv: true"), kRequestTooLarge());
+  limits_ = {.read_rows = 9, .leases = 0};
+  EXPECT_EQ(Txn("compare {key: 'k' range_end: 'l' version: 1}"), kRequestTooLarge());
+  EXPECT_EQ(evaluator().Grant(1, 5).status(), kTooManyRequests());
+  EXPECT_EQ(evaluator().Grant(1, kMaxLeaseSeconds + 1).status(), kLeaseTtlTooLarge());
+  EXPECT_FALSE(keyspace_.batch.changed);
+}
+
+TEST_F(EvaluatorTest, AFullKeyspaceRefusesOnlyPutsAndGrants) {
+  EXPECT_EQ(evaluator().Grant(1, -5).value(), kMinLeaseSeconds);
+  Fill(5);
+  head_.set_quota_bytes(head_.bytes());
+  EXPECT_EQ(Put("a"), kNoSpace());
+  EXPECT_EQ(evaluator().Grant(2, 5).status(), kNoSpace());
+  EXPECT_TRUE(evaluator().Renew(1).ok());
+  EXPECT_TRUE(Delete("key: 'k' range_end: 'l'").ok());
+  EXPECT_TRUE(evaluator().Compact(head_.revision()).ok());
+  EXPECT_FALSE(keyspace_.batch.adds_data);
+  keyspace_.Purge();
+  EXPECT_TRUE(Put("a").ok());
+}
+
+TEST_F(EvaluatorTest, AStagedDeletionDefersAllButOtherLeasesRenewals) {
+  for (const int lease : {1, 2}) ASSERT_TRUE(evaluator().Grant(lease, 5).ok());
+  Fill(50, "lease: 1");
+  limits_.commit_bytes = 8000;
+  ASSERT_TRUE(evaluator().Revoke(1).ok());
+  ASSERT_TRUE(evaluator().ContinueDeletion().ok());
+  EXPECT_EQ(evaluator().Renew(2).value(), 5);
+  for (const absl::Status& status :
+       {Put("a"), Txn(""), evaluator().Renew(1).status(), evaluator().Revoke(2).status(),
+        evaluator().KeysOfLease(2).status(), evaluator().Compact(2), evaluator().Open("d", 8, 100)}) {
+    EXPECT_TRUE(IsDeferred(status)) << status;
+  }
+}
+
+TEST_F(EvaluatorTest, ARunningReadSurvivesACompactionButNotAPurge) {
+  for (int i = 0; i < 4; ++i) Fill(1);
+  ASSERT_TRUE(evaluator().Compact(5).ok());
+  keyspace_.Commit();
+  EXPECT_EQ(Range("key: 'k100' revision: 2").status(), kCompacted());
+  EXPECT_EQ(Range("key: 'k100' before {revision: 3}").value().count(), 1);
+  store_.before_value = [this] { keyspace_.Purge(); };
+  EXPECT_EQ(Range("key: 'k100' before {revision: 3}").status(), kCompacted());
+}
+
+TEST_F(EvaluatorTest, AStateThatIsDroppedDuringAReadIsNotEmpty) {
+  Fill(1);
+  store_.before_value = [this] { store_.Drop(StateId(1)).IgnoreError(); };
+  EXPECT_EQ(Range("key: 'k100'").status(), absl::UnavailableError("the state was dropped"));
+}
+
+TEST_F(EvaluatorTest, ARecoveredKeyspaceIsServedOnlyAfterItsGap) {
+  head_.set_cluster_id("earlier");
+  Fill(1);
+  EXPECT_EQ(Range("key: 'k100'").status(), kKeyspaceClosed());
+  ASSERT_TRUE(evaluator().Open("c", 8, 100).ok());
+  keyspace_.Purge();
+  EXPECT_EQ(Range("key: 'k100' revision: 102").value().kvs(0).mod_revision(), 2);
+  EXPECT_EQ(Range("key: 'k100' revision: 101").status(), kCompacted());
+  EXPECT_EQ(Range("key: 'k100' incarnation: 7").status(), kKeyspaceReplaced());
+  keyspace_.source.keyspace = "green";
+  EXPECT_EQ(Range("key: 'k100'").status(), kNoKeyspace());
+  keyspace_.source.keyspace = kDefaultKeyspace;
+  EXPECT_EQ(Range("key: 'k100'").value().head().revision(), 1);
+}
+
+// etcd's check for duplicate keys lets this pass too, and etcd then crashes.
+TEST_F(EvaluatorTest, APutCannotKeepAValueThatItsTxnHasDeleted) {
+  Fill(1);
+  EXPECT_EQ(Txn("success {request_delete_range {key: 'a' range_end: '\\0'}} "
+                "success {request_put {key: 'k100' ignore_value: true}}"),
+            kKeyNotFound());
+  EXPECT_FALSE(keyspace_.batch.changed);
+}
+
+TEST_F(EvaluatorTest, AnImportKeepsRevisionsAndMayBeRepeated) {
+  const auto add = [this](const std::string& text) {
+    return evaluator().Import(
+        FromText<etcdserverpb::KeyValue>("create_revision: 5 mod_revision: 9 version: 3 " + text));
+  };
+  for (const char* text : {"key: 'a' value: '1'", "key: 'b' value: '2'", "key: 'a' value: '1'"})
+    EXPECT_TRUE(add(text).ok());
+  EXPECT_TRUE(absl::IsInvalidArgument(add("key: 'a' value: '3'")));
+  for (const char* row : {"h{blue}", "k{blue}a", "l{blue}", "a{green}"})
+    EXPECT_FALSE(evaluator().Restore(row, "").ok());
+  ASSERT_TRUE(evaluator().Open("c", 8, 100).ok());
+  keyspace_.Purge();
+  EXPECT_EQ(keyspace_.StoredRows(), "eekk");
+  EXPECT_EQ(Range("key: 'a' revision: 109").value().kvs(0).ShortDebugString(),
+            R"(key: "a" create_revision: 5 mod_revision: 9 version: 3 value: "1")");
+}
+
+TEST(EtcdValidationTest, Transactions) {
+  const std::string put = "{request_put {key: 'b'}} ";
+  const auto remove = [](const std::string& key, const std::string& end) {
+    return "success {request_delete_range {key: '" + key + "' range_end: '" + end + "'}} ";
+  };
+  const auto nested = [](const std::string& txn) { return "success {request_txn {" + txn + "}} "; };
+  std::string half;
+  for (int i = 0; i < kMaxTxnOperations / 2; ++i) half += "compare {key: 'a'} ";
+  const std::pair<std::string, absl::Status> cases[] = {
+      {"compare {}", kKeyNotProvided()},
+      {"failure {}", kKeyNotFound()},
+      {"failure {request_range {key: 'a' sort_order: 3}}", kInvalidSortOption()},
+      {"failure {request_put {key: 'a' value: 'v' ignore_value: true}}", kValueProvided()},
+      {"failure {request_put {key: 'a' lease: 1 ignore_lease: true}}", kLeaseProvided()},
+      {"failure {request_put {key: '" + std::string(kMaxEtcdKeyBytes + 1, 'k') + "'}}", kRequestTooLarge()},
+      {half + nested(half), {}},
+      {half + nested(half + "compare {key: 'a'}"), kTooManyOperations()},
+      {"failure" + put + "failure" + put, kDuplicateKey()},
+      {nested("success" + put + "failure" + put), {}},
+      {nested("failure" + put) + "success" + put, kDuplicateKey()},
+      {"success" + put + remove("a", "c") + remove("aa", "ab"), kDuplicateKey()},
+      {"success" + put + remove("aa", "ab") + remove("a", "c"), kDuplicateKey()},
+      {"success" + put + remove("a", "b") + remove("a", "\\0"), {}},
+      {nested(remove("b", "")) + nested("success" + put), kDuplicateKey()},
+      {nested("success" + put) + nested(remove("b", "")), {}},
+  };
+  for (const auto& [text, status] : cases)
+    EXPECT_EQ(Validate(FromText<etcdserverpb::TxnRequest>(text)), status) << text;
+}
+
+TEST(EtcdRowsTest, TheStoredFormat) {
+  const std::string event = EncodeEvent({{{9, 1}, 2, 3, -1, 1}, {8, 4}, "k", "v"});
+  EXPECT_EQ(absl::BytesToHexString(event),
+            "00000000000000090000000100000000000000020000000000000003ffffffffffffffff00000001"
+            "0000000000000008000000046b76");
+  for (size_t size = 0; size < event.size(); ++size) EXPECT_FALSE(DecodeEvent(event.substr(0, size)).has_value());
+  const RowKeys keys("n");
+  EXPECT_EQ(keys.Older("k", {9, 1}), "o{n}" + absl::HexStringToBytes("00016b000000000000000900000001"));
+  EXPECT_EQ(keys.Attachment(5, "k"), "a{n}" + absl::HexStringToBytes("00000000000000056b"));
+  EXPECT_EQ(KeyspaceOfRow(keys.Latest("{x}")), "n");
+  for (const char* other : {"", "k}", "k{n", "x{n}", "h{n}k"}) EXPECT_EQ(KeyspaceOfRow(other), "");
+}
+
+}  // namespace
+}  // namespace troupe::etcd

@@ -1,0 +1,165 @@
+#include "kvstore/etcd/model/operations.h"
+
+#include <compare>
+#include <string>
+#include <vector>
+
+#include "kvstore/etcd/model/errors.h"
+
+namespace troupe::etcd {
+namespace {
+
+// As in etcd, an unknown target is equal, and an unknown relation holds.
+std::strong_ordering OrderOf(const etcdserverpb::Compare& compare, const KeyMetadata& metadata, RowReader& rows) {
+  switch (compare.target()) {
+    case etcdserverpb::Compare::VERSION:
+      return metadata.version <=> compare.version();
+    case etcdserverpb::Compare::CREATE:
+      return metadata.create_revision <=> compare.create_revision();
+    case etcdserverpb::Compare::MOD:
+      return metadata.position.revision <=> compare.mod_revision();
+    case etcdserverpb::Compare::VALUE:
+      return rows.Value(metadata) <=> compare.value();
+    case etcdserverpb::Compare::LEASE:
+      return metadata.lease <=> compare.lease();
+    default:
+      return std::strong_ordering::equal;
+  }
+}
+
+bool HoldsForKey(const etcdserverpb::Compare& compare, const KeyMetadata& metadata, RowReader& rows) {
+  const std::strong_ordering order = OrderOf(compare, metadata, rows);
+  switch (compare.result()) {
+    case etcdserverpb::Compare::EQUAL:
+      return std::is_eq(order);
+    case etcdserverpb::Compare::GREATER:
+      return std::is_gt(order);
+    case etcdserverpb::Compare::LESS:
+      return std::is_lt(order);
+    case etcdserverpb::Compare::NOT_EQUAL:
+      return std::is_neq(order);
+    default:
+      return true;
+  }
+}
+
+bool HoldsForRange(const etcdserverpb::Compare& compare, RowDraft& draft) {
+  bool found = false, holds = true;
+  draft.rows().VisitKeys(BoundsOfRange(compare.key(), compare.range_end()),
+                         [&](std::string_view, const KeyMetadata& latest) {
+                           found |= latest.live();
+                           holds = !latest.live() || HoldsForKey(compare, latest, draft.rows());
+                           return holds && !draft.IsTooLarge();
+                         });
+  return found ? holds : compare.target() != etcdserverpb::Compare::VALUE && HoldsForKey(compare, {}, draft.rows());
+}
+
+absl::Status CheckPut(const etcdserverpb::PutRequest& put, RowReader& rows) {
+  if (put.lease() != 0 && !rows.Lease(put.lease()).has_value()) return kLeaseNotFound();
+  const bool needs_key = put.ignore_value() || put.ignore_lease();
+  return needs_key && !rows.Metadata(rows.keys().Latest(put.key())).live() ? kKeyNotFound() : absl::OkStatus();
+}
+
+absl::Status CheckRevision(int64_t revision, const EtcdHead& head) {
+  if (revision > head.revision()) return kFutureRevision();
+  return revision != 0 && revision < LastCompaction(head) ? kCompacted() : absl::OkStatus();
+}
+
+// Lists and checks the operations to run. It changes nothing, so nested comparisons see the state before the request.
+absl::Status ChoosePath(const etcdserverpb::TxnRequest& txn, RowDraft& draft, EtcdOutcome& outcome,
+                        std::vector<const etcdserverpb::RequestOp*>& path) {
+  bool succeeded = true;
+  for (const etcdserverpb::Compare& compare : txn.compare()) {
+    succeeded = succeeded && HoldsForRange(compare, draft);
+    if (draft.IsTooLarge()) return kRequestTooLarge();
+  }
+  outcome.add_succeeded(succeeded);
+  for (const etcdserverpb::RequestOp& operation : succeeded ? txn.success() : txn.failure()) {
+    absl::Status status;
+    if (operation.has_request_txn()) {
+      status = ChoosePath(operation.request_txn(), draft, outcome, path);
+    } else {
+      if (operation.has_request_put()) status = CheckPut(operation.request_put(), draft.rows());
+      if (operation.has_request_range()) status = CheckRevision(operation.request_range().revision(), draft.head());
+      path.push_back(&operation);
+    }
+    if (!status.ok()) return status;
+  }
+  return path.size() > draft.limits().read_rows ? kRequestTooLarge() : absl::OkStatus();
+}
+
+// Runs checked operations in order.
+class OperationRunner {
+ public:
+  OperationRunner(RowDraft& draft, EtcdOutcome& outcome) : draft_(draft), outcome_(outcome) {}
+
+  absl::Status Run(const etcdserverpb::RequestOp& operation) {
+    if (operation.has_request_put()) return Put(operation.request_put());
+    if (operation.has_request_delete_range()) return Delete(operation.request_delete_range());
+    const int64_t revision = operation.request_range().revision();
+    return Finish(revision > 0 ? Position::After(revision) : draft_.next(), 0);
+  }
+
+  absl::Status Put(const etcdserverpb::PutRequest& put) {
+    const Position before = draft_.next();
+    const KeyMetadata latest = draft_.rows().Metadata(draft_.keys().Latest(put.key()));
+    // An earlier operation may have deleted the key since the check.
+    if ((put.ignore_value() || put.ignore_lease()) && !latest.live()) return kKeyNotFound();
+    if (put.prev_kv()) reply_bytes_ += PreviousValueBytes(put.key(), latest);
+    const std::string kept = put.ignore_value() ? draft_.rows().Value(latest) : std::string();
+    draft_.Put(put.key(), latest, put.ignore_value() ? kept : put.value(),
+               put.ignore_lease() ? latest.lease : put.lease());
+    return Finish(before, latest.live() ? 1 : 0);
+  }
+
+ private:
+  absl::Status Delete(const etcdserverpb::DeleteRangeRequest& range) {
+    const Position before = draft_.next();
+    const KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
+    draft_.rows().VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+      if (range.prev_kv()) reply_bytes_ += PreviousValueBytes(key, latest);
+      if (latest.live()) draft_.Delete(key, latest);
+      return !draft_.IsTooLarge();
+    });
+    return Finish(before, draft_.next().index - before.index);
+  }
+
+  absl::Status Finish(Position before, int64_t count) {
+    if (draft_.IsTooLarge() || reply_bytes_ > draft_.limits().reply_bytes) return kRequestTooLarge();
+    draft_.FinishRevision();
+    AddOperation(draft_, before, count, outcome_);
+    return absl::OkStatus();
+  }
+
+  RowDraft& draft_;
+  EtcdOutcome& outcome_;
+  size_t reply_bytes_ = 0;
+};
+
+}  // namespace
+
+void AddOperation(const RowDraft& draft, Position before, int64_t count, EtcdOutcome& outcome) {
+  EtcdOutcome::Operation& operation = *outcome.add_operations();
+  *operation.mutable_before() = before.ToProto();
+  operation.set_revision(draft.revision());
+  operation.set_count(count);
+  outcome.set_revision(draft.revision());
+}
+
+absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draft, EtcdOutcome& outcome) {
+  if (absl::Status checked = CheckPut(request, draft.rows()); !checked.ok()) return checked;
+  return OperationRunner(draft, outcome).Put(request);
+}
+
+absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, RowDraft& draft, EtcdOutcome& outcome) {
+  outcome.set_revision(draft.revision());
+  std::vector<const etcdserverpb::RequestOp*> path;
+  if (absl::Status chosen = ChoosePath(request, draft, outcome, path); !chosen.ok()) return chosen;
+  OperationRunner runner(draft, outcome);
+  for (const etcdserverpb::RequestOp* operation : path) {
+    if (absl::Status ran = runner.Run(*operation); !ran.ok()) return ran;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace troupe::etcd

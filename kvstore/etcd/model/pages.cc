@@ -1,0 +1,170 @@
+#include "kvstore/etcd/model/pages.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "kvstore/etcd/model/errors.h"
+
+namespace troupe::etcd {
+namespace {
+
+absl::StatusOr<EtcdHead> ReadOpenHead(const RowSource& source, std::string_view cluster_id, uint64_t incarnation) {
+  RowReader rows(source);
+  std::optional<EtcdHead> head = rows.Head();
+  if (!rows.status().ok()) return rows.status();
+  if (incarnation != 0 && (!head.has_value() || head->incarnation() != incarnation)) return kKeyspaceReplaced();
+  if (!head.has_value()) {
+    if (source.keyspace == kDefaultKeyspace) return EmptyHead();
+    return kNoKeyspace();
+  }
+  if (head->closed() != EtcdHead::OPEN || head->cluster_id() != cluster_id) return kKeyspaceClosed();
+  head->clear_staged();
+  return *std::move(head);
+}
+
+// Whether all that `rows` has read at or after `position` was intact. A purge explains a missing row, so it comes
+// first.
+absl::Status CheckAfterReading(const RowSource& source, const RowReader& rows, const EtcdHead& first,
+                               Position position) {
+  const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, first.cluster_id(), first.incarnation());
+  if (!head.ok()) return head.status();
+  return position.revision < head->purge_floor() ? kCompacted() : rows.status();
+}
+
+void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item) {
+  item.set_key(key.data(), key.size());
+  item.set_create_revision(metadata.create_revision);
+  item.set_mod_revision(metadata.position.revision);
+  item.set_version(metadata.version);
+  item.set_lease(metadata.lease);
+  if (!value.empty()) item.set_value(std::move(value));
+}
+
+bool PassesFilters(const EtcdRangeQuery& query, const KeyMetadata& metadata) {
+  const auto within = [](int64_t revision, int64_t min, int64_t max) {
+    return revision >= min && (max == 0 || revision <= max);
+  };
+  return within(metadata.position.revision, query.min_mod_revision(), query.max_mod_revision()) &&
+         within(metadata.create_revision, query.min_create_revision(), query.max_create_revision());
+}
+
+absl::StatusOr<Position> PositionToRead(const EtcdRangeQuery& query, const EtcdHead& head) {
+  const Position latest = Position::After(head.revision());
+  if (query.has_before()) {
+    if (Position::Of(query.before()) > latest) return kFutureRevision();
+    return Position::Of(query.before());
+  }
+  if (query.revision() <= 0) return latest;
+  if (query.revision() > head.revision()) return kFutureRevision();
+  if (query.revision() < head.compacted()) return kCompacted();
+  return Position::After(query.revision());
+}
+
+void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows, EtcdRangePage& page) {
+  const Position before = Position::Of(page.before());
+  const size_t max_bytes = std::min<size_t>(query.max_bytes(), kPageBytes);
+  size_t visited = 0, bytes = 0;
+  // Returns false if the key belongs to the next page.
+  const auto add = [&](std::string_view key, const KeyMetadata& metadata) {
+    if (!PassesFilters(query, metadata)) return true;
+    if (static_cast<uint64_t>(page.kvs_size()) >= query.max_items()) {
+      page.set_more(true);
+      return query.count_rest();
+    }
+    bytes += key.size() + (query.keys_only() ? 0 : metadata.value_bytes) + kItemOverheadBytes;
+    if (bytes > max_bytes) return false;
+    FillItem(key, metadata, query.keys_only() ? std::string() : rows.Value(metadata), *page.add_kvs());
+    return true;
+  };
+  rows.VisitKeys(BoundsOfRange(query.key(), query.range_end()), [&](std::string_view key, const KeyMetadata& latest) {
+    const KeyMetadata metadata = rows.MetadataBefore(key, latest, before);
+    if (++visited > max_rows || (metadata.live() && !add(key, metadata))) {
+      page.set_next_key(std::string(key));
+      return false;
+    }
+    if (metadata.live()) page.set_count(page.count() + 1);
+    return true;
+  });
+}
+
+// As in etcd, this is the value at the preceding revision, even if the key changed twice in the event's revision.
+void AddPreviousValue(RowReader& rows, const EventRow& event, etcdserverpb::Event& out) {
+  const int64_t revision = event.metadata.position.revision;
+  if (event.metadata.create_revision == revision) return;
+  std::string buffer;
+  std::optional<EventRow> previous = event;
+  while (previous.has_value() && previous->metadata.position.revision == revision) {
+    previous = rows.Event(previous->previous, buffer);
+  }
+  if (!previous.has_value() || !previous->metadata.live()) return;
+  FillItem(event.key, previous->metadata, std::string(previous->value), *out.mutable_prev_kv());
+}
+
+void FillEventPage(RowReader& rows, const EtcdEventQuery& query, const WorkLimits& limits, EtcdEventPage& page) {
+  const KeyBounds bounds = query.key().empty() ? KeyBounds() : BoundsOfRange(query.key(), query.range_end());
+  const size_t max_bytes = query.max_bytes() == 0 ? kPageBytes : std::min<size_t>(query.max_bytes(), kPageBytes);
+  size_t visited = 0, bytes = 0;
+  // Returns false if the event belongs to the next page.
+  const auto add = [&](const EventRow& row) {
+    if (!InBounds(bounds, row.key)) return true;
+    etcdserverpb::Event event;
+    if (!row.metadata.live()) event.set_type(etcdserverpb::Event::DELETE);
+    FillItem(row.key, row.metadata, std::string(row.value), *event.mutable_kv());
+    const bool previous_is_readable = query.resumes() || row.metadata.position.revision > page.head().compacted();
+    if (query.prev_kv() && previous_is_readable) AddPreviousValue(rows, row, event);
+    bytes += event.ByteSizeLong() + kItemOverheadBytes;
+    if (bytes > max_bytes && !page.events().empty()) return false;
+    *page.add_events() = std::move(event);
+    return true;
+  };
+  Position next = Position::After(page.head().revision());
+  rows.VisitEvents(Position::Of(query.from()), next, [&](const EventRow& row) {
+    if (++visited <= limits.page_rows && rows.bytes_read() <= limits.read_bytes && add(row)) return true;
+    next = row.metadata.position;
+    return false;
+  });
+  *page.mutable_next() = next.ToProto();
+}
+
+}  // namespace
+
+absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
+                                            const EtcdRangeQuery& query) {
+  absl::StatusOr<EtcdHead> head = ReadOpenHead(source, cluster_id, query.incarnation());
+  if (!head.ok()) return head.status();
+  const absl::StatusOr<Position> before = PositionToRead(query, *head);
+  if (!before.ok()) return before.status();
+  EtcdRangePage page;
+  *page.mutable_head() = *std::move(head);
+  *page.mutable_before() = before->ToProto();
+  if (query.key().empty() || page.head().incarnation() == 0) return page;
+
+  RowReader rows(source);
+  FillRangePage(rows, query, source.limits.page_rows, page);
+  if (absl::Status intact = CheckAfterReading(source, rows, page.head(), *before); !intact.ok()) return intact;
+  return page;
+}
+
+absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,
+                                            const EtcdEventQuery& query) {
+  const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, cluster_id, query.incarnation());
+  if (!head.ok()) return head.status();
+  const Position from = Position::Of(query.from()), end = Position::After(head->revision());
+  EtcdEventPage page;
+  *page.mutable_head() = *head;
+  page.set_compacted(from.revision < head->purge_floor() || (!query.resumes() && from.revision < head->compacted()));
+  *page.mutable_next() = (page.compacted() ? from : std::max(from, end)).ToProto();
+  if (page.compacted() || from >= end || head->incarnation() == 0) return page;
+
+  RowReader rows(source);
+  FillEventPage(rows, query, source.limits, page);
+  const absl::Status intact = CheckAfterReading(source, rows, *head, from);
+  if (intact.ok()) return page;
+  // A purge began meanwhile. The second attempt reports that with the new head, and reads no events.
+  if (intact == kCompacted()) return ReadEventPage(source, cluster_id, query);
+  return intact;
+}
+
+}  // namespace troupe::etcd

@@ -1,0 +1,31 @@
+// Reads one page of a range or of events. The caller has confirmed that the state is current.
+//
+// A page needs no snapshot: what precedes a position changes only by a purge or the keyspace's deletion, and both show
+// in the head first. So the head is read before the rows, and checked again after them.
+//
+// A missing `default` keyspace reads as EmptyHead(). Errors, besides those of the store:
+//   kNoKeyspace        any other keyspace is missing
+//   kKeyspaceClosed    it is closed, or its owner has yet to adopt it after a recovery
+//   kKeyspaceReplaced  it is not the query's incarnation
+#ifndef TROUPE_KVSTORE_ETCD_MODEL_PAGES_H_
+#define TROUPE_KVSTORE_ETCD_MODEL_PAGES_H_
+
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "kvstore/etcd/model/row_reader.h"
+#include "kvstore/etcd/model/rows.h"
+
+namespace troupe::etcd {
+
+// Also fails with kCompacted and kFutureRevision. The latest value of a single key takes only point reads.
+absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
+                                            const EtcdRangeQuery& query);
+
+// Never reads beyond the head's revision.
+absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,
+                                            const EtcdEventQuery& query);
+
+}  // namespace troupe::etcd
+
+#endif  // TROUPE_KVSTORE_ETCD_MODEL_PAGES_H_

@@ -1,0 +1,201 @@
+#include "kvstore/etcd/model/row_reader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/storage/rows.h"
+
+namespace troupe::etcd {
+namespace {
+
+// Scans grow, so that a visitor that stops early wastes little, and one that goes on seeks rarely.
+constexpr size_t kFirstScanRows = 32;
+constexpr size_t kMaxScanRows = 1024;
+constexpr size_t kMaxScanBytes = 256 << 10;
+
+bool IsSingleKey(const KeyBounds& bounds) {
+  return bounds.end.size() == bounds.begin.size() + 1 && bounds.end.back() == '\0' &&
+         bounds.end.starts_with(bounds.begin);
+}
+
+// The newest write of the first row from `from` on, or null.
+const RowWrites::value_type* FirstWrite(const std::vector<const RowWrites*>& overlays, const std::string& from) {
+  const RowWrites::value_type* first = nullptr;
+  for (const RowWrites* overlay : overlays) {
+    const auto found = overlay->lower_bound(from);
+    if (found != overlay->end() && (first == nullptr || found->first < first->first)) first = &*found;
+  }
+  return first;
+}
+
+}  // namespace
+
+RowReader::RowReader(const RowSource& source, std::vector<const RowWrites*> overlays)
+    : source_(source), keys_(source.keyspace), overlays_(std::move(overlays)) {}
+
+bool RowReader::Expect(bool well_formed) {
+  if (!well_formed)
+    status_.Update(
+        absl::InternalError(absl::StrCat("a row of keyspace ", source_.keyspace, " is missing or malformed")));
+  return well_formed;
+}
+
+bool RowReader::MayBlock() {
+  if (source_.from == StateStore::ReadFrom::kMemory) status_.Update(absl::UnavailableError("the read needs the disk"));
+  return status_.ok();
+}
+
+std::optional<Record> RowReader::ReadStored(const std::string& row_key) {
+  if (!status_.ok()) return std::nullopt;
+  std::vector<RowKey> keys;
+  keys.emplace_back(row_key, SystemKind::kEtcd);
+  // A read from the disk also takes a snapshot and reads the applied point, which costs more than this attempt.
+  absl::StatusOr<StateReading> read = source_.store->Read(source_.state, keys, StateStore::ReadFrom::kMemory);
+  if (absl::IsUnavailable(read.status()) && MayBlock()) read = source_.store->Read(source_.state, keys, source_.from);
+  status_.Update(read.status());
+  return read.ok() ? std::move(read->records.front()) : std::nullopt;
+}
+
+ScanResult RowReader::ScanStored(ScanRange range, size_t max_rows) {
+  if (!MayBlock()) return {};
+  if (view_ == nullptr) {
+    // A view from OpenViews reuses its iterator, but only OpenView waits for a stalled store.
+    if (auto views = source_.store->OpenViews({source_.state}); views.ok()) {
+      view_ = std::move(views->front());
+    } else if (auto view = source_.store->OpenView(source_.state); view.ok()) {
+      view_ = *std::move(view);
+    } else {
+      status_ = view.status();
+      return {};
+    }
+  }
+  const uint16_t slot = SlotOf(keys_.Head());
+  absl::StatusOr<ScanResult> scanned = view_->Scan(
+      {slot, slot},
+      {.max_entries = max_rows, .max_bytes = kMaxScanBytes, .kind = SystemKind::kEtcd, .range = std::move(range)});
+  status_.Update(scanned.status());
+  return scanned.ok() ? *std::move(scanned) : ScanResult();
+}
+
+std::optional<std::string> RowReader::Get(const std::string& row_key) {
+  std::optional<std::string> value;
+  const auto overlay = std::ranges::find_if(overlays_, [&](const RowWrites* rows) { return rows->contains(row_key); });
+  if (overlay != overlays_.end()) {
+    value = (*overlay)->at(row_key);
+  } else if (std::optional<Record> record = ReadStored(row_key)) {
+    value = std::move(record->value);
+  }
+  ++rows_read_;
+  bytes_read_ += row_key.size() + (value.has_value() ? value->size() : 0);
+  return value;
+}
+
+void RowReader::Visit(const std::string& prefix, const KeyBounds& bounds, RowVisitor visit) {
+  std::string from = prefix + bounds.begin;
+  const std::string end = bounds.end.empty() ? EndOfPrefix(prefix) : prefix + bounds.end;
+  const auto emit = [&](std::string_view row_key, std::string_view value) {
+    ++rows_read_;
+    bytes_read_ += row_key.size() + value.size();
+    return status_.ok() && visit(row_key.substr(prefix.size()), value);
+  };
+  const RowWrites::value_type* write = FirstWrite(overlays_, from);
+  const auto emit_writes_before = [&](const std::string& row_key) {
+    for (; write != nullptr && write->first < row_key; write = FirstWrite(overlays_, write->first + '\0')) {
+      if (write->second.has_value() && !emit(write->first, *write->second)) return false;
+    }
+    return true;
+  };
+  for (size_t rows = kFirstScanRows; from < end; rows = std::min(2 * rows, kMaxScanRows)) {
+    const ScanResult stored = ScanStored({from, end}, rows);
+    for (const KeyRecord& row : stored.entries) {
+      if (!emit_writes_before(row.key)) return;
+      const bool overwritten = write != nullptr && write->first == row.key;
+      if (!overwritten && !emit(row.key, row.record.value)) return;
+    }
+    from = stored.more ? stored.entries.back().key + '\0' : end;
+  }
+  emit_writes_before(end);
+}
+
+std::optional<EtcdHead> RowReader::Head(uint64_t* row_version) {
+  const std::optional<Record> row = ReadStored(keys_.Head());
+  if (row_version != nullptr) *row_version = row.has_value() ? row->version : 0;
+  if (EtcdHead head; row.has_value() && Expect(head.ParseFromString(row->value))) return head;
+  if (!MayBlock()) return std::nullopt;
+  const absl::StatusOr<std::optional<AppliedPoint>> applied = source_.store->Applied(source_.state);
+  status_ = applied.ok() && !applied->has_value() ? absl::UnavailableError("the state was dropped") : applied.status();
+  return std::nullopt;
+}
+
+KeyMetadata RowReader::Metadata(const std::string& row_key) {
+  const std::optional<std::string> row = Get(row_key);
+  const std::optional<KeyMetadata> metadata = row.has_value() ? DecodeMetadata(*row) : KeyMetadata();
+  return Expect(metadata.has_value()) ? *metadata : KeyMetadata();
+}
+
+std::optional<EventRow> RowReader::Event(Position position, std::string& buffer) {
+  std::optional<std::string> row = Get(keys_.Event(position));
+  if (!row.has_value()) return std::nullopt;
+  buffer = *std::move(row);
+  const std::optional<EventRow> event = DecodeEvent(buffer);
+  return Expect(event.has_value() && event->metadata.position == position) ? event : std::nullopt;
+}
+
+KeyMetadata RowReader::MetadataBefore(std::string_view key, const KeyMetadata& latest, Position before) {
+  if (latest.position < before) return latest;
+  if (view_ == nullptr) {
+    // One step back, as for a write's previous value, is cheaper than opening a view.
+    std::string buffer;
+    const std::optional<EventRow> event = Event(latest.position, buffer);
+    if (event.has_value() && event->previous < before) return Metadata(keys_.Older(key, event->previous));
+  }
+  const ScanResult older = ScanStored({keys_.Older(key, {}), keys_.Older(key, before), /*reverse=*/true}, 1);
+  if (older.entries.empty()) return {};
+  const std::optional<KeyMetadata> metadata = DecodeMetadata(older.entries.front().record.value);
+  return Expect(metadata.has_value()) ? *metadata : KeyMetadata();
+}
+
+std::string RowReader::Value(const KeyMetadata& metadata) {
+  if (metadata.value_bytes == 0) return {};
+  std::string buffer;
+  const std::optional<EventRow> event = Event(metadata.position, buffer);
+  return Expect(event.has_value()) ? std::string(event->value) : std::string();
+}
+
+std::optional<LeaseRecord> RowReader::Lease(int64_t lease) {
+  const std::optional<std::string> row = Get(keys_.Lease(lease));
+  if (!row.has_value()) return std::nullopt;
+  const std::optional<LeaseRecord> record = DecodeLeaseRecord(*row);
+  Expect(record.has_value());
+  return record;
+}
+
+std::map<int64_t, LeaseRecord> RowReader::Leases() {
+  std::map<int64_t, LeaseRecord> leases;
+  Visit(keys_.Prefix(RowKeys::kLease), {}, [&](std::string_view id, std::string_view row) {
+    const std::optional<LeaseRecord> record = DecodeLeaseRecord(row);
+    if (Expect(record.has_value() && id.size() == 8)) leases[static_cast<int64_t>(ReadBigEndian(id))] = *record;
+    return true;
+  });
+  return leases;
+}
+
+void RowReader::VisitKeys(const KeyBounds& bounds, KeyVisitor visit) {
+  const auto decode = [&](std::string_view key, std::string_view row) {
+    const std::optional<KeyMetadata> latest = DecodeMetadata(row);
+    return Expect(latest.has_value()) && visit(key, *latest);
+  };
+  if (!IsSingleKey(bounds)) return Visit(keys_.Prefix(RowKeys::kLatest), bounds, decode);
+  if (const std::optional<std::string> row = Get(keys_.Latest(bounds.begin))) decode(bounds.begin, *row);
+}
+
+void RowReader::VisitEvents(Position from, Position to, absl::FunctionRef<bool(const EventRow&)> visit) {
+  Visit("", {keys_.Event(from), keys_.Event(to)}, [&](std::string_view, std::string_view row) {
+    const std::optional<EventRow> event = DecodeEvent(row);
+    return Expect(event.has_value()) && visit(*event);
+  });
+}
+
+}  // namespace troupe::etcd

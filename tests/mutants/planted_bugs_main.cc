@@ -12,6 +12,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/mutants/activation.h"
+#include "tests/mutants/etcd.h"
 #include "tests/mutants/raft.h"
 #include "tests/mutants/replica.h"
 
@@ -19,6 +20,7 @@ namespace troupe {
 namespace {
 
 [[maybe_unused]] void Plant(durable::ActorMutant bug) { durable::planted_actor_mutant = bug; }
+[[maybe_unused]] void Plant(etcd::OwnerMutant bug) { etcd::planted_owner_mutant = bug; }
 [[maybe_unused]] void Plant(raft::Mutant bug) { raft::planted_mutant = bug; }
 [[maybe_unused]] void Plant(ReplicaMutant bug) { planted_replica_mutant = bug; }
 

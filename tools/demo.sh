@@ -12,13 +12,17 @@ demo() {
   trap end_demo EXIT
   ln -s "$PWD/tools/demo_nodes.sh" "$demo_directory/nodes"
   ln -s "$PWD/bazel-quick-bin/apps/troupe-node" "$demo_directory/troupe-node"
-  local endpoints='' port=7101 name status=0
+  local endpoints='' etcd_endpoints='' port=7100 etcd_port=2378 etcd='' name status=0
   for name in n1 n2 n3; do
-    while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
+    port=$(demo_port_after "$port")
     ((port < 7200)) || fail 'no three free ports between 7101 and 7199 on 127.0.0.1'
-    echo "$name 127.0.0.1:$port" >>"$demo_directory/cluster"
+    if [[ $demo_etcd == yes ]]; then
+      etcd_port=$(demo_port_after "$etcd_port")
+      etcd=127.0.0.1:$etcd_port
+      etcd_endpoints+=${etcd_endpoints:+,}$etcd
+    fi
+    echo "$name 127.0.0.1:$port${etcd:+ $etcd}" >>"$demo_directory/cluster"
     endpoints+=${endpoints:+,}127.0.0.1:$port
-    port=$((port + 1))
   done
   demo_start "$endpoints"
   finish ok "n1, n2, n3 at $endpoints"
@@ -28,6 +32,10 @@ demo() {
   finish ok "data and logs in $demo_directory; $end"
   say 'Try:  set user:1 "Ada Lovelace"    get user:1    members    kill n2    start n2    shards    status    help'
   say "      ask counter:a Add '{\"n\":1}'    actor describe counter:a"
+  if [[ $demo_etcd == yes ]]; then
+    say "In another terminal:  etcdctl --endpoints=$etcd_endpoints put greeting hello"
+    say "etcd's keys are separate from those of get and set; here, try:  keyspace list"
+  fi
   # Ctrl-C is for the CLI while it runs; this script goes on when it ends.
   trap : INT
   bazel-quick-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" || status=$?
@@ -37,6 +45,13 @@ demo() {
       demo_problem "$name" "$name ended while it was in use"
   done
   exit "$status"
+}
+
+# Prints the first free port above $1.
+demo_port_after() {
+  local port=$(($1 + 1))
+  while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
+  echo "$port"
 }
 
 # Returns when all three nodes, whose endpoints are $1, know each other.

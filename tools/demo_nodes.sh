@@ -2,7 +2,7 @@
 # Starts and ends the nodes of ./run demo, which reads this file for its functions and puts a link to it into its
 # directory. The CLI's commands `kill n2` and `start n2` run that link: DIR/nodes kill n2, DIR/nodes start n2.
 #
-#   DIR/cluster      a line for each node: name and address
+#   DIR/cluster      a line for each node: name, address, and with --etcd the address of etcd's API
 #   DIR/troupe-node  the program
 #   DIR/NAME         the node's data; NAME.log is the log of all its runs, NAME.out what the last one printed, NAME.pid
 #   DIR/NAME.killed  exists when the node was ended on purpose
@@ -24,19 +24,21 @@ nodes_pid() {
 
 # Starts the node $1, and does not wait for it.
 nodes_launch() {
-  local name=$1 other address listen='' all=''
-  while read -r other address; do
+  local name=$1 other address etcd listen='' etcd_listen='' all=''
+  while read -r other address etcd; do
     all+=${all:+,}$address
-    [[ $other != "$name" ]] || listen=$address
+    [[ $other != "$name" ]] || listen=$address etcd_listen=$etcd
   done <"$nodes_directory/cluster"
   local flags=("--name=$name" "--listen=$listen" "--data-dir=$nodes_directory/$name")
+  [[ -z $etcd_listen ]] || flags+=("--etcd-listen=$etcd_listen")
   # The first node founds the cluster when it starts for the first time. At any other start a node is told of all
   # others, because any of them may be dead.
   [[ $name == n1 && ! -e $nodes_directory/n1 ]] || flags+=("--join=$all")
   rm -f "$nodes_directory/$name.killed"
   # The node gets a session of its own, so that Ctrl-C at the prompt reaches the CLI alone. Variables that no flag here
   # outranks are unset: they are meant for the user's own nodes.
-  env -u TROUPE_CONFIG -u TROUPE_JOIN -u TROUPE_ADVERTISE setsid "$nodes_directory/troupe-node" "${flags[@]}" \
+  env -u TROUPE_CONFIG -u TROUPE_JOIN -u TROUPE_ADVERTISE -u TROUPE_ETCD_LISTEN \
+    setsid "$nodes_directory/troupe-node" "${flags[@]}" \
     </dev/null >"$nodes_directory/$name.out" 2>>"$nodes_directory/$name.log" 9>&- &
   echo $! >"$nodes_directory/$name.pid"
   # Without this, bash prints a line when the node is killed.

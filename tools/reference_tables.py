@@ -29,9 +29,10 @@ TIMEOUT_SECONDS = 60
 FLAG = r"--[a-z][a-z-]*"
 TABLE = re.compile(r"^(<!-- generated: ([^\n]*) -->\n).*?^(<!-- end -->)$", re.MULTILINE | re.DOTALL)
 METRICS_SOURCES = [Path(f"server/http/{name}.cc") for name in ("metrics", "metrics_actors", "metrics_store")]
-# The labels of the metrics that need a failure or a second node. Their help texts are read from METRICS_SOURCES.
+# The labels of the metrics that need a failure, a second node or a keyspace. Their help is read from METRICS_SOURCES.
 RARE_METRICS = {
     "troupe_actor_dead_letters_total": {"name", "reason"},
+    **{f"troupe_keyspace_{n}": {"keyspace", "shard"} for n in ("bytes", "closed", "leases", "quota_bytes", "revision")},
     "troupe_problem_active": {"subject"},
     "troupe_shard_stalled": {"shard"},
     "troupe_swim_round_trip_seconds": {"member"},

@@ -28,6 +28,7 @@
 #include "clients/cpp/actor_client.h"
 #include "clients/cpp/auth_client.h"
 #include "clients/cpp/client.h"
+#include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "clients/cpp/messaging/messaging_client.h"
 #include "clients/cpp/placement_client.h"
 #include "clients/cpp/trace_client.h"
@@ -45,7 +46,8 @@ struct CliClients {
         placement(endpoints, options),
         auth(endpoints, options),
         virtual_actors(endpoints, options),
-        messaging(endpoints, options) {}
+        messaging(endpoints, options),
+        keyspaces(endpoints, options) {}
 
   void CancelCalls() {
     keys.CancelCalls();
@@ -54,10 +56,11 @@ struct CliClients {
     auth.CancelCalls();
     virtual_actors.CancelCalls();
     messaging.CancelCalls();
+    keyspaces.CancelCalls();
   }
 
   CommandClients With(CommandTracer* tracer) {
-    return {keys, actors, placement, &auth, &keys, &virtual_actors, tracer, &messaging};
+    return {keys, actors, placement, &auth, &keys, &virtual_actors, tracer, &messaging, &keyspaces};
   }
 
   Client keys;
@@ -66,6 +69,7 @@ struct CliClients {
   AuthClient auth;
   VirtualActorClient virtual_actors;
   MessagingClient messaging;
+  KeyspaceCalls keyspaces;
 };
 
 // The clients of the whole session, and those of a command with --trace. A client's traceparent never changes.

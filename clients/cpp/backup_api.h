@@ -88,7 +88,8 @@ class BackupApi {
     uint64_t moment = 0;
     uint32_t after_kind = 0;  // these two are those of the previous part's last row
     std::string after_key = {};
-    bool renew_only = false;  // reads nothing, and keeps the shard held
+    bool renew_only = false;      // reads nothing, and keeps the shard held
+    bool with_keyspaces = false;  // without it, a part with rows of etcd keyspaces is an error
   };
   struct SystemPart {
     std::vector<SystemRow> rows;  // ascending by kind and key; not empty if there are more

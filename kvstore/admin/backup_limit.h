@@ -15,9 +15,9 @@ inline std::optional<Problem> BackupLimitWarning(uint64_t actor_bytes) {
   const uint64_t gib = actor_bytes >> 30;
   // The size is an estimate, and a backup adds some bytes to each row.
   if (gib < kLimitGiB * 2 / 3) return std::nullopt;
-  return Problem{.summary = absl::StrCat("durable actors and topics hold about ", gib,
+  return Problem{.summary = absl::StrCat("durable actors, topics and keyspaces hold about ", gib,
                                          " GiB, and backups fail above about ", kLimitGiB, " GiB"),
-                 .remedy = "shorten the retention of topics, truncate journals, or delete actors"};
+                 .remedy = "shorten the retention of topics, truncate journals, compact keyspaces, or delete actors"};
 }
 
 }  // namespace troupe

@@ -59,6 +59,7 @@ absl::StatusOr<std::vector<KeyRecord>> RowsFromRequest(
   for (const kv::v1::SystemRow& row : wire) {
     const absl::StatusOr<SystemKind> kind = KindFromRequest(row.kind());
     if (!kind.ok()) return kind.status();
+    if (*kind == SystemKind::kEtcd) return absl::InvalidArgumentError("keyspaces are restored with LoadKeyspace");
     if (absl::Status valid = CheckRestoredVersion(row.version()); !valid.ok()) return valid;
     rows.push_back({.key = row.key(), .record = {row.value(), row.version()}, .kind = *kind});
   }
@@ -170,6 +171,27 @@ void MoveKeysToResponse(BucketPart& part, Response& response) {
     key.set_version(each.record.version);
     key.set_ttl_ms(each.record.TtlAt(part.clock));
   }
+}
+
+absl::StatusOr<kv::v1::ReadSystemRowsResponse> SystemRowsResponseOf(BucketPart part, bool with_keyspaces) {
+  kv::v1::ReadSystemRowsResponse response;
+  response.set_more(part.more);
+  for (KeyRecord& each : part.records) {
+    // A leader of an earlier release has no system rows, and replies with keys.
+    if (each.kind == SystemKind::kNone) return kv::v1::ReadSystemRowsResponse();
+    if (each.kind == SystemKind::kActor && each.key == kRestoreMarkKey) continue;
+    // Earlier clients would store these as actors' rows.
+    if (each.kind == SystemKind::kEtcd && !with_keyspaces) {
+      return absl::FailedPreconditionError(
+          "the cluster has etcd keyspaces, which this client cannot back up; use release 0.5 or later");
+    }
+    kv::v1::SystemRow& row = *response.add_rows();
+    row.set_kind(static_cast<uint32_t>(each.kind));
+    row.set_key(std::move(each.key));
+    row.set_value(std::move(each.record.value));
+    row.set_version(each.record.version);
+  }
+  return response;
 }
 
 }  // namespace
@@ -333,22 +355,12 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
                       .after = request.after_key(),
                       .system_rows_after = *after_kind};
   if (request.renew_only()) read = ViewRenewal(router_, shard, request.moment());
-  router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
-    if (!part.ok()) return done(part.status());
-    kv::v1::ReadSystemRowsResponse response;
-    response.set_more(part->more);
-    for (KeyRecord& each : part->records) {
-      // A leader of an earlier release has no system rows, and replies with keys.
-      if (each.kind == SystemKind::kNone) return done(kv::v1::ReadSystemRowsResponse());
-      if (each.kind == SystemKind::kActor && each.key == kRestoreMarkKey) continue;
-      kv::v1::SystemRow& row = *response.add_rows();
-      row.set_kind(static_cast<uint32_t>(each.kind));
-      row.set_key(std::move(each.key));
-      row.set_value(std::move(each.record.value));
-      row.set_version(each.record.version);
-    }
-    done(std::move(response));
-  });
+  router_.ReadPart(std::move(read), timeout)
+      .Then(
+          [with_keyspaces = request.with_keyspaces(), done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+            if (!part.ok()) return done(part.status());
+            done(SystemRowsResponseOf(*std::move(part), with_keyspaces));
+          });
 }
 
 void BackupService::RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& request, Duration timeout,

@@ -157,7 +157,9 @@ cluster::v1::NodeDescription NodeReporter::Handle(const DescribeNode& describe, 
     out.set_value(AsUtf8(setting.value));
     out.set_origin(AsUtf8(setting.origin));
   }
-  for (const auto& [subject, warning] : cluster_.health().Warnings()) {
+  std::vector<Problem> warnings = facts_.warnings();
+  for (const auto& [subject, warning] : cluster_.health().Warnings()) warnings.push_back(warning);
+  for (const Problem& warning : warnings) {
     cluster::v1::Problem& out = *description.add_warnings();
     out.set_summary(
         AsUtf8(warning.details.empty() ? warning.summary : absl::StrCat(warning.summary, " (", warning.details, ")")));

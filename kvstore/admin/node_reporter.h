@@ -31,6 +31,8 @@ struct NodeFacts {
   // These two are called once a second, and must not block.
   std::function<ResourceUse()> resources = [] { return ResourceUse(); };
   std::function<TurnCounts()> turns = [] { return TurnCounts(); };
+  // Warnings besides those of Health, which are found on request. It must not block.
+  std::function<std::vector<Problem>()> warnings = [] { return std::vector<Problem>(); };
 };
 cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts);
 

@@ -8,6 +8,7 @@
 #include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
 #include "kvstore/auth/auth_service.h"
+#include "kvstore/etcd/admin/keyspace_admin.h"
 #include "server/api/handlers.h"
 #include "server/api/query_message.h"
 #include "server/node/node.h"
@@ -24,6 +25,9 @@ static PlacementService& ServiceOf(const ApiBackend& api, ServiceTag<PlacementSe
 static BackupService& ServiceOf(const ApiBackend& api, ServiceTag<BackupService>) { return api.node.backup(); }
 static durable::DeliveryPause ServiceOf(const ApiBackend& api, ServiceTag<durable::DeliveryPause>) {
   return {api.node.kv().router(), api.node.virtual_actors().router()};
+}
+static etcd::KeyspaceAdmin ServiceOf(const ApiBackend& api, ServiceTag<etcd::KeyspaceAdmin>) {
+  return etcd::KeyspaceAdmin(api.node.kv().router());
 }
 static AuthService& ServiceOf(const ApiBackend& api, ServiceTag<AuthService>) { return api.node.auth().service(); }
 static const TraceService& ServiceOf(const ApiBackend& api, ServiceTag<TraceService>) { return api.traces; }
@@ -112,6 +116,20 @@ ApiService BackupRpcs() {
   return {"troupe.kv.v1.BackupService", ServiceHealth::kWithStore, rows};
 }
 
+ApiService KeyspaceRpcs() {
+  const RpcMethod operating{.for_operators = true};
+  const std::vector<ApiMethod> rows = {
+      {"ListKeyspaces", Unary<&etcd::KeyspaceAdmin::List>(), allow::kMonitor, operating,
+       HttpBinding{"GET /api/v1/keyspaces", kMonitoringRoutes}},
+      {"CreateKeyspace", Unary<&etcd::KeyspaceAdmin::Create>(), allow::kAdminAction, operating},
+      {"UpdateKeyspace", Unary<&etcd::KeyspaceAdmin::Update>(), allow::kAdminAction, operating},
+      {"DeleteKeyspace", Unary<&etcd::KeyspaceAdmin::Delete>(), allow::kAdminAction, operating},
+      {"LoadKeyspace", Unary<&etcd::KeyspaceAdmin::Load>(), allow::kAdminDataTransfer},
+      {"OpenKeyspace", Unary<&etcd::KeyspaceAdmin::Open>(), allow::kAdminOpaqueAction},
+  };
+  return {"troupe.keyspace.v1.KeyspaceService", ServiceHealth::kWithStore, rows};
+}
+
 ApiService AuthRpcs() {
   // The operators' budget lets a token be revoked while its holder overloads the node.
   const RpcMethod managing{.for_operators = true,
@@ -162,6 +180,7 @@ std::vector<ApiService> AdminServices() {
   return {ClusterRpcs(),
           PlacementRpcs(),
           BackupRpcs(),
+          KeyspaceRpcs(),
           AuthRpcs(),
           TraceRpcs(),
           PeerRpcs(),

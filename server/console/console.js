@@ -11,6 +11,7 @@ import {h} from './dom.js';
 import {events} from './events.js';
 import {showHealth} from './health.js';
 import {keys} from './keys.js';
+import {keyspaces} from './keyspaces.js';
 import {lease, leases, locks} from './locks.js';
 import {members} from './members.js';
 import {messaging} from './messaging.js';
@@ -31,7 +32,8 @@ const PAGES = {
   virtual: {group: 'Actors', make: virtual, granted: true},
   type: {group: 'Actors', make: virtualType, granted: true, about: true},
   actor: {group: 'Actors', make: virtualActor, granted: true, about: true},
-  keys: {group: 'Keys', make: keys, granted: true},
+  keys: {group: 'Keys', tab: 'Native keys', make: keys, granted: true},
+  keyspaces: {group: 'Keys', tab: 'etcd keyspaces', make: keyspaces},
   messaging: {group: 'Messaging', make: messaging},
   locks: {group: 'Locks', tab: 'Locks', make: locks, granted: true},
   leases: {group: 'Locks', tab: 'Leases', make: leases, granted: true},

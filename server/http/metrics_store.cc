@@ -6,6 +6,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "kvstore/admin/placement_health.h"
+#include "kvstore/etcd/etcd_service.h"
+#include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/planner.h"
@@ -157,6 +159,28 @@ void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
   gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);
 }
 
+void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {
+  const etcd::EtcdCounters counts = service.counters();
+  page.Gauge("troupe_etcd_watch_streams", "Open watch streams of etcd's API.", {},
+             static_cast<double>(counts.watch_streams));
+  page.Gauge("troupe_etcd_watches", "Open watches of etcd's API.", {}, static_cast<double>(counts.watches));
+  page.Counter("troupe_etcd_watch_events_total", "Events sent to watches of etcd's API.", {},
+               static_cast<double>(counts.events_sent));
+  for (const etcd::OwnedKeyspace& owned : service.host().Owned()) {
+    const auto gauge = [&](const char* name, const char* help, uint64_t value) {
+      page.Gauge(name, help, {{"keyspace", owned.name}, {"shard", absl::StrCat(owned.shard)}},
+                 static_cast<double>(value));
+    };
+    const etcd::EtcdHead& head = owned.head;
+    gauge("troupe_keyspace_revision", "Revision of each etcd keyspace whose shard this node leads.", head.revision());
+    gauge("troupe_keyspace_bytes", "Size of a keyspace with its history.", head.bytes());
+    gauge("troupe_keyspace_quota_bytes", "Size beyond which a keyspace rejects puts.", head.quota_bytes());
+    gauge("troupe_keyspace_leases", "Leases in a keyspace.", head.leases());
+    gauge("troupe_keyspace_closed", "1 while a keyspace is restored, imported or deleted.",
+          head.closed() == etcd::EtcdHead::OPEN ? 0 : 1);
+  }
+}
+
 const char* RocksDbHelp(const std::string& ticker) {
   static constexpr std::pair<const char*, const char*> kTickers[] = {
       {"keys_read", "Point lookups."},
@@ -203,6 +227,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddTransactions(parts.node.transactions().counters(), states, page);
   AddRaft(states, parts.disk.writer, parts.node.health().events(), page);
   AddPlacement(parts.node, states, page);
+  AddKeyspaces(parts.node.etcd(), page);
   AddRocksDb(parts.disk.logs.counts(), "log", page);
   AddRocksDb(parts.disk.states.counts(), "state", page);
   page.Gauge("troupe_replicas_unconverted", "Replicas here that are not yet converted to the ordered row layout.", {},

@@ -20,6 +20,7 @@
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/verifier.h"
+#include "kvstore/etcd/admin/keyspace_warnings.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
@@ -219,6 +220,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   facts.turns = [this] { return CountTurns(virtual_actors_->stats()); };
+  facts.warnings = [this] { return etcd::KeyspaceWarnings(etcd_->host()); };
   // These cannot fail: no other actor has these names here yet.
   (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);

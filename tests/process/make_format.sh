@@ -6,6 +6,7 @@
 #   ./run build && tests/process/make_format.sh 12
 #   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.4
 #
+# The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
 

@@ -107,12 +107,13 @@ absl::Status ActorRestore::CompareWithCluster(uint32_t shards) {
   for (uint32_t shard = 0; shard < shards; ++shard) {
     const auto held = call_.api.backup().HoldShard(shard, patience_.left());
     if (!held.ok()) return held.status();
-    absl::Status read =
-        ReadActorRows(call_.api.backup(), shard, *held, patience_, [&](const BackupReader::SystemRows& rows) {
-          found.Add(rows);
-          return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
-        });
-    if (!read.ok()) return read;
+    const auto take = [&](const BackupReader::SystemRows& rows) {
+      found.Add(rows);
+      return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
+    };
+    const auto read = ReadRowsBetween(call_.api.backup(), shard, *held, {"", SystemKind::kActor},
+                                      {"", SystemKind::kEtcd}, patience_, take);
+    if (!read.ok()) return read.status();
     patience_.Renew();
   }
   if (found == digest_) complete_files_ = files_;

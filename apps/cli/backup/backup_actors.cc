@@ -18,6 +18,7 @@ constexpr size_t kMaxActorFiles = 35'000;
 
 // durable/actors/actor_rows.h has the keys.
 ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
+  if (row.kind == static_cast<uint32_t>(SystemKind::kEtcd)) return ActorRestoreStage::kKeyspaces;
   if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return ActorRestoreStage::kDue;
   // A suspension wakes its actor, too.
   if (row.key.starts_with('s')) return ActorRestoreStage::kDue;
@@ -39,6 +40,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
       ++actors_.count;
       progress_.Add(1);
     }
+    if (stage == ActorRestoreStage::kKeyspaces && row.key.starts_with('e')) progress_.Add(1);
     if (row.key.starts_with('q')) ++actors_.queued_messages;
     actors_.needed_version = std::max(actors_.needed_version, VersionNeededByRow(row.kind, row.key, row.value));
     one.Clear();
@@ -58,8 +60,9 @@ absl::Status ActorBackup::Flush() {
   if (pending_rows_ == 0) return absl::OkStatus();
   if (++files_ > kMaxActorFiles) {
     return absl::OutOfRangeError(
-        "the durable actors and topics exceed the 35,000 files of 4 MiB (about 135 GiB) that a backup can hold; "
-        "truncate journals or topics, or save the keys alone with `troupe export --snapshot`");
+        "the durable actors, topics and keyspaces exceed the 35,000 files of 4 MiB (about 135 GiB) that a backup can "
+        "hold; truncate journals or topics, compact keyspaces, or save the native keys alone with `troupe export "
+        "--snapshot`");
   }
   absl::StatusOr<BackupFile> written = writer_.WriteSystemRows(pending_, std::exchange(pending_rows_, 0));
   if (!written.ok()) return written.status();

@@ -1,5 +1,5 @@
-// Backs up the rows of one shard's durable actors, into files of a few megabytes. The same rows give the same files, so
-// a shard whose actors are unchanged adds nothing to a directory.
+// Backs up the rows of one shard's durable actors and keyspaces, into files of a few megabytes. The same rows give the
+// same files, so a shard whose rows are unchanged adds nothing to a directory.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 
@@ -21,10 +21,11 @@ namespace troupe {
 
 // A file has the rows of one stage, and a restore writes the stages in this order.
 enum class ActorRestoreStage : uint8_t {
-  kQueues,    // with dead letters, events and data rows
-  kExpiring,  // a sender's mark may be removed unless its outbox is there
-  kHeads,     // an actor that has its head is complete
-  kDue,       // these rows wake the actors
+  kKeyspaces,  // the manifest lists these apart
+  kQueues,     // with dead letters, events and data rows
+  kExpiring,   // a sender's mark may be removed unless its outbox is there
+  kHeads,      // an actor that has its head is complete
+  kDue,        // these rows wake the actors
 };
 
 struct ShardActors {

@@ -28,7 +28,8 @@ constexpr uint32_t kFormatWithActors = 3;
 constexpr uint32_t kFormatWithVersion11Rows = 4;
 constexpr uint32_t kFormatWithVersion12Rows = 5;
 constexpr uint32_t kFormatWithLargeBuckets = 5;
-constexpr uint32_t kNewestBackupFormat = kFormatWithVersion12Rows;
+constexpr uint32_t kFormatWithKeyspaces = 6;
+constexpr uint32_t kNewestBackupFormat = kFormatWithKeyspaces;
 constexpr size_t kChecksumDigits = 16;
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -61,6 +62,7 @@ std::set<std::string> SystemFilesOf(const BackupManifest& manifest) {
   std::set<std::string> files;
   if (manifest.has_system_rows()) files.insert(manifest.system_rows().file());
   for (const BackupFile& entry : manifest.actors().files()) files.insert(entry.file());
+  for (const BackupFile& entry : manifest.keyspaces().files()) files.insert(entry.file());
   return files;
 }
 
@@ -113,6 +115,7 @@ absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
   for (const BackupFile& bucket : manifest.buckets()) {
     if (bucket.bytes() > kMaxBackupFileBytes) manifest.set_format(std::max(manifest.format(), kFormatWithLargeBuckets));
   }
+  if (manifest.has_keyspaces()) manifest.set_format(kFormatWithKeyspaces);
   const absl::StatusOr<std::string> json = MessageAsJson(manifest, {.defaults = false});
   if (!json.ok()) return absl::InternalError("the manifest cannot be written as JSON");
   return absl::StrCat(*json, "\n", HashText(ChecksumOf(*json)), "\n");

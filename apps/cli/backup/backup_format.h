@@ -1,5 +1,5 @@
 // The files of a backup, whether they are in a directory or in an archive. MANIFEST lists a file for each bucket that
-// has keys, one for the users, and any number for the actors. Their names contain their checksums.
+// has keys, one for the users, and any number for actors and keyspaces. Their names contain their checksums.
 //
 // Error messages of this folder contain paths as they are; escape them before printing.
 //

@@ -46,45 +46,44 @@ absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patien
   return absl::OkStatus();
 }
 
-// Reads a page, and moves the query on to the next.
-absl::StatusOr<BackupApi::SystemPart> ReadNextPage(BackupApi& api, BackupApi::SystemQuery& query, Patience& patience) {
-  auto part = patience.ReadView([&](absl::Duration timeout) { return api.ReadSystemRows(query, timeout); });
-  if (!part.ok() || part->rows.empty()) return part;
-  query.after_kind = part->rows.back().kind;
-  query.after_key = part->rows.back().key;
-  return part;
-}
-
 }  // namespace
 
 absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
                                         Patience& patience) {
-  ShardUsers users;
-  BackupApi::SystemQuery query{.shard = shard, .moment = held.moment};
-  for (bool more = held.has_system_rows; more;) {
-    auto part = ReadNextPage(api, query, patience);
-    if (!part.ok()) return part.status();
-    for (BackupApi::SystemRow& row : part->rows) {
-      users.has_actors = row.kind != static_cast<uint32_t>(SystemKind::kAuth);
-      if (users.has_actors) return users;
-      users.rows.push_back(std::move(row));
-    }
-    more = part->more;
-  }
-  return users;
+  std::vector<BackupApi::SystemRow> users;
+  const auto take = [&](const std::vector<BackupApi::SystemRow>& rows) {
+    users.insert(users.end(), rows.begin(), rows.end());
+    return absl::OkStatus();
+  };
+  const absl::StatusOr<bool> others = ReadRowsBetween(api, shard, held, "", {"", SystemKind::kActor}, patience, take);
+  if (!others.ok()) return others.status();
+  return ShardUsers{std::move(users), *others};
 }
 
-absl::Status ReadActorRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
-                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take) {
-  BackupApi::SystemQuery query{
-      .shard = shard, .moment = held.moment, .after_kind = static_cast<uint32_t>(SystemKind::kActor)};
-  for (bool more = held.has_system_rows; more;) {
-    auto part = ReadNextPage(api, query, patience);
+absl::StatusOr<bool> ReadRowsBetween(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                     const RowKey& after, const RowKey& before, Patience& patience,
+                                     const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take) {
+  BackupApi::SystemQuery query{.shard = shard,
+                               .moment = held.moment,
+                               .after_kind = static_cast<uint32_t>(after.kind),
+                               .after_key = after.key,
+                               .with_keyspaces = true};
+  const auto is_beyond = [&](const BackupApi::SystemRow& row) {
+    const auto kind = static_cast<SystemKind>(row.kind);
+    return kind == before.kind ? row.key >= before.key : kind > before.kind;
+  };
+  bool ended = false;
+  for (bool more = held.has_system_rows; more && !ended;) {
+    auto part = patience.ReadView([&](absl::Duration timeout) { return api.ReadSystemRows(query, timeout); });
     if (!part.ok()) return part.status();
+    if (part->rows.empty()) break;
+    query.after_kind = part->rows.back().kind;
+    query.after_key = part->rows.back().key;
     more = part->more;
+    ended = std::erase_if(part->rows, is_beyond) != 0;
     if (absl::Status taken = take(std::move(part->rows)); !taken.ok()) return taken;
   }
-  return absl::OkStatus();
+  return ended;
 }
 
 std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows) {

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "apps/cli/commands/patience.h"
 #include "clients/cpp/backup_api.h"
+#include "kvstore/keyspace/record.h"
 
 namespace troupe {
 
@@ -21,9 +22,10 @@ struct ShardUsers {
 absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
                                         Patience& patience);
 
-// Calls `take` with each page of those other rows, until it returns an error.
-absl::Status ReadActorRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
-                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take);
+// Calls `take` with each page of the rows between two keys, until it returns an error. Returns whether more follow.
+absl::StatusOr<bool> ReadRowsBetween(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                     const RowKey& after, const RowKey& before, Patience& patience,
+                                     const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take);
 
 // Each batch fits into one request.
 std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows);

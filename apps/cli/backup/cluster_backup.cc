@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <stop_token>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +11,8 @@
 #include "apps/cli/backup/view_keeper.h"
 #include "clients/cpp/internal/calls/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
+#include "support/text.h"
+#include "troupe/internal/v1/etcd_rows.pb.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
@@ -36,6 +39,7 @@ absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
     manifest.set_leased_keys(manifest.leased_keys() + copied.keys.leased_keys);
   }
   AddActorsTo(manifest);
+  AddKeyspacesTo(manifest);
   return AddUsersTo(manifest);
 }
 
@@ -131,14 +135,45 @@ absl::Status ClusterBackup::CopyKeysAndUsers(uint32_t shard, const BackupApi::He
 
 absl::Status ClusterBackup::CopyActors(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
   ActorBackup backup(writer_, progress_, actor_files_);
-  absl::Status read = ReadActorRows(call_.api.backup(), shard, held, patience,
-                                    [&](const std::vector<BackupApi::SystemRow>& rows) { return backup.Add(rows); });
+  const absl::StatusOr<bool> more =
+      ReadRowsBetween(call_.api.backup(), shard, held, {"", SystemKind::kActor}, {"", SystemKind::kEtcd}, patience,
+                      [&](const std::vector<BackupApi::SystemRow>& rows) { return backup.Add(rows); });
+  absl::Status read = more.value_or(false) ? CopyKeyspaces(shard, held, patience, backup) : more.status();
   if (!read.ok()) return read;
   absl::StatusOr<ShardActors> actors = std::move(backup).Finish();
   if (!actors.ok()) return actors.status();
   shards_[shard].actors = *std::move(actors);
   shards_[shard].revision = held.revision;
   return absl::OkStatus();
+}
+
+// kvstore/etcd/model/rows.h has the keys.
+absl::Status ClusterBackup::CopyKeyspaces(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+                                          ActorBackup& backup) {
+  constexpr SystemKind kKind = SystemKind::kEtcd;
+  std::set<std::string, std::less<>> open;
+  const auto take_heads = [&](const std::vector<BackupApi::SystemRow>& rows) {
+    for (const BackupApi::SystemRow& row : rows) {
+      internal::v1::EtcdHead head;
+      if (!head.ParseFromString(row.value)) return absl::DataLossError("a keyspace is damaged; run `troupe verify`");
+      if (head.closed() == internal::v1::EtcdHead::OPEN) {
+        open.emplace(TagOf(row.key));
+      } else if (head.closed() == internal::v1::EtcdHead::LOADING) {
+        shards_[shard].loading_keyspaces.emplace_back(TagOf(row.key));
+      }
+    }
+    return absl::OkStatus();
+  };
+  const auto take_rows = [&](std::vector<BackupApi::SystemRow> rows) {
+    std::erase_if(rows, [&](const BackupApi::SystemRow& row) { return !open.contains(TagOf(row.key)); });
+    return backup.Add(rows);
+  };
+  BackupApi& api = call_.api.backup();
+  absl::StatusOr<bool> more = ReadRowsBetween(api, shard, held, {"h", kKind}, {"i", kKind}, patience, take_heads);
+  if (more.ok()) more = ReadRowsBetween(api, shard, held, {"", kKind}, {"\xff", kKind}, patience, take_rows);
+  shards_[shard].open_keyspaces = open.size();
+  if (!more.value_or(false)) return more.status();
+  return absl::FailedPreconditionError("the cluster has data that this release cannot back up; use a newer troupe");
 }
 
 absl::Status ClusterBackup::AddUsersTo(BackupManifest& manifest) {
@@ -158,10 +193,26 @@ void ClusterBackup::AddActorsTo(BackupManifest& manifest) const {
     actors.set_count(actors.count() + shard.actors.count);
     actors.set_queued_messages(actors.queued_messages() + shard.actors.queued_messages);
     manifest.set_format(std::max(manifest.format(), BackupFormatForActors(shard.actors.needed_version)));
-    for (const auto& [stage, entry] : shard.actors.files) files.emplace(stage, &entry);
+    for (const auto& [stage, entry] : shard.actors.files) {
+      if (stage != ActorRestoreStage::kKeyspaces) files.emplace(stage, &entry);
+    }
   }
   for (const auto& [stage, entry] : files) *actors.add_files() = *entry;
   if (!files.empty()) *manifest.mutable_actors() = std::move(actors);
+}
+
+void ClusterBackup::AddKeyspacesTo(BackupManifest& manifest) const {
+  BackupManifest::Keyspaces keyspaces;
+  for (const CopiedShard& shard : shards_) {
+    keyspaces.set_count(keyspaces.count() + shard.open_keyspaces);
+    for (const auto& [stage, entry] : shard.actors.files) {
+      if (stage == ActorRestoreStage::kKeyspaces) *keyspaces.add_files() = entry;
+    }
+    for (const std::string& name : shard.loading_keyspaces) {
+      call_.print.Note("warning: skipped keyspace " + Escaped(name) + ", whose restore or import is unfinished");
+    }
+  }
+  if (keyspaces.count() != 0) *manifest.mutable_keyspaces() = std::move(keyspaces);
 }
 
 }  // namespace troupe

@@ -1,4 +1,4 @@
-// Copies a cluster's keys, users and durable actors to a BackupWriter, several shards at a time.
+// Copies a cluster's keys, users, durable actors and keyspaces to a BackupWriter, several shards at a time.
 //
 // From cluster version 11 on, all come from one snapshot, which outlasts changes of leader. If a replica that holds it
 // stops, another snapshot is taken, and unchanged buckets are not copied again. An older cluster gives each shard's
@@ -51,6 +51,8 @@ class ClusterBackup {
     ShardKeys keys;
     ShardUsers users;
     ShardActors actors;
+    uint64_t open_keyspaces = 0;
+    std::vector<std::string> loading_keyspaces = {};
   };
 
   absl::StatusOr<Views> OpenSnapshot(absl::Duration timeout);
@@ -64,9 +66,12 @@ class ClusterBackup {
   absl::Status CopyAll(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience);
   absl::Status CopyKeysAndUsers(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience);
   absl::Status CopyActors(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience);
+  // Leaves out closed keyspaces, whose rows are incomplete.
+  absl::Status CopyKeyspaces(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience, ActorBackup& backup);
 
   absl::Status AddUsersTo(BackupManifest& manifest);
   void AddActorsTo(BackupManifest& manifest) const;
+  void AddKeyspacesTo(BackupManifest& manifest) const;
 
   const CommandCall call_;
   BackupWriter& writer_;

@@ -41,6 +41,10 @@ std::string ResponseOf(const std::string& entries, const std::string& more_field
   return absl::StrCat(R"({"header":{"cluster_id":1},"kvs":[)", entries, "]", more_fields, "}\n");
 }
 
+// The end of Import's result after it has written keys from etcd.
+const std::string kNativeKeysNote =
+    "note: these are native keys, which etcd's clients do not see; for those, add --keyspace=default\n|0";
+
 class EtcdImportTest : public testing::Test {
  protected:
   // Output, error output and exit code, with a | between them.
@@ -69,12 +73,14 @@ TEST_F(EtcdImportTest, WritesAnyBytesAndNamesTheKeysWithALease) {
       {"app/empty", ""}, {"app/mode", "fast"}, {"app/é", "Grüße"}, {"app/\xff\xfe", "\0\xff\n"s}};
   const std::string edited = "\xef\xbb\xbf" + absl::StrReplaceAll(kCaptured, {{",", ",\r\n  "}}) + "\r\n\r\n";
   for (const std::string& input : {std::string(kCaptured), edited}) {
-    EXPECT_EQ(Import(input),
-              "OK  4 keys written; skipped 1 key with a lease\n|skipped \"app/session\": it has a lease\n|0");
+    EXPECT_EQ(
+        Import(input),
+        "OK  4 keys written; skipped 1 key with a lease\n|skipped \"app/session\": it has a lease\n" + kNativeKeysNote);
     EXPECT_EQ(TakeKeys(), expected);
   }
   EXPECT_EQ(Import(R"({"header":{"revision":1}})"), "OK  0 keys written\n||0");
-  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw==","value":"dg==","lease":"0"})")), "OK  1 key written\n||0");
+  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw==","value":"dg==","lease":"0"})")),
+            "OK  1 key written\n|" + kNativeKeysNote);
 }
 
 TEST_F(EtcdImportTest, EveryTruncationIsAnError) {
@@ -108,7 +114,8 @@ TEST_F(EtcdImportTest, OtherInputIsRefusedWithItsCause) {
   };
   for (const auto& [input, cause] : rows) EXPECT_THAT(Import(input), AllOf(HasSubstr(cause), EndsWith("|2")));
   EXPECT_TRUE(api_.entries.empty());
-  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw=="})"), "--format=etcd --allow-empty"), "OK  1 key written\n||0");
+  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw=="})"), "--format=etcd --allow-empty"),
+            "OK  1 key written\n|" + kNativeKeysNote);
 }
 
 TEST_F(EtcdImportTest, KeysBeyondALimitAreNamedAndTheOthersAreWritten) {
@@ -123,7 +130,7 @@ TEST_F(EtcdImportTest, AnEntryIsLimitedButTheInputIsNot) {
   std::string entries = EntryOf("k", "v");
   for (int i = 0; i < 2000; ++i) absl::StrAppend(&entries, ",", EntryOf(absl::StrCat(i), std::string(3300, 'v')));
   ASSERT_GT(entries.size(), 8 << 20);
-  EXPECT_EQ(Import(ResponseOf(entries)), "OK  2,001 keys written\n||0");
+  EXPECT_EQ(Import(ResponseOf(entries)), "OK  2,001 keys written\n|" + kNativeKeysNote);
   EXPECT_THAT(Import(ResponseOf(entries), ""), HasSubstr("add --format=etcd"));
   EXPECT_THAT(Import(ResponseOf(EntryOf("k", std::string(7 << 20, 'v')))),
               EndsWith("error: an entry has more than 8,388,608 bytes\n|5"));

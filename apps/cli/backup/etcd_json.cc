@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/shell/json_fields.h"
 #include "support/text.h"
@@ -21,14 +22,24 @@ constexpr char kEtcdCommand[] = "; --format=etcd reads the output of: etcdctl ge
 bool IsNonZero(const JsonField& field) { return field.text.find_first_not_of('0') != std::string::npos; }
 
 // The names in camel case are those of protobuf's JSON mapping.
-bool IsEtcdRevision(std::string_view name) {
-  return name == "version" || name == "create_revision" || name == "mod_revision" || name == "createRevision" ||
-         name == "modRevision";
+int64_t* EtcdRevisionField(std::string_view name, ImportRecord& record) {
+  if (name == "create_revision" || name == "createRevision") return &record.create_revision;
+  if (name == "mod_revision" || name == "modRevision") return &record.mod_revision;
+  return name == "version" ? &record.version : nullptr;
+}
+
+int64_t EtcdNumberOrZero(const JsonField& field) {
+  int64_t number = 0;
+  return absl::SimpleAtoi(field.text, &number) ? number : 0;
 }
 
 // Returns what is wrong with the field, or null. An unknown one may be a misspelled "value", which is optional.
 const char* TakeEtcdField(const JsonField& field, ImportRecord& record) {
-  if (field.type == JsonType::kNull || IsEtcdRevision(field.name)) return nullptr;
+  if (field.type == JsonType::kNull) return nullptr;
+  if (int64_t* const number = EtcdRevisionField(field.name, record)) {
+    *number = EtcdNumberOrZero(field);
+    return nullptr;
+  }
   if (field.name == "lease") {
     record.leased = IsNonZero(field);
     return field.type == JsonType::kNumber || field.type == JsonType::kString ? nullptr : "must be a number";
@@ -77,14 +88,19 @@ absl::Status CheckEtcdResponse(const std::vector<JsonField>& fields, bool has_ke
 
 }  // namespace
 
-absl::Status ReadEtcdJson(std::istream& in, const std::function<absl::Status(ImportRecord)>& take) {
+absl::StatusOr<int64_t> ReadEtcdJson(std::istream& in, const std::function<absl::Status(ImportRecord)>& take) {
   bool has_keys = false;
   const auto parse = [&has_keys](const JsonField& entry) {
     has_keys = true;
     return ParseEtcdEntry(entry);
   };
   const auto fields = ReadImportArray(in, {.name = "kvs", .parse = parse, .remedy = kEtcdCommand}, take);
-  return fields.ok() ? CheckEtcdResponse(*fields, has_keys) : fields.status();
+  if (!fields.ok()) return fields.status();
+  if (absl::Status whole = CheckEtcdResponse(*fields, has_keys); !whole.ok()) return whole;
+  const auto header = std::ranges::find(*fields, "header", &JsonField::name);
+  if (header == fields->end()) return 0;
+  const auto revision = std::ranges::find(header->children, "revision", &JsonField::name);
+  return revision == header->children.end() ? 0 : EtcdNumberOrZero(*revision);
 }
 
 bool LooksLikeEtcdJson(std::string_view start) {

@@ -25,6 +25,10 @@ struct ImportRecord {
   uint64_t ttl_ms = 0;  // 0 for no TTL
   std::vector<std::string> unknown_fields;
   bool leased = false;  // the key was listed with a lease
+  // Only from etcd; 0 if missing or not a whole number.
+  int64_t create_revision = 0;
+  int64_t mod_revision = 0;
+  int64_t version = 0;
 };
 
 // Errors: INVALID_ARGUMENT for a malformed line, OUT_OF_RANGE for a key, value or TTL that the server would refuse.

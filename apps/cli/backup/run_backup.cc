@@ -18,6 +18,7 @@
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/cluster_backup.h"
 #include "apps/cli/backup/key_restore.h"
+#include "apps/cli/backup/keyspace_restore.h"
 #include "apps/cli/backup/restore_recorder.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
@@ -77,12 +78,18 @@ std::string ActorsText(const BackupManifest& manifest) {
                       queued == 0 ? "" : " and " + Counted(queued, "queued message", "queued messages"));
 }
 
+std::string KeyspacesText(const BackupManifest& manifest) {
+  const uint64_t count = manifest.keyspaces().count();
+  return count == 0 ? "" : ", " + Counted(count, "etcd keyspace", "etcd keyspaces");
+}
+
 // What a summary says besides the contents of the manifest.
 struct BackupOutcome {
   std::optional<bool> point_in_time = std::nullopt;
   uint64_t raised_revision = 0;
   std::optional<BackupApi::RestoredKeys> restored_keys = std::nullopt;
   bool kept_actors = false;
+  uint64_t kept_keyspaces = 0;
 };
 
 // What a restore has found in the cluster, and left as it is.
@@ -92,6 +99,7 @@ std::string KeptText(const BackupManifest& manifest, const BackupOutcome& outcom
   if (keys.kept != 0) text += "; kept " + Counted(keys.kept, "existing key", "existing keys");
   if (keys.differing != 0) text += ", of which " + Counted(keys.differing, "differs", "differ") + " from the backup";
   if (outcome.kept_actors) text += "; kept " + Counted(manifest.actors().count(), "actor", "actors");
+  if (outcome.kept_keyspaces != 0) text += "; kept " + Counted(outcome.kept_keyspaces, "keyspace", "keyspaces");
   return text;
 }
 
@@ -113,6 +121,8 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
       json.Number("actors", manifest.actors().count()).Number("actor_bytes", actor_bytes);
       json.Number("queued_messages", manifest.actors().queued_messages());
     }
+    if (manifest.keyspaces().count() != 0) json.Number("keyspaces", manifest.keyspaces().count());
+    if (outcome.kept_keyspaces != 0) json.Number("kept_keyspaces", outcome.kept_keyspaces);
     if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
     if (outcome.raised_revision != 0) json.Id("revisions_above", outcome.raised_revision);
     if (outcome.point_in_time.has_value()) json.Bool("point_in_time", *outcome.point_in_time);
@@ -120,10 +130,11 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     return ExitCode::kDone;
   }
   const uint64_t written = outcome.restored_keys.has_value() ? outcome.restored_keys->written : keys;
-  std::string text = absl::StrCat(
-      Absl(done), " ", Counted(written, "key", "keys"), written == keys ? ", " + SizeText(bytes) : "",
-      outcome.kept_actors ? "" : ActorsText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
-      KeptText(manifest, outcome), SkippedLeasedKeys(manifest.leased_keys()));
+  std::string text =
+      absl::StrCat(Absl(done), " ", Counted(written, "key", "keys"), written == keys ? ", " + SizeText(bytes) : "",
+                   outcome.kept_actors ? "" : ActorsText(manifest), KeyspacesText(manifest),
+                   manifest.has_system_rows() ? ", with users and roles" : "", KeptText(manifest, outcome),
+                   SkippedLeasedKeys(manifest.leased_keys()));
   if (outcome.point_in_time.has_value()) {
     text += *outcome.point_in_time ? "; one point in time"
                                    : "; shards were read at different times, since the cluster version is below 11";
@@ -154,8 +165,10 @@ ExitCode VerifyBackup(CommandCall call) {
     }
     progress.Add(bucket.keys());
   }
-  progress.Count("row of actors", "rows of actors");
-  for (const BackupFile& file : backup->manifest().actors().files()) {
+  progress.Count("row of actors or keyspaces", "rows of actors and keyspaces");
+  auto files = backup->manifest().actors().files();
+  files.MergeFrom(backup->manifest().keyspaces().files());
+  for (const BackupFile& file : files) {
     if (const auto rows = backup->ReadSystemRows(file); !rows.ok()) {
       FilesFailed(call, rows.status());
       ++damaged;
@@ -304,14 +317,16 @@ absl::Status FinishRestore(CommandCall call, const BackupManifest& manifest, Res
 
 // Nodes of release 0.4 would neither honour, show nor revoke the permission.
 absl::Status CheckRolesFit(const BackupReader::SystemRows& rows, uint32_t cluster_version) {
-  const auto grants_manage = [](const BackupApi::SystemRow& row) {
+  const auto is_too_new = [](const BackupApi::SystemRow& row) {
+    internal::v1::UserRow user;
+    if (row.key.starts_with("{auth}user/")) return user.ParseFromString(row.value) && !user.keyspace().empty();
     internal::v1::RoleRow role;
     return row.key.starts_with("{auth}role/") && role.ParseFromString(row.value) && !role.manage().empty();
   };
-  if (cluster_version >= kProgressVersion || std::ranges::none_of(rows, grants_manage)) return absl::OkStatus();
-  return absl::AlreadyExistsError(
-      absl::StrCat("the backup has a role with --manage, which needs cluster version ", kProgressVersion,
-                   "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
+  if (cluster_version >= kProgressVersion || std::ranges::none_of(rows, is_too_new)) return absl::OkStatus();
+  return absl::AlreadyExistsError(absl::StrCat(
+      "the backup has a role with --manage or a user with --keyspace, which needs cluster version ", kProgressVersion,
+      "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or use --skip-users"));
 }
 
 ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const BackupReader::SystemRows& system_rows) {
@@ -322,6 +337,8 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (call.invocation.Has("--skip-actors")) restored.clear_actors();
   ActorRestore actors(call, backup, restored.actors(), patience, progress);
   if (absl::Status whole = actors.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
+  KeyspaceRestore keyspaces(call, backup, patience, progress);
+  if (absl::Status whole = keyspaces.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
   const absl::StatusOr<bool> has_keys = CheckForKeys(call);
   if (!has_keys.ok()) return RestoreFailed(call, has_keys.status(), Printer::Effect::kReads);
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
@@ -329,6 +346,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   RestoreRecorder recorder(call, backup.manifest(), patience);
   absl::Status fits = recorder.CheckCluster(*status, *has_keys);
   if (fits.ok()) fits = actors.CheckCluster(status->shards, status->cluster_version, AddsToCluster(call));
+  if (fits.ok()) fits = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = CheckRolesFit(system_rows, status->cluster_version);
   if (!fits.ok()) return RestoreFailed(call, fits, Printer::Effect::kReads);
   const bool kept_actors = actors.complete();
@@ -344,13 +362,46 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   }
   KeyRestore keys(call, progress, *has_keys, status->cluster_version);
   absl::Status written = recorder.Begin();
+  if (written.ok()) written = keyspaces.CreateClosed();
   if (written.ok()) written = keys.Write(backup);
+  if (written.ok()) written = keyspaces.WriteAndOpen();
   // Last, because actors begin to run at once, and may read the keys.
   if (written.ok()) written = actors.Write();
   if (written.ok()) written = FinishRestore(call, backup.manifest(), recorder, patience);
   if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kWrites);
+  restored.mutable_keyspaces()->set_count(keyspaces.written());
   return Summary(call.print, "restored", restored,
-                 {.raised_revision = *raised, .restored_keys = keys.counts(), .kept_actors = kept_actors});
+                 {.raised_revision = *raised,
+                  .restored_keys = keys.counts(),
+                  .kept_actors = kept_actors,
+                  .kept_keyspaces = keyspaces.kept()});
+}
+
+// Keyspaces depend on nothing else in a backup, so the cluster may be in use.
+ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
+  if (call.invocation.Has("--skip-keyspaces"))
+    return UsageError(call, "--keyspace and --skip-keyspaces exclude each other");
+  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
+  if (!backup.ok()) return FilesFailed(call, backup.status());
+  ProgressLine progress(call.print.console(), "restored");
+  Patience patience(call, progress);
+  KeyspaceRestore keyspaces(call, *backup, patience, progress);
+  if (absl::Status whole = keyspaces.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
+  absl::Status written = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
+  if (written.ok()) written = keyspaces.CreateClosed();
+  if (written.ok()) written = keyspaces.WriteAndOpen();
+  if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kReads);
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", true).Number("keyspaces", keyspaces.written()).Number("kept_keyspaces", keyspaces.kept());
+    call.print.Line(json.ToString());
+  } else {
+    call.print.Ok("restored " + Counted(keyspaces.written(), "keyspace", "keyspaces") +
+                  KeptText({}, {.kept_keyspaces = keyspaces.kept()}));
+  }
+  return ExitCode::kDone;
 }
 
 }  // namespace
@@ -368,9 +419,9 @@ Command DefineBackup() {
           .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
           .summary = "back up keys and actors; backup verify DIR checks a backup",
           .details =
-              "A backup keeps values, versions, TTLs, users and durable actors, all from one point in time.\n"
+              "A backup keeps values, versions, TTLs, users, actors and etcd keyspaces, from one point in time.\n"
               "Below cluster version 11, each shard's keys are from a time of their own; the summary says so.\n"
-              "Leases and the keys that are attached to them, such as locks, are not backed up.\n"
+              "Native leases and the keys that are attached to them, such as locks, are not backed up.\n"
               "DIR is a directory on this machine. If it holds an earlier backup, only changed keys and keys\n"
               "with TTLs are copied, and an interrupted backup leaves the previous one intact.\n"
               "With - as DIR, backup writes a tar archive to standard output, and backup verify reads one.\n"
@@ -382,6 +433,7 @@ Command DefineBackup() {
 static ExitCode RunRestore(CommandCall call) {
   const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
+  if (call.invocation.Has("--keyspace")) return RestoreOnlyKeyspaces(call, source);
   // An archive may take hours to arrive, so this is also checked first.
   if (source == "-") {
     if (const auto keys = CheckForKeys(call); !keys.ok())
@@ -408,6 +460,8 @@ Command DefineRestore() {
                 {"--mix", "", "like --again, even if another backup was restored into the cluster"},
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
+                {"--skip-keyspaces", "", "keep the cluster's etcd keyspaces instead of restoring the backup's"},
+                {"--keyspace", "NAME", "restore only this etcd keyspace, also into a cluster in use; repeatable"},
                 {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
@@ -417,9 +471,10 @@ Command DefineRestore() {
           "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
           "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
           "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
+          "An etcd keyspace must not exist yet. It opens when complete, and its watchers must list again.\n"
           "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
-          "actors, actor_bytes and queued_messages.",
+          "actors, actor_bytes, queued_messages, keyspaces and kept_keyspaces.",
       .examples = "restore /srv/backup"};
 }
 

@@ -7,6 +7,7 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/run_keys.h"
 #include "apps/cli/output/progress_line.h"
+#include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 
@@ -27,10 +28,19 @@ class Exporter {
       call_.print.Note(
           absl::StrCat("exported ", Counted(progress_.keys(), "key", "keys"), SkippedLeasedKeys(leased_keys_)));
     }
+    if (code == ExitCode::kDone && prefix_.empty()) NoteKeyspaces();
     return code;
   }
 
  private:
+  // Says nothing to a user who may not list them.
+  void NoteKeyspaces() {
+    if (call_.keyspaces == nullptr) return;
+    const auto keyspaces = call_.keyspaces->List("", absl::Seconds(2));
+    if (!keyspaces.ok() || keyspaces->empty()) return;
+    call_.print.Note("note: an export has only native keys; to save the etcd keyspaces too, use backup");
+  }
+
   ExitCode PrintPages() {
     KvApi::ListQuery query{.prefix = prefix_, .page_size = static_cast<uint32_t>(kMaxPageEntries)};
     if (call_.invocation.Has("--after")) query.page_token = call_.invocation.ValuesOf("--after").back();
@@ -108,7 +118,7 @@ Command DefineExport() {
           .details =
               "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
               "not UTF-8 are written as key_base64 or value_base64.\n"
-              "Keys that are attached to a lease are skipped.\n"
+              "Keys that are attached to a lease are skipped. So are etcd keyspaces, which backup includes.\n"
               "Without --snapshot, an export may include some concurrent writes and miss others. With it, an\n"
               "export needs cluster version 11, and cannot resume.",
           .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"};

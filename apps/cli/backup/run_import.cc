@@ -3,6 +3,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -11,10 +12,12 @@
 #include "apps/cli/backup/consul_json.h"
 #include "apps/cli/backup/etcd_json.h"
 #include "apps/cli/backup/import_record.h"
+#include "apps/cli/backup/keyspace_import.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/output/progress_line.h"
 #include "apps/cli/shell/line_reader.h"
+#include "kvstore/etcd/model/limits.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
@@ -152,16 +155,40 @@ class Importer {
 class ForeignImporter {
  public:
   ForeignImporter(CommandCall call, bool allow_empty)
-      : call_(call), progress_(call.print.console(), "imported"), values_plausible_(allow_empty) {}
+      : call_(call), progress_(call.print.console(), "imported"), values_plausible_(allow_empty) {
+    for (const std::string& name : call.invocation.ValuesOf("--keyspace")) keyspace_.emplace(call, name, progress_);
+  }
 
-  ExitCode Run(std::istream& in, decltype(&ReadEtcdJson) read) {
-    absl::Status status = read(in, [this](ImportRecord record) { return Take(std::move(record)); });
-    if (status.ok()) status = WriteBatch();
+  ExitCode FromConsul(std::istream& in) {
+    const absl::Status read = ReadConsulJson(in, [this](ImportRecord record) { return Take(std::move(record)); });
+    return Finish(read.ok() ? WriteBatch() : read);
+  }
+
+  ExitCode FromEtcd(std::istream& in) {
+    const auto revision = ReadEtcdJson(in, [this](ImportRecord record) { return Take(std::move(record)); });
+    absl::Status status = revision.ok() ? WriteBatch() : revision.status();
+    if (!status.ok()) return Finish(status);
+    if (keyspace_.has_value()) return Finish(Written(keyspace_->Open(*revision)));
+    if (progress_.keys() != 0) {
+      call_.print.Note(
+          "note: these are native keys, which etcd's clients do not see; for those, add --keyspace=default");
+    }
+    return Finish(status);
+  }
+
+ private:
+  ExitCode Finish(const absl::Status& status) {
     if (call_.print.interrupted()) return call_.print.Interrupted();
     const std::string written = Counted(progress_.keys(), "key", "keys") + " written";
     if (!status.ok()) {
-      call_.print.Note(absl::StrCat("stopped with ", written, "; an import can be repeated from the start"));
-      if (!failed_key_.empty()) return call_.print.Failed(status, Effect::kWrites, failed_key_);
+      if (!keyspace_.has_value()) {
+        call_.print.Note(absl::StrCat("stopped with ", written, "; an import can be repeated from the start"));
+      } else if (keyspace_->created()) {
+        call_.print.Note(absl::StrCat("stopped with ", written, "; the keyspace is closed until an import completes"));
+      }
+      if (failed_key_.has_value()) {
+        return call_.print.Failed(status, keyspace_.has_value() ? Effect::kReads : Effect::kWrites, *failed_key_);
+      }
       return call_.print.Error(std::string(status.message()), ExitCodeOfInput(status));
     }
     if (oversize_keys_ == 0) return PrintImportSummary(call_.print, progress_.keys(), leased_keys_);
@@ -170,14 +197,21 @@ class ForeignImporter {
                              ExitCode::kRefused);
   }
 
- private:
+  absl::Status CheckLimits(const ImportRecord& record) const {
+    if (!keyspace_.has_value()) return ValidateWrite(record.key, record.value);
+    if (record.key.size() <= etcd::kMaxEtcdKeyBytes &&
+        record.key.size() + record.value.size() <= etcd::kMaxEtcdRequestBytes)
+      return absl::OkStatus();
+    return absl::OutOfRangeError("a keyspace takes keys of up to 4,000 bytes, and 1.5 MiB with the value");
+  }
+
   absl::Status Take(ImportRecord record) {
     if (call_.print.interrupted()) return absl::CancelledError("interrupted");
     values_plausible_ |= !record.value.empty();
     if (record.leased) {
       ++leased_keys_;
       call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxKeyBytes), ": it has a lease"));
-    } else if (const absl::Status valid = ValidateWrite(record.key, record.value); !valid.ok()) {
+    } else if (const absl::Status valid = CheckLimits(record); !valid.ok()) {
       ++oversize_keys_;
       call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxShownValueBytes), ": ", valid.message()));
     } else {
@@ -185,10 +219,19 @@ class ForeignImporter {
         call_.print.Note(
             absl::StrCat("warning: ", Quoted(record.key, kMaxKeyBytes), " is imported without its ", field));
       }
-      batch_bytes_ += record.key.size() + record.value.size();
-      batch_.push_back({std::move(record.key), std::move(record.value)});
+      return AddToBatch(std::move(record));
     }
-    return batch_.size() < kBatchLines && batch_bytes_ < kBatchBytes ? absl::OkStatus() : WriteBatch();
+    return absl::OkStatus();
+  }
+
+  absl::Status AddToBatch(ImportRecord record) {
+    const size_t bytes = record.key.size() + record.value.size();
+    if (batch_bytes_ + bytes > kBatchBytes) {
+      if (absl::Status written = WriteBatch(); !written.ok()) return written;
+    }
+    batch_bytes_ += bytes;
+    batch_.push_back(std::move(record));
+    return batch_.size() < kBatchLines ? absl::OkStatus() : WriteBatch();
   }
 
   absl::Status WriteBatch() {
@@ -200,26 +243,40 @@ class ForeignImporter {
                        " without a value; run etcdctl without --keys-only, or add --allow-empty if the values are "
                        "empty"));
     }
-    const auto outcomes = call_.api.WriteEach(batch_, call_.invocation.settings.timeout).Wait();
-    for (size_t i = 0; i < batch_.size(); ++i) {
+    std::vector<ImportRecord> batch = std::exchange(batch_, {});
+    batch_bytes_ = 0;
+    if (!keyspace_.has_value()) return WriteNativeKeys(std::move(batch));
+    absl::Status written = Written(keyspace_->Write(batch));
+    if (written.ok()) progress_.Add(batch.size());
+    return written;
+  }
+
+  absl::Status WriteNativeKeys(std::vector<ImportRecord> batch) {
+    std::vector<KvApi::Write> writes;
+    writes.reserve(batch.size());
+    for (ImportRecord& record : batch) writes.push_back({std::move(record.key), std::move(record.value)});
+    const auto outcomes = call_.api.WriteEach(writes, call_.invocation.settings.timeout).Wait();
+    for (size_t i = 0; i < writes.size(); ++i) {
       const absl::Status& status = outcomes.ok() ? outcomes->at(i).status() : outcomes.status();
-      if (!status.ok()) {
-        failed_key_ = batch_[i].key;
-        return status;
-      }
+      if (!status.ok()) return Written(status, writes[i].key);
       progress_.Add(1);
     }
-    batch_.clear();
-    batch_bytes_ = 0;
     return absl::OkStatus();
+  }
+
+  // Tells the cluster's errors from those of the input.
+  absl::Status Written(absl::Status status, const std::string& key = "") {
+    if (!status.ok()) failed_key_ = key;
+    return status;
   }
 
   const CommandCall call_;
   ProgressLine progress_;
   bool values_plausible_;
-  std::vector<KvApi::Write> batch_;
+  std::optional<KeyspaceImport> keyspace_;  // none for native keys
+  std::vector<ImportRecord> batch_;
   size_t batch_bytes_ = 0;
-  std::string failed_key_;  // empty unless a write has failed
+  std::optional<std::string> failed_key_;  // none unless a write has failed
   uint64_t leased_keys_ = 0;
   uint64_t oversize_keys_ = 0;
 };
@@ -236,10 +293,13 @@ static ExitCode RunImport(CommandCall call) {
     return UsageError(call, "--from-line is only for --format=jsonl");
   }
   if (!etcd && call.invocation.Has("--allow-empty")) return UsageError(call, "--allow-empty needs --format=etcd");
+  for (const std::string& keyspace : call.invocation.ValuesOf("--keyspace")) {
+    if (!etcd || keyspace.empty()) return UsageError(call, "--keyspace needs a name and --format=etcd");
+  }
   const auto run = [&](std::istream& in) {
     if (format == "jsonl") return Importer(call, in).Run();
-    if (etcd) return ForeignImporter(call, call.invocation.Has("--allow-empty")).Run(in, ReadEtcdJson);
-    return ForeignImporter(call, /*allow_empty=*/true).Run(in, ReadConsulJson);
+    if (etcd) return ForeignImporter(call, call.invocation.Has("--allow-empty")).FromEtcd(in);
+    return ForeignImporter(call, /*allow_empty=*/true).FromConsul(in);
   };
 
   const std::string& name = call.invocation.arguments[0].text;
@@ -257,22 +317,28 @@ static ExitCode RunImport(CommandCall call) {
 }
 
 Command DefineImport() {
-  return {.name = "import",
-          .run = RunImport,
-          .arguments = {{.name = "FILE"}},
-          .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
-                    {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
-                    {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
-          .summary = "write the keys from an export, from etcd or from Consul",
-          .details =
-              "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
-              "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
-              "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
-              "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
-              "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
-              "--format=consul reads the output of: consul kv export PREFIX\n"
-              "Both name and skip the keys with a lease, and those beyond a limit, which gives exit code 5.",
-          .examples = "import keys.jsonl\nimport --format=etcd etcd.json\nimport --format=consul consul.json"};
+  return {
+      .name = "import",
+      .run = RunImport,
+      .arguments = {{.name = "FILE"}},
+      .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
+                {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
+                {"--keyspace", "NAME", "etcd: create this keyspace for etcd's clients, and keep the keys' revisions"},
+                {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
+      .summary = "write the keys from an export, from etcd or from Consul",
+      .details =
+          "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
+          "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
+          "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
+          "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
+          "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
+          "--format=consul reads the output of: consul kv export PREFIX\n"
+          "Both name and skip the keys with a lease, and those beyond a limit, which gives exit code 5.\n"
+          "Without --keyspace, they become native keys, which etcd's clients do not see. With it, the\n"
+          "keyspace must not exist yet, and opens when the import is complete.",
+      .examples =
+          "import keys.jsonl\nimport --format=etcd etcd.json\n"
+          "import --format=etcd --keyspace=default etcd.json\nimport --format=consul consul.json"};
 }
 
 }  // namespace troupe

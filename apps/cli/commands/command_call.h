@@ -17,6 +17,7 @@ namespace troupe {
 class AuthApi;
 class CommandTracer;
 class CoordinationApi;
+class KeyspaceCalls;
 class MessagingClient;
 class VirtualActorApi;
 
@@ -33,6 +34,7 @@ struct CommandClients {
   VirtualActorApi* virtual_actors = nullptr;
   CommandTracer* tracer = nullptr;
   MessagingClient* messaging = nullptr;
+  KeyspaceCalls* keyspaces = nullptr;
 };
 
 // One command being carried out: the words that were given, and where the answer is printed.

@@ -61,6 +61,7 @@ static std::vector<Command> ListCommands(NodeControl control) {
   TROUPE_COMMAND("Cluster", DefineVerify);
   TROUPE_COMMAND("Cluster", DefineBackup);
   TROUPE_COMMAND("Cluster", DefineRestore);
+  TROUPE_COMMAND("Cluster", DefineKeyspace);
   TROUPE_COMMAND("Placement", DefineRebalance);
   TROUPE_COMMAND("Placement", DefineDrain);
   TROUPE_COMMAND("Placement", DefineDecommission);

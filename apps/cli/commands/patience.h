@@ -53,16 +53,19 @@ class Patience {
     }
   }
 
-  // Like Try, for one call `read(timeout)` that reads from a view of a shard. kAborted is final: the view is lost.
+  // Like Try, for one idempotent `call(timeout)`, whose result it returns.
+  template <typename Call>
+  auto Repeat(Call call, bool (*is_transient)(const absl::Status&) = IsTransientOrUnknown) {
+    decltype(call(left())) result = absl::CancelledError("interrupted");
+    if (!stopped()) Try([&] { return (result = call(left())).status(); }, is_transient).IgnoreError();
+    return result;
+  }
+
+  // The same for a read from a view of a shard. kAborted is final: the view is lost.
   template <typename Read>
   auto ReadView(Read read) {
-    decltype(read(left())) result = absl::CancelledError("interrupted");
-    if (stopped()) return result;
-    const auto is_transient = [](const absl::Status& error) {
-      return absl::IsUnknown(error) || (IsTransient(error) && !absl::IsAborted(error));
-    };
-    Try([&] { return (result = read(left())).status(); }, is_transient).IgnoreError();
-    return result;
+    return Repeat(read,
+                  [](const absl::Status& error) { return IsTransientOrUnknown(error) && !absl::IsAborted(error); });
   }
 
   // Like Try, for work that begins again when it loses a view of a shard. Its partial progress renews the time, and on
@@ -81,6 +84,7 @@ class Patience {
     return !NoNodeAnswered(error) && (absl::IsAborted(error) || absl::IsUnavailable(error) ||
                                       absl::IsDeadlineExceeded(error) || absl::IsResourceExhausted(error));
   }
+  static bool IsTransientOrUnknown(const absl::Status& error) { return absl::IsUnknown(error) || IsTransient(error); }
 
   const CommandCall call_;
   ProgressLine& progress_;

@@ -6,6 +6,7 @@ import random
 import subprocess
 
 import claims
+import etcd_api
 import node
 from cli_jobs import REFUSED, USAGE, CliJobsTest
 
@@ -66,6 +67,15 @@ class EtcdImportTest(CliJobsTest):
         self.assertEqual(result, [{"written": len(keys), "skipped_leased_keys": 1}])
         self.assertTrue(self.keys() == keys)
         self.cli("import", "etcd.json", code=USAGE, says="add --format=etcd")
+
+    def test_a_keyspace_gives_etcdctl_the_same_keys_and_revisions(self):
+        self.etcdctl("txn", stdin=b"\nput a 1\nput b 2\nput c 3\n\n\n")
+        self.etcdctl("put", "b", stdin=b"v" * 1_570_000)
+        dump = self.dump()
+        target = self.start_node(etcd_api.LISTEN, "--shards=1", name="target")
+        self.cli("--endpoint=" + target.address, "import", "--format=etcd", "--keyspace=default", "-", stdin=dump)
+        self.etcd_url = "http://" + target.etcd_address
+        self.assertTrue(json.loads(self.dump())["kvs"] == json.loads(dump)["kvs"])
 
     def test_output_that_lacks_keys_or_values_is_refused(self):
         for key in ("a", "b"):

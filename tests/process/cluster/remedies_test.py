@@ -9,11 +9,13 @@ import os
 import tarfile
 
 import claims
+import etcd_api
 import node
 import python_worker
 import remedies
 import tls_cluster
 from troupe.internal.v1.actor_rows_pb2 import ActorHead
+from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
 
 AUTH_ROW, ACTOR_ROW, DUE_ROW = 1, 2, 3
@@ -306,6 +308,21 @@ class ActorTest(remedies.RemedyTest):
         with self.remedy("or set the reminders again"):
             self.assertIn("book:a", self.follow())
             self.troupe("ask", "book:a", "add")
+
+
+class KeyspaceTest(remedies.RemedyTest):
+    def test_a_keyspace_near_its_quota(self):
+        client = etcd_api.connect(self, self.add_node("--shards=1", etcd_api.LISTEN))
+        self.troupe("keyspace", "create", "default", "--quota=100kB")
+        client.Put(key=b"a", value=bytes(85_000))
+        with self.remedy("or raise the quota"):
+            self.follow()
+
+    def test_a_keyspace_that_an_import_has_left_closed(self):
+        stub = keyspace_pb2_grpc.KeyspaceServiceStub(self.add_node("--shards=1").channel)
+        stub.CreateKeyspace(keyspace_pb2.CreateKeyspaceRequest(name="a", creation_id=1, loading=True), node.DEADLINE)
+        with self.remedy("or give it up"):
+            self.follow()
 
 
 if __name__ == "__main__":

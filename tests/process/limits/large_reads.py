@@ -9,6 +9,7 @@ from node import DEADLINE, kv_pb2
 from troupe.actor.v1 import host_pb2, host_pb2_grpc, virtual_pb2  # noqa: F401 (these imports register their services)
 from troupe.auth.v1 import auth_pb2  # noqa: F401
 from troupe.cluster.v1 import placement_pb2  # noqa: F401
+from troupe.keyspace.v1 import keyspace_pb2  # noqa: F401
 from troupe.kv.v1 import backup_pb2, coordination_pb2  # noqa: F401
 from troupe.messaging.v1 import durable_topics_pb2, pubsub_pb2, state_pools_pb2, worker_pools_pb2  # noqa: F401
 from troupe.tracing.v1 import tracing_pb2  # noqa: F401
@@ -25,6 +26,7 @@ WITHOUT_ARGUMENTS = {
     "auth.v1.AuthService/": "WhoAmI ListRoles ListUsers",
     "cluster.v1.ClusterService/": "GetStatus ListMembers GetShardMap DescribeNodes ListEvents",
     "cluster.v1.PlacementService/": "GetPlacement GetUpgrade",
+    "keyspace.v1.KeyspaceService/": "ListKeyspaces",
     "messaging.v1.PubSubService/": "ListSubscriptions",
     "messaging.v1.WorkerPoolService/": "ListWorkerPools",
     "tracing.v1.TraceService/": "ListTraces",

@@ -20,6 +20,7 @@ from https_client import HttpsCase, samples
 from troupe.actor.v1 import actor_pb2, virtual_pb2
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
+from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
 from troupe.kv.v1 import kv_pb2
 from troupe.messaging.v1 import (
     durable_topics_pb2,
@@ -389,6 +390,18 @@ class MessagingTest(BrowserCase):
         self.find("#topics", "and 2 others")
         self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#messaging img"), [])
         self.set_size(360)
+        self.assert_nothing_is_cut_off(360)
+        self.assert_no_complaints()
+
+    def test_keyspaces_are_listed_with_their_settings(self):
+        self.open("keyspaces")
+        self.find("#etcd-keyspaces", "No keyspaces")
+        create = keyspace_pb2_grpc.KeyspaceServiceStub(self.nodes[0].channel).CreateKeyspace
+        create(keyspace_pb2.CreateKeyspaceRequest(name="blue", settings={"history_ms": 0}), node.DEADLINE)
+        create(keyspace_pb2.CreateKeyspaceRequest(name="red", creation_id=1, loading=True), node.DEADLINE)
+        self.find("#etcd-keyspaces .warn", "loading")
+        shown = [(*row[:2], row[-1]) for row in self.rows("etcd-keyspaces")]
+        self.assertEqual(shown, [("blue", "open", "all"), ("red", "loading", "1 d")])
         self.assert_nothing_is_cut_off(360)
         self.assert_no_complaints()
 

@@ -102,6 +102,12 @@ class PipeTest(DemoTest):
                          [("n1", "alive"), ("n2", "alive"), ("n3", "alive")])
         self.assert_nothing_is_left()
 
+    def test_with_etcd_the_nodes_listen_where_the_hint_says(self):
+        self.assertEqual(self.run_demo(b"keyspace list\n", "--etcd", "--keep"), (0, ""))
+        endpoints, kept = re.search(r"(?s)etcdctl --endpoints=(\S+).*kept: (\S+)", self.circumstances()).groups()
+        banners = "".join(node.read_text(f"{kept}/n{i}.out") for i in (1, 2, 3))
+        self.assertEqual(re.findall(r"etcd API +(\S+)", banners), endpoints.split(","))
+
     def test_the_suggested_counter_commands_work(self):
         commands = ["""ask counter:a Add '{"n":1}'""", "actor describe counter:a"]
         code, out = self.run_demo("".join(command + "\n" for command in commands).encode())

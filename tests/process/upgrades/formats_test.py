@@ -158,6 +158,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("need cluster version 10", self.troupe(n1, *restore, code=5))
         self.assertIn("needs cluster version 10", self.troupe(n1, "auth", "role", "add", "r", "--host=a:", code=5))
         self.assertIn("needs cluster version 12", self.troupe(n1, "auth", "role", "add", "r", "--manage=a:", code=5))
+        self.assertIn("needs cluster version 12", self.troupe(n1, "auth", "user", "add", "u", "--keyspace=a", code=5))
         self.troupe(n1, "get", "key:1", code=1)
 
         self.troupe(n1, "upgrade", "finalize")

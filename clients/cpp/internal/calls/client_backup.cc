@@ -111,6 +111,7 @@ absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQ
   request.set_after_kind(query.after_kind);
   request.set_after_key(query.after_key);
   request.set_renew_only(query.renew_only);
+  request.set_with_keyspaces(query.with_keyspaces);
   auto response = calls_.Call(&BackupStub::ReadSystemRows, request, {timeout});
   if (!response.ok()) return response.status();
   if (response->more() && response->rows().empty()) {

@@ -1,0 +1,134 @@
+#include "apps/cli/backup/keyspace_restore.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_system_rows.h"
+#include "clients/cpp/internal/calls/keyspace_calls.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/content_hash.h"
+#include "kvstore/keyspace/slots.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// kvstore/etcd/model/rows.h has the keys.
+bool IsKeyspaceHead(const BackupApi::SystemRow& row) { return row.key.starts_with('h'); }
+
+// Every commit rewrites the head, so it identifies the keyspace's contents. Clusters store the result, so it must be
+// the same in every release.
+uint64_t CreationIdOf(const BackupApi::SystemRow& head) {
+  return ChecksumOf(absl::StrCat(head.version, " ", head.value)) | 1;
+}
+
+}  // namespace
+
+absl::Status KeyspaceRestore::VerifyFiles() {
+  if (call_.invocation.Has("--skip-keyspaces")) return absl::OkStatus();
+  const std::vector<std::string> chosen = call_.invocation.ValuesOf("--keyspace");
+  for (const BackupFile& file : backup_.manifest().keyspaces().files()) {
+    if (call_.print.interrupted()) return absl::CancelledError("interrupted");
+    const auto rows = backup_.ReadSystemRows(file);
+    if (!rows.ok()) return rows.status();
+    for (const BackupApi::SystemRow& row : *rows) {
+      const std::string_view name = TagOf(row.key);
+      if (IsKeyspaceHead(row) && (chosen.empty() || std::ranges::count(chosen, name) != 0)) heads_.emplace(name, row);
+    }
+  }
+  for (const std::string& name : chosen) {
+    if (!heads_.contains(name)) return absl::NotFoundError("the backup has no keyspace " + name);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again) {
+  if (heads_.empty()) return absl::OkStatus();
+  const char* const or_skip = call_.invocation.Has("--keyspace") ? "" : ", or use --skip-keyspaces";
+  if (cluster_version < kKeyspacesVersion) {
+    return absl::AlreadyExistsError(
+        absl::StrCat("the backup has etcd keyspaces, which need cluster version ", kKeyspacesVersion,
+                     "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`", or_skip));
+  }
+  const auto existing = patience_.Repeat([&](absl::Duration timeout) { return call_.keyspaces->List("", timeout); });
+  if (!existing.ok()) return existing.status();
+  for (const keyspace::v1::Keyspace& info : *existing) {
+    const auto head = heads_.find(info.name());
+    if (head == heads_.end()) continue;
+    if (info.creation_id() != CreationIdOf(head->second) || info.state() == keyspace::v1::Keyspace::DELETING) {
+      return absl::AlreadyExistsError(absl::StrCat(
+          "the cluster has its own keyspace ", info.name(), "; nothing was restored; restore into a new cluster, ",
+          "or discard its keys with `troupe keyspace delete ", info.name(), "`", or_skip));
+    }
+    if (!again) {
+      return absl::AlreadyExistsError(
+          absl::StrCat("the cluster has keyspace ", info.name(),
+                       " from this backup already; to resume an interrupted restore, add --again"));
+    }
+    if (info.state() == keyspace::v1::Keyspace::OPEN) kept_ += heads_.erase(info.name());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceRestore::CreateClosed() {
+  for (const auto& [name, head] : heads_) {
+    keyspace::v1::CreateKeyspaceRequest request;
+    request.set_name(name);
+    request.set_creation_id(CreationIdOf(head));
+    request.set_loading(true);
+    const auto made = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Create(request, left); });
+    if (!made.ok()) return made.status();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceRestore::WriteAndOpen() {
+  if (heads_.empty()) return absl::OkStatus();
+  progress_.Count("row of keyspaces", "rows of keyspaces");
+  for (const BackupFile& file : backup_.manifest().keyspaces().files()) {
+    auto rows = backup_.ReadSystemRows(file);
+    if (!rows.ok()) return rows.status();
+    if (absl::Status written = WriteFile(*std::move(rows)); !written.ok()) return written;
+  }
+  for (const auto& [name, head] : heads_) {
+    keyspace::v1::OpenKeyspaceRequest request;
+    request.set_name(name);
+    request.set_creation_id(CreationIdOf(head));
+    request.set_head(head.value);
+    request.set_revision(static_cast<int64_t>(call_.invocation.NumberOf("--above-revision", 0)));
+    const auto opened = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Open(request, left); });
+    if (!opened.ok()) return opened.status();
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceRestore::WriteFile(BackupReader::SystemRows rows) {
+  std::map<std::string, BackupReader::SystemRows> by_name;
+  for (BackupApi::SystemRow& row : rows) {
+    const auto head = heads_.find(TagOf(row.key));
+    if (head != heads_.end() && !IsKeyspaceHead(row)) by_name[head->first].push_back(std::move(row));
+  }
+  for (const auto& [name, own] : by_name) {
+    for (const std::span<const BackupApi::SystemRow> batch : SplitIntoBatches(own)) {
+      if (absl::Status written = WriteBatch(name, batch); !written.ok()) return written;
+      progress_.Add(batch.size());
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status KeyspaceRestore::WriteBatch(const std::string& name, std::span<const BackupApi::SystemRow> rows) {
+  keyspace::v1::LoadKeyspaceRequest request;
+  request.set_name(name);
+  request.set_creation_id(CreationIdOf(heads_.at(name)));
+  for (const BackupApi::SystemRow& row : rows) {
+    keyspace::v1::LoadKeyspaceRequest::Row& out = *request.add_rows();
+    out.set_key(row.key);
+    out.set_value(row.value);
+  }
+  return patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Load(request, left); }).status();
+}
+
+}  // namespace troupe

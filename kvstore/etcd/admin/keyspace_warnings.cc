@@ -1,0 +1,29 @@
+#include "kvstore/etcd/admin/keyspace_warnings.h"
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/etcd/owner/keyspace_host.h"
+#include "support/text.h"
+
+namespace troupe::etcd {
+
+std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host) {
+  constexpr size_t kMaxWarnings = 20;
+  std::vector<Problem> warnings;
+  for (const auto& [name, shard, head] : host.Owned()) {
+    if (head.closed() == EtcdHead::DELETING || warnings.size() == kMaxWarnings) continue;
+    if (head.closed() != EtcdHead::OPEN) {
+      warnings.push_back(
+          {.summary = absl::StrCat("keyspace ", name, " is closed, because its restore or import is unfinished"),
+           .remedy = "unless that is still running, repeat it, or give it up: troupe keyspace delete " + name});
+    } else if (head.bytes() >= head.quota_bytes() - head.quota_bytes() / 5) {
+      warnings.push_back(
+          {.summary = absl::StrCat("keyspace ", name, " holds ", SizeText(head.bytes()),
+                                   ", and rejects puts beyond its quota of ", SizeText(head.quota_bytes())),
+           .remedy = absl::StrCat("delete keys and compact with etcdctl, or raise the quota: troupe keyspace set ",
+                                  name, " --quota=", (head.bytes() >> 19) + 1, "MiB")});
+    }
+  }
+  return warnings;
+}
+
+}  // namespace troupe::etcd

@@ -215,7 +215,6 @@ void KeyspaceAdmin::List(const keyspace::v1::ListKeyspacesRequest& request, Dura
   ScanRequest scan{.prefix = name.empty() ? std::string{RowKeys::kHead} : RowKeys(name).Head(),
                    .max_entries = kMaxPageEntries,
                    .max_bytes = 64 << 10,
-                   .max_value_bytes = 64 << 10,
                    .kind = SystemKind::kEtcd};
   const ShardMap shards = router_.map();
   for (; scan.shard < shards.size(); ++scan.shard) {

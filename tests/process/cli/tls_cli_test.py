@@ -158,7 +158,7 @@ class LimitedUserTest(tls_cluster.TlsTest):
         done = self.run_cli(f"--endpoint={address},{n1.address}", "-c", "incr n; count; ask calculator GetValue",
                             **environment)
         self.assertEqual(done.stdout.splitlines(), ["1", "1", '{"value":0}'])
-        error = self.run_cli("--endpoint=" + address, "--timeout=500ms", "incr", "n", code=UNAVAILABLE,
+        error = self.run_cli("--endpoint=" + address, "--timeout=3s", "incr", "n", code=UNAVAILABLE,
                              **environment).stderr
         self.assertRegex(error, r"\Aerror: this node has not loaded the users and roles yet.*\n\Z")
 

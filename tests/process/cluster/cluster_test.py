@@ -107,8 +107,9 @@ class ClusterTest(node.NodeTest):
         n1.kill()
         n2.kill()
         node.wait_until("n3 sees the deaths", lambda: n3.members() == {"n1": "DEAD", "n2": "DEAD", "n3": "ALIVE"})
+        # The node explains only 50 ms before a deadline. Without one, it uses its own, and the client cannot miss that.
         self.assert_refused(grpc.StatusCode.UNAVAILABLE, n3.kv.Set, kv_pb2.SetRequest(key=b"k", value=b"w"),
-                            says="n1, n2 cannot be reached", timeout=3)
+                            says="n1, n2 cannot be reached", timeout=None)
         n1.start(listen=address)
         self.assertEqual(self.get(n3, b"k"), b"v")
 
@@ -195,7 +196,7 @@ class ClusterTest(node.NodeTest):
             deliver=remote_pb2.Deliver(
                 to=remote_pb2.ActorRef(actor=2, node_id=status.node.node_id, generation=status.node.generation),
                 message="example.Unheard", ask=7, timeout_micros=10**6))
-        answered = node.talk(n1, node.ACTORS, [frame.SerializeToString()])
+        answered = node.talk(n1, node.ACTORS, [frame.SerializeToString()], timeout=node.DEADLINE)
         answer = remote_pb2.ActorFrame.FromString(answered).answer
         self.assertEqual((answer.ask, answer.code), (7, grpc.StatusCode.UNIMPLEMENTED.value[0]))
         self.assertIn("example.Unheard", answer.message)

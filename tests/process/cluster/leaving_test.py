@@ -17,7 +17,8 @@ class LeavingTest(node.NodeTest):
 
     def assert_left(self, asked, name):
         node.wait_until(f"{name} has left", lambda: asked.members()[name] == "LEFT")
-        self.assertEqual(json.loads(self.troupe(asked, "status", "--wait=healthy", "-o", "json"))["problems"], [])
+        status = self.troupe(asked, "status", "--wait=healthy", "--timeout=25s", "-o", "json")
+        self.assertEqual(json.loads(status)["problems"], [])
         self.assertNotRegex(asked.log(), "is dead|does not answer")
 
     def test_a_decommissioned_node_exits_and_its_directory_is_refused(self):

@@ -196,6 +196,7 @@ class ForgetTest(node.NodeTest):
 
     def test_a_forgotten_node_stays_forgotten_over_a_restart_until_it_is_started_itself(self):
         n1, n2, n3 = self.start_cluster()
+        self.await_copies(n1)
         n3.kill()
         node.wait_until("n1 sees the death", lambda: n1.members()["n3"] == "DEAD")
         n1.cluster.ForgetMember(cluster_pb2.ForgetMemberRequest(name="n3"), timeout=node.DEADLINE)
@@ -203,6 +204,8 @@ class ForgetTest(node.NodeTest):
         n1.kill()
         n1.start(listen=n1.address)
         node.wait_until("n1 is back", lambda: n2.members()["n1"] == n1.members().get("n2") == "ALIVE")
+        # The map that n1 has saved may be from before n3 got its replicas.
+        node.wait_until("n1 lists n3", lambda: "n3" in n1.members())
         # Gossip has not brought n3 back. It still holds replicas, so n1 lists it from the map, as its status does.
         members = n1.cluster.ListMembers(cluster_pb2.ListMembersRequest(), timeout=node.DEADLINE).members
         self.assertEqual([(each.address, each.generation) for each in members if each.name == "n3"], [("", 0)])

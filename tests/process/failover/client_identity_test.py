@@ -8,7 +8,7 @@ import claims
 import node
 import tls_cluster
 
-from troupe.kv.v1 import kv_pb2
+from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
 USAGE = 2
 
@@ -70,8 +70,12 @@ class TunnelTest(ScriptTest):
 
 class FailoverTest(ScriptTest):
     def test_a_limited_user_outlives_the_only_endpoint(self) -> None:
-        n1, _, _ = self.start_tls_cluster("--shards=2")
+        n1, *others = self.start_tls_cluster("--shards=2")
         token = self.add_user(n1, "bob", "--read=app/", "--write=app/")
+        for other in others:
+            limits = kv_pb2_grpc.KvServiceStub(self.connect(other, token=token)).GetLimits
+            node.wait_until(f"{other.name} knows the token", lambda limits=limits: (
+                limits.future(kv_pb2.GetLimitsRequest(), timeout=node.DEADLINE).exception() is None))
         self.open_script("--endpoint=" + n1.address, "--tls-ca=" + self.cert_file("ca.crt"), TROUPE_TOKEN=token)
         self.assert_done("set app/a 1")
         n1.kill()

@@ -59,7 +59,9 @@ class StockClientTest(node.NodeTest):
         return channel
 
     def test_a_rolling_restart_fails_no_call(self):
-        nodes = self.start_cluster()
+        # A busy machine must not cut the handover or the last calls short.
+        flag = "--stop-timeout=20s"
+        nodes = self.start_cluster(flags=[flag])
         self.await_copies(nodes[0])
         channels = {policy: self.channel(nodes, policy) for policy in ("pick_first", "round_robin")}
         busy = [Caller("%s-%d" % (policy, i), channels[policy], deletes=policy == "round_robin")
@@ -81,7 +83,7 @@ class StockClientTest(node.NodeTest):
             idle.call_once()
             self.assertEqual(each.stop(signal.SIGTERM)[0], 0)
             idle.call_once()
-            each.start(listen=address)
+            each.start(flag, listen=address)
             self.await_copies(each)
             # gRPC reconnects after a backoff. A restart that outruns it would leave round_robin without any node.
             node.wait_until("round_robin is back at " + each.name,

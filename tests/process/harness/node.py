@@ -105,7 +105,7 @@ def key_state(error):
 ACTORS = 2  # the number of the actors' lane
 
 
-def talk(to, lane, frames, hello=True):
+def talk(to, lane, frames, hello=True, timeout=2.0):
     """Sends `frames` as a peer would, after the hellos. Returns the first frame of the answer, if there is one."""
     frame, greeting = 0, 1  # the kinds of messages
 
@@ -113,7 +113,7 @@ def talk(to, lane, frames, hello=True):
         return len(content).to_bytes(3, "little") + bytes([kind]) + content
 
     host, port = to.address.rsplit(":", 1)
-    with socket.create_connection((host, int(port)), timeout=2.0) as connection, connection.makefile("rb") as answers:
+    with socket.create_connection((host, int(port)), timeout) as connection, connection.makefile("rb") as answers:
         def read():
             header = answers.read(4)
             size = int.from_bytes(header[:3], "little")

@@ -352,7 +352,8 @@ class LockTest(SharedClusterTest):
 
     def test_a_wait_ends_before_the_deadline_of_its_call(self):
         self.n1.acquire(b"busy", self.n1.grant())
-        hurried = DirectClient(self.n2.channel, timeout=2)
+        # From this timeout on, the node leaves its largest margin, one second.
+        hurried = DirectClient(self.n2.channel, timeout=4)
         self.assertFalse(hurried.acquire(b"busy", self.n1.grant(), wait_ms=2**32 - 1).acquired)
 
     def test_bad_requests_are_rejected(self):
@@ -442,7 +443,7 @@ class WatchTest(SharedClusterTest):
 
     def test_keys_expire_as_events_and_a_renewed_lease_not_before_its_ttl(self):
         watch = self.watch(self.n2, b"expire/", prefix=True)
-        lease = self.n1.grant(2000)
+        lease = self.n1.grant(5000)
         keys = numbered(b"expire/", 8)
         for key in keys:
             self.n1.keep_alive(lease)
@@ -453,7 +454,7 @@ class WatchTest(SharedClusterTest):
         renewed = time.monotonic()
         self.n3.keep_alive(lease)
         events = watch.take(1)
-        self.assertGreaterEqual(time.monotonic() - renewed, 2.0)
+        self.assertGreaterEqual(time.monotonic() - renewed, 5.0)
         events += watch.take(len(keys) - len(events))
         self.assertCountEqual(summary(events), [(Event.EXPIRE, key, b"") for key in keys])
         self.assert_fails(Code.NOT_FOUND, self.n1.keep_alive, lease)

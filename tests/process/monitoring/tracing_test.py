@@ -82,6 +82,7 @@ class ClusterTracingTest(tls_cluster.TlsTest):
         self.assertIn("check that the collector runs", self.run_cli("--endpoint=" + entry.address, "status").stdout)
         collector.start().await_spans(trace_id, len(spans))
         node.wait_until("the warning ends", lambda: f"spans are exported to {collector.url} again" in entry.log())
+        node.wait_until("the last batch is counted", lambda: (now := span_counts(entry))["exported"] >= now["recorded"])
         counts = span_counts(entry)
         self.assertEqual((counts["exported"], counts["overflow"], counts["rejected"]), (counts["recorded"], 0, 0))
 

@@ -136,7 +136,7 @@ class ProblemsTest(node.NodeTest):
             node.wait_until("n1 misses n2", lambda: n1.members()["n2"] != "ALIVE")
             n2.send(signal.SIGCONT)
             node.wait_until("n1 hears n2", lambda: n1.members()["n2"] == "ALIVE")
-        self.assertIn("is lost and found again and again", problems(n1))
+        node.wait_until("n1 reports it", lambda: "is lost and found again and again" in problems(n1))
 
 
 class OutageTest(node.NodeTest):
@@ -209,6 +209,7 @@ class FounderTest(node.NodeTest):
                         lambda: "another cluster answers at " + founder.address in problems(member))
         node.wait_until("the founder says how to join", lambda: "--join=" + member.address in problems(founder))
         for asked, says in ((member, "another cluster answers at"), (founder, "takes this node for a member")):
+            asked.await_log(says)
             self.assertEqual(asked.log().count(says), 1, asked.log())
 
     def test_a_founder_that_has_lost_its_data_and_its_former_cluster_tell_of_each_other(self):

@@ -297,7 +297,7 @@ class DoorTest(node.NodeTest):
         with socket.create_server((host, int(port) + 200)) as taken:
             n1 = self.start_node(listen=listen)
             self.assertIsNone(n1.http_address)
-            self.assertIn("no console and no metrics: cannot listen at", n1.log())
+            n1.await_log("no console and no metrics: cannot listen at")
             n2 = self.node("n2").start("--http=%s:%d" % taken.getsockname(), await_ready=False)
             self.assertEqual(n2.wait(), 1)
             self.assertIn("Address already in use", n2.log())

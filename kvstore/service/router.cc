@@ -30,8 +30,11 @@ constexpr Duration kRetryPause = absl::Milliseconds(20);
 constexpr Duration kPatience = absl::Seconds(1);
 // A leader that works answers sooner, as a rule. A caller who waits for less learns nothing about the leader.
 constexpr Duration kTimeToAnswer = absl::Milliseconds(100);
-// An answer that explains must reach the caller before he gives up.
-constexpr Duration kAnswerBefore = absl::Milliseconds(50);
+
+// An error that explains must reach the caller before its deadline, also over a slow link.
+Duration AnswerMargin(Duration timeout) {
+  return std::clamp(timeout / 10, absl::Milliseconds(50), absl::Milliseconds(500));
+}
 
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
 
@@ -65,7 +68,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
         span_(StartShardSpan(router.tracer(), shard, message)),
         message_(std::move(message)),
         deadline_(deadline),
-        last_redirect_(deadline + -std::min(kAnswerBefore, timeout / 2)),
+        last_redirect_(deadline + -std::min(AnswerMargin(timeout), timeout / 2)),
+        last_retry_(deadline + -AnswerMargin(timeout)),
         reply_(std::move(reply)),
         id_(std::move(id)) {}
 
@@ -181,7 +185,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   void TryLater(int number, const absl::Status& why) {
     Executor& executor = router_.executor();
     const Instant next = executor.Now() + kRetryPause;
-    if (next + kAnswerBefore < deadline_) {
+    if (next < last_retry_) {
       is_away_ = false;
       if (!AtMostOnce()) WaitForNewLeader();
       (void)executor.RunAt(next, [self = this->shared_from_this(), number] { self->TryAfter(number); });
@@ -211,6 +215,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   const M message_;
   const Instant deadline_;
   const Instant last_redirect_;  // later than this, a refusal is explained to the caller instead
+  const Instant last_retry_;     // the same, for a try after a pause
   Reply<Result> reply_;          // for whoever sets answered_
   const std::shared_ptr<void> id_;
   std::atomic<bool> answered_ = false;

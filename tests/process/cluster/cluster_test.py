@@ -107,7 +107,7 @@ class ClusterTest(node.NodeTest):
         n1.kill()
         n2.kill()
         node.wait_until("n3 sees the deaths", lambda: n3.members() == {"n1": "DEAD", "n2": "DEAD", "n3": "ALIVE"})
-        # The node explains only 50 ms before a deadline. Without one, it uses its own, and the client cannot miss that.
+        # The node explains shortly before a deadline. Without one, it uses its own, and the client cannot miss that.
         self.assert_refused(grpc.StatusCode.UNAVAILABLE, n3.kv.Set, kv_pb2.SetRequest(key=b"k", value=b"w"),
                             says="n1, n2 cannot be reached", timeout=None)
         n1.start(listen=address)

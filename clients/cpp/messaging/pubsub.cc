@@ -64,7 +64,10 @@ class ResumingSubscription final
   }
 
   bool OnBreak(const absl::Status& error, bool was_open) override {
-    if (options_.drain.stop_requested()) return false;
+    if (options_.drain.stop_requested()) {
+      if (was_open && !ended_cleanly()) ReportGap(0);
+      return false;
+    }
     if (was_open) options_.on_disconnect(error);
     return !options_.done();
   }

@@ -75,7 +75,7 @@ class PubSubCliTest(cli_jobs.CliJobsTest):
         self.assertEqual(alice.errors(), 'established: subscribed to "jobs"\n')
         node.wait_until("one subscription is left", lambda: len(self.objects("subscriptions")) == 1)
 
-    def test_sigterm_drains_the_subscription(self) -> None:
+    def begin_drain_of_a_backlog(self):
         subscriber = self.start("subscribe", "jobs", stdout=subprocess.PIPE).await_note("established")
         script, published = f"publish jobs {self.file(b'x' * 100_000)}\n" * 5, 0
         # It does not read, so messages wait in its pipe, in its connection, and at last in the node's queue.
@@ -85,7 +85,18 @@ class PubSubCliTest(cli_jobs.CliJobsTest):
         subscriber.process.send_signal(signal.SIGTERM)
         status = f"/proc/{subscriber.process.pid}/status"
         node.wait_until("the signal has arrived", lambda: "ShdPnd:\t0000000000000000" in node.read_text(status))
+        return subscriber, published
+
+    def test_a_drain_that_breaks_reports_a_gap(self):
+        subscriber, published = self.begin_drain_of_a_backlog()
+        self.n1.kill()
+        printed = len(subscriber.process.communicate(timeout=node.DEADLINE)[0].splitlines())
+        self.assertTrue(printed == published or "gap: messages may have been lost" in subscriber.errors())
+
+    def test_sigterm_drains_the_subscription(self) -> None:
+        subscriber, published = self.begin_drain_of_a_backlog()
         self.assertEqual(len(subscriber.process.communicate(timeout=node.DEADLINE)[0].splitlines()), published)
+        self.assertNotIn("gap", subscriber.errors())
         self.assertEqual(subscriber.wait(), 128 + signal.SIGTERM)
 
     def test_acknowledges_only_what_it_has_printed(self):

@@ -71,6 +71,8 @@ class ResumingReader {
   }
   // Whether the current stream is marked as open. Any thread may ask.
   bool is_open() const { return open_; }
+  // Whether the node has ended the last stream without an error.
+  bool ended_cleanly() const { return ended_cleanly_; }
 
   Request request_;  // each stream begins with it, as it is then
 
@@ -97,6 +99,7 @@ class ResumingReader {
       wanted = OnResponse(response, stream);
     }
     const grpc::Status status = stream.Finish(response);
+    ended_cleanly_ = status.ok();
     if (!wanted) return grpc::Status::OK;
     if (status.ok()) return {grpc::StatusCode::UNAVAILABLE, connection.address + messages_.ended};
     const std::string& late = open_ ? messages_.silent : messages_.not_opened;
@@ -107,6 +110,7 @@ class ResumingReader {
   const Messages messages_;
   std::atomic<bool> established_ = false;  // some stream has opened
   std::atomic<bool> open_ = false;
+  bool ended_cleanly_ = false;
 };
 
 }  // namespace troupe

@@ -106,12 +106,12 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
                tried = std::move(tried)](Outcome<Result> outcome) mutable {
           self->Take(number, target, patience, std::move(tried), std::move(outcome));
         });
-    if (!at_local_leader && !AtMostOnce()) FollowLeader();
+    if (!at_local_leader) FollowLeader();
   }
 
   void TryNewLeader() override {
     waits_for_leader_ = false;
-    if (is_away_) return FollowLeader();
+    if (is_away_ || AtMostOnce()) return FollowLeader();
     TryAfter(tries_);
   }
 
@@ -122,7 +122,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
 
   // Such a request has one try at a time, and the next only after a refusal.
   bool AtMostOnce() const {
-    if constexpr (std::is_same_v<M, ListenerCall>) return message_.writes;
+    if constexpr (std::is_same_v<M, ListenerCall>) return message_.writes && !message_.repeatable;
     return false;
   }
 
@@ -138,7 +138,16 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const auto [leader, term] = router_.routes_.LeaderWithTerm(shard_);
     if (!is_away_ || leader == raft::kNobody || asked_ == leader.value()) return;
     // Once in a term is enough: a leader that cannot be reached from here must not be chased.
-    if (followed_term_.exchange(term.value()) != term.value()) TryAfter(last);
+    if (followed_term_.exchange(term.value()) != term.value()) AtMostOnce() ? AbandonSoon(last) : TryAfter(last);
+  }
+
+  // A former leader that still runs answers soon, as after a transfer. One that hangs must not hold up the caller.
+  void AbandonSoon(int number) {
+    Executor& executor = router_.executor();
+    (void)executor.RunAt(executor.Now() + kPatience, [self = this->shared_from_this(), number] {
+      if (self->tries_ == number && self->is_away_)
+        self->Answer(absl::UnknownError("the shard's former leader does not answer; the outcome is not known"));
+    });
   }
 
   void Take(int number, const Routes::Target& target, Duration patience, Routes::Tried tried, Outcome<Result> outcome) {
@@ -187,7 +196,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const Instant next = executor.Now() + kRetryPause;
     if (next < last_retry_) {
       is_away_ = false;
-      if (!AtMostOnce()) WaitForNewLeader();
+      WaitForNewLeader();
       (void)executor.RunAt(next, [self = this->shared_from_this(), number] { self->TryAfter(number); });
     } else {
       GiveUp(number, why);

@@ -64,7 +64,7 @@ class Router {
   Future<ShardScans> ScanNode(uint32_t node, ScanShards scan, Duration timeout);
   // Asks the leader of a shard something else.
   Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);
-  // A call that writes runs at most once. After kUnknown and kDeadlineExceeded, it may have run.
+  // A write runs at most once unless it is repeatable. After kUnknown and kDeadlineExceeded, it may have run.
   Future<ListenerAnswer> CallListener(ShardId shard, ListenerCall call, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
   Future<BucketPart> ReadPart(ReadBucketPart read, Duration timeout);

@@ -214,7 +214,8 @@ void Routes::Refused(ShardId shard, const Target& target) {
   Route& route = routes_[shard];
   // The replica may have been elected since it was asked.
   if (target.guessed || route.leader.replica != target.replica || route.leader.term != target.term) return;
-  route.leader.replica = raft::kNobody;
+  // The local replica reports when it stops leading. No heartbeat would bring it back if it were forgotten earlier.
+  if (!target.here || !route.led) route.leader.replica = raft::kNobody;
   route.cached.reset();
 }
 

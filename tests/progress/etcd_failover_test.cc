@@ -497,5 +497,40 @@ TEST(EtcdFailoverTest, RepliesAgreeWithTheWatchedHistoryAndAllWorkFinishes) {
   }
 }
 
+TEST(EtcdFailoverTest, RequestsDoNotWaitForAPausedLeader) {
+  constexpr Duration kLong = absl::Seconds(30);
+  absl::StatusOr<pb::LeaseGrantResponse> granted;
+  absl::StatusOr<pb::LeaseKeepAliveResponse> renewed;
+  absl::StatusOr<pb::PutResponse> written;
+  SimCluster cluster(1);
+  cluster.shards = 2;
+  for (const char* node : kNodes) cluster.Start(node);
+  cluster.simulator().RunFor(kLong);
+  pb::LeaseGrantRequest grant;
+  grant.set_ttl(kLeaseSeconds);
+  cluster.node("n1")->etcd().LeaseGrant(etcd::kDefaultKeyspace, grant, kLong, [&](auto reply) { granted = reply; });
+  cluster.simulator().RunFor(absl::Seconds(1));
+  ASSERT_TRUE(granted.ok()) << granted.status();
+
+  EtcdService* follower = nullptr;
+  for (const char* node : kNodes) {
+    if (EtcdService& service = cluster.node(node)->etcd(); service.host().Owned().empty()) {
+      follower = &service;
+    } else {
+      cluster.Freeze(node, kLong);
+    }
+  }
+  pb::LeaseKeepAliveRequest renewal;
+  renewal.set_id(granted->id());
+  follower->LeaseKeepAlive(etcd::kDefaultKeyspace, renewal, kLong, [&](auto reply) { renewed = reply; });
+  pb::PutRequest put;
+  put.set_key("a");
+  follower->Put(etcd::kDefaultKeyspace, put, kLong, [&](auto reply) { written = reply; });
+  cluster.simulator().RunFor(absl::Seconds(4));
+  ASSERT_TRUE(renewed.ok()) << renewed.status();
+  EXPECT_EQ(renewed->ttl(), kLeaseSeconds);
+  EXPECT_EQ(written.status(), etcd::kTimedOut());
+}
+
 }  // namespace
 }  // namespace troupe::sim

@@ -4,6 +4,7 @@
 
 #include "cluster/remote/wire_status.h"
 #include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/validation.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
 
@@ -43,8 +44,11 @@ Future<ListenerAnswer> KeyspaceClient::Send(const std::string& keyspace, Listene
 
 Future<EtcdWriteResult> KeyspaceClient::Write(const std::string& keyspace, EtcdWrite write, Duration timeout) const {
   write.set_keyspace(keyspace);
-  return Unwrap(Send(keyspace, {.payload = write.SerializeAsString(), .writes = true}, timeout),
-                &EtcdAnswer::mutable_written, /*etcd_errors=*/!write.has_admin());
+  const bool repeatable = write.has_renew() || write.has_time_to_live() || write.has_list_leases() ||
+                          (write.has_txn() && IsReadOnly(write.txn()));
+  ListenerCall call{.payload = write.SerializeAsString(), .writes = true, .repeatable = repeatable};
+  return Unwrap(Send(keyspace, std::move(call), timeout), &EtcdAnswer::mutable_written,
+                /*etcd_errors=*/!write.has_admin());
 }
 
 Future<EtcdRangePage> KeyspaceClient::ReadRange(const std::string& keyspace, EtcdRangeQuery query,

@@ -123,6 +123,8 @@ void KeyspaceHost::OnCall(ShardId shard, const ConfirmedState* confirmed, Listen
 void KeyspaceHost::Write(ShardId shard, const std::string& payload, Reply<ListenerAnswer> reply) {
   OwnerRequest request{.bytes = payload.size() + kRequestOverheadBytes};
   if (absl::Status valid = ParseCall(payload, router_.map(), shard, request.write); !valid.ok()) return reply(valid);
+  // Small operations take many times their size on the wire.
+  if (request.write.has_txn()) request.bytes = request.write.SpaceUsedLong() + kRequestOverheadBytes;
   // A backlog of writes must not make leases expire.
   if (!request.write.has_renew() || payload.size() > kRequestOverheadBytes) {
     request.memory = write_memory_.TryReserve(request.bytes);

@@ -186,6 +186,7 @@ TEST_F(KeyspaceClientTest, RetriesAWriteOnlyIfItHadNoEffect) {
   for (const absl::Status& error : {absl::UnknownError(""), absl::DeadlineExceededError(""), AnswerLostError("")}) {
     listener->next_error = error;
     EXPECT_EQ(Write(PutOf("a")).status(), kTimedOut()) << error;
+    EXPECT_NE(routes_.LeaderOf(0), raft::kNobody);
   }
   listener->next_error = absl::UnknownError("");
   EXPECT_TRUE(Await(client_.ReadRange(kDefaultKeyspace, {}, kDefaultTimeout)).ok());
@@ -278,6 +279,22 @@ TEST_F(KeyspaceHostTest, ALongPollWakesOnlyForEvents) {
   ASSERT_TRUE(Write(PutOf("a", 1)).ok());
   simulator_.RunFor(absl::Milliseconds(100));
   EXPECT_EQ(page->value().events_size(), 1);
+}
+
+TEST_F(KeyspaceHostTest, ALongPollOvertakesLists) {
+  ASSERT_TRUE(Write(PutOf("a")).ok());
+  EtcdRangeQuery list;
+  list.set_key("a");
+  list.set_range_end("z");
+  list.set_max_bytes(kPageBytes);
+  int listed = 0;
+  for (int i = 0; i < 100; ++i)
+    client_.ReadRange(kDefaultKeyspace, list, kMaxTimeout).Then([&listed](const auto&) { ++listed; });
+  EtcdEventQuery query;
+  query.mutable_from()->set_revision(2);
+  EXPECT_TRUE(Await(client_.ReadEvents(kDefaultKeyspace, query, absl::Seconds(1), kMaxTimeout)).ok());
+  EXPECT_LT(listed, 50);
+  simulator_.RunUntil([&] { return listed == 100; }, kMaxTimeout);
 }
 
 TEST_F(KeyspaceHostTest, CompactsAndPurgesByItselfAndThenWritesNothing) {

@@ -55,10 +55,12 @@ void PageServer::Handle(ServePage page, Reply<ListenerAnswer> reply, Context& co
 void PageServer::Admit(ServePage page, Reply<ListenerAnswer> reply, Context& context) {
   const size_t wanted = page.read.has_events() ? kPageBytes : page.read.range().max_bytes();
   const size_t bytes = std::clamp(wanted, kMinPageReservation, kPageBytes);
-  if (ReadReservation at_once = budget_.TryReserve(bytes))
+  const bool prompt = page.read.has_events() ? page.read.wait_ms() > 0 : page.read.range().range_end().empty();
+  const ReadBudget& budget = prompt ? prompt_budget_ : bulk_budget_;
+  if (ReadReservation at_once = budget.TryReserve(bytes))
     return Read(std::move(page), std::move(at_once), std::move(reply), context);
   Future<ReadReservation> reserved =
-      budget_.Reserve(bytes, context.system().executor(), reply.deadline(), page.read.ByteSizeLong());
+      budget.Reserve(bytes, context.system().executor(), reply.deadline(), page.read.ByteSizeLong());
   context.Then(std::move(reserved), [this, context, page = std::move(page),
                                      reply = std::move(reply)](absl::StatusOr<ReadReservation> memory) mutable {
     memory.ok() ? Read(std::move(page), *std::move(memory), std::move(reply), context) : reply(memory.status());

@@ -50,8 +50,9 @@ class PageServer : public Actor<PageServer> {
 
   Cluster& cluster_;
   const Disk disk_;
-  // It is small, because other work for the blocking threads waits behind the pages that were admitted.
-  const ReadBudget budget_{4 * kPageBytes};
+  // These are small, because other work for the blocking threads waits behind the pages that were admitted.
+  const ReadBudget bulk_budget_{4 * kPageBytes};
+  const ReadBudget prompt_budget_{4 * kPageBytes};  // for long polls and single keys, which lists must not delay
 };
 
 }  // namespace troupe::etcd

@@ -307,6 +307,7 @@ struct ListenerCall {
   // A read is confirmed first, like any linearizable one. A write has no request ID, so the router retries it only
   // after kUnavailable, which must mean that it had no effect.
   bool writes = false;
+  bool repeatable = false;  // the write may run twice, so it is retried like a read; not sent to other nodes
 };
 
 struct CopyState {

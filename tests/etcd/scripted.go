@@ -13,11 +13,27 @@ const maxTxnOperations = 128
 
 // Covers what the random requests are too small or too quick for.
 func compareScripted(p *pair) {
+	compareEmpty(p)
 	compareLimits(p)
 	compareExpiry(p)
 	compareLargeRange(p, 24, 400_000)
 	compareLargeRange(p, 24_000, 20)
 	p.finish()
+}
+
+// Nothing has been written or compacted yet.
+func compareEmpty(p *pair) {
+	p.call(&pb.LeaseLeasesRequest{})
+	p.call(&pb.LeaseTimeToLiveRequest{ID: 1})
+	p.call(&pb.LeaseKeepAliveRequest{ID: 1})
+	for _, compaction := range []int64{2, -1, 0, 0, 1, 1} {
+		for revision := int64(-2); revision <= 2; revision++ {
+			get := &pb.RangeRequest{Key: []byte("a"), Revision: revision}
+			p.call(get)
+			p.call(&pb.TxnRequest{Success: []*pb.RequestOp{operation(get)}})
+		}
+		p.call(&pb.CompactionRequest{Revision: compaction})
+	}
 }
 
 func compareLimits(p *pair) {

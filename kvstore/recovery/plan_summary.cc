@@ -82,7 +82,7 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
   } else {
     lines.emplace_back("Where a shard lacks writes, a transaction across shards may remain done in part.");
   }
-  lines.push_back(absl::StrCat("All leases are revoked, watches must restart, and versions continue above ",
+  lines.push_back(absl::StrCat("Native leases are revoked, watches must restart, and versions continue above ",
                                plan.highest_revision() + kRevisionGap, "."));
   lines.emplace_back("Each shard keeps one replica, and its others are erased. This cannot be undone.");
   return lines;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -22,6 +23,13 @@ bool IsKeyspaceHead(const BackupApi::SystemRow& row) { return row.key.starts_wit
 // the same in every release.
 uint64_t CreationIdOf(const BackupApi::SystemRow& head) {
   return ChecksumOf(absl::StrCat(head.version, " ", head.value)) | 1;
+}
+
+// No cluster knows which revisions an earlier restore of this keyspace has used, and a watcher that resumed at one of
+// them would miss events. The time in microseconds grows faster than any revision, and fits a JSON number.
+int64_t RevisionFloor(const Invocation& invocation) {
+  const auto now = static_cast<uint64_t>(absl::ToUnixMicros(absl::Now()));
+  return static_cast<int64_t>(std::max(now, invocation.NumberOf("--above-revision", 0)));
 }
 
 }  // namespace
@@ -97,7 +105,7 @@ absl::Status KeyspaceRestore::WriteAndOpen() {
     request.set_name(name);
     request.set_creation_id(CreationIdOf(head));
     request.set_head(head.value);
-    request.set_revision(static_cast<int64_t>(call_.invocation.NumberOf("--above-revision", 0)));
+    request.set_revision(RevisionFloor(call_.invocation));
     const auto opened = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Open(request, left); });
     if (!opened.ok()) return opened.status();
   }

@@ -131,10 +131,12 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
   }
   const uint64_t written = outcome.restored_keys.has_value() ? outcome.restored_keys->written : keys;
   std::string text =
-      absl::StrCat(Absl(done), " ", Counted(written, "key", "keys"), written == keys ? ", " + SizeText(bytes) : "",
-                   outcome.kept_actors ? "" : ActorsText(manifest), KeyspacesText(manifest),
-                   manifest.has_system_rows() ? ", with users and roles" : "", KeptText(manifest, outcome),
-                   SkippedLeasedKeys(manifest.leased_keys()));
+      absl::StrCat(Absl(done), " ",
+                   manifest.keyspaces().count() == 0 ? Counted(written, "key", "keys")
+                                                     : Counted(written, "native key", "native keys"),
+                   written == keys ? ", " + SizeText(bytes) : "", outcome.kept_actors ? "" : ActorsText(manifest),
+                   KeyspacesText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
+                   KeptText(manifest, outcome), SkippedLeasedKeys(manifest.leased_keys()));
   if (outcome.point_in_time.has_value()) {
     text += *outcome.point_in_time ? "; one point in time"
                                    : "; shards were read at different times, since the cluster version is below 11";

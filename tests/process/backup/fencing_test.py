@@ -293,7 +293,7 @@ class FencingTest(node.NodeTest):
         n2.kill()
         plan = self.recover("--allow-data-loss", n2.data_dir)
         self.assertIn("2 of 4 shards LOST", plan)
-        self.assertIn("All leases are revoked", plan)
+        self.assertIn("Native leases are revoked", plan)
         self.assert_fenced(n2.start(), clients, keys, highest)
 
 

@@ -60,6 +60,7 @@ class KeyspaceCase(actor_backups.ActorBackupCase):
 
     def assert_continues_above(self, client, old):
         """Watchers of the old revisions must list again, and none of those is used twice."""
-        self.assertEqual(revision(client), old + GAP)
-        self.assertEqual(next(client.watch(key=b"a", start_revision=old + 1)).compact_revision, old + GAP)
-        self.assertEqual(client.Put(key=b"new").header.revision, old + GAP + 1)
+        first = revision(client)
+        self.assertGreaterEqual(first, old + GAP)
+        self.assertEqual(next(client.watch(key=b"a", start_revision=old + 1)).compact_revision, first)
+        self.assertEqual(client.Put(key=b"new").header.revision, first + 1)

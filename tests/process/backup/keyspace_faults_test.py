@@ -9,7 +9,7 @@ import claims
 import etcd_api
 import grpc
 import node
-from keyspace_backups import GAP, LARGEST_VALUE, KeyspaceCase, contents, entry, revision
+from keyspace_backups import LARGEST_VALUE, KeyspaceCase, contents, entry, revision
 
 # Deleting these takes several commits.
 LONG_KEYS = [b"long/%04d" % i + b"." * 3990 for i in range(1500)]
@@ -32,7 +32,7 @@ class BusyBackupTest(KeyspaceCase):
         source, client = self.serve(sync_ms=100)
         target, restored = self.serve("target", shards=2)
         self.troupe(source, *self.import_words([entry(key) for key in LONG_KEYS]))
-        stop = threading.Event()
+        imported, stop = revision(client), threading.Event()
 
         def write():
             while not stop.is_set():
@@ -50,8 +50,10 @@ class BusyBackupTest(KeyspaceCase):
             call.result()
         for backup in backups:
             self.troupe(target, "restore", backup, "--keyspace=default")
-            then = client.Range(**etcd_api.ALL_KEYS, revision=revision(restored) - GAP)
-            self.assertTrue(contents(restored) == list(then.kvs), backup)
+            found = contents(restored)
+            last_put = max([imported, *(kv.mod_revision for kv in found)])
+            then = last_put if len(found) > 2 else max(last_put, calls[1].result().header.revision)
+            self.assertTrue(found == list(client.Range(**etcd_api.ALL_KEYS, revision=then).kvs), backup)
             self.troupe(target, "keyspace", "delete", "default")
 
     def test_a_keyspace_that_is_being_deleted_is_left_out_and_its_deletion_outlasts_a_crash(self):

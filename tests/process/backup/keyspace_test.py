@@ -109,9 +109,21 @@ class BackupTest(KeyspaceCase):
         self.assertNotIn("keyspaces", self.summary(*restore, "--skip-keyspaces"))
         self.assertIn("has no keyspace red", self.troupe(*restore, "--keyspace=red", code=USAGE))
         self.troupe(self.source, "-c", "set in use; keyspace delete default; keyspace delete blue")
-        self.troupe(*restore, "--keyspace=default", f"--above-revision={2 * GAP}")
+        self.troupe(*restore, "--keyspace=default")
         self.assertEqual((contents(self.client), list(self.keyspaces(self.source))), (saved, ["default"]))
-        self.assert_continues_above(self.client, 2 * GAP)
+
+    def test_a_second_restore_of_one_backup_reuses_no_revision(self):
+        def restore(*flags):
+            self.troupe(self.source, "keyspace", "delete", "default")
+            self.troupe(self.source, "restore", self.backup, "--keyspace=default", *flags)
+
+        restore()
+        seen = self.client.Put(key=b"a").header.revision
+        restore()
+        self.assertGreater(revision(self.client), seen)
+        self.assertTrue(next(self.client.watch(key=b"a", start_revision=seen + 1)).canceled)
+        restore(f"--above-revision={1 << 60}")
+        self.assert_continues_above(self.client, 1 << 60)
 
     def test_an_incremental_backup_follows_changes_and_replaces_a_damaged_file(self):
         [first] = self.backup.glob("*.rows")
@@ -172,7 +184,6 @@ class FixtureTest(KeyspaceCase):
     """formats/make_keyspaces.py has recorded these in the middle of a staged deletion."""
 
     def assert_recorded_data(self, at, client):
-        node.wait_until("the deletion is finished", lambda: revision(client) % GAP == 58)
         found = [(kv.key, kv.value, kv.mod_revision % GAP, kv.version, kv.lease) for kv in contents(client)]
         self.assertEqual(found, [(b"a", b"3", 55, 3, 0), (b"imported", b"v", 7, 3, 0), (b"leased", b"v", 56, 1, -5)])
         lease = client.LeaseTimeToLive(ID=-5, keys=True)
@@ -183,6 +194,7 @@ class FixtureTest(KeyspaceCase):
         self.unpack("keyspaces-12.tgz")
         n1 = self.node(data_dir="fixture/n1").start(etcd_api.LISTEN)
         client = etcd_api.connect(self, n1)
+        node.wait_until("the deletion is finished", lambda: revision(client) == GAP + 58)
         self.assert_recorded_data(n1, client)
         self.assertEqual(client.Range(key=b"a", revision=GAP + 54).kvs[0].value, b"2")
         self.assertEqual(client.Range(**etcd_api.ALL_KEYS, revision=GAP + 57, count_only=True).count, 1003)
@@ -191,7 +203,6 @@ class FixtureTest(KeyspaceCase):
     def test_the_backup_is_restored_with_the_whole_deletion(self):
         target, client = self.serve()
         self.troupe(target, "restore", self.unpack("keyspaces-12.tgz") / "backup")
-        self.assertEqual(revision(client), 2 * GAP + 58)
         self.assert_recorded_data(target, client)
         self.assertEqual(list(self.keyspaces(target)), ["blue", "default"])
 

@@ -402,6 +402,8 @@ class MessagingTest(BrowserCase):
         self.find("#etcd-keyspaces .warn", "loading")
         shown = [(*row[:2], row[-1]) for row in self.rows("etcd-keyspaces")]
         self.assertEqual(shown, [("blue", "open", "all"), ("red", "loading", "1 d")])
+        self.keep_picture("keyspaces", "light")
+        self.set_size(360)
         self.assert_nothing_is_cut_off(360)
         self.assert_no_complaints()
 

@@ -165,7 +165,9 @@ absl::Status AccessControl::Check(const Principal& principal, std::string_view o
 absl::Status AccessControl::CheckLogin(std::string_view operation, const RemotePeer& peer, std::string_view user,
                                        std::string_view token) {
   Principal principal{.user = Nobody(), .address = peer.address};
-  absl::Status status = peer.tls ? AuthenticateToken(token, principal) : Authenticate(peer, "", principal);
+  absl::Status status = peer.tls
+                            ? AuthenticateToken(token, principal)
+                            : absl::UnauthenticatedError("a password or token requires TLS; use an https:// endpoint");
   if (status.ok() && principal.user->name != user) status = absl::UnauthenticatedError("the token is another user's");
   if (absl::IsUnauthenticated(status)) RecordDenial(principal, operation, status);
   return status;

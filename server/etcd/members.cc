@@ -5,10 +5,11 @@
 #include "server/node/node.h"
 
 namespace troupe::etcd {
-namespace {
 
-// Only an actor can hold a name.
+// Only an actor can hold a name. `troupe actors` shows its type.
 class EtcdMember : public Actor<EtcdMember> {};
+
+namespace {
 
 std::string EtcdMemberName(const std::string& node) { return "etcd@" + node; }
 

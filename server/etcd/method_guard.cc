@@ -59,6 +59,10 @@ absl::StatusOr<Principal> EtcdGuard::Authorize(const TableRow& row, const Remote
                                                const std::string& authorization) const {
   const auto& [path, method] = row;
   AccessControl& access = backend_.access;
+  // In transitional mode, Admit would ignore this token, and its user would end up in the default keyspace.
+  if (!peer.tls && !authorization.empty() && access.mode() != TlsMode::kOff) {
+    return access.CheckLogin(path, peer, "", authorization);  // always an error without TLS
+  }
   absl::StatusOr<Principal> principal = access.Admit(OperationOf(path, method), peer, BearerToken(authorization));
   if (principal.ok()) {
     if (method.needs.has_value() && !access.Check(*principal, path, {*method.needs, ""}).ok())

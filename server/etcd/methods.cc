@@ -136,7 +136,7 @@ void ServeAuthenticate(const EtcdCall& call, const std::string& bytes) {
   if (!ParseRequest(call, bytes, request)) return;
   AccessControl& access = call.backend.access;
   const RemotePeer& peer = call.rpc->peer();
-  if (!peer.tls && access.mode() != TlsMode::kRequired) return call.rpc->Finish(kAuthNotEnabled());
+  if (access.mode() == TlsMode::kOff) return call.rpc->Finish(kAuthNotEnabled());
   absl::Status status = access.CheckLogin(call.operation.name, peer, request.name(), request.password());
   if (!status.ok() && peer.tls) status = absl::IsUnavailable(status) ? kNoLeader() : kAuthenticationFailed();
   etcdserverpb::AuthenticateResponse response;
@@ -186,8 +186,9 @@ const std::map<std::string, EtcdMethod>& EtcdMethods() {
 
 absl::Status UnsupportedMethod(const std::string& path) {
   if (path.starts_with("/troupe.")) {
-    // Troupe's clients take UNIMPLEMENTED for an old release, and advise an upgrade.
-    return absl::FailedPreconditionError("this port serves etcd's API; Troupe's clients need the port of --listen");
+    // Troupe's clients take UNIMPLEMENTED for an old release. But after any other code, they retry a session.
+    return {path.ends_with("/Session") ? absl::StatusCode::kUnimplemented : absl::StatusCode::kFailedPrecondition,
+            "this port serves etcd's API; Troupe's clients need the port of --listen"};
   }
   // The first prefix that matches counts.
   static constexpr std::pair<std::string_view, const char*> kRemedies[] = {

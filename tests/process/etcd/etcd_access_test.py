@@ -98,5 +98,16 @@ class EtcdAccessTest(tls_cluster.TlsTest):
         assert_error(self, *DENIED, lambda: next(moved))
 
 
+class EtcdTransitionalTest(tls_cluster.TlsTest):
+    def test_credentials_in_plaintext_do_not_lead_to_the_default_keyspace(self):
+        plaintext = etcd_api.connect(
+            self, self.start_tls_node(etcd_api.LISTEN, "--shards=1", "--tls-mode=transitional")
+        )
+        refused = grpc.StatusCode.UNAUTHENTICATED
+        self.assert_refused(refused, plaintext.Authenticate, name="bob", password="secret", says="requires TLS")
+        self.assert_refused(refused, plaintext.Put, key=b"a", metadata=[("token", "secret")], says="requires TLS")
+        self.assertEqual(plaintext.items(), {})
+
+
 if __name__ == "__main__":
     claims.main()

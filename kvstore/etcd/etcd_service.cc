@@ -9,7 +9,6 @@
 #include "kvstore/etcd/reply_assembly.h"
 #include "kvstore/etcd/watch_multiplexer.h"
 #include "kvstore/etcd/write_reply.h"
-#include "kvstore/store/recent_cache.h"
 
 namespace troupe::etcd {
 
@@ -47,6 +46,7 @@ struct EtcdService::Parts {
 
   // Commits a Put, DeleteRange or Txn, and then reads its ranges and previous values.
   void Change(const std::string& keyspace, RequestOp request, Duration timeout, Then<ResponseOp> then) {
+    request.DiscardUnknownFields();
     EtcdWrite write;
     if (request.has_request_put()) *write.mutable_put() = request.request_put();
     if (request.has_request_delete_range()) *write.mutable_delete_range() = request.request_delete_range();
@@ -78,7 +78,6 @@ struct EtcdService::Parts {
   const ServingNode node;
   ReplyContext replies{node};
   WatchContext watches{node};
-  RecentCache<std::string, uint64_t> keyspace_ids = {};
   std::shared_ptr<KeyspaceHost> host = nullptr;  // last, because the calls that it holds end with it
 };
 
@@ -103,6 +102,7 @@ void EtcdService::PacedRange(const std::string& keyspace, etcdserverpb::RangeReq
                              ReplyAssembly::Keep keep, Done<etcdserverpb::RangeResponse> done) {
   if (const absl::Status valid = Validate(request); !valid.ok()) return done(valid);
   auto response = std::make_unique<ResponseOp>();
+  request.DiscardUnknownFields();
   std::vector<ReplyPart> parts;
   parts.push_back({std::move(request), response.get()});
   auto finish = [response = std::move(response), done = std::move(done)](const absl::Status& status) mutable {
@@ -204,7 +204,6 @@ void EtcdService::Status(const std::string& keyspace, etcdserverpb::StatusReques
     if (!page.ok()) return done(page.status());
     const ServingNode& node = parts_->node;
     const EtcdHead& head = page->head();
-    parts_->keyspace_ids.Put(keyspace, head.id());
     etcdserverpb::StatusResponse response;
     *response.mutable_header() = node.Header(head, page->term());
     response.set_dbsize(static_cast<int64_t>(head.bytes()));
@@ -221,7 +220,7 @@ void EtcdService::Status(const std::string& keyspace, etcdserverpb::StatusReques
 
 ResponseHeader EtcdService::LocalHeader(const std::string& keyspace) const {
   EtcdHead head;
-  head.set_id(parts_->keyspace_ids.Find(keyspace).value_or(0));
+  head.set_id(parts_->node.IdOf(keyspace));
   // The term that is known here may be old, and Patroni rejects a node whose term goes back.
   return parts_->node.Header(head, /*term=*/0);
 }

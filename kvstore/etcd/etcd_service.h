@@ -79,7 +79,7 @@ class EtcdService {
   // the shard. The versions are left empty.
   void Status(const std::string& keyspace, etcdserverpb::StatusRequest request, Duration timeout,
               Done<etcdserverpb::StatusResponse> done);
-  // Needs no quorum. It has no revision or term, and the keyspace's ID only if Status has read it.
+  // Needs no quorum. It has no revision or term.
   etcdserverpb::ResponseHeader LocalHeader(const std::string& keyspace) const;
 
   // Opens a stream, which sends serialized WatchResponses until the session is destroyed, also after a half-close. With

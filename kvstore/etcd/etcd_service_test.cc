@@ -88,6 +88,7 @@ class EtcdServiceTest : public LoneStoreFixture {
     while (!result.has_value()) Run(absl::Milliseconds(5));
     if (result->ok()) {
       EXPECT_GT((*result)->header().revision(), 0);
+      EXPECT_EQ((*result)->header().cluster_id(), service_.LocalHeader(kDefaultKeyspace).cluster_id());
       (*result)->clear_header();
     }
     return *std::move(result);
@@ -166,6 +167,21 @@ TEST_F(EtcdServiceTest, EachOperationSeesTheEarlierOnes) {
       responses { response_range { header { revision: 3 } count: 1
                   kvs { key: 'b' create_revision: 3 mod_revision: 3 version: 1 } } })");
   EXPECT_EQ(response.value().DebugString(), expected.DebugString());
+}
+
+TEST_F(EtcdServiceTest, ReadsManyOperationsOfAnySize) {
+  Put("a");
+  Put("b", large_);
+  std::string request;
+  for (int i = 0; i < 128; ++i)
+    absl::StrAppend(&request, "success { request_range { key: '", i % 30 ? "a" : "b", "' } }");
+  const auto response = Call(&EtcdService::Txn, request).value();
+  for (int i = 0; i < 128; ++i) {
+    const auto& range = response.responses(i).response_range();
+    ASSERT_EQ(range.kvs_size(), 1);
+    EXPECT_EQ(range.count(), 1);
+    EXPECT_EQ(range.kvs(0).value().size(), i % 30 ? 1 : large_.size());
+  }
 }
 
 TEST_F(EtcdServiceTest, DescribesALeaseWithItsKeys) {
@@ -292,11 +308,35 @@ TEST_F(EtcdServiceTest, StalledWatchersGiveTheirMemoryToOthers) {
   EXPECT_TRUE(absl::IsUnavailable(clients_.front()->end));
 }
 
-TEST_F(EtcdServiceTest, LimitsTheMemoryOfWatches) {
+TEST_F(EtcdServiceTest, SoDoWatchersThatReadVerySlowly) {
+  for (int i = 0; i < 4; ++i) WatchAll().stalled = true;
+  Client& healthy = WatchAll();
+  Put("a", large_);
+  for (int second = 0; second < 12; ++second) {
+    EXPECT_TRUE(second > 8 || healthy.responses.empty());
+    for (const auto& client : clients_) client->unread -= client->unread / 100;
+    Run(absl::Seconds(1));
+  }
+  EXPECT_EQ(Take(healthy), "0@2 +a");
+}
+
+TEST_F(EtcdServiceTest, AKeyspaceWithTooManyWatchesLosesOnlyNewOnes) {
+  (void)KeyspaceClient(small_router_).Write("blue", Parsed<EtcdWrite>("admin { action: CREATE }"), kMaxTimeout);
+  const std::string create = "create_request { key: '" + large_ + "' }";
   Client& client = Connect();
-  for (int i = 0; i < 4; ++i) Send(client, "create_request { key: '" + large_ + "' }");
-  EXPECT_EQ(client.end, kTooManyRequests());
-  EXPECT_EQ(Send(Connect(), "create_request { key: '" + large_ + "' }"), "0@1 created");
+  EXPECT_EQ(Send(client, create), "0@1 created");
+  EXPECT_EQ(Send(client, create), "-1@1 created canceled");
+  EXPECT_EQ(Send(Connect(/*require_leader=*/false, "blue"), create), "0@1 created");
+  EXPECT_EQ(Send(client, "cancel_request {}"), "0@1 canceled");
+  EXPECT_EQ(Send(client, create), "1@1 created");
+}
+
+TEST_F(EtcdServiceTest, AFloodOfRequestsEndsOnlyItsOwnStream) {
+  Client &other = WatchAll(), &flooding = Connect();
+  const auto request = Parsed<etcdserverpb::WatchRequest>("progress_request {}");
+  for (int i = 0; i < 25'000; ++i) flooding.session->Receive(request);
+  EXPECT_EQ(Send(other, "progress_request {}"), "-1@1");
+  EXPECT_EQ(flooding.end, kTooManyRequests());
 }
 
 TEST_F(EtcdServiceTest, NoWatchOutlivesItsKeyspace) {

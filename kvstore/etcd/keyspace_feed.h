@@ -36,8 +36,9 @@ struct WatchContext {
   const std::shared_ptr<WatchStrand> strand = std::make_shared<WatchStrand>();
   // For events that are being fetched, or that clients have yet to read.
   const std::shared_ptr<ReplyPool> pool = std::make_shared<ReplyPool>(node.max_reply_bytes() / 2);
-  // For the streams themselves, their watches and their unanswered requests.
+  // For the streams and watches themselves, and for unanswered requests.
   const ReadBudget registrations{2 * node.max_reply_bytes()};
+  const ReadBudget requests{node.max_reply_bytes()};
   std::map<std::string, std::shared_ptr<KeyspaceFeed>> feeds = {};
 
   std::atomic<uint64_t> last_stream_id = 0;
@@ -54,6 +55,8 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
   static KeyspaceFeed& Join(WatchContext& context, const std::string& keyspace,
                             const std::shared_ptr<WatchMultiplexer>& stream);
   void Leave(const WatchMultiplexer& stream);
+  // Memory for a stream or a watch. Null if this keyspace has half of the node's already, or none is left.
+  ReadReservation Register(size_t bytes) const;
   // Pumps the stream once, when the feed has advanced.
   void Notify(WatchMultiplexer& stream);
 
@@ -84,6 +87,7 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
 
   WatchContext& context_;
   const std::string keyspace_;
+  const ReadBudget registrations_{context_.node.max_reply_bytes()};
   std::map<uint64_t, std::shared_ptr<WatchMultiplexer>> streams_;
   std::map<uint64_t, WatchMultiplexer*> to_notify_;
   RangeIndex<EventCursor*> cursors_;

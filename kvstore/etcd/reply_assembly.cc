@@ -43,46 +43,67 @@ ReplyAssembly::~ReplyAssembly() {
 void ReplyAssembly::ReadParts(std::vector<ReplyPart> parts, Keep keep) {
   keep_ = std::move(keep);
   parts_ = std::move(parts);
-  const bool single_key = parts_.front().range.range_end().empty();
+  const bool single_key = parts_.size() == 1 && parts_.front().range.range_end().empty();
   allowance_ = context_.node.router().read_memory().AllowGet(single_key ? kFirstBytesOfKey : kFirstBytesOfRange);
-  BeginPart();
+  ReadPages();
 }
 
-void ReplyAssembly::BeginPart() {
-  if (part_ == parts_.size()) return Finish(absl::OkStatus());
-  const ReplyPart& part = parts_[part_];
-  range_.emplace(part.range, context_.counts);
-  if (part.before.has_value()) range_->Pin(*part.before, part.incarnation);
-  used_bytes() < allowance_.bytes ? ReadPage() : ReserveFor(&ReplyAssembly::ReadPage);
-}
-
-void ReplyAssembly::ReadPage() {
-  EtcdRangeQuery query = range_->query();
-  if (query.max_items() > 0) query.set_max_bytes(memory_.has_value() ? kPageBytes : allowance_.bytes - used_bytes());
-  context_.node.leader()
-      .ReadRange(keyspace_, std::move(query), time_left())
-      .Then([self = shared_from_this()](absl::StatusOr<EtcdRangePage> page) {
-        if (!page.ok()) return self->Finish(page.status());
-        if (self->used_bytes() < kPageBytes) return self->OnPage(*page);
-        // Sorting and serializing this much would hold up the replica or the link that brought the page.
-        const auto add = [self, kept = std::make_shared<EtcdRangePage>(*std::move(page))] { self->OnPage(*kept); };
-        if (!self->context_.node.executor().RunBlocking(add)) add();
-      });
-}
-
-void ReplyAssembly::OnPage(EtcdRangePage& page) {
-  etcdserverpb::ResponseOp& into = *parts_[part_].into;
-  if (!range_->query().has_before()) {
-    *into.mutable_response_range()->mutable_header() = context_.node.Header(page.head(), page.term());
+void ReplyAssembly::ReadPages() {
+  while (open_.size() < width_ && next_part_ < parts_.size()) {
+    const ReplyPart& part = parts_[next_part_++];
+    open_.push_back({*part.into, RangeAssembly(part.range, context_.counts)});
+    if (part.before.has_value()) open_.back().range.Pin(*part.before, part.incarnation);
   }
-  const bool complete = range_->Add(page);
+  width_ = std::min(width_, open_.size());
+  const size_t max_bytes = (memory_.has_value() ? kPageBytes : allowance_.bytes - used_bytes_) / width_;
+  awaited_pages_ = width_;
+  // Once the last read is sent, another thread may own the members.
+  auto next = open_.begin();
+  for (size_t left = width_; left > 0; --left) {
+    OpenPart& part = *next++;
+    EtcdRangeQuery query = part.range.query();
+    if (query.max_items() > 0) query.set_max_bytes(max_bytes);
+    context_.node.leader()
+        .ReadRange(keyspace_, std::move(query), time_left())
+        .Then([self = shared_from_this(), &part](absl::StatusOr<EtcdRangePage> page) {
+          part.page = std::move(page);
+          self->OnPageArrived();
+        });
+  }
+}
+
+void ReplyAssembly::OnPageArrived() {
+  if (--awaited_pages_ > 0) return;
+  // Sorting and serializing a large reply would hold up the replica or the link that brought the page.
+  const auto add = [self = shared_from_this()] { self->AddPages(); };
+  if (used_bytes_ < kPageBytes || !context_.node.executor().RunBlocking(add)) add();
+}
+
+void ReplyAssembly::AddPages() {
+  bool wants_items = false;
+  auto part = open_.begin();
+  for (size_t i = 0; i < width_; ++i) {
+    if (!part->page.ok()) return Finish(part->page.status());
+    EtcdRangePage page = *std::move(part->page);
+    if (!part->range.query().has_before()) {
+      *part->into.mutable_response_range()->mutable_header() = context_.node.Header(page.head(), page.term());
+    }
+    used_bytes_ -= part->range.bytes();
+    const bool complete = part->range.Add(page);
+    used_bytes_ += part->range.bytes();
+    if (complete) {
+      MoveResult(part->range.result(), part->into);
+      part = open_.erase(part);
+    } else {
+      wants_items = wants_items || part->range.query().max_items() > 0;
+      ++part;
+    }
+  }
   if (!CheckSize()) return;
-  if (!complete) return range_->query().max_items() == 0 ? ReadPage() : ReserveFor(&ReplyAssembly::ReadPage);
-  MoveResult(range_->result(), into);
-  complete_bytes_ += range_->bytes();
-  range_.reset();
-  ++part_;
-  BeginPart();
+  if (open_.empty() && next_part_ == parts_.size()) return Finish(absl::OkStatus());
+  // Large values need larger shares, and any value fits in a whole page.
+  width_ = std::clamp<size_t>(wants_items ? width_ / 2 : width_ * 2, 1, kMaxPartsAtOnce);
+  wants_items || used_bytes_ >= allowance_.bytes ? ReserveFor(&ReplyAssembly::ReadPages) : ReadPages();
 }
 
 void ReplyAssembly::ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into) {
@@ -106,7 +127,7 @@ void ReplyAssembly::OnLeasePage(EtcdWriteResult& page) {
   lease_->set_grantedttl(page.granted_ttl());
   if (page.granted_ttl() == 0) lease_->clear_keys();  // it may have expired since the previous page
   for (std::string& key : *page.mutable_keys()) {
-    complete_bytes_ += key.size() + kItemOverheadBytes;
+    used_bytes_ += key.size() + kItemOverheadBytes;
     lease_->add_keys(std::move(key));
   }
   if (!CheckSize()) return;
@@ -117,7 +138,7 @@ void ReplyAssembly::OnLeasePage(EtcdWriteResult& page) {
 
 void ReplyAssembly::ReserveFor(void (ReplyAssembly::*read)()) {
   if (!memory_.has_value()) memory_.emplace(context_.pool);
-  memory_->Resize(used_bytes() + kPageBytes, context_.node.executor(), deadline_)
+  memory_->Resize(used_bytes_ + kPageBytes, context_.node.executor(), deadline_)
       .Then([self = shared_from_this(), read](const absl::Status& reserved) {
         if (!reserved.ok()) return self->Finish(kTooManyRequests());
         self->allowance_ = {};
@@ -127,7 +148,7 @@ void ReplyAssembly::ReserveFor(void (ReplyAssembly::*read)()) {
 
 bool ReplyAssembly::CheckSize() {
   const size_t limit = context_.node.max_reply_bytes();
-  if (used_bytes() <= limit) return true;
+  if (used_bytes_ <= limit) return true;
   Finish(absl::ResourceExhaustedError(absl::StrCat(kErrorPrefix, "the reply exceeds this node's limit of ", limit >> 20,
                                                    " MiB; read fewer keys at once")));
   return false;
@@ -135,7 +156,7 @@ bool ReplyAssembly::CheckSize() {
 
 void ReplyAssembly::Finish(absl::Status status) {
   if (Keep keep = std::exchange(keep_, nullptr); keep != nullptr && status.ok() && memory_.has_value()) {
-    memory_->TryResize(used_bytes());
+    memory_->TryResize(used_bytes_);
     Executor& executor = context_.node.executor();
     auto [released, release] = MakeFuture<void>(executor, executor.Now() + kMaxBackpressure);
     std::move(released).Then([self = shared_from_this()](const absl::Status&) {});

@@ -1,11 +1,14 @@
 // Reads the keys and values of one reply from the leader, page by page, and reserves memory before each page.
 //
-// The first page takes whatever the node's budget for gets has free, so a small reply never waits for large ones.
+// The first page takes whatever the node's budget for gets has free, so a small reply never waits for large ones. The
+// operations of a Txn are read several at a time, and then share one page's memory and one quorum round.
 #ifndef TROUPE_KVSTORE_ETCD_REPLY_ASSEMBLY_H_
 #define TROUPE_KVSTORE_ETCD_REPLY_ASSEMBLY_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -50,11 +53,17 @@ class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
   void ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into);
 
  private:
+  struct OpenPart {
+    etcdserverpb::ResponseOp& into;
+    RangeAssembly range;
+    absl::StatusOr<EtcdRangePage> page = EtcdRangePage();
+  };
+  static constexpr size_t kMaxPartsAtOnce = 32;
+
   Duration time_left() const { return deadline_ - context_.node.executor().Now(); }
-  size_t used_bytes() const { return complete_bytes_ + (range_.has_value() ? range_->bytes() : 0); }
-  void BeginPart();
-  void ReadPage();
-  void OnPage(EtcdRangePage& page);
+  void ReadPages();
+  void OnPageArrived();
+  void AddPages();
   void ReadLeasePage();
   void OnLeasePage(EtcdWriteResult& page);
   void ReserveFor(void (ReplyAssembly::*read)());
@@ -68,12 +77,14 @@ class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
   ValueAllowance allowance_;
   std::optional<ReplyMemory> memory_;  // replaces the allowance
   absl::AnyInvocable<void(absl::Status)> finish_;
-  size_t complete_bytes_ = 0;
+  size_t used_bytes_ = 0;
 
   std::vector<ReplyPart> parts_;
   Keep keep_;
-  size_t part_ = 0;
-  std::optional<RangeAssembly> range_;
+  size_t next_part_ = 0;
+  std::list<OpenPart> open_;
+  size_t width_ = kMaxPartsAtOnce;  // how many of those are read at once
+  std::atomic<size_t> awaited_pages_ = 0;
 
   EtcdWrite lease_query_;
   etcdserverpb::LeaseTimeToLiveResponse* lease_ = nullptr;

@@ -7,7 +7,9 @@
 #include <cstdint>
 
 #include "cluster/cluster.h"
+#include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/owner/keyspace_client.h"
+#include "kvstore/etcd/owner/keyspace_id.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::etcd {
@@ -21,6 +23,7 @@ class ServingNode {
   Executor& executor() const { return router_.executor(); }
   KeyspaceClient leader() const { return KeyspaceClient(router_); }
   size_t max_reply_bytes() const { return router_.budget().etcd_reply_bytes; }
+  uint64_t IdOf(const std::string& keyspace) const { return KeyspaceId(cluster_.self().cluster_id, keyspace); }
 
   etcdserverpb::ResponseHeader Header(const EtcdHead& head, uint64_t term) const {
     if (number_ == 0) {
@@ -28,7 +31,8 @@ class ServingNode {
       if (const ClusterMap::Node* self = map->Find(cluster_.self().id)) number_ = self->number;
     }
     etcdserverpb::ResponseHeader header;
-    header.set_cluster_id(head.id());
+    // Only `default` is served before it exists.
+    header.set_cluster_id(head.id() != 0 ? head.id() : IdOf(kDefaultKeyspace));
     header.set_member_id(number_);
     header.set_revision(head.revision());
     header.set_raft_term(term);

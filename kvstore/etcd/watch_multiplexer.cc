@@ -11,31 +11,34 @@ namespace {
 
 constexpr int64_t kNoWatchId = -1;
 constexpr int kProgressSeconds = 5;
-constexpr int kStalledSeconds = 3;
 // Enough for any page, and for any revision that the feed keeps.
 constexpr size_t kFetchBytes = kRecentEventBytes + WatchOutput::kRoundBytes;
 
-constexpr size_t kBytesOfStream = (2 << 10) + WatchOutput::kUnreservedBytes;
-constexpr size_t kBytesOfWatch = 640;
+constexpr size_t kBytesOfRequest = 256;
+// A few small requests of a stream may wait whatever other streams hold.
+constexpr size_t kOwnRequestBytes = 1 << 10;
+constexpr size_t kBytesOfStream = (2 << 10) + kOwnRequestBytes + WatchOutput::kUnreservedBytes;
+constexpr size_t kBytesOfWatch = 768;
 constexpr size_t kCopiesOfWatchedKey = 4;
 
-constexpr EtcdError kWatcherStalled{absl::StatusCode::kUnavailable, "the client does not read its watch stream"};
+constexpr EtcdError kWatcherStalled{absl::StatusCode::kUnavailable, "the client reads its watch stream too slowly"};
 
 }  // namespace
 
 class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::WatchRequest> {
  public:
   Session(WatchContext& context, const std::string& keyspace, std::shared_ptr<WatchMultiplexer> stream)
-      : strand_(context.strand), registrations_(context.registrations), stream_(std::move(stream)) {
+      : strand_(context.strand), shared_memory_(context.requests), stream_(std::move(stream)) {
     strand_->Post([stream = stream_, keyspace] {
       ++stream->context_.streams;
       stream->feed_ = &KeyspaceFeed::Join(stream->context_, keyspace, stream);
+      stream->registration_ = stream->feed_->Register(kBytesOfStream);
+      if (stream->registration_ == nullptr) stream->Finish(kTooManyRequests());
     });
-    registration_ = Register(kBytesOfStream);
   }
 
   ~Session() override {
-    strand_->Post([stream = std::move(stream_), registration = std::move(registration_)] {
+    strand_->Post([stream = std::move(stream_)] {
       --stream->context_.streams;
       stream->Stop();
       stream->feed_->Leave(*stream);
@@ -43,12 +46,16 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
   }
 
   void Receive(etcdserverpb::WatchRequest request) override {
+    if (refused_) return;
     request.DiscardUnknownFields();
-    ReadReservation registration = Register(kBytesOfWatch + kCopiesOfWatchedKey * request.ByteSizeLong());
-    if (registration == nullptr) return;
-    strand_->Post([stream = stream_, request = std::move(request), registration = std::move(registration)]() mutable {
+    const size_t bytes = kBytesOfRequest + request.SpaceUsedLong();
+    ReadReservation memory = shared_memory_.TryReserve(bytes);
+    if (memory == nullptr && bytes <= kOwnRequestBytes) memory = own_memory_.TryReserve(bytes);
+    refused_ = memory == nullptr;
+    if (refused_) return strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
+    strand_->Post([stream = stream_, request = std::move(request), memory = std::move(memory)]() mutable {
       if (stream->stopped_) return;
-      stream->requests_.push_back({std::move(request), std::move(registration), stream->feed_->Synchronize()});
+      stream->requests_.push_back({std::move(request), std::move(memory), stream->feed_->Synchronize()});
       stream->feed_->Notify(*stream);
     });
   }
@@ -56,19 +63,10 @@ class WatchMultiplexer::Session final : public ClientSession<etcdserverpb::Watch
   bool Drain() override { return true; }
 
  private:
-  // Finishes the stream if there is no room.
-  ReadReservation Register(size_t bytes) {
-    if (refused_) return nullptr;
-    ReadReservation registration = registrations_.TryReserve(bytes);
-    refused_ = registration == nullptr;
-    if (refused_) strand_->Post([stream = stream_] { stream->Finish(kTooManyRequests()); });
-    return registration;
-  }
-
   const std::shared_ptr<WatchStrand> strand_;
-  const ReadBudget registrations_;
+  const ReadBudget shared_memory_;
+  const ReadBudget own_memory_{kOwnRequestBytes};
   std::shared_ptr<WatchMultiplexer> stream_;
-  ReadReservation registration_;
   bool refused_ = false;
 };
 
@@ -88,7 +86,7 @@ WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, s
 
 void WatchMultiplexer::Answer(Request& request) {
   if (request.message.has_create_request()) {
-    Create(std::move(*request.message.mutable_create_request()), std::move(request.registration));
+    Create(std::move(*request.message.mutable_create_request()));
   } else if (request.message.has_cancel_request()) {
     Cancel(request.message.cancel_request().watch_id());
   } else if (request.message.has_progress_request()) {
@@ -96,7 +94,7 @@ void WatchMultiplexer::Answer(Request& request) {
   }
 }
 
-void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, ReadReservation registration) {
+void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request) {
   if (request.key().empty()) request.set_key(std::string(1, '\0'));
   const int64_t start = request.start_revision(), now = feed_->revision();
   EventFilter filter{.keys = BoundsOfRange(request.key(), request.range_end()),
@@ -107,6 +105,7 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, ReadRese
     if (excluded == etcdserverpb::WatchCreateRequest::NODELETE) filter.deletes = false;
   }
 
+  ReadReservation registration = feed_->Register(kBytesOfWatch + kCopiesOfWatchedKey * request.ByteSizeLong());
   int64_t id = request.watch_id();
   etcdserverpb::WatchResponse response = Response(kNoWatchId, now);
   response.set_created(true);
@@ -116,6 +115,8 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request, ReadRese
     response.set_cancel_reason("mvcc: watcher range is empty");
   } else if (id != 0 && cursors_.contains(id)) {
     response.set_cancel_reason("mvcc: duplicate watch ID provided on the WatchStream");
+  } else if (registration == nullptr) {
+    response.set_cancel_reason(std::string(kTooManyRequests().message()));
   }
   response.set_canceled(!response.cancel_reason().empty());
   if (response.canceled()) return output_.Send(std::move(response));
@@ -187,7 +188,7 @@ void WatchMultiplexer::CancelBelow(int64_t revision, int64_t compact_revision) {
 
 void WatchMultiplexer::Tick(bool leaderless, bool short_of_memory) {
   if (leaderless && require_leader_) return Finish(kNoLeader());
-  const bool stalled = blocked_ && output_.CountStalledSeconds() >= kStalledSeconds;
+  const bool stalled = blocked_ && output_.TickAndCheckStalled();
   if (stalled && short_of_memory && (output_.holds_memory() || fetch_ != nullptr)) return Finish(kWatcherStalled());
   if (fetch_ != nullptr && fetch_->state == Fetch::State::kFailed && !leaderless) EndFetch();
   if (++seconds_ % kProgressSeconds != 0) return;

@@ -59,7 +59,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   using Cursor = std::shared_ptr<EventCursor>;
   struct Request {
     etcdserverpb::WatchRequest message;
-    ReadReservation registration;
+    ReadReservation memory;
     uint64_t ticket;
   };
   // Gets a cursor the memory for its next revision, and the events too unless the feed has them.
@@ -73,7 +73,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   };
 
   void Answer(Request& request);
-  void Create(etcdserverpb::WatchCreateRequest request, ReadReservation registration);
+  void Create(etcdserverpb::WatchCreateRequest request);
   void Cancel(int64_t id);
   void Retire(EventCursor& cursor);
   void Stop();
@@ -99,6 +99,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   const uint64_t id_;
   const bool require_leader_;
   KeyspaceFeed* feed_ = nullptr;
+  ReadReservation registration_;
   WatchOutput output_;
   bool blocked_ = false;  // until the client has read all
   bool stopped_ = false;

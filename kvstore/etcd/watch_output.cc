@@ -12,11 +12,16 @@ namespace {
 constexpr size_t kFragmentBytes = 2 << 20;
 constexpr uint8_t kEventsTag = (etcdserverpb::WatchResponse::kEventsFieldNumber << 3) | 2;
 
+constexpr size_t kStalledSeconds = 3;
+constexpr size_t kRoundSeconds = 10;
+constexpr size_t kMinBytesPerSecond = 1 << 20;
+
 }  // namespace
 
 void WatchOutput::BeginRound(std::unique_ptr<ReplyMemory> reserved) {
   if (reserved != nullptr) memory_ = std::move(reserved);
   unread_ = sink_->unread_bytes();
+  round_seconds_ = 0;
   stalled_seconds_ = 0;
 }
 
@@ -57,10 +62,11 @@ bool WatchOutput::EndRound() {
   return blocks;
 }
 
-int WatchOutput::CountStalledSeconds() {
+bool WatchOutput::TickAndCheckStalled() {
   const size_t before = std::exchange(unread_, sink_->unread_bytes());
   stalled_seconds_ = unread_ > 0 && unread_ >= before ? stalled_seconds_ + 1 : 0;
-  return stalled_seconds_;
+  ++round_seconds_;
+  return stalled_seconds_ >= kStalledSeconds || round_seconds_ >= kRoundSeconds + memory_->bytes() / kMinBytesPerSecond;
 }
 
 }  // namespace troupe::etcd

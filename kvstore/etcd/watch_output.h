@@ -33,8 +33,8 @@ class WatchOutput {
   // Returns whether the client must read all of it before the next round.
   bool EndRound();
 
-  // Call it every second. Returns for how many the client has had something to read and has not read any of it.
-  int CountStalledSeconds();
+  // Call it every second between rounds. Returns whether the client has stopped reading, or reads very slowly.
+  bool TickAndCheckStalled();
   bool holds_memory() const { return memory_->bytes() > 0; }
   ClientSink& sink() { return *sink_; }
 
@@ -42,7 +42,8 @@ class WatchOutput {
   const std::shared_ptr<ClientSink> sink_;
   std::unique_ptr<ReplyMemory> memory_;
   size_t unread_ = 0;  // at least the sink's
-  int stalled_seconds_ = 0;
+  size_t round_seconds_ = 0;
+  size_t stalled_seconds_ = 0;
 };
 
 }  // namespace troupe::etcd

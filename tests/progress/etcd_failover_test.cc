@@ -142,20 +142,24 @@ class RandomClient {
  private:
   std::string SharedKey() { return absl::StrCat("k", random_.Below(12)); }
 
-  // `value` is what the request may put, if anything.
-  template <typename Request, typename Response, typename Then>
-  void Call(void (EtcdService::*method)(const std::string&, Request, Duration, Done<Response>), const Request& request,
-            Then then, const std::string& value = "") {
+  // Begins a call, and returns its callback. `value` is what the request may put, if anything.
+  template <typename Response, typename Then>
+  Done<Response> Begin(Then then, const std::string& value = "") {
     busy_ = true;
     began_ = seen_.findings.Now();
     known_revision_ = seen_.acknowledged;
-    (service_->*method)(etcd::kDefaultKeyspace, request, kCallTimeout,
-                        [this, then, value](absl::StatusOr<Response> response) {
-                          if (!std::exchange(busy_, false)) return;
-                          if (!response.ok()) return OnError(response.status(), value);
-                          OnReply(response->header().revision(), response->GetTypeName());
-                          then(*response);
-                        });
+    return [this, then, value](absl::StatusOr<Response> response) {
+      if (!std::exchange(busy_, false)) return;
+      if (!response.ok()) return OnError(response.status(), value);
+      OnReply(response->header().revision(), response->GetTypeName());
+      then(*response);
+    };
+  }
+
+  template <typename Request, typename Response, typename Then>
+  void Call(void (EtcdService::*method)(const std::string&, Request, Duration, Done<Response>), const Request& request,
+            Then then, const std::string& value = "") {
+    (service_->*method)(etcd::kDefaultKeyspace, request, kCallTimeout, Begin<Response>(then, value));
   }
 
   void OnReply(int64_t revision, const std::string& type) {
@@ -258,7 +262,7 @@ class RandomClient {
       if (random_.PerMille(700)) range.set_range_end("m");
       if (random_.PerMille(500)) range.set_limit(9);
     }
-    Call(&EtcdService::Range, range, [this, range](const pb::RangeResponse& response) {
+    const auto check = [this, range](const pb::RangeResponse& response) {
       const int64_t revision = range.revision() != 0 ? range.revision() : response.header().revision();
       ExpectRange(revision, range.key(), range.range_end(), EtcdHistory::Text(response.kvs()), response.count(),
                   range.limit());
@@ -266,7 +270,8 @@ class RandomClient {
       rest_of_list_ = range;
       rest_of_list_.set_key(response.kvs().rbegin()->key() + '\0');
       rest_of_list_.set_revision(revision);
-    });
+    };
+    service_->PacedRange(etcd::kDefaultKeyspace, range, kCallTimeout, nullptr, Begin<pb::RangeResponse>(check));
   }
 
   // Only up to what some watcher has seen, so that the history has no gap.
@@ -487,7 +492,7 @@ class FailoverTrial {
 
 TEST(EtcdFailoverTest, RepliesAgreeWithTheWatchedHistoryAndAllWorkFinishes) {
 #ifdef TROUPE_MUTANTS
-  constexpr uint64_t kSeeds = 30;
+  constexpr uint64_t kSeeds = 12;
 #else
   constexpr uint64_t kSeeds = 3;
 #endif

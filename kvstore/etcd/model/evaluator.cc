@@ -61,8 +61,15 @@ absl::Status CheckPreviousValuesFit(const KeyBounds& bounds, RowDraft& draft) {
 }
 
 // A purge that has begun is finished, whatever `revision` is.
-Position EndOfPurge(const EtcdHead& head, int64_t revision) {
-  return {std::max(head.purge_floor(), std::min(revision, head.compacted())), 0};
+int64_t FloorOfPurge(const EtcdHead& head, int64_t revision) {
+  return std::max(head.purge_floor(), std::min(revision, head.compacted()));
+}
+
+// The events at the previous floor were kept for watches, so they are visited again.
+void RaisePurgeFloor(int64_t floor, EtcdHead& head) {
+  if (floor <= head.purge_floor()) return;
+  *head.mutable_purged() = std::min(Position::Of(head.purged()), Position{head.purge_floor(), 0}).ToProto();
+  head.set_purge_floor(floor);
 }
 
 bool IsWellFormed(char type, std::string_view row) {
@@ -91,7 +98,8 @@ bool EraseRows(char type, RowDraft& draft) {
 bool IsDeferred(const absl::Status& status) { return status.message() == kDeferredText; }
 
 bool NeedsPurge(const EtcdHead& head, int64_t revision) {
-  return Position::Of(head.purged()) < EndOfPurge(head, revision);
+  const int64_t floor = FloorOfPurge(head, revision);
+  return floor > 0 && head.purged().revision() <= floor;
 }
 
 absl::Status Evaluator::Apply(Change change) {
@@ -235,7 +243,9 @@ absl::Status Evaluator::Purge(int64_t revision) {
   if (!NeedsPurge(batch_.head, revision)) return absl::OkStatus();
   return Apply([&](RowDraft& draft) {
     if (draft.head().has_staged() || draft.ShouldYield()) return DeferredError();
-    const Position end = EndOfPurge(draft.head(), revision);
+    RaisePurgeFloor(FloorOfPurge(draft.head(), revision), draft.mutable_head());
+    // This includes the floor. A full keyspace takes no put, so its last deletion must be able to free space.
+    const Position end = Position::After(draft.head().purge_floor());
     Position next = end;
     size_t events = 0;
     draft.rows().VisitEvents(Position::Of(draft.head().purged()), end, [&](const EventRow& event) {
@@ -246,7 +256,6 @@ absl::Status Evaluator::Purge(int64_t revision) {
       draft.Purge(event);
       return true;
     });
-    draft.mutable_head().set_purge_floor(end.revision);
     *draft.mutable_head().mutable_purged() = next.ToProto();
     return absl::OkStatus();
   });
@@ -301,7 +310,7 @@ absl::Status Evaluator::Open(const std::string& cluster_id, uint64_t incarnation
   head.set_closed(EtcdHead::OPEN);
   head.set_revision(head.revision() + gap);
   head.set_compacted(head.revision());
-  head.set_purge_floor(head.revision());
+  RaisePurgeFloor(head.revision(), head);
   batch_.changed = true;
   return absl::OkStatus();
 }

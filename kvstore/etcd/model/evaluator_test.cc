@@ -98,6 +98,7 @@ TEST_F(EvaluatorTest, AFullKeyspaceRefusesOnlyPutsAndGrants) {
   EXPECT_TRUE(evaluator().Compact(head_.revision()).ok());
   EXPECT_FALSE(keyspace_.batch.adds_data);
   keyspace_.Purge();
+  EXPECT_EQ(head_.bytes(), 0U);
   EXPECT_TRUE(Put("a").ok());
 }
 
@@ -180,6 +181,8 @@ TEST(EtcdValidationTest, Transactions) {
   const auto nested = [](const std::string& txn) { return "success {request_txn {" + txn + "}} "; };
   std::string half;
   for (int i = 0; i < kMaxTxnOperations / 2; ++i) half += "compare {key: 'a'} ";
+  std::string wide;
+  for (int i = 0; i < kMaxTxnOperations / 2; ++i) wide += nested(half);
   const std::pair<std::string, absl::Status> cases[] = {
       {"compare {}", kKeyNotProvided()},
       {"failure {}", kKeyNotFound()},
@@ -187,6 +190,7 @@ TEST(EtcdValidationTest, Transactions) {
       {"failure {request_put {key: 'a' value: 'v' ignore_value: true}}", kValueProvided()},
       {"failure {request_put {key: 'a' lease: 1 ignore_lease: true}}", kLeaseProvided()},
       {"failure {request_put {key: '" + std::string(kMaxEtcdKeyBytes + 1, 'k') + "'}}", kRequestTooLarge()},
+      {wide, kTooManyOperations()},
       {half + nested(half), {}},
       {half + nested(half + "compare {key: 'a'}"), kTooManyOperations()},
       {"failure" + put + "failure" + put, kDuplicateKey()},

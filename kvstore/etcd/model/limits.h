@@ -10,13 +10,13 @@
 namespace troupe::etcd {
 
 inline constexpr char kDefaultKeyspace[] = "default";
-inline constexpr size_t kMaxKeyspaceNameBytes = 63;
 inline constexpr uint64_t kDefaultQuotaBytes = uint64_t{8} << 30;
 inline constexpr absl::Duration kDefaultHistory = absl::Hours(24);
 
 inline constexpr size_t kMaxEtcdRequestBytes = 1536 << 10;
 inline constexpr size_t kMaxEtcdKeyBytes = 4000;
-inline constexpr int kMaxTxnOperations = 128;
+inline constexpr int kMaxTxnOperations = 128;       // in one list
+inline constexpr size_t kMaxNestedTxnSteps = 4096;  // comparisons and operations at all depths
 // An event's row. With `ignore_value`, its key and value still came in one request.
 inline constexpr size_t kMaxRowValueBytes = kMaxEtcdRequestBytes + 128;
 

@@ -85,7 +85,7 @@ absl::Status ChoosePath(const etcdserverpb::TxnRequest& txn, RowDraft& draft, Et
     }
     if (!status.ok()) return status;
   }
-  return path.size() > draft.limits().read_rows ? kRequestTooLarge() : absl::OkStatus();
+  return absl::OkStatus();
 }
 
 // Runs checked operations in order.

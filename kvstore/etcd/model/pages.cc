@@ -24,13 +24,13 @@ absl::StatusOr<EtcdHead> ReadOpenHead(const RowSource& source, std::string_view 
   return *std::move(head);
 }
 
-// Whether all that `rows` has read at or after `position` was intact. A purge explains a missing row, so it comes
+// Whether all that `rows` has read from `revision` on was intact. A purge explains a missing row, so it comes
 // first.
 absl::Status CheckAfterReading(const RowSource& source, const RowReader& rows, const EtcdHead& first,
-                               Position position) {
+                               int64_t revision) {
   const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, first.cluster_id(), first.incarnation());
   if (!head.ok()) return head.status();
-  return position.revision < head->purge_floor() ? kCompacted() : rows.status();
+  return revision < head->purge_floor() ? kCompacted() : rows.status();
 }
 
 void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item) {
@@ -54,6 +54,7 @@ absl::StatusOr<Position> PositionToRead(const EtcdRangeQuery& query, const EtcdH
   const Position latest = Position::After(head.revision());
   if (query.has_before()) {
     if (Position::Of(query.before()) > latest) return kFutureRevision();
+    if (query.before().revision() <= head.purge_floor()) return kCompacted();
     return Position::Of(query.before());
   }
   if (query.revision() <= 0) return latest;
@@ -143,7 +144,8 @@ absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string
 
   RowReader rows(source);
   FillRangePage(rows, query, source.limits.page_rows, page);
-  if (absl::Status intact = CheckAfterReading(source, rows, page.head(), *before); !intact.ok()) return intact;
+  if (absl::Status intact = CheckAfterReading(source, rows, page.head(), before->revision - 1); !intact.ok())
+    return intact;
   return page;
 }
 
@@ -160,7 +162,7 @@ absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string
 
   RowReader rows(source);
   FillEventPage(rows, query, source.limits, page);
-  const absl::Status intact = CheckAfterReading(source, rows, *head, from);
+  const absl::Status intact = CheckAfterReading(source, rows, *head, from.revision);
   if (intact.ok()) return page;
   // A purge began meanwhile. The second attempt reports that with the new head, and reads no events.
   if (intact == kCompacted()) return ReadEventPage(source, cluster_id, query);

@@ -61,7 +61,8 @@ void RowDraft::Supersede(std::string_view key, const KeyMetadata& latest, const 
   }
   ++next_.index;
   EtcdHead& totals = mutable_head();
-  totals.set_bytes(totals.bytes() + ChangeBytes(key.size(), value.size()));
+  // Tombstones are free, or those at the floor could keep an emptied keyspace full.
+  if (metadata.live()) totals.set_bytes(totals.bytes() + ChangeBytes(key.size(), value.size()));
   totals.set_keys(totals.keys() + metadata.live() - latest.live());
 }
 
@@ -73,16 +74,17 @@ void RowDraft::Purge(const EventRow& event) {
   Discard(event.key, event.metadata.position, keys().Older(event.key, event.metadata.position));
 }
 
-// Does nothing unless the row describes the change at `position`.
+// Does nothing unless the row describes the change at `position`, and that is below the floor.
 void RowDraft::Discard(std::string_view key, Position position, const std::string& metadata_row) {
   const KeyMetadata metadata = rows_.Metadata(metadata_row);
-  if (metadata.position != position) return;
+  if (metadata.position != position || position.revision >= head().purge_floor()) return;
   Write(metadata_row, std::nullopt);
   Write(keys().Event(position), std::nullopt);
   ReleaseBytes(key, metadata);
 }
 
 void RowDraft::ReleaseBytes(std::string_view key, const KeyMetadata& metadata) {
+  if (!metadata.live()) return;
   mutable_head().set_bytes(head().bytes() - std::min(head().bytes(), ChangeBytes(key.size(), metadata.value_bytes)));
 }
 

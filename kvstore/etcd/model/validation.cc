@@ -71,6 +71,14 @@ absl::Status CheckRequestSize(const google::protobuf::MessageLite& request) {
   return request.ByteSizeLong() > kMaxEtcdRequestBytes ? kRequestTooLarge() : absl::OkStatus();
 }
 
+size_t CountSteps(const etcdserverpb::TxnRequest& txn) {
+  size_t steps = txn.compare_size();
+  for (const auto* branch : {&txn.success(), &txn.failure()}) {
+    for (const etcdserverpb::RequestOp& operation : *branch) steps += 1 + CountSteps(operation.request_txn());
+  }
+  return steps;
+}
+
 absl::Status ValidateLists(const etcdserverpb::TxnRequest& txn, int max_operations);
 
 absl::Status ValidateOperation(const etcdserverpb::RequestOp& operation, int max_operations) {
@@ -117,10 +125,13 @@ absl::Status Validate(const etcdserverpb::DeleteRangeRequest& request) {
 }
 
 absl::Status Validate(const etcdserverpb::TxnRequest& request) {
+  if (CountSteps(request) > kMaxNestedTxnSteps) return kTooManyOperations();
   if (absl::Status valid = ValidateLists(request, kMaxTxnOperations); !valid.ok()) return valid;
   if (!BranchWrites().Collect(request.success()) || !BranchWrites().Collect(request.failure())) return kDuplicateKey();
   return CheckRequestSize(request);
 }
+
+size_t ParsedOverheadBytes(const etcdserverpb::TxnRequest& request) { return 256 * CountSteps(request); }
 
 bool IsReadOnly(const etcdserverpb::TxnRequest& request) {
   const auto reads = [](const etcdserverpb::RequestOp& operation) {
@@ -133,8 +144,7 @@ bool IsReadOnly(const etcdserverpb::TxnRequest& request) {
 
 absl::Status CheckKeyspaceName(std::string_view name) {
   if (IsKeyspaceName(name)) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("a keyspace's name has 1 to ", kMaxKeyspaceNameBytes, " letters, digits and hyphens"));
+  return absl::InvalidArgumentError("a keyspace's name has 1 to 63 letters, digits and hyphens");
 }
 
 }  // namespace troupe::etcd

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_ETCD_MODEL_VALIDATION_H_
 #define TROUPE_KVSTORE_ETCD_MODEL_VALIDATION_H_
 
+#include <cstddef>
 #include <string_view>
 
 #include "absl/status/status.h"
@@ -13,6 +14,9 @@ absl::Status Validate(const etcdserverpb::RangeRequest& request);
 absl::Status Validate(const etcdserverpb::PutRequest& request);
 absl::Status Validate(const etcdserverpb::DeleteRangeRequest& request);
 absl::Status Validate(const etcdserverpb::TxnRequest& request);
+
+// About how much more memory it takes than its wire form.
+size_t ParsedOverheadBytes(const etcdserverpb::TxnRequest& request);
 
 // Whether no branch, at any depth, puts or deletes.
 bool IsReadOnly(const etcdserverpb::TxnRequest& request);

@@ -18,6 +18,10 @@ from etcd_programs import ProgramsTest
 NOT_APPLICABLE = [
     "TestGetListStreamMultiChunk",
     "TestList/rangeStream=true",
+    "TestWatchChanSync/RangeStream",
+    "TestWatchChanSyncStreamCompactionError",
+    "TestWatchChanSyncStreamMatchesPaginated",
+    "TestWatchChanSyncStreamMetrics/success_records_a_listStream_request",
 ]
 
 

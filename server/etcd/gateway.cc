@@ -21,8 +21,8 @@ constexpr size_t kGatewayOpenBodyBytes = 4 << 10;
 
 std::shared_ptr<WebSocketLedger> NewGatewayLedger(size_t buffer_bytes) {
   const size_t half = std::max(buffer_bytes / 2, 2 * kGatewayBodyBytes);
-  return std::make_shared<WebSocketLedger>(Amounts{2 * kGatewayConnections, 2 * half, 2 * half, 2 * half},
-                                           Amounts{kGatewayConnections, half, half, half});
+  return std::make_shared<WebSocketLedger>(Amounts{2 * kGatewayConnections, 2 * half, 2 * half, SIZE_MAX},
+                                           Amounts{kGatewayConnections, half, half, 0});
 }
 
 absl::Status CheckBodyLength(const GatewayRoute& route, const HttpRequest& request) {

@@ -27,8 +27,8 @@ class GatewayExchange;
 // Works on a thread of its own. Its functions may be called on any other.
 class JsonGateway {
  public:
-  // `methods` must outlive it. `buffer_bytes` limits each of: HTTP bodies, running requests, queued responses, and
-  // unread messages of streams. One call may have half of each.
+  // `methods` must outlive it. `buffer_bytes` limits each of: HTTP bodies, running requests, and queued responses.
+  // One call may have half. The service limits what watches hold.
   JsonGateway(const ClientMethods& methods, size_t buffer_bytes);
   ~JsonGateway();
 

@@ -1,5 +1,6 @@
 #include "server/etcd/gateway_exchange.h"
 
+#include <atomic>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -16,8 +17,8 @@ constexpr Duration kGatewayResponseTimeout = absl::Seconds(25);
 constexpr Duration kEndedWatchTimeout = absl::Seconds(1);
 // A message may be larger than all that an HttpStream holds.
 constexpr size_t kGatewayPieceBytes = 32 << 10;
-// Small events still flow while stalled clients hold the budget.
-constexpr size_t kUnchargedJsonBytes = 4 << 10;
+
+}  // namespace
 
 class GatewayCall final : public WebSocketCall {
  public:
@@ -26,12 +27,14 @@ class GatewayCall final : public WebSocketCall {
         requires_leader_(request.Header("grpc-metadata-hasleader") == "true") {}
 
   bool requires_leader() const override { return requires_leader_; }
+  // The service limits the unread bytes of all watches, and ends stalled ones, so it must see the JSON too.
+  size_t untaken() const override { return WebSocketCall::untaken() + unsent_json_; }
+  void set_unsent_json(size_t bytes) { unsent_json_ = bytes; }
 
  private:
   const bool requires_leader_;
+  std::atomic<size_t> unsent_json_ = 0;
 };
-
-}  // namespace
 
 GatewayExchange::GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller,
                                  HttpServer::Respond respond)
@@ -39,7 +42,6 @@ GatewayExchange::GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebS
 
 GatewayExchange::~GatewayExchange() {
   caller_->Disconnect();
-  caller_->share().Give(Held::kStreamBytes, charged_);
   if (call_ != nullptr) call_->MarkGone();
 }
 
@@ -70,6 +72,7 @@ bool GatewayExchange::Advance() {
     return !http_stream_->gone();
   }
   while (json_.empty() || route_.kind != GatewayRoute::Kind::kWatch) {
+    call_->set_unsent_json(0);
     std::optional<WebSocketCall::Output> output = call_->Next(/*window_open=*/true);
     if (!output.has_value()) return true;
     caller_->share().Give(call_->charged_kind(), output->charged);
@@ -95,11 +98,6 @@ void GatewayExchange::Drain() {
 absl::Status GatewayExchange::Append(const std::string& serialized) {
   absl::StatusOr<std::string> line = route_.PrintResponse(serialized);
   if (!line.ok()) return line.status();
-  // The HTTP server counts the other responses.
-  if (route_.kind == GatewayRoute::Kind::kWatch && line->size() > kUnchargedJsonBytes) {
-    if (!caller_->share().Take(Held::kStreamBytes, line->size())) return kTooManyRequests();
-    charged_ = line->size();
-  }
   json_ = std::move(json_) + *std::move(line);
   return absl::OkStatus();
 }
@@ -110,6 +108,7 @@ void GatewayExchange::SendPiece() {
     answer.stream = http_stream_ = std::make_shared<HttpStream>();
     SendAnswer(std::move(answer));
   }
+  call_->set_unsent_json(json_.size() - sent_);
   http_stream_->Send(std::string_view(json_).substr(sent_, kGatewayPieceBytes));
   http_stream_->WhenTaken([caller = caller_] { caller->MarkReady(0); });
   waiting_since_ = EventLoop::Now();
@@ -117,7 +116,6 @@ void GatewayExchange::SendPiece() {
   if (sent_ < json_.size()) return;
   std::string().swap(json_);
   sent_ = 0;
-  caller_->share().Give(Held::kStreamBytes, std::exchange(charged_, 0));
 }
 
 void GatewayExchange::Finish(const absl::Status& status) {

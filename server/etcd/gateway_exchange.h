@@ -13,6 +13,8 @@
 
 namespace troupe::etcd {
 
+class GatewayCall;
+
 // Only the HTTP server's thread may use it. Its destruction cancels the call.
 class GatewayExchange {
  public:
@@ -35,13 +37,12 @@ class GatewayExchange {
   const GatewayRoute& route_;
   const std::shared_ptr<WebSocketCaller> caller_;
   const HttpServer::Respond respond_;
-  std::shared_ptr<WebSocketCall> call_;
+  std::shared_ptr<GatewayCall> call_;
   std::unique_ptr<RpcStream> rpc_stream_;
   std::shared_ptr<HttpStream> http_stream_;   // of a watch, from its first message on
   Instant waiting_since_ = EventLoop::Now();  // for the response to begin, or for the client to take a piece
   std::string json_;
-  size_t sent_ = 0;     // the bytes of json_ that http_stream_ has got
-  size_t charged_ = 0;  // to the caller's share, for json_
+  size_t sent_ = 0;  // the bytes of json_ that http_stream_ has got
 };
 
 }  // namespace troupe::etcd

@@ -85,7 +85,7 @@ class GatewayTest(GatewayCase):
         self.assertEqual(self.post("watch", b"{", 400)["error"]["code"], 3)
         self.assertEqual(self.post("kv/range", {"key": KEY})["header"]["revision"], "1")
 
-    def test_a_watch_carries_large_events_and_ends_when_the_node_stops(self):
+    def test_a_watch_carries_large_events_and_does_not_hold_up_a_stop(self):
         stream = self.watch()
         for value in (b64(b"x" * 1_200_000), b64(b"small")):
             self.post("kv/put", {"key": KEY, "value": value})

@@ -124,7 +124,7 @@ void KeyspaceHost::Write(ShardId shard, const std::string& payload, Reply<Listen
   OwnerRequest request{.bytes = payload.size() + kRequestOverheadBytes};
   if (absl::Status valid = ParseCall(payload, router_.map(), shard, request.write); !valid.ok()) return reply(valid);
   // Small operations take many times their size on the wire.
-  if (request.write.has_txn()) request.bytes = request.write.SpaceUsedLong() + kRequestOverheadBytes;
+  if (request.write.has_txn()) request.bytes += ParsedOverheadBytes(request.write.txn());
   // A backlog of writes must not make leases expire.
   if (!request.write.has_renew() || payload.size() > kRequestOverheadBytes) {
     request.memory = write_memory_.TryReserve(request.bytes);

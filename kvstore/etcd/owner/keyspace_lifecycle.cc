@@ -4,13 +4,14 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/etcd/owner/keyspace_id.h"
 #include "kvstore/store/raise_revision.h"
 
 namespace troupe::etcd {
 
 void KeyspaceLifecycle::PrepareHead() {
   head_ = EmptyHead();
-  head_.set_id(NewId());
+  head_.set_id(KeyspaceId(env_.cluster_id, env_.source.keyspace));
   head_.set_incarnation(NewId());
   head_.set_cluster_id(env_.cluster_id);
   head_.set_checkpoint_ms(env_.clock);
@@ -96,6 +97,7 @@ absl::Status KeyspaceLifecycle::Open(int64_t above_revision) {
   const int64_t gap =
       static_cast<int64_t>(kRevisionGap) + std::max(above_revision, head_.revision()) - head_.revision();
   if (absl::Status opened = evaluator_.Open(env_.cluster_id, NewId(), gap); !opened.ok()) return opened;
+  head_.set_id(KeyspaceId(env_.cluster_id, env_.source.keyspace));
   head_.set_opened_ms(env_.clock);
   head_.set_checkpoint_ms(env_.clock);
   head_.set_checkpoint_revision(head_.revision());

@@ -8,8 +8,7 @@ namespace {
 
 constexpr std::string_view kHelp =
     R"(Runs one Troupe node until SIGTERM or Ctrl-C. Without TLS, every caller has full access.
-  troupe-node --name=n1                                                 bootstrap a cluster
-  troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to it
+  troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to a cluster
   troupe-node recover --help                                            after a loss of quorum
 --name=NAME            unique node name, of 1 to 63 characters from a-z 0-9 - _ . (default n1)
 --listen=HOST:PORT     address for clients and peers; 0.0.0.0 for all (default 127.0.0.1:7101)

@@ -56,7 +56,7 @@ void ServeRange(const EtcdCall& call, const std::string& bytes) {
   etcdserverpb::RangeRequest request;
   if (!ParseRequest(call, bytes, request)) return;
   const auto keep = [rpc = call.rpc](std::shared_ptr<void> memory) { rpc->KeepUntilOver(std::move(memory)); };
-  call.backend.node.etcd().PacedRange(call.keyspace, std::move(request), TimeoutFor(call), keep, ReplyTo(call.rpc));
+  call.backend.node.etcd().Range(call.keyspace, std::move(request), TimeoutFor(call), keep, ReplyTo(call.rpc));
 }
 
 void ServeTxn(const EtcdCall& call, const std::string& bytes) {
@@ -103,6 +103,9 @@ void ServeStatus(const EtcdCall& call, const std::string& /*request*/) {
     status->set_version(kEtcdVersion);
     status->set_storageversion(kEtcdVersion);
     status->mutable_downgradeinfo();
+    // etcdctl divides by the size.
+    status->set_dbsize(std::max<int64_t>(status->dbsize(), 1));
+    status->set_dbsizeinuse(status->dbsize());
     // Clients look the leader up in the member list.
     const auto leads = [&](const etcdserverpb::Member& member) { return member.id() == status->leader(); };
     if (!list.members().empty() && std::none_of(list.members().begin(), list.members().end(), leads)) {

@@ -59,6 +59,7 @@ class EtcdMethodsTest(node.NodeTest):
         self.assertEqual(self.etcd.items(), {})
 
     def test_the_node_describes_itself_as_a_member(self):
+        self.assertEqual(self.etcd.Status().dbSize, 1)
         header = self.etcd.Put(key=b"a").header
         listed = self.etcd.MemberList(linearizable=True)
         self.assertEqual(
@@ -75,7 +76,7 @@ class EtcdMethodsTest(node.NodeTest):
         self.assertEqual(listed.header.cluster_id, header.cluster_id)
         status = self.etcd.Status()
         self.assertEqual((status.version, status.leader, status.header.revision), ("3.6.0", header.member_id, 2))
-        self.assertGreater(status.dbSize, 0)
+        self.assertGreater(status.dbSize, 1)
         self.assertFalse(self.etcd.Alarm().alarms)
         self.etcd.Defragment()
         node.wait_until("the health check passes", self.etcd.healthy)

@@ -14,21 +14,23 @@
 namespace troupe {
 namespace {
 
-// One part of the benchmark, with clusters of its own. Its results are WORKLOAD.STORE.RESULT and WORKLOAD.ratio.
+// Clusters of both stores, and the workloads on them. The results are WORKLOAD.STORE.RESULT and WORKLOAD.ratio.
 class EtcdComparison {
  public:
-  explicit EtcdComparison(const BenchRun& run) : run_(run) {}
-
   // `etcd` is the path of the server, or empty.
-  absl::Status Start(const std::string& etcd) {
-    absl::Status status = Add(StartTroupeAsEtcd(run_, "troupe"));
-    return status.ok() && !etcd.empty() ? Add(StartEtcd(etcd, run_.directory + "/etcd", run_.stop)) : status;
+  EtcdComparison(const BenchRun& run, std::string etcd) : run_(run), etcd_(std::move(etcd)) {}
+
+  // Starts and fills the clusters, unless it has done so. All workloads but Memory need that.
+  absl::Status Prepare() {
+    if (!stores_.empty()) return absl::OkStatus();
+    if (absl::Status started = Start(); !started.ok()) return started;
+    return UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) { return store.Fill(Scaled(kPlainKeys)); });
   }
 
-  absl::Status Put() { return MeasureCalls("put", {CallKind::kSet, kCallers, Scaled(kPlainKeys)}); }
-  absl::Status Update() { return MeasureCalls("update", {CallKind::kSwapOrGet, kCallers, Scaled(kPlainKeys)}); }
-  absl::Status Get() { return MeasureCalls("get", {CallKind::kGet, kCallers, Scaled(kPlainKeys)}); }
-  absl::Status Range() { return MeasureCalls("range", {CallKind::kListOfKeys, kCallers, Scaled(kPlainKeys)}); }
+  absl::Status Put() { return MeasureCalls("put", CallKind::kSet); }
+  absl::Status Update() { return MeasureCalls("update", CallKind::kSwapOrGet); }
+  absl::Status Get() { return MeasureCalls("get", CallKind::kGet); }
+  absl::Status Range() { return MeasureCalls("range", CallKind::kListOfKeys); }
 
   absl::Status Watch() {
     return MeasureRate("watch", "events/s", [&](ComparedStore& store, absl::Duration duration) {
@@ -38,7 +40,7 @@ class EtcdComparison {
 
   absl::Status List() {
     BenchKeys keys = Scaled(kPlainKeys);
-    absl::Status status = Fill(keys);
+    absl::Status status;
     const uint64_t most = keys.end;
     for (keys.end = most / 4; keys.end <= most && status.ok(); keys.end *= 2) {
       const std::string workload = absl::StrCat("list_", keys.end);
@@ -56,6 +58,7 @@ class EtcdComparison {
   // By default, a node sizes its caches by the machine's memory. So a third cluster has the budget of kv3.keys_1m.
   absl::Status Memory() {
     const BenchKeys keys = Scaled(kMillionKeys);
+    if (absl::Status started = Start(); !started.ok()) return started;
     if (absl::Status added = Add(StartTroupeAsEtcd(run_, "budget", {"--memory=512MiB"})); !added.ok()) return added;
     Compare("memory", "rss_mib");
     run_.results.Compare("memory.budget.ratio", "memory.budget.rss_mib", "memory.etcd.rss_mib");
@@ -87,16 +90,17 @@ class EtcdComparison {
     return absl::OkStatus();
   }
 
-  absl::Status Fill(const BenchKeys& keys) {
-    return UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) { return store.Fill(keys); });
+  absl::Status Start() {
+    if (absl::Status added = Add(StartTroupeAsEtcd(run_, "troupe")); !added.ok() || etcd_.empty()) return added;
+    return Add(StartEtcd(etcd_, run_.directory + "/etcd", run_.stop));
   }
 
   void Compare(const std::string& workload, const std::string& result) {
     run_.results.Compare(workload + ".ratio", workload + ".troupe." + result, workload + ".etcd." + result);
   }
 
-  absl::Status MeasureCalls(const std::string& workload, const CallPlan& calls) {
-    if (absl::Status filled = Fill(calls.keys); !filled.ok()) return filled;
+  absl::Status MeasureCalls(const std::string& workload, CallKind kind) {
+    const CallPlan calls = {kind, kCallers, Scaled(kPlainKeys)};
     return MeasureRate(workload, "ops/s",
                        [&](ComparedStore& store, absl::Duration duration) { return store.Run(calls, duration); });
   }
@@ -110,39 +114,42 @@ class EtcdComparison {
   }
 
   const BenchRun& run_;
+  const std::string etcd_;
   ComparedStores stores_;
 };
 
-}  // namespace
-
-absl::Status RunEtcdBenchmark(const BenchRun& run) {
+absl::Status MeasureEtcdParts(const BenchRun& run) {
   std::string etcd;
-  absl::Status found = run.InNewDirectory([&](const BenchRun& scratch) {
-    if (run.config.etcd == "off") return absl::OkStatus();
-    const absl::StatusOr<std::vector<PeerProgram>> peers = FindPeerPrograms(run.config.etcd, scratch.directory);
-    if (peers.ok() && !peers->empty() && peers->front().name == "etcd") {
+  if (run.config.etcd != "off") {
+    const absl::StatusOr<std::vector<PeerProgram>> peers = FindPeerPrograms(run.config.etcd, run.directory);
+    if (!peers.ok()) return peers.status();
+    if (!peers->empty() && peers->front().name == "etcd") {
       etcd = peers->front().path;
       run.report.Describe("; compared with etcd " + peers->front().version);
     }
-    return peers.status();
-  });
-  if (!found.ok()) return found;
-  const auto part = [&etcd](absl::Status (EtcdComparison::*measure)()) {
-    return [&etcd, measure](const BenchRun& scratch) {
-      EtcdComparison comparison(scratch);
-      absl::Status status = comparison.Start(etcd);
-      if (status.ok()) status = (comparison.*measure)();
-      if (status.ok()) scratch.results.Flush();
+  }
+  EtcdComparison shared(run, etcd);
+  const auto part = [&](absl::Status (EtcdComparison::*measure)()) {
+    return [&, measure](const BenchRun&) {
+      absl::Status status = shared.Prepare();
+      if (status.ok()) status = (shared.*measure)();
+      if (status.ok()) run.results.Flush();
       return status;
     };
   };
-  return run.MeasureParts("etcd", {{"put", part(&EtcdComparison::Put)},
-                                   {"update", part(&EtcdComparison::Update)},
-                                   {"get", part(&EtcdComparison::Get)},
+  const auto memory = [&](const BenchRun& own) { return EtcdComparison(own, etcd).Memory(); };
+  // Reads come first, while both stores have the same data.
+  return run.MeasureParts("etcd", {{"get", part(&EtcdComparison::Get)},
                                    {"range", part(&EtcdComparison::Range)},
-                                   {"watch", part(&EtcdComparison::Watch)},
                                    {"list", part(&EtcdComparison::List)},
-                                   {"memory", part(&EtcdComparison::Memory)}});
+                                   {"put", part(&EtcdComparison::Put)},
+                                   {"update", part(&EtcdComparison::Update)},
+                                   {"watch", part(&EtcdComparison::Watch)},
+                                   {"memory", memory}});
 }
+
+}  // namespace
+
+absl::Status RunEtcdBenchmark(const BenchRun& run) { return run.InNewDirectory(MeasureEtcdParts); }
 
 }  // namespace troupe

@@ -94,12 +94,7 @@ KeyspaceHost& EtcdService::host() const { return *parts_->host; }
 std::shared_ptr<ShardListener> EtcdService::listener() const { return parts_->host; }
 
 void EtcdService::Range(const std::string& keyspace, etcdserverpb::RangeRequest request, Duration timeout,
-                        Done<etcdserverpb::RangeResponse> done) {
-  PacedRange(keyspace, std::move(request), timeout, nullptr, std::move(done));
-}
-
-void EtcdService::PacedRange(const std::string& keyspace, etcdserverpb::RangeRequest request, Duration timeout,
-                             ReplyAssembly::Keep keep, Done<etcdserverpb::RangeResponse> done) {
+                        ReplyAssembly::Keep keep, Done<etcdserverpb::RangeResponse> done) {
   if (const absl::Status valid = Validate(request); !valid.ok()) return done(valid);
   auto response = std::make_unique<ResponseOp>();
   request.DiscardUnknownFields();

@@ -48,12 +48,10 @@ class EtcdService {
   KeyspaceHost& host() const;
   std::shared_ptr<ShardListener> listener() const;
 
+  // Before a large response, `keep` gets its memory, and should hold that until the client has read the response. Other
+  // large ranges then wait instead of overflowing the transport. It may be null.
   void Range(const std::string& keyspace, etcdserverpb::RangeRequest request, Duration timeout,
-             Done<etcdserverpb::RangeResponse> done);
-  // The same with backpressure. Before a large response, `keep` gets its memory, and should hold that until the client
-  // has read the response. Other large ranges then wait instead of overflowing the transport.
-  void PacedRange(const std::string& keyspace, etcdserverpb::RangeRequest request, Duration timeout,
-                  absl::AnyInvocable<void(std::shared_ptr<void>)> keep, Done<etcdserverpb::RangeResponse> done);
+             absl::AnyInvocable<void(std::shared_ptr<void>)> keep, Done<etcdserverpb::RangeResponse> done);
   void Put(const std::string& keyspace, etcdserverpb::PutRequest request, Duration timeout,
            Done<etcdserverpb::PutResponse> done);
   void DeleteRange(const std::string& keyspace, etcdserverpb::DeleteRangeRequest request, Duration timeout,

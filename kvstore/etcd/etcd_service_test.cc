@@ -103,7 +103,11 @@ class EtcdServiceTest : public LoneStoreFixture {
   }
 
   std::string Keys(const std::string& options) {
-    const auto response = Call(&EtcdService::Range, "key: 'a' range_end: 'z' " + options).value();
+    etcdserverpb::RangeResponse response;
+    service_.Range(kDefaultKeyspace, Parsed<etcdserverpb::RangeRequest>("key: 'a' range_end: 'z' " + options),
+                   kMaxTimeout, nullptr, [&response](const auto& result) { response = result.value(); });
+    Run();
+    EXPECT_EQ(response.header().cluster_id(), service_.LocalHeader(kDefaultKeyspace).cluster_id());
     std::string keys;
     for (const auto& item : response.kvs()) keys += item.key();
     return absl::StrCat(keys, response.more() ? "... of " : " of ", response.count());
@@ -197,7 +201,7 @@ TEST_F(EtcdServiceTest, OnlyRepliesAboveTheLimitFail) {
   for (int i = 0; i < 12; ++i) {
     const bool fits = i % 2 == 0;
     auto request = Parsed<etcdserverpb::RangeRequest>(fits ? "key: 'a' range_end: 'g'" : "key: 'a' range_end: 'z'");
-    service_.Range(kDefaultKeyspace, request, absl::Seconds(5), [&finished, fits](const auto& response) {
+    service_.Range(kDefaultKeyspace, request, absl::Seconds(5), nullptr, [&finished, fits](const auto& response) {
       EXPECT_EQ(response.status().code(), fits ? absl::StatusCode::kOk : absl::StatusCode::kResourceExhausted);
       ++finished;
     });
@@ -215,7 +219,7 @@ TEST_F(EtcdServiceTest, AnUnreadReplyDelaysOnlyLargeOnesAndNotForLong) {
   std::vector<std::shared_ptr<void>> unread;
   const auto keep = [&unread](std::shared_ptr<void> memory) { unread.push_back(std::move(memory)); };
   const auto request = Parsed<etcdserverpb::RangeRequest>("key: 'a' range_end: 'z'");
-  for (int i = 0; i < 3; ++i) service_.PacedRange(kDefaultKeyspace, request, kMaxTimeout, keep, [](const auto&) {});
+  for (int i = 0; i < 3; ++i) service_.Range(kDefaultKeyspace, request, kMaxTimeout, keep, [](const auto&) {});
   Run();
   EXPECT_EQ(Keys("keys_only: true limit: 1"), "a... of 4");
   ASSERT_EQ(unread.size(), 1u);

@@ -40,7 +40,7 @@ struct ReplyPart {
 // Make it with std::make_shared, and call one of its two reads once. It keeps itself alive.
 class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
  public:
-  // See EtcdService::PacedRange.
+  // See EtcdService::Range.
   using Keep = absl::AnyInvocable<void(std::shared_ptr<void>)>;
 
   // `finish` owns the response that is filled in. It is called once, and destroyed before the memory is released.

@@ -271,7 +271,7 @@ class RandomClient {
       rest_of_list_.set_key(response.kvs().rbegin()->key() + '\0');
       rest_of_list_.set_revision(revision);
     };
-    service_->PacedRange(etcd::kDefaultKeyspace, range, kCallTimeout, nullptr, Begin<pb::RangeResponse>(check));
+    service_->Range(etcd::kDefaultKeyspace, range, kCallTimeout, nullptr, Begin<pb::RangeResponse>(check));
   }
 
   // Only up to what some watcher has seen, so that the history has no gap.

@@ -157,12 +157,12 @@ Command DefineKeyspace() {
        {"--no-wait"}},
   };
   return {.name = "keyspace",
-          .usage = "SUBCOMMAND [NAME]",
+          .usage = "SUBCOMMAND [NAME] [--FLAG...]",
           .flags = {{"--quota", "SIZE", "the most that keys and their history may take (default 8GiB)"},
                     {"--history", "TIME", "compact older revisions (default 24h); all leaves that to the clients"},
                     {"--no-wait", "", "delete: return once the keyspace is closed"}},
           .subcommands = subcommands,
-          .summary_column = 18,
+          .summary_column = 22,
           .summary = "manage the keyspaces of etcd's API",
           .details =
               "A keyspace looks like one etcd cluster, at the nodes' --etcd-listen addresses. Use etcdctl for its\n"

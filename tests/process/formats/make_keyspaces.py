@@ -19,6 +19,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections.abc import Callable
 
 from make_messaging import BIN, HERE, cli, pack, running_node
 
@@ -44,9 +45,14 @@ def describe(endpoint: str) -> dict[str, object]:
     return next(line for line in map(json.loads, lines.splitlines()) if line["keyspace"] == "default")
 
 
-def await_other_size(endpoint: str, before: dict[str, object]) -> None:
+def rows_written(endpoint: str) -> int:
+    shard = subprocess.check_output([BIN / "troupe", f"--endpoint={endpoint}", "shards", "-o", "json"])
+    return int(json.loads(shard)["revision"])
+
+
+def wait_until(condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + 180
-    while describe(endpoint)["bytes"] == before["bytes"]:
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.2)
 
@@ -63,17 +69,19 @@ def first_run(endpoint: str, etcd: str, dump: pathlib.Path) -> None:
     for key, value in (("a", "1"), ("gone", "1"), ("gone", "2"), ("a", "2")):
         call(etcd, "kv/put", key=key, value=value)
     call(etcd, "kv/compaction", revision=(1 << 32) + 54)
-    await_other_size(endpoint, describe(endpoint))
+    unpurged = describe(endpoint)["bytes"]
+    wait_until(lambda: describe(endpoint)["bytes"] != unpurged)
     call(etcd, "kv/put", key="a", value="3")
     call(etcd, "lease/grant", ID=-5, TTL=9_000_000_000)
     call(etcd, "kv/put", key="leased", value="v", lease=-5)
 
 
 def second_run(endpoint: str, etcd: str, work: pathlib.Path) -> None:
+    cli(endpoint, "keyspace", "set", "default", "--history=all", "--timeout=50s")  # waits for the election
     call(etcd, "kv/deleterange", key="gone")
-    before = describe(endpoint)
+    before, rows = describe(endpoint), rows_written(endpoint)
     with contextlib.closing(send(etcd, "kv/deleterange", key="long/", range_end="long0")):
-        await_other_size(endpoint, before)
+        wait_until(lambda: rows_written(endpoint) > rows + 100)
         cli(endpoint, "backup", str(work / "backup"))
         assert describe(endpoint)["revision"] == before["revision"], "the deletion has finished too early"
 
@@ -89,7 +97,7 @@ def main(slow_syncs: str) -> None:
         flags = ["--replicas=1", "--shards=1", f"--etcd-listen={etcd}"]
         with running_node(work / "n1", signal.SIGTERM, *flags) as endpoint:
             first_run(endpoint, etcd, work / "etcd.json")
-        os.environ.update(LD_PRELOAD=os.path.abspath(slow_syncs), SYNC_MICROSECONDS="800000", HOLD_SYNCS_WHILE="")
+        os.environ.update(LD_PRELOAD=os.path.abspath(slow_syncs), SYNC_MICROSECONDS="500000", HOLD_SYNCS_WHILE="")
         with running_node(work / "n1", signal.SIGKILL, *flags) as endpoint:
             del os.environ["LD_PRELOAD"]
             second_run(endpoint, etcd, work)

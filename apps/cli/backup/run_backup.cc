@@ -457,6 +457,7 @@ Command DefineRestore() {
   return {
       .name = "restore",
       .run = RunRestore,
+      .usage = "DIR [--FLAG...]",
       .arguments = {{.name = "DIR"}},
       .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},
                 {"--mix", "", "like --again, even if another backup was restored into the cluster"},

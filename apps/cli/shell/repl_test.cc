@@ -154,9 +154,9 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
 
 TEST_F(ReplTest, CompletesNodesAndTheCommandsThatEndAndStartThem) {
   api_.members = {{{"n1"}, {"n2"}, {"other"}}, "n1"};
-  EXPECT_EQ(Complete("k", api_, NodeControl::kNone).words, std::vector<std::string>{});
+  EXPECT_EQ(Complete("k", api_, NodeControl::kNone).words, std::vector<std::string>{"keyspace"});
   EXPECT_EQ(Complete("kill n", api_, NodeControl::kNone).words, std::vector<std::string>{});
-  EXPECT_EQ(Complete("k", api_, NodeControl::kGiven).words, std::vector<std::string>{"kill"});
+  EXPECT_EQ(Complete("k", api_, NodeControl::kGiven).words, (std::vector<std::string>{"keyspace", "kill"}));
   EXPECT_EQ(Complete("help st", api_, NodeControl::kGiven).words, (std::vector<std::string>{"status", "start"}));
   EXPECT_EQ(Complete("kill n", api_, NodeControl::kGiven).words, (std::vector<std::string>{"n1", "n2"}));
   EXPECT_EQ(api_.last_timeout, absl::Milliseconds(50));

@@ -375,7 +375,8 @@ class FailoverTrial {
   void DeposeLeader() {
     const std::string victim = leader_;
     const Duration length = absl::Milliseconds(200 + random_.Below(3000));
-    const char* const faults[] = {"kill", "isolate", "freeze", "kill all with", "hand over from", "disconnect"};
+    const char* const faults[] = {"kill",           "isolate",    "freeze", "kill all with",
+                                  "hand over from", "disconnect", "deafen"};
     const uint64_t fault = random_.Below(std::size(faults));
     seen_.findings.Note(absl::StrCat(faults[fault], " ", victim, " at ", head_.revision()));
     if (fault == 0) Kill(victim);
@@ -384,6 +385,10 @@ class FailoverTrial {
     if (fault == 3) std::ranges::for_each(kNodes, [this](const char* node) { Kill(node); });
     if (fault == 4) cluster_.node(victim)->HandOver(length).Then([](const absl::Status&) {});
     if (fault == 5) cluster_.network().BreakConnections(victim + ":7101", "");
+    // Its commit in flight lands, but it cannot learn that.
+    if (fault == 6) {
+      for (const char* node : kNodes) cluster_.network().Cut(absl::StrCat(node, ":7101"), victim + ":7101");
+    }
     const Instant end = seen_.findings.Now() + length;
     while (seen_.findings.Now() < end) Tick(kLightLoad);
     if (fault == 4) Kill(victim);

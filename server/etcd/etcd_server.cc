@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/str_cat.h"
 #include "cluster/transport/node_port.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
@@ -27,6 +28,7 @@ namespace {
 constexpr Duration kTickInterval = absl::Milliseconds(500);
 // Time for clients to hang up after their last replies.
 constexpr Duration kHangUpTime = absl::Milliseconds(200);
+constexpr Duration kOverloadReportTime = absl::Seconds(10);
 
 // The errors of RpcServer itself, as etcd's clients know them.
 absl::Status TranslateServerError(const absl::Status& error) {
@@ -58,6 +60,7 @@ class EtcdServer::Impl {
   void Take(AcceptedConnection connection);
   // Follows the node's health, its contact with the cluster, and its users.
   void Tick(const ApiBackend& api);
+  void ReportOverload(TroupeNode& node);
   bool DrainClients(Duration timeout);
 
   EtcdServerOptions options_;
@@ -76,6 +79,7 @@ class EtcdServer::Impl {
   // After Serve, only the port's thread touches these.
   size_t next_loop_ = 0;
   uint64_t reconnect_round_ = 0;
+  uint64_t reported_refusals_ = 0;
 };
 
 absl::Status EtcdServer::Impl::Listen(const std::string& host_port) {
@@ -123,7 +127,19 @@ void EtcdServer::Impl::Tick(const ApiBackend& api) {
     guard_->EvictStreams();
   }
   guard_->RecheckStreams();
+  ReportOverload(api.node);
   loops_.front()->PostAfter(kTickInterval, [this, &api] { Tick(api); });
+}
+
+void EtcdServer::Impl::ReportOverload(TroupeNode& node) {
+  const NodePort::Refused connections = port_.refused();
+  const uint64_t refusals = rpc_->refused_as_too_much() + connections.for_descriptors + connections.for_silence;
+  if (std::exchange(reported_refusals_, refusals) == refusals) return;
+  Problem problem{.summary = absl::StrCat("node ", node.identity().name, " refuses calls or connections of etcd's API"),
+                  .remedy = "find the client that opens so many at once, or raise --memory and the limit of open files",
+                  .own = true};
+  problem.details = absl::StrCat(refusals, " so far");
+  node.health().Report(node.system().executor().Now(), "etcd calls", std::move(problem), kOverloadReportTime);
 }
 
 bool EtcdServer::Impl::Shutdown(Duration timeout) {

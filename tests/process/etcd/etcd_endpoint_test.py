@@ -44,6 +44,7 @@ class EtcdEndpointTest(node.NodeTest):
         watches = [watch(pb.WatchRequest(create_request={"key": b"a"}), 4 * node.DEADLINE) for _ in range(8192)]
         self.assertTrue(all(next(each).created for each in watches))
         assert_error(self, "RESOURCE_EXHAUSTED", "too many requests", etcd.watch, key=b"a")
+        self.n1.await_log("refuses calls or connections of etcd's API")
         etcd.Put(key=b"b")
 
     def test_a_reply_may_be_larger_than_on_the_native_port(self):

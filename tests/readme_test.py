@@ -43,6 +43,7 @@ TUTORIALS = [
     ROOT / "README.md",
     ROOT / "docs/getting-started.md",
     *(ROOT / "docs/guides" / page for page in ("keys.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
+    ROOT / "docs/guides/durable-actors-cpp.md",
     *(ROOT / "docs/operating" / page for page in ("running.md", "scaling.md", "security.md", "backup.md")),
 ]
 # These would start this test again from within itself.

@@ -90,6 +90,7 @@ func newError(code codes.Code, format string, args ...any) *Error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
+// Error gives the code and the message, and says if the outcome is unknown.
 func (e *Error) Error() string {
 	if e.OutcomeUnknown {
 		return fmt.Sprintf("troupe: unknown outcome: %v: %s", e.Code, e.Message)

@@ -21,6 +21,7 @@ type RetryLaterError struct {
 // comes again after the delay, but within an hour. The caller of an ask gets codes.Unavailable. cause may be nil.
 func RetryLater(delay time.Duration, cause error) error { return &RetryLaterError{delay, cause} }
 
+// Error gives the delay, and the cause if there is one.
 func (e *RetryLaterError) Error() string {
 	if e.Cause == nil {
 		return fmt.Sprintf("retry in %v", e.Delay)
@@ -44,6 +45,7 @@ func DoNotRetry(cause error) error {
 	return &DoNotRetryError{cause}
 }
 
+// Error gives the text of the cause.
 func (e *DoNotRetryError) Error() string { return fmt.Sprint(e.Cause) }
 
 // Unwrap returns the cause.

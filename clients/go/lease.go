@@ -16,6 +16,7 @@ var ErrLeaseLost = errors.New("troupe: the lease is lost")
 // LeaseID names a lease. 0 is none.
 type LeaseID uint64
 
+// String gives the ID in 16 hex digits, as the CLI does.
 func (id LeaseID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
 
 // Lease is renewed in the background until it is revoked or lost, or the client is closed.

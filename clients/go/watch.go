@@ -18,6 +18,7 @@ const (
 	EventExpire = EventType(kvv1.WatchEvent_EXPIRE)
 )
 
+// String gives the type's name in the gRPC API, such as PUT.
 func (t EventType) String() string { return kvv1.WatchEvent_Type(t).String() }
 
 // Event is a change of a key.

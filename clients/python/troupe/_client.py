@@ -187,12 +187,15 @@ class AsyncClient(KeyValue):
         return await _pubsub.listen(self._connection, self._opening(pattern, group, name), timeout)
 
     def topic(self, name: str) -> AsyncTopic:
+        """A handle for the durable topic of this name. It makes no call."""
         return AsyncTopic(self._connection, name)
 
     def pool(self, name: str) -> AsyncPool:
+        """A handle for the worker pool of this name. It makes no call."""
         return AsyncPool(self._connection, name, self._name)
 
     def state_pool(self, name: str) -> AsyncStatePool:
+        """A handle for the state pool of this name. It makes no call."""
         return AsyncStatePool(self._connection, name)
 
     def _opening(self, pattern: str, group: str, name: str | None) -> pubsub_pb2.SubscribeRequest.Open:

@@ -211,6 +211,7 @@ class Context(Generic[S]):
         )
 
     def cancel_reminder(self, name: str) -> None:
+        """Cancels the reminder of this name when the turn commits."""
         self._effects_for("cancel_reminder").reminders.add(name=name)
 
     def _effects_for(self, call: str) -> host_pb2.InvocationResult.Turn:

@@ -226,6 +226,7 @@ class AsyncLock(Claim):
         self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=_new_request_id())
 
     async def release(self, *, timeout: Duration | None = None) -> None:
+        """Hands the lock to the next waiter. If this fails, the release continues in the background."""
         self._owner.check()
         super()._lose()
         self.lease._dependents.discard(self)

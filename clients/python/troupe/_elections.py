@@ -26,6 +26,7 @@ class Holder:
 
     @property
     def free(self) -> bool:
+        """Whether nobody holds the lock."""
         return not self.token
 
 

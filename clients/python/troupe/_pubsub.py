@@ -288,6 +288,7 @@ class AsyncListener(AsyncFeed[Message | Gap]):
             await self._service.stop()
 
     async def close(self) -> None:
+        """Unsubscribes, and drops the messages that have not been received. `drain` keeps them."""
         self._service._owner.check()
         # A delivery may be waiting for room.
         self._items.clear()

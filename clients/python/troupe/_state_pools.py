@@ -100,6 +100,7 @@ class AsyncStatePool:
         return (await self._connection.write(_SET_QUOTA, request, timeout)).quota_bytes
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
+        """Deletes the pool with its document, and returns whether it existed."""
         return (await self._connection.write(_DELETE, pb.DeleteStatePoolRequest(pool=self._name), timeout)).deleted
 
     async def get(self, path: Path = "", *, timeout: Duration | None = None) -> State:

@@ -402,6 +402,7 @@ class AsyncFeed(Generic[T]):
         self._changed = asyncio.Event()
 
     async def close(self) -> None:
+        """Ends the feed, and drops the items that have not been received."""
         await self._service.stop()
         self._items.clear()
 

@@ -112,9 +112,11 @@ class Service(_Scoped[AsyncService]):
     """See AsyncService."""
 
     def wait(self) -> None:
+        """Returns when it has been stopped, or raises the error that ended it."""
         run(self.aio.wait())
 
     def stop(self, grace: Duration = _DEFAULT_GRACE) -> None:
+        """First lets the running handlers finish, for up to `grace` seconds."""
         run(self.aio.stop(grace), to_seconds(grace, "grace"))
 
     def _exit_time(self) -> float:
@@ -127,6 +129,7 @@ class Subscription(Service):
     aio: AsyncSubscription
 
     def drain(self, grace: Duration = _DEFAULT_GRACE) -> None:
+        """Unsubscribes, and then handles all messages that have arrived, for up to `grace` seconds."""
         run(self.aio.drain(grace), to_seconds(grace, "grace"))
 
 
@@ -134,6 +137,7 @@ class Feed(_Scoped[AsyncFeed[T]]):
     """See AsyncFeed."""
 
     def receive(self, timeout: Duration | None = None) -> T | None:
+        """Returns the next item, or None once the feed is closed. Raises TimeoutError if none comes in time."""
         timeout = to_seconds(timeout, "timeout")
         try:
             return run(self.aio.receive(timeout), math.inf if timeout is None else timeout, self.aio._put_back)
@@ -143,6 +147,7 @@ class Feed(_Scoped[AsyncFeed[T]]):
             raise TimeoutError(str(error)) from None
 
     def close(self) -> None:
+        """Ends the feed, and drops the items that have not been received."""
         run(self.aio.close(), self._exit_time())
 
     def __iter__(self) -> Iterator[T]:
@@ -160,6 +165,7 @@ class Watch(Feed[Changes]):
 
     @property
     def cursor(self) -> str:
+        """Resumes a watch after all that `receive` has returned."""
         return self.aio.cursor
 
 
@@ -169,15 +175,18 @@ class Listener(Feed[Message | Gap]):
     aio: AsyncListener
 
     def drain(self) -> None:
+        """Unsubscribes. The iterator ends after the messages that have arrived, which can still be acknowledged."""
         run(self.aio.drain(), self._exit_time())
 
 
 class _Claim(_Scoped[C]):
     @property
     def alive(self) -> bool:
+        """False once it has ended, or may soon because the cluster has not confirmed it in time."""
         return self.aio.alive
 
     def wait_lost(self, timeout: Duration | None = None) -> bool:
+        """Returns True when `alive` becomes false, or False after `timeout`."""
         check_thread()
         return self.aio._block_until_lost(timeout)
 
@@ -189,6 +198,7 @@ class Lease(_Claim[AsyncLease]):
 
     @property
     def id(self) -> int:
+        """Pass this as the `lease` of a write to attach its key."""
         return self.aio.id
 
 
@@ -212,10 +222,12 @@ class Actor(_Facade[AsyncActor[S]]):
     replay_dead_letters = _blocking(AsyncActor.replay_dead_letters)
 
     def status(self, *, timeout: Duration | None = None) -> ActorStatus[S]:
+        """A durable actor's committed state and unfinished work. It needs no turn and no worker."""
         limit = self.aio._connection.budget(timeout)
         return run(self.aio.status(timeout=limit), limit)
 
     def wait_idle(self, timeout: Duration | None = None) -> ActorStatus[S]:
+        """Returns the status once the actor has no work left. See `AsyncActor.wait_idle`."""
         limit = self.aio._connection.budget(timeout)
         return run(self.aio.wait_idle(limit), limit)
 
@@ -318,18 +330,23 @@ class Client(_Scoped[AsyncClient]):
         value: Data = b"",
         timeout: Duration | None = None,
     ) -> Lock:
+        """Waits for a lock, and returns it held. See `AsyncClient.lock`."""
         holder = lease.aio if isinstance(lease, Lease) else lease
         limit = _time_limit(self.aio, {"timeout": timeout, "wait": wait})
         return Lock(run(self.aio.lock(name, wait=wait, ttl=ttl, lease=holder, value=value, timeout=timeout), limit))
 
     def actor(self, type: str, id: str | None = None, *, state_type: type[S] | None = None) -> Actor[S]:
+        """A handle for calls to an actor. See `AsyncClient.actor`."""
         return Actor(self.aio.actor(type, id, state_type=state_type))
 
     def topic(self, name: str) -> Topic:
+        """A handle for the durable topic of this name. It makes no call."""
         return Topic(self.aio.topic(name))
 
     def pool(self, name: str) -> Pool:
+        """A handle for the worker pool of this name. It makes no call."""
         return Pool(self.aio.pool(name))
 
     def state_pool(self, name: str) -> StatePool:
+        """A handle for the state pool of this name. It makes no call."""
         return StatePool(self.aio.state_pool(name))

@@ -191,10 +191,12 @@ class AsyncTopic:
         return _info(await self._connection.write(_UPDATE, request, timeout))
 
     async def delete(self, *, timeout: Duration | None = None) -> bool:
+        """Deletes the topic with its messages and consumers, and returns whether it existed."""
         timeout = await self._before_deletion(None, timeout)
         return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
 
     async def describe(self, *, timeout: Duration | None = None) -> TopicInfo:
+        """The topic's size and limits, and its consumers' cursors."""
         return _info(await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout))
 
     async def append(
@@ -250,6 +252,7 @@ class AsyncTopic:
         await self._connection.write(_COMMIT, request, timeout)
 
     async def delete_consumer(self, consumer: str, *, timeout: Duration | None = None) -> bool:
+        """Deletes a consumer's cursor, and returns whether it existed."""
         request = pb.DeleteConsumerRequest(topic=self._name, consumer=consumer)
         timeout = await self._before_deletion(consumer, timeout)
         return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted

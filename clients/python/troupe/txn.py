@@ -41,10 +41,12 @@ def value(key: Data, relation: Relation, operand: Data) -> Compare:
 
 
 def get(key: Data) -> Operation:
+    """An operation that reads a key."""
     return Operation(get={"key": to_bytes(key, "key")})
 
 
 def put(key: Data, value: Data, *, ttl: Duration | None = None, lease: int = 0) -> Operation:
+    """An operation that writes a key, optionally with either a TTL or a lease."""
     return Operation(
         put={"key": to_bytes(key, "key"), "value": to_bytes(value, "value"), "ttl_ms": to_millis(ttl), "lease": lease}
     )
@@ -56,4 +58,5 @@ def delete(key: Data, *, prefix: bool = False) -> Operation:
 
 
 def increment(key: Data, by: int = 1) -> Operation:
+    """An operation that adds `by` to a key's integer. A missing key counts as 0."""
     return Operation(increment={"key": to_bytes(key, "key"), "by": by})

@@ -38,6 +38,7 @@ export interface ActorContext<State> extends HookContext<State> {
     method: Method,
     ...rest: WithArgument<ArgumentOf<Api, Method>, [options: AskOptions]>
   ): Promise<ReplyOf<Api, Method>>;
+  /** Asks an actor whose name is a plain string, so the method and its types are not checked. */
   ask<Reply = unknown>(actor: UntypedName, method: string, argument?: unknown, options?: AskOptions): Promise<Reply>;
 
   /** Sends a message to any virtual actor once the turn has succeeded: at most once, and in no particular order. */
@@ -46,6 +47,7 @@ export interface ActorContext<State> extends HookContext<State> {
     method: Method,
     ...rest: WithArgument<ArgumentOf<Api, Method>>
   ): void;
+  /** Tells an actor whose name is a plain string, so the method and its types are not checked. */
   tell(actor: UntypedName, method: string, argument?: unknown): void;
 
   /** Ends this instance once the turn has succeeded. The next message activates a new one. */
@@ -91,6 +93,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     method: Method,
     ...rest: WithArgument<ArgumentOf<Api, Method>>
   ): void;
+  /** Sends to an actor whose name is a plain string, so the method and its types are not checked. */
   send(actor: UntypedName, method: string, argument?: unknown): void;
 
   /** Like `send`, but the reply or error comes back once, in a later turn. It never becomes a dead letter. */
@@ -100,6 +103,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     argument: ArgumentOf<Api, Method>,
     options: RequestOptions<ReplyTo<Given, Names, ReplyOf<Api, Method>, Context>, Context>,
   ): void;
+  /** Sends a request to an actor whose name is a plain string, so the method and its types are not checked. */
   request<Given extends string, Context = undefined>(
     actor: UntypedName,
     method: string,
@@ -114,6 +118,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     method: OwnMethod<Argument>,
     ...rest: WithArgument<NoInfer<Argument>>
   ): void;
+  /** Replaces the reminder of the same name. The method is given by its name. */
   remind<Given extends string>(
     name: string,
     schedule: Schedule,
@@ -121,6 +126,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     argument?: unknown,
   ): void;
 
+  /** Cancels the reminder of this name when the turn commits. */
   cancelReminder(name: string): void;
   /** Deletes the stored state, and resets `state` to its initial value. */
   deleteState(): void;

@@ -21,10 +21,12 @@ export const READ_ONLY = Symbol("read only");
 /** An ActorRef whose methods, arguments and replies are those of an actor type. */
 export interface TypedActorRef<Api extends ActorApi> {
   readonly name: string;
+  /** Calls a method, and waits for its reply. */
   ask<Name extends PublicMethodOf<Api>>(
     method: Name,
     ...rest: WithArgument<ArgumentOf<Api, Name>, [options: ActorCallOptions]>
   ): Promise<ReplyOf<Api, Name>>;
+  /** Waits until the message is in the actor's mailbox. */
   tell<Name extends PublicMethodOf<Api>>(
     method: Name,
     ...rest: WithArgument<ArgumentOf<Api, Name>, [options: ActorCallOptions]>
@@ -34,7 +36,9 @@ export interface TypedActorRef<Api extends ActorApi> {
 /** A TypedActorRef that also shows and manages its actor, if that is durable. */
 export interface ManagedActorRef<Api extends ActorApi>
   extends TypedActorRef<Api>, Pick<ActorRef, "delete" | "deadLetters" | "replayDeadLetters"> {
+  /** A durable actor's committed state and unfinished work. It needs no turn and no worker. */
   status(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
+  /** Waits until the actor has no work left, or throws DEADLINE_EXCEEDED at the timeout, which may be Infinity. */
   waitIdle(options?: CallOptions): Promise<ActorStatus<Api["state"]>>;
 }
 

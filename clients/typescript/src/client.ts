@@ -143,14 +143,17 @@ export class Client {
     return host(this.caller, (caller) => new Client(caller, this.publisher), types, options);
   }
 
+  /** A handle for the durable topic of this name. It makes no call. */
   topic(name: string): DurableTopic {
     return new DurableTopic(this.caller, name);
   }
 
+  /** A handle for the worker pool of this name. It makes no call. */
   workerPool(name: string): WorkerPool {
     return new WorkerPool(this.caller, this, name);
   }
 
+  /** A handle for the state pool of this name. It makes no call. */
   statePool(name: string): StatePool {
     return new StatePool(this.caller, name);
   }

@@ -127,6 +127,7 @@ export class DurableTopic {
     return (await this.caller.write(rpc.deleteTopic, (requestId) => ({ topic, requestId }), options)).deleted;
   }
 
+  /** The topic's size and limits, and its consumers' cursors. */
   async describe(options: CallOptions = {}): Promise<TopicInfo> {
     return infoOf(await this.caller.call(rpc.describeTopic, { topic: this.name }, options));
   }
@@ -145,6 +146,7 @@ export class DurableTopic {
     return (await sinceVersion(this.caller, JOBS_VERSION, "an append's idempotencyKey", options, append)).sequence;
   }
 
+  /** Reads a page of messages, and waits up to `waitMs` if there are none. It moves no cursor. */
   async fetch(options: FetchOptions = {}): Promise<Fetched> {
     return (await this.fetchPage(options)).page;
   }

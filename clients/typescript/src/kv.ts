@@ -56,6 +56,7 @@ function checkRange(asked?: KeyRange, echoed?: KeyRange): void {
 export class Kv {
   constructor(private readonly caller: Caller) {}
 
+  /** Reads a key, or returns undefined if it does not exist. */
   async get(key: Bytes, options: CallOptions = {}): Promise<Entry | undefined> {
     const request = { key: bytes("key", key) };
     try {

@@ -25,6 +25,7 @@ export interface Lock {
   readonly token: bigint;
   /** Aborted as soon as the lock may be lost, and when it is released. Its `reason` says why. */
   readonly signal: AbortSignal;
+  /** Hands the lock to the next waiter. */
   release(options?: CallOptions): Promise<void>;
 }
 

@@ -31,6 +31,7 @@ export type NameOf<Api extends ActorApi> = `${Api["type"]}:${string}`;
 /** A method of the running actor, with the type of its argument. Make it with `ownMethod`. */
 export interface OwnMethod<Argument> {
   readonly name: string;
+  /** Exists only for the type checker. */
   readonly [API]?: (argument: Argument) => void;
 }
 

@@ -55,6 +55,7 @@ export class Watch implements AsyncIterable<WatchEvent> {
     return this.position.cursor;
   }
 
+  /** Yields the events one at a time. */
   async *[Symbol.asyncIterator](): AsyncGenerator<WatchEvent, void> {
     for await (const { response } of this.stream.responses()) {
       for (const { type, key, value, version, lease, initial } of response.events) {

@@ -18,6 +18,7 @@ export interface Task extends HandlerContext {
   signal: AbortSignal;
 }
 
+/** Runs a task, and returns its result. A task may run more than once. */
 export type TaskHandler = (task: Task) => Bytes | undefined | Promise<Bytes | undefined>;
 
 export type TaskResult = { ok: true; data: Uint8Array } | { ok: false; error: TroupeError };

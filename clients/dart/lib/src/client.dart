@@ -114,10 +114,13 @@ final class TroupeClient {
   /// [name] is that of an exposed actor, or the type and ID of a virtual one, such as `counter:42`.
   ActorRef actor(String name) => ActorRef(_caller, name);
 
+  /// A handle for the durable topic of this name. It makes no call.
   DurableTopic topic(String name) => DurableTopic(_caller, name);
 
+  /// A handle for the worker pool of this name. It makes no call.
   WorkerPool workerPool(String name) => WorkerPool(_caller, name);
 
+  /// A handle for the state pool of this name. It makes no call.
   StatePool statePool(String name) => StatePool(_caller, name);
 
   /// Fails the calls in progress, and ends all streams and workers. An open client keeps its program running.

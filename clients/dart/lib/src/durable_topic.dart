@@ -110,12 +110,14 @@ final class DurableTopic {
     return _retentionOf(await _write('UpdateTopic', request, rest));
   }
 
+  /// The limits beyond which the topic drops its oldest messages.
   Future<Retention> retention({CallOptions? options}) async =>
       _retentionOf(await _caller.call('$_service/DescribeTopic', {'topic': name}, options));
 
   /// Returns whether the topic existed.
   Future<bool> delete({CallOptions? options}) async => (await _write('DeleteTopic', {}, options)).flag('deleted');
 
+  /// The topic's size and limits, and its consumers' cursors.
   Future<TopicInfo> describe({CallOptions? options}) async {
     final info = await _caller.call('$_service/DescribeTopic', {'topic': name}, options);
     return (

@@ -28,9 +28,16 @@ final class Entry<K> {
 
 /// What must hold for a write to happen. Otherwise it throws a [ConditionFailedException].
 final class Condition {
+  /// The key must exist.
   const Condition.exists() : _json = const {'exists': true};
+
+  /// The key must not exist.
   const Condition.absent() : _json = const {'exists': false};
+
+  /// The key must have this version.
   Condition.version(BigInt version) : _json = {'version': '$version'};
+
+  /// The key must have exactly this value.
   Condition.value(List<int> value) : _json = {'value': encodeBytes(value)};
 
   final Json _json;

@@ -13,6 +13,7 @@ final class StateOperation {
   StateOperation.set(List<String> path, Object? value)
     : this._(path, 'set_json', encodeValue('value', value, forPool: true));
 
+  /// Removes the value at [path].
   StateOperation.remove(List<String> path) : this._(path, 'remove', true);
 
   /// A missing value counts as 0.
@@ -72,6 +73,7 @@ final class StatePool {
   Future<bool> delete({CallOptions? options}) async =>
       (await _caller.write('$_service/DeleteStatePool', {'pool': name}, options)).flag('deleted');
 
+  /// Reads the value at [path], or the whole document if that is empty.
   Future<StateValue> get(List<String> path, {CallOptions? options}) async =>
       StateValue._(await _caller.call('$_service/GetState', _locate(path), options));
 

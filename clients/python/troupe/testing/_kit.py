@@ -141,6 +141,7 @@ class Kit:
         self.close()
 
     def close(self) -> None:
+        """Stops the actors. It is safe to call again."""
         if not self._closed:
             self._closed = True
             run(self._runtime.close(), self._timeout)
@@ -167,6 +168,7 @@ class Kit:
 
     @property
     def now(self) -> datetime.datetime:
+        """The time by the kit's clock."""
         return to_time(self._runtime.now())
 
     def advance(self, seconds: Duration) -> None:
@@ -208,6 +210,7 @@ class Kit:
         return sorted(self._run(self._runtime.reminders(actor)), key=lambda each: each.name)
 
     def dead_letters(self, actor: str) -> list[DeadLetter]:
+        """The actor's messages that have failed and are no longer retried."""
         return self._run(self._runtime.dead_letters(actor))
 
     def replay(self, actor: str) -> int:

@@ -68,6 +68,7 @@ class Node:
         return self._log.read_text(errors="replace")
 
     def close(self) -> None:
+        """Stops the node, and removes its data."""
         if self._owner.here and self._watchdog.returncode is None:
             # The pipe may stay open in the child of a fork, so closing it is not enough.
             with contextlib.suppress(subprocess.TimeoutExpired):

@@ -46,6 +46,7 @@ class NodeKit(Kit):
         super().advance(seconds)
 
     def close(self) -> None:
+        """Stops the actors and the node, and removes its data."""
         try:
             super().close()
         finally:

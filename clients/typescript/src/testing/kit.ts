@@ -137,6 +137,7 @@ export class TestKit {
     return reminders.sort((a, b) => a.dueMs - b.dueMs);
   }
 
+  /** The actor's messages that have failed and are no longer retried. */
   async deadLetters(actor: string): Promise<DeadLetter[]> {
     await this.settle();
     const letters: DeadLetter[] = [];

@@ -62,6 +62,33 @@ def lint(job: Job, everything: bool = False) -> None:
         print(log_of("compile-cost"), end="")
 
 
+def write_reference(job: Job, *command: str) -> None:
+    """Runs a command that writes to dist/docs/NAME. That is emptied first, so no page of a removed class stays."""
+    directory = Path("dist/docs", job.name)
+    shutil.rmtree(directory, ignore_errors=True)
+    directory.mkdir(parents=True, exist_ok=True)
+    with job.line(summary=f"{directory}/index.html"):
+        job.check(f"docs.{job.name}", *command)
+
+
+def cpp_reference(job: Job) -> None:
+    write_reference(job, "doxygen", "tools/api_docs/Doxyfile")
+
+
+def python_reference(job: Job) -> None:
+    requirements = "tools/api_docs/requirements.txt"
+    if venv := job.install("pdoc", "tools/lint_venv.sh", f"{job.cache}/pdoc", requirements, needs="PyPI"):
+        write_reference(job, "PYTHONPATH=clients/python", f"{venv}/bin/pdoc", "--output-directory=dist/docs/python",
+                        "troupe", "troupe.testing")
+
+
+def typescript_reference(job: Job) -> None:
+    npm = ("npm", "--prefix=clients/typescript", "--no-update-notifier")
+    install = ("ci", "--ignore-scripts", "--include=dev", "--prefer-offline", "--no-audit", "--no-fund")
+    if job.install("typedoc", *npm, *install, needs="npm's registry") is not None:
+        write_reference(job, *npm, "run", "docs", "--", "--out", "../../dist/docs/typescript")
+
+
 def with_go_program(job: Job, installer: str) -> None:
     """Builds the Go program of the step NAME, and runs the process test NAME_test with its path in $NAME."""
     if program := job.install("install", installer, f"{job.cache}/{job.name}", needs="Go's module proxy"):

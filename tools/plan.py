@@ -1,4 +1,4 @@
-"""Checks the arguments of ./run setup, test, lint, gate and long, and selects the steps that they ask for."""
+"""Checks the arguments of ./run setup, docs, test, lint, gate and long, and selects the steps that they ask for."""
 
 import dataclasses
 import difflib
@@ -106,6 +106,8 @@ def make_plan(verb: str, arguments: list[str]) -> Plan:
     flags = parse_flags(verb, arguments, FLAGS.get(verb, ""))
     if verb == "test":
         return plan_test(operand, flags)
+    if verb == "docs":
+        return Plan(steps.DOCS, flags)
     if verb != "gate":
         return Plan([steps.LINT if verb == "lint" else steps.SETUP], flags)
     if "quick" in flags and len(flags) > 1:

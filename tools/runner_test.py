@@ -88,6 +88,19 @@ class RunnerCase(unittest.TestCase):
         git("-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "-m", path)
 
 
+class DocsTest(RunnerCase):
+    def test_it_replaces_the_references_and_keeps_the_packages(self):
+        write("dist/docs/cpp/removed.html")
+        write("dist/troupe.deb")
+        self.call("docs", says="dist/docs/python/index.html", ends="3 passed, 0 failed")
+        self.assertEqual([path.name for path in Path("dist").rglob("*.*")], ["troupe.deb"])
+
+    def test_a_tool_that_cannot_be_installed_fails_only_its_language(self):
+        self.replies["lint_venv.sh"] = (1, "no network")
+        self.call("docs", 1, "installing it needs PyPI", "2 passed, 1 failed")
+        self.assert_called("bin/pdoc", times=0)
+
+
 class UsageTest(RunnerCase):
     def test_a_usage_error_is_explained_and_runs_nothing(self):
         for arguments, message in {

@@ -1,4 +1,4 @@
-"""The steps of ./run test, lint, gate and long. runner.py runs them; actions.py has those with several commands."""
+"""The steps of ./run docs, test, lint, gate and long. runner.py runs them; actions.py has the longer ones."""
 
 import dataclasses
 from collections.abc import Callable
@@ -62,6 +62,11 @@ SUITES = {"actor": "//actor/... //tests/actor/..."} | {
     name: f"//{name}/..." for name in "cluster kvstore durable server clients apps support proto tests".split()}
 SETUP = Step("linters", actions.install_linters, "test lint quick")
 LINT = Step("lint", actions.lint, "lint quick")
+DOCS = [
+    Step("cpp", actions.cpp_reference, "docs"),
+    Step("python", actions.python_reference, "docs"),
+    Step("typescript", actions.typescript_reference, "docs"),
+]
 
 # CI's sanitizer slice: the actor runtime's lock-free code, which compiles without protobuf or RocksDB.
 QUICK_GATE = Step("tsan", Tests("tsan", (

@@ -20,6 +20,7 @@
 #include "cluster/transport/socket_options.h"
 #include "server/http/request_head.h"
 #include "server/http/tls_relays.h"
+#include "server/rpc/transfer_deadline.h"
 
 namespace troupe {
 namespace {
@@ -32,6 +33,8 @@ constexpr uint64_t kMostDroppedBytes = 64 << 20;
 // Probes and small calls work while large bodies fill the buffers.
 constexpr size_t kUncountedBodyBytes = 4 << 10;
 constexpr size_t kStreamBufferBytes = 16 << 10;
+// A larger body is sent in parts, which show a slow client's progress.
+constexpr size_t kBodyPartBytes = 64 << 10;
 // Room for a request's first line and headers: a key has up to 4 KiB, and each byte may take three.
 constexpr size_t kHeaderBytes = 48 << 10;
 
@@ -129,6 +132,13 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     bool streams = false;
     bool idle = false;  // between two requests
     std::shared_ptr<const RemotePeer> peer;
+    Duration earned = absl::ZeroDuration();  // by the progress of its bodies, in addition to kMaxTime
+
+    void RestartClock() {
+      since = EventLoop::Now();
+      earned = absl::ZeroDuration();
+    }
+    void NoteProgress(size_t bytes) { earned = ExtendedByProgress(since + earned, bytes, EventLoop::Now()) - since; }
   };
   // A request, from its first line to the end of its answer.
   struct Exchange {
@@ -146,6 +156,10 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     MHD_Connection* connection;
     std::shared_ptr<HttpStream> stream;
   };
+  struct BodyReader {
+    Connection& connection;
+    std::string body;
+  };
   class Listener;
   class Pump;
 
@@ -155,6 +169,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   static void OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode);
   static void OnConnection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode what);
   static ssize_t OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size);
+  static ssize_t ReadBody(void* reader, uint64_t offset, char* buffer, size_t size);
   static void OnUpgrade(void* self, MHD_Connection* connection, void* context, const char* extra, size_t extra_size,
                         MHD_socket socket, MHD_UpgradeResponseHandle* handle);
 
@@ -282,7 +297,8 @@ void HttpServer::Impl::Look() {
     // The library waits for the rest of a body, also from a caller who is gone. After this it finds the connection
     // ended.
     const bool cut_off = !about.whole && HasHungUp(about.fd);
-    if (cut_off || left_behind || (!about.streams && now - about.since > kMaxTime)) shutdown(about.fd, SHUT_RDWR);
+    const bool late = !about.streams && now - about.since > kMaxTime + about.earned;
+    if (cut_off || left_behind || late) shutdown(about.fd, SHUT_RDWR);
   }
   if (relays_ != nullptr) relays_->CheckDeadlines();
   Run();
@@ -379,7 +395,7 @@ void HttpServer::Impl::OnConnection(void* self, MHD_Connection* connection, void
 
 void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection* connection) {
   Connection& about = static_cast<Impl*>(self)->connections_[connection];
-  about.since = EventLoop::Now();
+  about.RestartClock();
   about.idle = false;
   auto exchange = std::make_shared<Exchange>();
   const std::string_view whole(uri);
@@ -391,7 +407,7 @@ void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection*
 void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode) {
   auto& server = *static_cast<Impl*>(self);
   if (const auto about = server.connections_.find(connection); about != server.connections_.end()) {
-    about->second.since = EventLoop::Now();
+    about->second.RestartClock();
     about->second.whole = about->second.streams = false;
     about->second.idle = true;
   }
@@ -437,6 +453,7 @@ MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr&
     const size_t bytes = request.body.size() + data.size();
     if (bytes <= limits_.body_bytes && Buffer(*exchange, bytes)) {
       request.body.append(data);
+      connections_[connection].NoteProgress(data.size());
       return MHD_YES;
     }
     exchange->refusal = bytes > limits_.body_bytes ? too_large : BuffersFull();
@@ -493,6 +510,13 @@ ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, s
   return static_cast<ssize_t>(count);
 }
 
+ssize_t HttpServer::Impl::ReadBody(void* reader, uint64_t offset, char* buffer, size_t size) {
+  const auto& [connection, body] = *static_cast<BodyReader*>(reader);
+  const size_t count = body.copy(buffer, size, offset);
+  connection.NoteProgress(count);
+  return static_cast<ssize_t>(count);
+}
+
 // The library gets its descriptor back at once, and frees the connection's place. It does not shut the socket down.
 void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, const char* extra, size_t extra_size,
                                  MHD_socket socket, MHD_UpgradeResponseHandle* handle) {
@@ -512,6 +536,10 @@ MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& 
   MHD_Response* response = nullptr;
   if (answer.upgrade != nullptr) {
     response = MHD_create_response_for_upgrade(&Impl::OnUpgrade, this);
+  } else if (answer.stream == nullptr && answer.body.size() > kBodyPartBytes) {
+    response = MHD_create_response_from_callback(answer.body.size(), kBodyPartBytes, &Impl::ReadBody,
+                                                 new BodyReader{connections_[connection], answer.body},
+                                                 [](void* reader) { delete static_cast<BodyReader*>(reader); });
   } else if (answer.stream == nullptr) {
     // The library copies the text, in spite of the type of its argument.
     response = MHD_create_response_from_buffer(answer.body.size(), const_cast<char*>(answer.body.data()),

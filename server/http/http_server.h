@@ -101,7 +101,8 @@ struct HttpLimits {
 
 //   Limits:   A connection beyond the limit gets 503, unless an old one gives way: one that is idle between two
 //             requests, or has sent no whole request for 5 s.
-//             A request may take 30 s from its first bytes to the last ones of its answer.
+//             A request may take 30 s from its first bytes to the last ones of its answer. Each kB of their bodies
+//             earns back a second.
 //             A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
 //   Threads:  Serve, Adopt, loop and Stop may be used on any thread but the loop's.
 class HttpServer {

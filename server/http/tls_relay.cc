@@ -138,6 +138,7 @@ void TlsRelay::RelayToClient(std::span<char> buffer) {
                                        : send(client_, to_client_.data(), to_client_.size(), MSG_NOSIGNAL);
   if (sent >= 0) {
     to_client_.erase(0, static_cast<size_t>(sent));
+    deadline_.reset();  // a slow client gets the rest after the server has hung up
   } else if (!WouldBlock(sent)) {
     state_ = State::kFinished;
   }

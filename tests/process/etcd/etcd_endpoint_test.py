@@ -1,6 +1,9 @@
 """The port of etcd's API under large clients, and on nodes that lose their cluster."""
 
+import http.client
+import json
 import socket
+import time
 
 import claims
 import etcd_api
@@ -52,6 +55,19 @@ class EtcdEndpointTest(node.NodeTest):
         for i in range(40):
             etcd.Put(key=b"%d" % i, value=bytes(1 << 20))
         self.assertEqual(len(etcd.items()), 40)
+
+    def test_a_slow_reader_of_json_gets_its_whole_range(self):
+        etcd = self.start()
+        for i in range(20):
+            etcd.Put(key=b"%d" % i, value=bytes(1 << 20))
+        connection = http.client.HTTPConnection(self.n1.etcd_address, timeout=node.DEADLINE)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/kv/range", json.dumps({"key": "AA==", "range_end": "AA=="}))
+        response, body = connection.getresponse(), b""
+        for _ in range(35):
+            body += response.read(200_000)
+            time.sleep(1)
+        self.assertEqual(len(json.loads(body + response.read())["kvs"]), 20)
 
     def test_pings_are_answered_and_an_ended_watch_that_is_not_read_is_reset(self):
         self.start()

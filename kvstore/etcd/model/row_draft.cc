@@ -8,6 +8,8 @@ namespace {
 
 // What RequestBytes adds for each write.
 constexpr size_t kWriteOverheadBytes = 64;
+// A replica applies a commit in one turn. A series of long turns would delay renewals, and cost it the leadership.
+constexpr size_t kRowsPerStep = 4096;
 
 }  // namespace
 
@@ -25,7 +27,9 @@ bool RowDraft::IsTooLarge() const {
 }
 
 // The last eighth is for the key that crosses the line.
-bool RowDraft::ShouldYield() const { return IsTooLarge() || batch_.bytes + bytes_ >= limits_.commit_bytes / 8 * 7; }
+bool RowDraft::ShouldYield() const {
+  return IsTooLarge() || writes_.size() >= kRowsPerStep || batch_.bytes + bytes_ >= limits_.commit_bytes / 8 * 7;
+}
 
 void RowDraft::FinishRevision() {
   if (next_.index > 0) mutable_head().set_revision(next_.revision);

@@ -1,5 +1,5 @@
 // An order is a saga over an event-sourced stock, a payment and a shipment. A projection adds up the sales.
-// docs/guides/durable-actors.md shows how to run it.
+// docs/guides/durable-actors-cpp.md shows how to run it.
 #include "apps/examples/orders.h"
 
 #include "troupe/node.h"

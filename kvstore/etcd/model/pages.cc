@@ -28,6 +28,7 @@ absl::StatusOr<EtcdHead> ReadOpenHead(const RowSource& source, std::string_view 
 // first.
 absl::Status CheckAfterReading(const RowSource& source, const RowReader& rows, const EtcdHead& first,
                                int64_t revision) {
+  if (source.from == StateStore::ReadFrom::kMemory) return rows.status();
   const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, first.cluster_id(), first.incarnation());
   if (!head.ok()) return head.status();
   return revision < head->purge_floor() ? kCompacted() : rows.status();

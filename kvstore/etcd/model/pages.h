@@ -1,7 +1,8 @@
 // Reads one page of a range or of events. The caller has confirmed that the state is current.
 //
 // A page needs no snapshot: what precedes a position changes only by a purge or the keyspace's deletion, and both show
-// in the head first. So the head is read before the rows, and checked again after them.
+// in the head first. So the head is read before the rows, and checked again after them. ReadFrom::kMemory omits
+// that check, so it is only for the replica's own turn, in which nothing changes.
 //
 // A missing `default` keyspace reads as EmptyHead(). Errors, besides those of the store:
 //   kNoKeyspace        any other keyspace is missing

@@ -11,7 +11,7 @@ namespace troupe::etcd {
 namespace {
 
 // Scans grow, so that a visitor that stops early wastes little, and one that goes on seeks rarely.
-constexpr size_t kFirstScanRows = 32;
+constexpr size_t kFirstScanRows = 128;
 constexpr size_t kMaxScanRows = 1024;
 constexpr size_t kMaxScanBytes = 256 << 10;
 

@@ -217,7 +217,8 @@ void KeyspaceAdmin::List(const keyspace::v1::ListKeyspacesRequest& request, Dura
                    .max_bytes = 64 << 10,
                    .kind = SystemKind::kEtcd};
   const ShardMap shards = router_.map();
-  for (; scan.shard < shards.size(); ++scan.shard) {
+  for (int shard = 0; shard < shards.size(); ++shard) {
+    scan.shard = static_cast<ShardId>(shard);
     if (name.empty() || scan.shard == shards.ShardOf(scan.prefix))
       ScanHeads(router_, scan, router_.executor().Now() + timeout, all);
   }

@@ -135,7 +135,7 @@ absl::StatusOr<EtcdOutcome> Evaluator::Txn(const etcdserverpb::TxnRequest& reque
 absl::StatusOr<EtcdOutcome> Evaluator::DeleteRange(const etcdserverpb::DeleteRangeRequest& request) {
   const KeyBounds bounds = BoundsOfRange(request.key(), request.range_end());
   if (request.prev_kv()) {
-    const absl::Status fit = Serve([&](RowDraft& draft) { return CheckPreviousValuesFit(bounds, draft); });
+    absl::Status fit = Serve([&](RowDraft& draft) { return CheckPreviousValuesFit(bounds, draft); });
     if (!fit.ok()) return fit;
   }
   internal::v1::EtcdDeletion deletion;

@@ -163,7 +163,7 @@ absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string
 
   RowReader rows(source);
   FillEventPage(rows, query, source.limits, page);
-  const absl::Status intact = CheckAfterReading(source, rows, *head, from.revision);
+  absl::Status intact = CheckAfterReading(source, rows, *head, from.revision);
   if (intact.ok()) return page;
   // A purge began meanwhile. The second attempt reports that with the new head, and reads no events.
   if (intact == kCompacted()) return ReadEventPage(source, cluster_id, query);

@@ -21,7 +21,7 @@ class BatchEvaluation {
       : plan_(plan), env_(env), result_{.writes = {.head = plan.head}, .head_version = plan.head_version} {}
 
   absl::StatusOr<BatchResult> Run() && {
-    const absl::Status status = plan_.kind == BatchPlan::Kind::kFence ? Fence() : ServeAndMaintain();
+    absl::Status status = plan_.kind == BatchPlan::Kind::kFence ? Fence() : ServeAndMaintain();
     if (IsStoreFailure(status)) return status;
     // Rows that were dropped or changed meanwhile prove nothing, not even that they are malformed.
     RowReader reader(env_.source);

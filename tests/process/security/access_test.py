@@ -112,7 +112,7 @@ class AccessTest(tls_cluster.TlsTest):
         self.assertEqual(served(watcher, [Code.PERMISSION_DENIED]) - harmless,
                          {"GetStatus", "ListMembers", "GetShardMap", "DescribeNodes", "ListEvents", "GetPlacement",
                           "GetUpgrade", "ListActors", "ListTypes", "ListSubscriptions", "ListTopics", "DescribeTopic",
-                          "ListWorkerPools", "ListStatePools", "GetTrace", "Identify"})
+                          "ListWorkerPools", "ListStatePools", "ListKeyspaces", "GetTrace", "Identify"})
 
     def test_a_role_confines_every_kind_of_key_call(self):
         n1 = self.start_tls_node("--shards=1")

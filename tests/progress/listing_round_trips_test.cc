@@ -263,7 +263,7 @@ TEST_F(ListingRoundTripsTest, StateWatches) {
   EXPECT_EQ(RoundTripsUntil([&] { return values == 1; }), 2);
   cluster_.simulator().RunFor(absl::Milliseconds(500));
   Send(pools(), &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
-  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 5);
+  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 4);
 }
 
 // Copies the row of a deleted topic and of a deleted pool, which is quicker than deleting so many.

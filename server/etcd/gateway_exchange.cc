@@ -73,10 +73,11 @@ bool GatewayExchange::Advance() {
   }
   while (json_.empty() || route_.kind != GatewayRoute::Kind::kWatch) {
     call_->set_unsent_json(0);
+    if (when_sent_ != nullptr) std::exchange(when_sent_, nullptr)();
     std::optional<WebSocketCall::Output> output = call_->Next(/*window_open=*/true);
     if (!output.has_value()) return true;
     caller_->share().Give(call_->charged_kind(), output->charged);
-    if (output->when_taken != nullptr) output->when_taken();
+    when_sent_ = std::move(output->when_taken);
     // A status that comes with a message comes again after it.
     if (output->message.has_value()) {
       output->status = Append(*output->message);

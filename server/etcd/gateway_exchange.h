@@ -3,6 +3,7 @@
 #define TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -43,6 +44,8 @@ class GatewayExchange {
   Instant waiting_since_ = EventLoop::Now();  // for the response to begin, or for the client to take a piece
   std::string json_;
   size_t sent_ = 0;  // the bytes of json_ that http_stream_ has got
+  // The method releases a message's memory in this callback, so it must wait until json_ is gone.
+  std::function<void()> when_sent_;
 };
 
 }  // namespace troupe::etcd

@@ -1,6 +1,7 @@
 """Stalled watchers and huge ranges leave a node with --memory=256MiB within 512 MiB, and others are served."""
 
 import concurrent.futures
+import http.client
 
 import claims
 import etcd_api
@@ -44,6 +45,17 @@ class EtcdMemoryTest(node.NodeTest):
         watch = self.stalled_watch()
         written = self.put_large(64)
         self.assertEqual(revisions(watch, len(written)), written)
+        self.assert_bounded()
+
+    def test_stalled_json_watchers_count_against_the_budget(self):
+        node.raise_descriptor_limit()
+        for _ in range(600):
+            connection = http.client.HTTPConnection(self.n1.etcd_address, timeout=PATIENCE)
+            self.addCleanup(connection.close)
+            connection.request("POST", "/v3/watch", '{"create_request":{"key":"AA==","range_end":"AA=="}}')
+            self.assertEqual(self.enterContext(connection.getresponse()).status, 200)
+        self.put_large(16)
+        node.wait_until("some are disconnected", lambda: self.n1.metric("troupe_etcd_watches") < 590, PATIENCE)
         self.assert_bounded()
 
     def test_stalled_watchers_do_not_stop_a_healthy_one(self):

@@ -22,7 +22,7 @@ class RangeAssembly {
   // Takes the page's items. Returns whether the result is complete.
   bool Add(EtcdRangePage& page);
 
-  // Of the items that it holds.
+  // The size of the items collected so far.
   size_t bytes() const { return bytes_; }
   // It has no header.
   etcdserverpb::RangeResponse& result() { return result_; }

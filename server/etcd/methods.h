@@ -22,7 +22,7 @@ struct EtcdCall {
   GuardedOperation operation;
   const Principal& principal;
   std::string keyspace;
-  // Of all the node's KeepAlive streams.
+  // Counts the queued renewals of all the node's KeepAlive streams.
   const std::shared_ptr<std::atomic<size_t>>& pending_renewals;
 };
 

@@ -258,8 +258,10 @@ class ActorContext {
     using T = std::invoke_result_t<Work&>;
     auto shared = std::make_shared<F>(std::move(callback));
     // Gives the callback away, so that it is destroyed in the actor's turn and not on the blocking thread.
-    auto finish = [cell = self_cell(), incarnation = cell_.incarnation(), shared](T outcome) mutable {
-      cell->PostToIncarnation(incarnation, [shared = std::move(shared), outcome = std::move(outcome)]() mutable {
+    auto finish = [cell = self_cell(), incarnation = cell_.incarnation(), cause = internal::turn_mark.cause,
+                   shared](T outcome) mutable {
+      cell->PostToIncarnation(incarnation, [cause, shared = std::move(shared), outcome = std::move(outcome)]() mutable {
+        const internal::CauseScope scope(cause);
         (*shared)(std::move(outcome));
       });
     };
@@ -302,13 +304,19 @@ class ActorContext {
   class Continuation final : public internal::AnswerInTurn<R> {
    public:
     Continuation(LocalCell& cell, F callback)
-        : internal::AnswerInTurn<R>(cell.self()), incarnation_(cell.incarnation()), callback_(std::move(callback)) {}
+        : internal::AnswerInTurn<R>(cell.self()),
+          incarnation_(static_cast<uint32_t>(cell.incarnation())),
+          callback_(std::move(callback)) {}
     void Run(TurnCell& cell) override {
-      static_cast<LocalCell&>(cell).RunInIncarnation(incarnation_, [this] { callback_(this->TakeOutcome()); });
+      static_cast<LocalCell&>(cell).RunInIncarnation(incarnation_, [this] {
+        const internal::CauseScope scope(cause_);
+        callback_(this->TakeOutcome());
+      });
     }
 
    private:
-    const uint64_t incarnation_;
+    const uint32_t incarnation_;
+    const uint32_t cause_ = internal::turn_mark.cause;
     F callback_;
   };
 

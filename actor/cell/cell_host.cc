@@ -16,6 +16,14 @@ namespace troupe {
 CellHost::CellHost(ActorSystem& system, Executor& executor)
     : system_(system), executor_(executor), random_(executor.Seed()) {}
 
+absl::Status CellHost::FindPlace(Dispatch& dispatch) {
+  if (dispatch.where() == Dispatch::Where::kShared) return absl::OkStatus();
+  absl::StatusOr<Executor*> place = executor_.Place(dispatch);
+  if (!place.ok()) return place.status();
+  dispatch.set_place(*place);
+  return absl::OkStatus();
+}
+
 void CellHost::Begin(const std::shared_ptr<LocalCell>& cell, LocalCell* parent, absl::Status placed) {
   cell->HoldItself(cell);
   // A child may still be spawned while the system stops: its parent waits for it.
@@ -121,6 +129,10 @@ void CellHost::CountDeadLetter(DeadLetterReason reason, const Cell& recipient, c
 void CellHost::CountFarDeadLetter(DeadLetterReason reason, const Cell& recipient, const Envelope& envelope) {
   far_.CountDeadLetter(reason);
   CountDeadLetter(reason, recipient, envelope);
+}
+
+void CellHost::Trace(const MessageTrace& trace) {
+  message_guard_.Run([&] { on_message_(trace); });
 }
 
 SystemMetrics CellHost::Metrics() const {

@@ -18,6 +18,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
 #include "actor/cell/cell_table.h"
+#include "actor/cell/message_trace.h"
 #include "actor/cell/name_table.h"
 #include "actor/cell/supervision.h"
 #include "actor/executor/executor.h"
@@ -51,6 +52,8 @@ class CellHost {
   // An id that no other actor and no other watcher has.
   ActorId NewId() { return ActorId{next_id_.fetch_add(1, std::memory_order_relaxed)}; }
 
+  // Asks the executor for the threads of a new actor, and notes them in `dispatch`.
+  absl::Status FindPlace(Dispatch& dispatch);
   // Begins the life of a new cell. If the cell is top-level and the host is stopping, or if `placed` says that there is
   // no thread for the cell's turns, that life ends at once.
   void Begin(const std::shared_ptr<LocalCell>& cell, LocalCell* parent, absl::Status placed);
@@ -64,6 +67,7 @@ class CellHost {
 
   // From here on no top-level actor can begin, and dead letters are not logged.
   void BeginStopping() { stopping_ = true; }
+  bool stopping() const { return stopping_; }
   // Waits until no actor is left. Returns false if there still is one after `timeout`. To be called after
   // BeginStopping.
   bool AwaitEmpty(Duration timeout);
@@ -96,6 +100,11 @@ class CellHost {
   internal::ActorKind& KindOf(size_t type_slot, const std::type_info& type) { return kinds_.Of(type_slot, type); }
   SystemMetrics Metrics() const;
 
+  // May be called only before the first actor is spawned.
+  void OnMessage(std::function<void(const MessageTrace&)> observer) { on_message_ = std::move(observer); }
+  bool traces() const { return on_message_ != nullptr; }
+  void Trace(const MessageTrace& trace);
+
  private:
   ActorSystem& system_;
   Executor& executor_;
@@ -109,6 +118,8 @@ class CellHost {
   internal::CallbackGuard failure_guard_{"the hook for failures"};
   std::function<void(const DeadLetter&)> on_dead_letter_;
   internal::CallbackGuard dead_letter_guard_{"the hook for dead letters"};
+  std::function<void(const MessageTrace&)> on_message_;
+  internal::CallbackGuard message_guard_{"the observer of messages"};
   internal::DeadLetterCounts dead_letters_;
   LogLimit failure_log_{60};
   std::atomic<uint64_t> restarts_{0};

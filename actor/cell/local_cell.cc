@@ -52,6 +52,7 @@ LocalCell::LocalCell(CellHost& host, ActorId id, LocalCell* parent, const SpawnO
       placed_(options.dispatch.place() != nullptr),
       particulars_(AreUsual(options) ? nullptr : std::make_unique<SpawnOptions>(options)) {
   flags_.drops_oldest = options.overflow == Overflow::kDropOldest;
+  flags_.traced = host.traces();
 }
 
 // The destructor is defined here, where ActorBase and the parts are complete types.
@@ -323,7 +324,11 @@ void LocalCell::HandleEnvelope(std::unique_ptr<Envelope> envelope) {
     return Defer(std::move(envelope));
   }
   if (Expired(*envelope)) return Bury(DeadLetterReason::kExpired, *envelope);
-  Invoke(envelope.release());
+  if (flags_.traced) [[unlikely]] {
+    InvokeTraced(envelope.release());
+  } else {
+    Invoke(envelope.release());
+  }
   StopIfRequested();
 }
 
@@ -364,6 +369,7 @@ std::unique_ptr<Envelope> LocalCell::NextInBatch(const std::type_info& envelope_
       continue;
     }
     handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+    if (flags_.traced) TraceInBatch(*envelope);
     return envelope;
   }
 }

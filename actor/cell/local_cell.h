@@ -152,6 +152,13 @@ class LocalCell : public TurnCell {
   virtual std::unique_ptr<ActorBase> MakeActor() = 0;
   // Destroys the arguments for MakeActor, since there will be no further incarnation.
   virtual void DropArguments() = 0;
+  // The actor has stopped and its children are gone, but its mailbox is still open. An override must lead to Terminate
+  // or StartAgain, and may be called again until then.
+  virtual void OnStopped() { Terminate(); }
+  void Terminate();
+  // Begins a new incarnation, which gets the waiting messages as after a restart.
+  void StartAgain();
+  uint64_t handled() const { return handled_.load(std::memory_order_relaxed); }
 
  private:
   friend class CellTable;
@@ -168,7 +175,6 @@ class LocalCell : public TurnCell {
   void OnChildTerminated(ActorId child, absl::Status escalated);
   // Goes on with a restart or stop that waits for the children, if none is left.
   void ContinueWhenChildless();
-  void Terminate();
   void SetState(ActorState state) {
     state_.store(state, std::memory_order_release);
     flags_.not_running = state != ActorState::kRunning;
@@ -179,6 +185,8 @@ class LocalCell : public TurnCell {
   void TellSenders();
   void NoteWaiting(size_t waiting);
   void Invoke(Envelope* envelope);
+  void InvokeTraced(Envelope* envelope);
+  void TraceInBatch(const Envelope& envelope);
   void GoOnAfterMail(int max_messages);
   void AfterHandler(Envelope* invoked);
   bool PushHeld(MailboxItem* item, MailboxQueue queue);

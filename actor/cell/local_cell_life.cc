@@ -194,11 +194,17 @@ void LocalCell::ContinueWhenChildless() {
   }
   // The hook may have spawned children. They are told to stop, and their end leads back here.
   if (!childless()) return rare_->children().StopAll();
-  if (state == ActorState::kStopping) return Terminate();
+  if (state == ActorState::kStopping) return OnStopped();
   if (internal::Sibling::RestartsWithOthers(*this)) return rare_->sibling().TellEnd();
   // The next incarnation begins in a signal of its own, so that a stop that waits comes first, and an actor that fails
   // at every start does not recurse.
   if (!flags_.backing_off) Post([this, after = incarnation_] { CreateIncarnation(after); });
+}
+
+void LocalCell::StartAgain() {
+  flags_.backing_off = false;
+  SetState(ActorState::kStarting);
+  CreateIncarnation(incarnation_);
 }
 
 void LocalCell::Terminate() {

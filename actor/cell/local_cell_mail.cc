@@ -11,7 +11,10 @@
 namespace troupe {
 
 void LocalCell::Resume(internal::TaskRun& run, std::coroutine_handle<> at) {
-  const bool went_well = RunGuarded([&] { run.Run(at); });
+  const bool went_well = RunGuarded([&] {
+    const internal::CauseScope scope(flags_.traced ? run.envelope().cause : 0);
+    run.Run(at);
+  });
   if (went_well && !run.done()) return StopIfRequested();
   // The failure is taken before the coroutine is destroyed, since a destructor in it may report one of its own.
   absl::Status failure = TakeFailure();

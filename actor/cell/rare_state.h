@@ -59,6 +59,10 @@ class RareState {
   // Keeps a control message that came while the actor did not run.
   void Defer(std::unique_ptr<Envelope> envelope) { deferred_.push_back(std::move(envelope)); }
   std::vector<std::unique_ptr<Envelope>> TakeDeferred() { return std::exchange(deferred_, {}); }
+  size_t stashed() const { return stash_.size(); }
+  // Whether a message waits outside the mailbox.
+  bool holds_mail() const { return stashed() > 0 || !replay_.empty() || !deferred_.empty(); }
+  bool has_streams() const { return streams_ != nullptr && !streams_->empty(); }
 
   // Removes a child that has terminated.
   void RemoveChild(ActorId child);

@@ -20,7 +20,8 @@ struct TurnFlags {
   uint16_t backing_off : 1 = false;      // the restart has to wait
   uint16_t escalates : 1 = false;        // the parent is to fail with the actor's last failure
   uint16_t drops_oldest : 1 = false;     // the mailbox has a user queue that senders remove from
-  uint16_t unused : 6 = 0;
+  uint16_t traced : 1 = false;           // an observer is told of each message
+  uint16_t unused : 5 = 0;
 
   bool none() const { return std::bit_cast<uint16_t>(*this) == 0; }
 };

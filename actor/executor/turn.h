@@ -5,6 +5,7 @@
 #include <atomic>
 #include <cstdint>
 #include <typeinfo>
+#include <utility>
 
 namespace troupe {
 
@@ -19,6 +20,8 @@ struct TurnMark {
   std::atomic<uint64_t> handler{0};  // the number of handlers that this thread has begun
   std::atomic<uint64_t> actor{0};    // the id of the actor whose turn it is; 0 between turns
   std::atomic<const std::type_info*> message{nullptr};
+  // The low bits of the number of the traced message that this thread works for, or 0. No other thread reads it.
+  uint32_t cause = 0;
 
   void Begin(uint64_t actor_id) {
     actor.store(actor_id, std::memory_order_relaxed);
@@ -33,6 +36,17 @@ struct TurnMark {
   void End() { actor.store(0, std::memory_order_relaxed); }
 };
 extern constinit thread_local TurnMark turn_mark;
+
+// While it lives, the messages that this thread sends have this cause (cell/message_trace.h).
+class CauseScope {
+ public:
+  explicit CauseScope(uint32_t cause) : outer_(std::exchange(turn_mark.cause, cause)) {}
+  CauseScope(const CauseScope&) = delete;
+  ~CauseScope() { turn_mark.cause = outer_; }
+
+ private:
+  const uint32_t outer_;
+};
 
 // Ends the process if this thread must not wait: it is in a turn, or ForbidWaiting was called, and not AllowWaiting.
 // Otherwise schedules the actors that its OutsideBatch holds, since the wait may be for them.

@@ -4,6 +4,7 @@
 #define TROUPE_ACTOR_MESSAGE_ENVELOPE_H_
 
 #include <concepts>
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <type_traits>
@@ -116,9 +117,12 @@ class Envelope : public MailboxItem {
   // Whether the message goes to the system queue.
   bool control = false;
   // Whether the handler is a coroutine that waits; this envelope must then be kept until the handler has ended.
-  bool suspended = false;
+  bool suspended : 1 = false;
   // Whether the handler has the Reply, but its failure would still answer the asker.
-  bool lent = false;
+  bool lent : 1 = false;
+  // For tracing: the low bits of the number of the message that caused this one, and from the start of its handler
+  // those of its own. It fills a gap, so that a message of 16 bytes and its envelope fit into one cache line.
+  uint32_t cause = internal::turn_mark.cause;
   // The time at which the asker stops waiting; Never for a Tell.
   Instant deadline = Instant::Never();
   // The actor in whose turn the envelope was made; 0 outside any turn.

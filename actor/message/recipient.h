@@ -59,6 +59,8 @@ class Recipient {
     envelope->deadline = deadline;
     return cell_->Deliver(std::move(envelope));
   }
+  // The envelope of a Tell, for a part of the runtime that offers it to cell() itself.
+  std::unique_ptr<Envelope> MakeEnvelope(M message) const { return wrap_(std::move(message), Reply<ResultOf<M>>()); }
 
   bool alive() const { return cell_ != nullptr && cell_->alive(); }
   ActorId id() const { return cell_->id(); }

@@ -61,6 +61,10 @@ class Subscriptions {
     if (absl::Status valid = ValidatePattern(pattern); !valid.ok()) return valid;
     MutexLock lock(mutex_);
     auto entry = entries_.try_emplace(subscriber.id(), Entry{subscriber, {}}).first;
+    if (entry->second.subscriber != subscriber) {
+      entry->second.subscriber = subscriber;
+      Change(0);
+    }
     if (entry->second.patterns.emplace(pattern).second) {
       trie_.Insert(pattern, subscriber.id().value);
       Change(+1);
@@ -114,6 +118,12 @@ class Subscriptions {
     MutexLock lock(mutex_);
     publishers_.erase(&publisher);
     publisher.AddTo(left_);
+  }
+  // For a publication that may outlast its publisher.
+  void CountDeliveries(uint64_t delivered, uint64_t dropped) {
+    MutexLock lock(mutex_);
+    left_.delivered += delivered;
+    left_.dropped += dropped;
   }
   TopicBusStats Stats() const {
     MutexLock lock(mutex_);

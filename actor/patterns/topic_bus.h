@@ -16,6 +16,7 @@
 #include <memory>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
@@ -23,6 +24,7 @@
 #include "actor/actor.h"
 #include "actor/patterns/published.h"
 #include "actor/patterns/subscriptions.h"
+#include "actor/patterns/waiting_publish.h"
 
 namespace troupe {
 
@@ -32,7 +34,8 @@ namespace troupe {
 //             two publishers may come in any order, even if one answers the other. A Publish that begins after a
 //             Subscribe or Unsubscribe has returned knows of it; one that runs at the same time may or may not.
 //   Limits:   any number of subscribers. Messages wait in their mailboxes; a full one treats them by its policy, and
-//             each lost message is counted and becomes a dead letter. A slow subscriber holds up nobody.
+//             each lost message is counted and becomes a dead letter. A slow subscriber holds up only
+//             a publisher that chooses to wait.
 //   Lifetime: subscribers that terminate are removed. The bus ends with its last copy, or with the system. A publisher
 //             may keep the name plates of former subscribers (weak_address.h) until it publishes again.
 template <typename M>
@@ -54,9 +57,13 @@ class TopicBus {
   // From now on the subscriber gets each message whose topic matches, once, even if several of its patterns match.
   // Subscribing with a pattern twice is like subscribing once. Fails with kInvalidArgument if the pattern is invalid.
   absl::Status Subscribe(std::string_view pattern, const Subscriber& subscriber) const {
-    const absl::Status done = state_->subscriptions.Add(pattern, subscriber);
-    if (done.ok()) state_->keeper.Tell(Changed{subscriber});
-    return done;
+    return Add(pattern, {subscriber, {}});
+  }
+  // Like Subscribe, for an actor that also handles Published<std::vector<M>>, and gets each PublishBatch as one such
+  // message. The actor's latest subscription decides this for all its patterns.
+  template <typename A>
+  absl::Status SubscribeToBatches(std::string_view pattern, const Address<A>& subscriber) const {
+    return Add(pattern, {subscriber, subscriber});
   }
   // Removes one pattern of a subscriber. Fails with kNotFound if the subscriber did not have it.
   absl::Status Unsubscribe(std::string_view pattern, const Subscriber& subscriber) const {
@@ -69,14 +76,43 @@ class TopicBus {
   // kInvalidArgument if the topic is invalid, and with kFailedPrecondition within another Publish of an M: a hook that
   // publishes dead letters would otherwise never end once its own subscriber is full. The topic may lie in the message.
   absl::StatusOr<size_t> Publish(std::string_view topic, M&& message) {
-    if (publisher_ == nullptr) publisher_ = std::make_unique<Publisher>(state_->subscriptions);
-    return publisher_->Publish(topic, std::move(message));
+    return publisher().Publish(topic, std::move(message));
   }
   absl::StatusOr<size_t> Publish(std::string_view topic, const M& message) { return Publish(topic, M(message)); }
+
+  // Publishes the messages in order. They take one place in the mailbox of a subscriber to batches, which gets all or
+  // none. Other subscribers get them singly, so M must be copyable. Returns the number of subscribers that had space
+  // for all, or 0 for an empty batch. Fails as Publish does.
+  absl::StatusOr<size_t> PublishBatch(std::string_view topic, std::vector<M> messages) {
+    return publisher().PublishBatch(topic, std::move(messages));
+  }
+
+  // Like Publish, but retries each full mailbox when it is half empty, and at the deadline. One that is still full then
+  // applies its overflow policy, and the result is kDeadlineExceeded. The other subscribers get the message at once.
+  // Await the result before publishing again, or later messages may overtake this one. Dropping it cancels nothing.
+  Future<size_t> PublishWithin(Duration timeout, std::string_view topic, M&& message) {
+    auto [result, reply] = MakeFuture<size_t>();
+    const auto waiting = std::make_shared<internal::WaitingPublish>(
+        std::move(reply), [state = state_](size_t delivered, size_t dropped) {
+          state->subscriptions.CountDeliveries(delivered, dropped);
+        });
+    const absl::Status begun = publisher().PublishWithin(timeout, topic, std::move(message), *waiting);
+    return begun.ok() ? std::move(result) : ResolvedFuture<size_t>(begun);
+  }
+  Future<size_t> PublishWithin(Duration timeout, std::string_view topic, const M& message) {
+    return PublishWithin(timeout, topic, M(message));
+  }
 
   TopicBusStats Stats() const { return state_->subscriptions.Stats(); }
 
  private:
+  struct BusSubscriber {
+    ActorId id() const { return single.id(); }
+    bool operator==(const BusSubscriber&) const = default;
+
+    Subscriber single;
+    Recipient<Published<std::vector<M>>> batches;  // empty unless it has subscribed to batches
+  };
   struct Changed {
     static constexpr bool kControl = true;  // there are at most as many as there were changes of the subscriptions
     Subscriber subscriber;
@@ -85,7 +121,7 @@ class TopicBus {
 
   struct State {
     ~State() { keeper.Stop(); }
-    internal::Subscriptions<Subscriber> subscriptions;
+    internal::Subscriptions<BusSubscriber> subscriptions;
     Address<Keeper> keeper;
   };
 
@@ -117,43 +153,100 @@ class TopicBus {
   // Publishes for one copy of the bus.
   class Publisher {
    public:
-    explicit Publisher(internal::Subscriptions<Subscriber>& subscriptions)
+    explicit Publisher(internal::Subscriptions<BusSubscriber>& subscriptions)
         : subscriptions_(subscriptions), snapshot_(subscriptions) {
       subscriptions_.Enter(counts_);
     }
     ~Publisher() { subscriptions_.Leave(counts_); }
 
     [[gnu::flatten]] absl::StatusOr<size_t> Publish(std::string_view topic, M&& message) {
-      static constinit thread_local bool publishing = false;
-      if (std::exchange(publishing, true)) return absl::FailedPreconditionError("Publish was called within Publish");
-      const absl::Cleanup done = [] { publishing = false; };
-      const auto* const audience = snapshot_.AudienceOf(topic);
-      if (audience == nullptr) {
-        counts_.Add(counts_.malformed, 1);
-        return ValidateTopic(topic);
-      }
-      counts_.Add(counts_.published, 1);
-      const size_t size = audience->subscribers.size();
-      if (size == 0) {
-        counts_.Add(counts_.unheard, 1);
-        return 0;
-      }
-      auto* shared = new
-          typename Published<M>::Shared(topic, audience->long_topic, std::move(message), static_cast<uint32_t>(size));
-      size_t delivered = 0;
-      for (const Subscriber& subscriber : audience->subscribers) {
-        if (subscriber.TellSeeingRoom(Published<M>(shared))) ++delivered;
-      }
-      counts_.Add(counts_.delivered, delivered);
-      if (delivered != size) counts_.Add(counts_.dropped, size - delivered);
-      return delivered;
+      return ToAudience(topic, 1, [&](const auto& audience) {
+        auto* const shared = Share(topic, audience, std::move(message));
+        size_t delivered = 0;
+        for (const BusSubscriber& subscriber : audience.subscribers) {
+          if (subscriber.single.TellSeeingRoom(Published<M>(shared))) ++delivered;
+        }
+        Count(delivered, audience.subscribers.size());
+        return delivered;
+      });
+    }
+
+    absl::StatusOr<size_t> PublishBatch(std::string_view topic, std::vector<M> messages) {
+      const size_t size = messages.size();
+      return ToAudience(topic, size, [&](const auto& audience) {
+        const Published<std::vector<M>> batch(topic, std::move(messages));
+        std::vector<Published<M>> singles;  // made for the first subscriber that needs them
+        size_t complete = 0;
+        for (const BusSubscriber& subscriber : audience.subscribers) {
+          size_t delivered = 0;
+          if (subscriber.batches) {
+            if (subscriber.batches.TellSeeingRoom(batch)) delivered = size;
+          } else {
+            while (singles.size() < size) singles.emplace_back(topic, (*batch)[singles.size()]);
+            for (const Published<M>& single : singles) delivered += subscriber.single.TellSeeingRoom(single) ? 1 : 0;
+          }
+          Count(delivered, size);
+          if (delivered == size) ++complete;
+        }
+        return complete;
+      });
+    }
+
+    absl::Status PublishWithin(Duration timeout, std::string_view topic, M&& message,
+                               internal::WaitingPublish& waiting) {
+      const absl::StatusOr<size_t> sent = ToAudience(topic, 1, [&](const auto& audience) {
+        auto* const shared = Share(topic, audience, std::move(message));
+        for (const BusSubscriber& subscriber : audience.subscribers) {
+          const Subscriber& to = subscriber.single;
+          waiting.Send(to.cell(), to.MakeEnvelope(Published<M>(shared)), to.cell()->executor().DeadlineIn(timeout));
+        }
+        return audience.subscribers.size();
+      });
+      return sent.status();
     }
 
    private:
-    internal::Subscriptions<Subscriber>& subscriptions_;
+    // Counts the publications, and calls `send` if there is something to deliver.
+    absl::StatusOr<size_t> ToAudience(std::string_view topic, size_t publications, auto send) {
+      if (std::exchange(publishing_, true)) return absl::FailedPreconditionError("Publish was called within Publish");
+      const absl::Cleanup done = [] { publishing_ = false; };
+      const auto* const audience = snapshot_.AudienceOf(topic);
+      if (audience == nullptr) {
+        counts_.Add(counts_.malformed, publications);
+        return ValidateTopic(topic);
+      }
+      counts_.Add(counts_.published, publications);
+      if (audience->subscribers.empty() || publications == 0) {
+        counts_.Add(counts_.unheard, publications);
+        return 0;
+      }
+      return send(*audience);
+    }
+    // The result has one owner for each subscriber.
+    static typename Published<M>::Shared* Share(std::string_view topic, const auto& audience, M&& message) {
+      const auto owners = static_cast<uint32_t>(audience.subscribers.size());
+      return new typename Published<M>::Shared(topic, audience.long_topic, std::move(message), owners);
+    }
+    void Count(size_t delivered, size_t sent) {
+      counts_.Add(counts_.delivered, delivered);
+      if (delivered != sent) counts_.Add(counts_.dropped, sent - delivered);
+    }
+
+    static inline constinit thread_local bool publishing_ = false;
+    internal::Subscriptions<BusSubscriber>& subscriptions_;
     internal::PublisherCounts counts_;
-    internal::Snapshot<Subscriber> snapshot_;
+    internal::Snapshot<BusSubscriber> snapshot_;
   };
+
+  absl::Status Add(std::string_view pattern, const BusSubscriber& subscriber) const {
+    const absl::Status done = state_->subscriptions.Add(pattern, subscriber);
+    if (done.ok()) state_->keeper.Tell(Changed{subscriber.single});
+    return done;
+  }
+  Publisher& publisher() {
+    if (publisher_ == nullptr) publisher_ = std::make_unique<Publisher>(state_->subscriptions);
+    return *publisher_;
+  }
 
   std::shared_ptr<State> state_;
   std::unique_ptr<Publisher> publisher_;  // null until this copy publishes

@@ -30,6 +30,10 @@ class Auditor : public Actor<Auditor> {
   void Handle(Published<Order> published, Context&) {
     heard_->push_back(absl::StrCat(published.topic(), " ", published->number));
   }
+  void Handle(Published<std::vector<Order>> batch, Context&) {
+    heard_->push_back(batch.topic());
+    for (const Order& order : *batch) absl::StrAppend(&heard_->back(), " ", order.number);
+  }
   void Handle(Quit, Context& context) { context.Stop(); }
   void Handle(Fall, Context& context) { context.Fail(absl::InternalError("fell")); }
 
@@ -304,6 +308,95 @@ TEST_F(TopicBusTest, ASnapshotStaysBoundedHoweverManyTopicsItIsAskedFor) {
   for (int i = 0; i < 1'000; ++i)
     ASSERT_EQ(snapshot.AudienceOf(absl::StrCat("order.", i))->subscribers.size(), kAuditors);
   EXPECT_LT(static_cast<size_t>(auditor.cell().use_count()), Snapshot::kMostKept / kAuditors);
+}
+
+TEST_F(TopicBusTest, ABatchIsOneMessageForThoseWhoAskForIt) {
+  std::vector<std::string> batches, singles;
+  ASSERT_TRUE(bus_.SubscribeToBatches("a", test_.system.Spawn<Auditor>({.mailbox_capacity = 2}, &batches)).ok());
+  ASSERT_TRUE(Subscribe("a", test_.system.Spawn<Auditor>({.mailbox_capacity = 4}, &singles)).ok());
+  EXPECT_EQ(bus_.PublishBatch("a", {}).value(), 0);
+  EXPECT_EQ(bus_.PublishBatch("a", {{1}, {2}}).value(), 2);
+  EXPECT_EQ(bus_.Publish("a", Order{3}).value(), 2);
+  EXPECT_EQ(bus_.PublishBatch("a", {{4}, {5}}).value(), 0);
+  EXPECT_TRUE(absl::IsInvalidArgument(bus_.PublishBatch("a.*", {{6}, {7}}).status()));
+  test_.Settle();
+  EXPECT_THAT(batches, ElementsAre("a 1 2", "a 3"));
+  EXPECT_THAT(singles, ElementsAre("a 1", "a 2", "a 3", "a 4"));
+  EXPECT_EQ(bus_.Stats().published, 5);
+  EXPECT_EQ(bus_.Stats().delivered, 7);
+  EXPECT_EQ(bus_.Stats().dropped, 3);
+}
+
+TEST_F(TopicBusTest, AWaitingPublishEndsWithSpaceTheDeadlineOrTheSubscriber) {
+  std::vector<std::string> slow_heard, fast_heard;
+  const auto slow = test_.system.Spawn<Auditor>({.mailbox_capacity = 1}, &slow_heard);
+  ASSERT_TRUE(Subscribe("a", slow).ok() && Subscribe("a", SpawnAuditor(&fast_heard)).ok());
+  const auto publish = [&](const char* topic, int number) {
+    return bus_.PublishWithin(absl::Seconds(2), topic, Order{number});
+  };
+  EXPECT_EQ(test_.Await(publish("b", 0)).value(), 0);
+  EXPECT_TRUE(absl::IsInvalidArgument(test_.Await(publish("*", 0)).status()));
+  test_.Pause(slow);
+  EXPECT_EQ(test_.Await(publish("a", 1)).value(), 2);
+  EXPECT_TRUE(absl::IsDeadlineExceeded(test_.Await(publish("a", 2)).status()));
+
+  auto waiting = publish("a", 3);
+  test_.RunFor(absl::Seconds(1));
+  EXPECT_THAT(fast_heard, ElementsAre("a 1", "a 2", "a 3"));
+  test_.Resume(slow);
+  EXPECT_EQ(test_.Await(std::move(waiting)).value(), 2);
+  test_.Settle();
+  EXPECT_THAT(slow_heard, ElementsAre("a 1", "a 3"));
+
+  EXPECT_EQ(bus_.Publish("a", Order{4}).value(), 2);
+  auto abandoned = publish("a", 5);
+  slow.Stop();
+  EXPECT_EQ(test_.Await(std::move(abandoned)).value(), 1);
+  EXPECT_EQ(bus_.Stats().delivered, 8);
+  EXPECT_EQ(bus_.Stats().dropped, 2);
+}
+
+TEST(WaitingPublishTest, EndsWhenTheSystemIsDestroyed) {
+  bool ended = false;
+  {
+    std::vector<std::string> heard;
+    TestSystem test;
+    Bus bus(test.system);
+    ASSERT_TRUE(bus.Subscribe("a", test.system.Spawn<Auditor>({.mailbox_capacity = 1}, &heard)).ok());
+    ASSERT_TRUE(bus.Publish("a", Order{}).ok());
+    bus.PublishWithin(absl::Hours(1), "a", Order{}).Then([&](absl::StatusOr<size_t>) { ended = true; });
+  }
+  EXPECT_TRUE(ended);
+}
+
+class PatientPublisher : public Actor<PatientPublisher> {
+ public:
+  explicit PatientPublisher(Bus bus) : bus_(std::move(bus)) {}
+  Task<absl::Status> Handle(std::string topic, Context&) {
+    for (Order order; order.number < 20; ++order.number) {
+      const absl::StatusOr<size_t> sent = co_await bus_.PublishWithin(absl::Minutes(1), topic, order);
+      if (!sent.ok()) co_return sent.status();
+    }
+    co_return absl::OkStatus();
+  }
+
+ private:
+  Bus bus_;
+};
+
+TEST(WaitingPublishTest, CompetingPublishersLoseNothingAndKeepTheirOrder) {
+  testing::RunSeeds(30, [](TestSystem& test) {
+    std::vector<std::string> heard;
+    Bus bus(test.system);
+    ASSERT_TRUE(bus.Subscribe("*", test.system.Spawn<Auditor>({.mailbox_capacity = 1}, &heard)).ok());
+    auto first = test.system.Spawn<PatientPublisher>(bus).Ask(std::string("a"));
+    EXPECT_TRUE(test.Await(test.system.Spawn<PatientPublisher>(bus).Ask(std::string("b"))).ok());
+    EXPECT_TRUE(test.Await(std::move(first)).ok());
+    test.Settle();
+    ASSERT_EQ(heard.size(), 40);
+    int a = 0, b = 0;
+    for (const std::string& line : heard) EXPECT_EQ(line.substr(2), absl::StrCat(line[0] == 'a' ? a++ : b++));
+  });
 }
 
 }  // namespace

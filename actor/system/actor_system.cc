@@ -34,13 +34,6 @@ ActorSystem::~ActorSystem() {
   if (lost > 0) LOG(WARNING) << "dead letters: " << lost << " still waited when the system was destroyed";
 }
 
-absl::Status ActorSystem::FindPlace(Dispatch& dispatch) {
-  absl::StatusOr<Executor*> place = executor_.Place(dispatch);
-  if (!place.ok()) return place.status();
-  dispatch.set_place(*place);
-  return absl::OkStatus();
-}
-
 std::vector<ActorInfo> ActorSystem::List() const {
   std::vector<ActorInfo> infos;
   for (const std::shared_ptr<LocalCell>& cell : host_.AllCells()) infos.push_back(cell->Info());

@@ -6,7 +6,7 @@
 // constructed and its Started hook runs in its first turn.
 //
 // Read next: ../cell/cell_host.h (what the actors share), ../cell/spawn_options.h (mailbox, restarts, threads),
-// coordinated_shutdown.h (an end in phases).
+// coordinated_shutdown.h (an end in phases), actor_types.h (actors by TYPE:ID).
 #ifndef TROUPE_ACTOR_SYSTEM_ACTOR_SYSTEM_H_
 #define TROUPE_ACTOR_SYSTEM_ACTOR_SYSTEM_H_
 
@@ -35,6 +35,7 @@
 #include "actor/message/address.h"
 #include "actor/message/dead_letter.h"
 #include "actor/metrics/actor_metrics.h"
+#include "actor/system/actor_types.h"
 
 namespace troupe {
 
@@ -108,6 +109,25 @@ class ActorSystem {
     return Address<A>(*std::move(cell));
   }
 
+  // Registers a type of actors that their first message creates, as A(id, args...), and that stop when idle. Fails with
+  // kAlreadyExists, or with kInvalidArgument for a malformed type or an idle timeout that is not positive.
+  template <typename A, typename... Args>
+  absl::Status RegisterType(const std::string& type, const LocalTypeOptions& options = {},
+                            Args... args) requires std::constructible_from<A, std::string, const Args&...> {
+    static_assert(alignof(A) <= internal::kBlockGrain, "an actor is aligned to 16 bytes at most");
+    auto make = [args...](std::string id) { return std::make_unique<A>(std::move(id), args...); };
+    return types_.Register(type, {&typeid(A), internal::TypeSlotOf<A>(), options, std::move(make)});
+  }
+  // An address for TYPE:ID, which stays valid while the actor stops and starts, and never sends Terminated. Each call
+  // returns an address with its own id(), so keep it to compare or unsubscribe. Fails with kNotFound for an unknown
+  // type, with kFailedPrecondition if its class is not A, and with kInvalidArgument for a malformed name.
+  template <typename A>
+  absl::StatusOr<Address<A>> ActorFor(std::string_view name) {
+    absl::StatusOr<std::shared_ptr<Cell>> cell = types_.Resolve(name, typeid(A));
+    if (!cell.ok()) return cell.status();
+    return Address<A>(*std::move(cell));
+  }
+
   // The actor with this id; null if there is none, or if it has terminated.
   std::shared_ptr<LocalCell> Find(ActorId id) const { return host_.Find(id); }
   // All actors, in ascending order of their ids.
@@ -123,6 +143,10 @@ class ActorSystem {
   // The hook is called for each failure of an actor, on the thread of its turn, and must be quick. An exception is
   // logged. Must be set before the first message.
   void OnActorFailure(std::function<void(const ActorFailure&)> hook) { host_.OnActorFailure(std::move(hook)); }
+
+  // The observer is called for each handled message (message_trace.h), in the actor's turn, so on several threads at
+  // once. It must be quick. An exception is logged. Must be set before the first actor is spawned.
+  void OnMessage(std::function<void(const MessageTrace&)> observer) { host_.OnMessage(std::move(observer)); }
 
   // The hook is called for each stall (stall_detector.h), on the timers' thread, and must be quick. An exception is
   // logged. Must be set before the first message.
@@ -150,7 +174,7 @@ class ActorSystem {
       return SpawnPlaced<A>(parent, options, absl::OkStatus(), std::move(args)...);
     }
     SpawnOptions with_place = options;
-    absl::Status placed = FindPlace(with_place.dispatch);
+    absl::Status placed = host_.FindPlace(with_place.dispatch);
     return SpawnPlaced<A>(parent, with_place, std::move(placed), std::move(args)...);
   }
   // Spawns a top-level cell of the caller's own class; for the test kit.
@@ -176,7 +200,6 @@ class ActorSystem {
     host_.Begin(cell, parent, std::move(placed));
     return Address<A>(std::move(cell));
   }
-  absl::Status FindPlace(Dispatch& dispatch);
   void WatchForStalls();
   void ReportStall(const internal::StalledTurn& turn);
 
@@ -187,6 +210,7 @@ class ActorSystem {
   LogLimit stall_log_;
   std::atomic<uint64_t> stalls_{0};
   CellHost host_;
+  internal::LocalTypes types_{host_};
 };
 
 // A cell that keeps the arguments from which its actor is constructed.

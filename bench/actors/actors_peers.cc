@@ -27,6 +27,7 @@ std::vector<Peer> PeersIn(const std::string& directory) {
     // In Erlang nobody can ask from outside: all code runs in processes.
     const bool erlang = name == "erlang";
     if (!erlang) peer.programs.insert(peer.programs.end(), {"ask_outside", "ask_outside_sparse"});
+    if (erlang) peer.programs.emplace_back("restart_tree");
     for (const int threads : std::set<int>{1, cores}) {
       peer.threads = threads;
       peer.command = erlang ? absl::StrCat("erl +S ", threads, " -noshell -pa '", directory, "' -run troupe_peer main")

@@ -1,10 +1,14 @@
-// Programs for the runtime's other services: timers, topics, full mailboxes, latency under load.
+// Programs for the runtime's other services: timers, topics, restarts, full mailboxes, latency under load.
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstdlib>
 #include <memory>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "actor/patterns/supervisor.h"
 #include "actor/patterns/topic_bus.h"
 #include "bench/actors/actors_harness.h"
 
@@ -62,8 +66,8 @@ struct News {
 using Bus = TopicBus<News>;
 class Publisher : public Actor<Publisher> {
  public:
-  Publisher(Bus bus, int64_t batch, int64_t subscribers)
-      : bus_(std::move(bus)), batch_(batch), subscribers_(subscribers) {}
+  Publisher(Bus bus, int64_t batch, int64_t subscribers, bool batched)
+      : bus_(std::move(bus)), batch_(batch), subscribers_(subscribers), batched_(batched) {}
   void Started(Context& context) { edition_.publisher = context.self(); }
   void Handle(Send job, Context&) {
     job_ = job;
@@ -79,6 +83,12 @@ class Publisher : public Actor<Publisher> {
     const int64_t now = std::min(batch_, job_.messages);
     job_.messages -= now;
     edition_.readers.store(subscribers_);
+    if (batched_) {
+      std::vector<News> news(static_cast<size_t>(now));
+      news.back().last_of = &edition_;
+      (void)bus_.PublishBatch("news.eu", std::move(news));
+      return;
+    }
     for (int64_t i = 1; i < now; ++i) (void)bus_.Publish("news.eu", News{});
     (void)bus_.Publish("news.eu", News{&edition_});
   }
@@ -86,35 +96,42 @@ class Publisher : public Actor<Publisher> {
   Bus bus_;
   const int64_t batch_;
   const int64_t subscribers_;
+  const bool batched_;
   Send job_ = {};
   Edition edition_;
 };
 class Subscriber : public Actor<Subscriber> {
  public:
-  void Handle(Published<News> published, Context&) {
-    ++heard_;
-    Edition* const edition = published->last_of;
-    if (edition != nullptr && edition->readers.fetch_sub(1) == 1) edition->publisher.Tell(AllRead{});
+  void Handle(Published<News> published, Context&) { Read(*published); }
+  void Handle(Published<std::vector<News>> batch, Context&) {
+    for (const News& news : *batch) Read(news);
   }
   int64_t Handle(Total, Context&) { return heard_; }
 
  private:
+  void Read(const News& news) {
+    ++heard_;
+    Edition* const edition = news.last_of;
+    if (edition != nullptr && edition->readers.fetch_sub(1) == 1) edition->publisher.Tell(AllRead{});
+  }
+
   int64_t heard_ = 0;
 };
 
 // Returns deliveries a second.
-absl::StatusOr<double> Topics(int64_t publishers, int64_t subscribers, const BenchSetting& setting) {
-  const int64_t messages = 102'400 / subscribers;
+absl::StatusOr<double> Topics(int64_t publishers, int64_t subscribers, const BenchSetting& setting,
+                              bool batched = false) {
+  const int64_t messages = (batched ? 1'024'000 : 102'400) / subscribers;
   System s(setting);
   Bus bus(s.system);
   std::vector<Address<Subscriber>> all;
   for (int64_t i = 0; i < subscribers; ++i) {
     all.push_back(s.system.Spawn<Subscriber>());
-    if (absl::Status done = bus.Subscribe("news.*", all.back()); !done.ok()) return done;
+    if (absl::Status done = bus.SubscribeToBatches("news.*", all.back()); !done.ok()) return done;
   }
   std::vector<Address<Publisher>> from;
   for (int64_t i = 0; i < publishers; ++i) {
-    from.push_back(s.system.Spawn<Publisher>(bus, int64_t{200} / publishers, subscribers));
+    from.push_back(s.system.Spawn<Publisher>(bus, int64_t{200} / publishers, subscribers, batched));
   }
   int64_t published = 0;
   const double each = TimeEach(setting.seconds, messages * subscribers, [&] {
@@ -130,6 +147,7 @@ absl::StatusOr<double> Topics1To1(const BenchSetting& setting) { return Topics(1
 absl::StatusOr<double> Topics1To32(const BenchSetting& setting) { return Topics(1, 32, setting); }
 absl::StatusOr<double> Topics8To1(const BenchSetting& setting) { return Topics(8, 1, setting); }
 absl::StatusOr<double> Topics8To32(const BenchSetting& setting) { return Topics(8, 32, setting); }
+absl::StatusOr<double> TopicBatches(const BenchSetting& setting) { return Topics(1, 32, setting, /*batched=*/true); }
 
 // Publishes once to each of some topics, and adds the seconds that it took.
 struct Announce {
@@ -185,6 +203,61 @@ absl::StatusOr<double> PublishToNobody(const BenchSetting& setting) { return Pub
 absl::StatusOr<double> PublishToOneOfMany(const BenchSetting& setting) { return PublishNanos(true, 10'000, setting); }
 // There are more topics than a snapshot keeps, so that each publication matches patterns.
 absl::StatusOr<double> PublishToNewTopic(const BenchSetting& setting) { return PublishNanos(true, 50'000, setting); }
+
+// Restarts in a tree of 10 supervisors with 100 workers each. In a round, every worker fails once and starts again.
+
+struct RestartRound {
+  std::atomic<int64_t> left{0};
+  Finished* done = nullptr;
+};
+struct FailOnce {};
+class FailingWorker : public Actor<FailingWorker> {
+ public:
+  explicit FailingWorker(RestartRound* round) : round_(round) {}
+  void Started(Context&) {
+    if (round_->left.fetch_sub(1) == 1) round_->done->set_value();
+  }
+  void Handle(FailOnce, Context& context) { context.Fail(absl::InternalError("on purpose")); }
+
+ private:
+  RestartRound* const round_;
+};
+
+absl::StatusOr<double> TreeRestarts(const BenchSetting& setting) {
+  constexpr int64_t kWorkers = 1000;
+  // As in the peer, failures are not logged, and the restart limit is never reached.
+  const absl::Cleanup log_again = [level = std::exchange(FLAGS_minloglevel, google::GLOG_ERROR)] {
+    FLAGS_minloglevel = level;
+  };
+  const SpawnOptions options = {.restart_limit = {.max_restarts = 1'000'000, .within = absl::Seconds(1)}};
+  RestartRound round;
+  System s(setting);
+  const auto await_starts = [&round](auto cause) {
+    Await([&](Finished* done) {
+      round.done = done;
+      round.left = kWorkers;
+      cause();
+    });
+  };
+  std::vector<Address<FailingWorker>> workers;
+  await_starts([&] {
+    const Address<Supervisor> root = SpawnSupervisor(s.system, Strategy::kOneForOne);
+    Address<Supervisor> parent;
+    for (int64_t i = 0; i < kWorkers; ++i) {
+      if (i % 100 == 0) parent = root.Ask(StartChild<Supervisor>(), absl::Minutes(1)).Wait().value();
+      workers.push_back(parent.Ask(StartChild<FailingWorker>(options, &round), absl::Minutes(1)).Wait().value());
+    }
+  });
+  uint64_t failures = 0;
+  const double each = TimeEach(setting.seconds, kWorkers, [&] {
+    await_starts([&] {
+      for (const auto& worker : workers) worker.Tell(FailOnce{});
+    });
+    failures += kWorkers;
+  });
+  if (s.system.stats().restarts != failures) return absl::InternalError("not every failure led to one restart");
+  return 1 / each;
+}
 
 // Eight senders tell an actor with a mailbox of 64 places, which is full nearly all the time.
 absl::StatusOr<double> BackPressure(const BenchSetting& setting) {
@@ -313,9 +386,15 @@ std::vector<Program> ServicePrograms() {
       {.name = "actors.topic_1_32.per_s", .unit = "1/s", .run = Topics1To32, .less_is_better = false},
       {.name = "actors.topic_8_1.per_s", .unit = "1/s", .run = Topics8To1, .less_is_better = false},
       {.name = "actors.topic_8_32.per_s", .unit = "1/s", .run = Topics8To32, .less_is_better = false},
+      {.name = "actors.topic_batch_1_32.per_s", .unit = "1/s", .run = TopicBatches, .less_is_better = false},
       {.name = "actors.publish_to_nobody.ns", .unit = "ns", .run = PublishToNobody},
       {.name = "actors.publish_to_one_of_10000.ns", .unit = "ns", .run = PublishToOneOfMany},
       {.name = "actors.publish_to_new_topic.ns", .unit = "ns", .run = PublishToNewTopic},
+      {.name = "actors.restart_tree.per_s",
+       .unit = "1/s",
+       .run = TreeRestarts,
+       .less_is_better = false,
+       .peers_name = "restart_tree"},
       {.name = "actors.back_pressure.per_s", .unit = "1/s", .run = BackPressure, .less_is_better = false},
       {.name = "actors.ping_pong_across.ns", .unit = "ns", .run = PingPongAcross, .one_worker = false},
       {.name = "actors.ask_under_load.p999_us", .unit = "us", .run = AskUnderLoad},

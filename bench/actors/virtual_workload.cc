@@ -12,6 +12,10 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
 #include "bench/actors/node_workload.h"
+#include "troupe/counter/v1/counter.pb.h"
+
+TROUPE_REPLY(troupe::counter::v1::Add, troupe::counter::v1::Value);
+TROUPE_REPLY(troupe::counter::v1::Get, troupe::counter::v1::Value);
 
 namespace troupe::remote_bench {
 namespace {
@@ -23,6 +27,19 @@ using EchoRefs = std::vector<Ref<Echo>>;
 class VirtualEcho : public VirtualActor {
  public:
   Echo Handle(Echo echo, Context&) { return echo; }
+};
+
+// For `troupe-bench load --durable=false`.
+class InMemoryCounter : public VirtualActor {
+ public:
+  counter::v1::Value Handle(const counter::v1::Add& add, Context&) {
+    value_.set_value(value_.value() + add.n());
+    return value_;
+  }
+  counter::v1::Value Handle(const counter::v1::Get&, Context&) { return value_; }
+
+ private:
+  counter::v1::Value value_;
 };
 
 class VirtualCaller : public Actor<VirtualCaller> {
@@ -87,6 +104,9 @@ void AddVirtualWorkload(App& app) {
   app.Flag("commands", directory.get(), "call virtual actors as told by NAME.fifo in this directory");
   // The handler takes microseconds, so it shares the workers with the callers, as the peer's does.
   app.Virtual<VirtualEcho, Echo>("echo", VirtualOptions{.dispatch = Dispatch()});
+  // A counter must outlast the longest load test, which checks its value at the end.
+  app.Virtual<InMemoryCounter, counter::v1::Add, counter::v1::Get>(
+      "counter", VirtualOptions{.idle_timeout = absl::Hours(48), .dispatch = Dispatch()});
   app.OnStart([directory](ActorRegistry& registry) {
     if (directory->empty()) return absl::OkStatus();
     registry.system().Spawn<CommandReader>({.dispatch = Dispatch::Pinned()}, &registry,

@@ -26,6 +26,7 @@ end, it checks that up to 1,000 of them hold what was acknowledged. Progress goe
 --actors=N            instead, this many actors, 1 to 10000000
 --mode=NAME           which node gets a call: mixed (any), forward (one that does not own the actor) or local (its
                       owner) (default mixed)
+--durable=false       load virtual actors that count in memory, without commits; only on temporary nodes
 --nodes=N             start this many temporary nodes, 1 to 16 (default 3)
 --memory=SIZE         the memory budget of each of them, such as 1GiB (default: each plans for the whole machine)
 --endpoint=HOST:PORT  instead, load all nodes of the cluster that this one belongs to. The test uses new counters,
@@ -78,6 +79,7 @@ std::vector<BenchFlag> LoadFlagsOf(LoadTestConfig& config) {
       PathFlag("--html", config.html),
       {"--profile", "small, medium, large or massive", [&](const auto& value) { return SetProfile(value, config); }},
       {"--mode", "mixed, forward or local", [&](const auto& value) { return SetMode(value, config.mode); }},
+      {"--durable", "true or false", [&](const auto& value) { return absl::SimpleAtob(value, &config.durable); }},
       {"--duration", "a time from 100ms to 24h, such as 30s",
        [&](const auto& value) { return SetDuration(value, plan.duration); }},
       {"--rate", "calls per second, from 1 to 10000000; leave it out for a closed loop",
@@ -92,6 +94,10 @@ absl::Status CheckCombination(const BenchArguments& given, const LoadTestConfig&
     return absl::InvalidArgumentError("--actors and --profile both set the number of actors: give only one");
   }
   if (!config.endpoint.empty()) {
+    if (!config.durable) {
+      return absl::InvalidArgumentError(
+          "--durable=false: applies to temporary nodes, and --endpoint uses running ones");
+    }
     if (given.flags.contains("--memory")) {
       return absl::InvalidArgumentError("--memory: applies to temporary nodes, and --endpoint uses running ones");
     }

@@ -17,6 +17,7 @@ struct LoadTestConfig : CommonBenchFlags {
   std::string profile = "small";  // "custom" with --actors
   uint32_t actors = 1000;
   LoadMode mode = LoadMode::kMixed;
+  bool durable = true;
   LoadPlan plan;
   int nodes = 3;       // to start, if there is no endpoint
   std::string memory;  // the --memory of those nodes, or empty

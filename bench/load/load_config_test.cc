@@ -35,6 +35,13 @@ TEST(LoadConfigTest, TakesAnyNumberOfActorsAndAMemoryBudget) {
   }
 }
 
+TEST(LoadConfigTest, NonDurableActorsNeedTemporaryNodes) {
+  EXPECT_TRUE(bench::ParseLoadConfig({})->durable);
+  EXPECT_FALSE(bench::ParseLoadConfig({"--durable=false"})->durable);
+  EXPECT_EQ(LoadErrorOf({"--durable=maybe"}), "--durable=maybe: must be true or false");
+  EXPECT_THAT(LoadErrorOf({"--durable=false", "--endpoint=127.0.0.1:7101"}), HasSubstr("temporary nodes"));
+}
+
 TEST(LoadConfigTest, ADurationHasAUnitOrIsSeconds) {
   EXPECT_EQ(bench::ParseLoadConfig({"--duration=2m"})->plan.duration, absl::Minutes(2));
   EXPECT_EQ(bench::ParseLoadConfig({"--duration=1.5"})->plan.duration, absl::Milliseconds(1500));

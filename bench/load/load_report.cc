@@ -152,10 +152,10 @@ std::string PercentileChart(const LoadMeasurement& measured) {
 
 std::string DescribeLoad(const LoadTestConfig& config, size_t nodes) {
   const LoadPlan& plan = config.plan;
-  return absl::StrCat(Grouped(uint64_t{config.actors}), config.actors == 1 ? " actor on " : " actors on ", nodes,
-                      nodes == 1 ? " node" : " nodes", config.memory.empty() ? "" : " with " + config.memory, ", ",
-                      NameOfMode(config.mode), " mode, ", plan.workers, plan.workers == 1 ? " worker, " : " workers, ",
-                      plan.tell_percent, "% tells, ",
+  return absl::StrCat(Grouped(uint64_t{config.actors}), config.durable ? "" : " non-durable",
+                      config.actors == 1 ? " actor on " : " actors on ", nodes, nodes == 1 ? " node" : " nodes",
+                      config.memory.empty() ? "" : " with " + config.memory, ", ", NameOfMode(config.mode), " mode, ",
+                      plan.workers, plan.workers == 1 ? " worker, " : " workers, ", plan.tell_percent, "% tells, ",
                       plan.rate > 0 ? absl::StrCat("open loop at ", Grouped(plan.rate), " calls/s") : "closed loop");
 }
 
@@ -181,7 +181,7 @@ std::string LoadAsJson(const LoadReport& report) {
   check.Text("problem", report.check_error + report.check.first_wrong);
   json.Text("machine", report.machine).Text("profile", config.profile).Number("actors", config.actors);
   json.Text("mode", NameOfMode(config.mode)).Number("nodes", report.nodes).Number("workers", config.plan.workers);
-  json.Text("memory", config.memory);
+  json.Text("memory", config.memory).Bool("durable", config.durable);
   json.Number("sendpct", config.plan.tell_percent).Raw("rate", absl::StrFormat("%.10g", config.plan.rate));
   json.Raw("seconds", Fixed(measured.seconds, 3)).Number("calls", measured.calls());
   json.Raw("calls_per_s", Fixed(measured.calls_per_s(), 1)).Number("forwarded", measured.forwarded);

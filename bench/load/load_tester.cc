@@ -118,6 +118,7 @@ absl::Status LoadTemporaryNodes(const LoadTestConfig& config, const std::string&
                                 const std::atomic<bool>& stop) {
   std::cerr << "starting " << config.nodes << (config.nodes == 1 ? " node\n" : " nodes\n");
   ClusterSetup setup;
+  if (!config.durable) setup.program = "troupe-bench-node";
   if (!config.memory.empty()) setup.flags = {"--memory=" + config.memory};
   TroupeCluster cluster(directory, stop, setup);
   if (absl::Status started = cluster.StartBalanced(config.nodes); !started.ok()) return started;

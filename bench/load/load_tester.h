@@ -1,4 +1,4 @@
-// `troupe-bench load`: loads durable actors, on temporary nodes or in a running cluster.
+// `troupe-bench load`: loads durable or virtual actors, on temporary nodes or in a running cluster.
 //
 // Read next: counter_load.h, counter_calls.h, load_report.h.
 #ifndef TROUPE_BENCH_LOAD_LOAD_TESTER_H_

@@ -4,7 +4,8 @@
 %% They are written as Erlang programs are for speed: plain processes, selective receives that the compiler can mark by
 %% a fresh reference, and mailboxes off the heap where they grow long.
 -module(troupe_peer).
--export([main/1]).
+-behaviour(supervisor).
+-export([main/1, init/1, start_worker/1]).
 
 main([Seconds | Programs]) ->
     Time = round(1.0e9 * number(Seconds)),
@@ -21,6 +22,7 @@ run("counting_8", Time) -> 1 / per_count(8, Time);
 run("counting_8_unbounded", Time) -> run("counting_8", Time); % no mailbox has a limit here
 run("spawn_stop", Time) -> 1 / per_life(Time);
 run("ask", Time) -> 1.0e6 * per_ask(Time);
+run("restart_tree", Time) -> 1 / per_restart(Time);
 run("idle", _) -> idle_bytes(100000).
 
 %% Repeats Chunk, which does as many operations as Operations says, for Time. Returns the seconds of one operation.
@@ -148,6 +150,36 @@ ask(Oracle, N) ->
     Oracle ! {self(), Ref, N},
     receive {Ref, N} -> ok after 5000 -> exit(no_answer) end,
     ask(Oracle, N - 1).
+
+%% Restarts in a tree of 10 OTP supervisors with 100 workers each. In a round, every worker fails once and starts again.
+%% A supervisor walks its list of recent restarts at each one, so every round gets a new tree, which is not timed.
+per_restart(Time) ->
+    logger:set_primary_config(level, none),
+    restart_round(),
+    per_restart(Time, 0, 0).
+
+per_restart(Time, Took, Count) when Took >= Time -> Took / 1.0e9 / Count;
+per_restart(Time, Took, Count) -> per_restart(Time, Took + restart_round(), Count + 1000).
+
+restart_round() ->
+    Workers = [#{id => I, start => {?MODULE, start_worker, [self()]}} || I <- lists:seq(1, 100)],
+    Parents = [#{id => I, type => supervisor, start => {supervisor, start_link, [?MODULE, Workers]}}
+               || I <- lists:seq(1, 10)],
+    {ok, Root} = supervisor:start_link(?MODULE, Parents),
+    All = started_workers(),
+    Begin = erlang:monotonic_time(nanosecond),
+    [P ! fail || P <- All],
+    started_workers(),
+    Took = erlang:monotonic_time(nanosecond) - Begin,
+    gen_server:stop(Root),
+    Took.
+
+started_workers() -> [receive {started, P} -> P end || _ <- lists:seq(1, 1000)].
+
+init(Children) -> {ok, {#{strategy => one_for_one, intensity => 1000000, period => 1}, Children}}.
+
+start_worker(Driver) ->
+    {ok, spawn_link(fun() -> Driver ! {started, self()}, receive fail -> exit(on_purpose) end end)}.
 
 %% The resident memory of one of N processes that have handled a message and wait.
 idle_bytes(N) ->

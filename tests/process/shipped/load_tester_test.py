@@ -93,6 +93,11 @@ class LoadTesterTest(node.NodeTest):
         result = LoadRun(self, "--nodes=1", "--actors=7", "--duration=0.1", "--json").result()
         self.assertEqual((result["profile"], result["actors"], result["check"]["checked"]), ("custom", 7, 7))
 
+    def test_loads_non_durable_actors(self):
+        flags = ("--durable=false", "--nodes=1", "--actors=100", "--duration=0.1", "--sendpct=50", "--json")
+        result = LoadRun(self, *flags).result()
+        self.assertEqual((result["durable"], result["check"]["checked"]), (False, 100))
+
     def test_modes_choose_the_node_and_a_killed_node_costs_no_call(self):
         n1, n2, n3 = self.start_cluster()
         self.await_copies(n1)

@@ -2,6 +2,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "actor/timers/deadline.h"
 
 namespace troupe::internal {
 
@@ -27,8 +28,9 @@ void WaitingPublish::Send(const std::shared_ptr<Cell>& to, std::unique_ptr<Envel
   auto [space, reply] = MakeFuture<void>(to->executor(), deadline);
   std::move(space).Then(
       [self = shared_from_this(), to, envelope = std::move(envelope), deadline](absl::Status waited) mutable {
-        // An actor that terminates drops the reply, which is kUnknown.
-        if (waited.ok() || absl::IsUnknown(waited)) return self->Send(to, std::move(envelope), deadline);
+        // Any other error means that the actor has terminated, which the next offer finds out.
+        const bool over = absl::IsDeadlineExceeded(waited) || waited == Deadline::ExecutorEnded();
+        if (!over) return self->Send(to, std::move(envelope), deadline);
         if (self->Offer(*to, envelope)) return;
         ++self->timed_out_;
         to->Deliver(std::move(envelope));  // the overflow policy decides which message is lost

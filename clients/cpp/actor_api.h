@@ -58,10 +58,13 @@ class ActorApi {
   // The reply has the encoding of the payload.
   Future<actor::v1::Reply> AskJson(std::string_view name, std::string_view message, std::string json,
                                    const ActorCallOptions& options = {});
+  // Like AskJson, with a serialized protobuf message.
   Future<actor::v1::Reply> AskBytes(std::string_view name, std::string_view message, std::string protobuf,
                                     const ActorCallOptions& options = {});
+  // Sends a message as JSON, and waits only until it is in the mailbox.
   Future<actor::v1::Accepted> TellJson(std::string_view name, std::string_view message, std::string json,
                                        const ActorCallOptions& options = {});
+  // Like TellJson, with a serialized protobuf message.
   Future<actor::v1::Accepted> TellBytes(std::string_view name, std::string_view message, std::string protobuf,
                                         const ActorCallOptions& options = {});
 

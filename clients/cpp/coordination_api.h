@@ -57,7 +57,9 @@ class CoordinationApi {
   virtual absl::StatusOr<std::unique_ptr<KeyWatch>> Watch(std::string_view key, const WatchOptions& options = {},
                                                           absl::Duration timeout = KvApi::kTimeout) = 0;
 
+  // The calls about leases.
   virtual LeaseApi& leases() = 0;
+  // The calls about locks and elections.
   virtual LockApi& locks() = 0;
 };
 

@@ -31,6 +31,7 @@ class LeaseKeeper {
   // Stops renewing. The lease then expires, unless the caller revokes it first.
   ~LeaseKeeper();
 
+  // The lease's ID, with which a write attaches its key.
   uint64_t id() const { return id_; }
 
   // OK until the lease is lost. Then NOT_FOUND if a node said that it has ended, or DEADLINE_EXCEEDED, with the last

@@ -57,6 +57,7 @@ class LockApi {
   // that fails too, the error says so, and the place remains until Unlock, the next attempt or the lease's end.
   // ALREADY_EXISTS if the lease holds or awaits this lock already, through any client.
   virtual absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) = 0;
+  // Locks with the default options.
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease);
 
   // Takes the lock if it is free, and otherwise leaves the queue again. `timeout` is for each of these steps.

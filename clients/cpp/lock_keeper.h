@@ -26,6 +26,7 @@ class LockKeeper {
   // `lease` renews the entry's lease. It and `locks` must outlive this object, whose destructor does not unlock.
   LockKeeper(LockApi& locks, LockApi::Entry entry, const LeaseKeeper& lease, absl::Duration timeout = KvApi::kTimeout);
 
+  // The holder's key and fencing token.
   const LockApi::Entry& entry() const { return entry_; }
 
   // OK until the lock is lost. Then NOT_FOUND if its key or its lease is gone, also by Unlock, or DEADLINE_EXCEEDED if

@@ -19,12 +19,17 @@ class PlacementApi {
 
   // Any node answers from its own map, so a later call may return an older epoch.
   virtual absl::StatusOr<cluster::v1::Placement> GetPlacement(absl::Duration timeout) = 0;
+  // Starts or undoes moving all leaders off a node, which keeps its replicas.
   virtual absl::Status DrainNode(const cluster::v1::DrainNodeRequest& request, absl::Duration timeout) = 0;
+  // Starts or cancels moving all replicas off a node, which then leaves the cluster.
   virtual absl::StatusOr<cluster::v1::DecommissionNodeResponse> DecommissionNode(
       const cluster::v1::DecommissionNodeRequest& request, absl::Duration timeout) = 0;
+  // Pauses or resumes rebalancing, or changes the replication factor.
   virtual absl::Status ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                           absl::Duration timeout) = 0;
+  // The cluster version, and what each node supports.
   virtual absl::StatusOr<cluster::v1::Upgrade> GetUpgrade(absl::Duration timeout) = 0;
+  // Raises the cluster version. After that, the nodes cannot be rolled back.
   virtual absl::StatusOr<cluster::v1::Upgrade> FinalizeUpgrade(absl::Duration timeout) = 0;
 };
 

@@ -76,20 +76,26 @@ class Txn {
   static Operand<uint64_t> Version(std::string key) { return {std::move(key)}; }
   // Values compare as bytes. For a missing key, no comparison holds.
   static Operand<std::string> Value(std::string key) { return {std::move(key)}; }
+  // Holds if the key exists.
   static Compare Exists(std::string key) { return Version(std::move(key)) != 0; }
+  // Holds if the key does not exist.
   static Compare Missing(std::string key) { return Version(std::move(key)) == 0; }
 
+  // Reads a key.
   static Operation Get(std::string key) { return {Operation::Kind::kGet, std::move(key)}; }
   // With a zero `ttl`, the key never expires.
   static Operation Put(std::string key, std::string value, absl::Duration ttl = {}) {
     return {Operation::Kind::kPut, std::move(key), std::move(value), ttl};
   }
+  // Writes a key that is deleted when the lease ends.
   static Operation PutWithLease(std::string key, std::string value, uint64_t lease) {
     return {Operation::Kind::kPut, std::move(key), std::move(value), {}, lease};
   }
+  // Deletes a key.
   static Operation Delete(std::string key) { return {Operation::Kind::kDelete, std::move(key)}; }
   // The prefix must contain a whole {tag}, which all keys of the transaction must then have.
   static Operation DeletePrefix(std::string prefix) { return {Operation::Kind::kDeletePrefix, std::move(prefix)}; }
+  // Adds to a key's integer. A missing key counts as 0.
   static Operation Increment(std::string key, int64_t by = 1) {
     return {.kind = Operation::Kind::kIncrement, .key = std::move(key), .by = by};
   }
@@ -100,15 +106,18 @@ class Txn {
     (compares_.push_back(std::move(compares)), ...);
     return *this;
   }
+  // Adds operations that run if all comparisons hold.
   Txn& Then(std::same_as<Operation> auto... operations) {
     (success_.push_back(std::move(operations)), ...);
     return *this;
   }
+  // Adds operations that run if a comparison does not hold.
   Txn& Else(std::same_as<Operation> auto... operations) {
     (failure_.push_back(std::move(operations)), ...);
     return *this;
   }
 
+  // What If, Then and Else have added.
   const std::vector<Compare>& compares() const { return compares_; }
   const std::vector<Operation>& success() const { return success_; }
   const std::vector<Operation>& failure() const { return failure_; }

@@ -17,13 +17,18 @@ class VirtualActorApi {
  public:
   virtual ~VirtualActorApi() = default;
 
+  // The actor types, with their hosts and backlogs.
   virtual absl::StatusOr<actor::v1::ListTypesResponse> ListTypes(absl::Duration timeout) = 0;
+  // A page of a type's actors that have stored data.
   virtual absl::StatusOr<actor::v1::ListVirtualActorsResponse> ListVirtualActors(
       const actor::v1::ListVirtualActorsRequest& request, absl::Duration timeout) = 0;
+  // An actor's owner, state, queues and reminders. It does not activate the actor.
   virtual absl::StatusOr<actor::v1::DescribeActorResponse> DescribeActor(const actor::v1::DescribeActorRequest& request,
                                                                          absl::Duration timeout) = 0;
+  // A page of an event-sourced actor's journal.
   virtual absl::StatusOr<actor::v1::ReadEventsResponse> ReadEvents(const actor::v1::ReadEventsRequest& request,
                                                                    absl::Duration timeout) = 0;
+  // A page of the failed messages of an actor or a type.
   virtual absl::StatusOr<actor::v1::ListDeadLettersResponse> ListDeadLetters(
       const actor::v1::ListDeadLettersRequest& request, absl::Duration timeout) = 0;
   // After a retry, the count omits what an earlier attempt has moved, and a single one may be NOT_FOUND.
@@ -34,6 +39,7 @@ class VirtualActorApi {
                                                                      absl::Duration /*timeout*/) {
     return absl::UnimplementedError("this VirtualActorApi cannot delete actors");
   }
+  // Removes a type that has no host and no actors from the listings.
   virtual absl::StatusOr<actor::v1::ForgetTypeResponse> ForgetType(const actor::v1::ForgetTypeRequest& /*request*/,
                                                                    absl::Duration /*timeout*/) {
     return absl::UnimplementedError("this VirtualActorApi cannot forget types");

@@ -26,6 +26,7 @@ struct StateEdit {
   static StateEdit Set(StatePath path, std::string json) { return {kSet, std::move(path), std::move(json)}; }
   // `json` is a number. A missing value counts as 0.
   static StateEdit Add(StatePath path, std::string json) { return {kAdd, std::move(path), std::move(json)}; }
+  // Removes the value at the path.
   static StateEdit Remove(StatePath path) { return {kRemove, std::move(path), ""}; }
 
   enum { kSet, kAdd, kRemove } kind;
@@ -52,6 +53,7 @@ class StatePoolRef {
   // Returns false, and changes nothing, if the pool exists. A quota of 0 means 512 KiB.
   absl::StatusOr<bool> Create(const std::string& initial_json = "{}", uint64_t quota_bytes = 0,
                               absl::Duration timeout = kTimeout) const;
+  // OUT_OF_RANGE if the document is larger than the new quota.
   absl::Status SetQuota(uint64_t quota_bytes, absl::Duration timeout = kTimeout) const;
   // Returns false if there is no such pool.
   absl::StatusOr<bool> Delete(absl::Duration timeout = kTimeout) const;

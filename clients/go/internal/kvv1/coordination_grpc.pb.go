@@ -170,6 +170,7 @@ type LeaseServiceClient interface {
 	Revoke(ctx context.Context, in *RevokeLeaseRequest, opts ...grpc.CallOption) (*RevokeLeaseResponse, error)
 	// NOT_FOUND if the lease has ended.
 	Describe(ctx context.Context, in *DescribeLeaseRequest, opts ...grpc.CallOption) (*DescribeLeaseResponse, error)
+	// Lists the leases in pages. A user who is not an administrator sees only its own.
 	List(ctx context.Context, in *ListLeasesRequest, opts ...grpc.CallOption) (*ListLeasesResponse, error)
 }
 
@@ -247,6 +248,7 @@ type LeaseServiceServer interface {
 	Revoke(context.Context, *RevokeLeaseRequest) (*RevokeLeaseResponse, error)
 	// NOT_FOUND if the lease has ended.
 	Describe(context.Context, *DescribeLeaseRequest) (*DescribeLeaseResponse, error)
+	// Lists the leases in pages. A user who is not an administrator sees only its own.
 	List(context.Context, *ListLeasesRequest) (*ListLeasesResponse, error)
 	mustEmbedUnimplementedLeaseServiceServer()
 }

@@ -48,8 +48,11 @@ type DurableTopicServiceClient interface {
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
 	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
 	UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
+	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
+	// The topic's size and limits, and its consumers' cursors.
 	DescribeTopic(ctx context.Context, in *DescribeTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
+	// Lists the topics in pages, each of which is sorted by name.
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(ctx context.Context, in *AppendRequest, opts ...grpc.CallOption) (*AppendResponse, error)
@@ -59,6 +62,7 @@ type DurableTopicServiceClient interface {
 	Fetch(ctx context.Context, in *FetchRequest, opts ...grpc.CallOption) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
 	CommitCursor(ctx context.Context, in *CommitCursorRequest, opts ...grpc.CallOption) (*CommitCursorResponse, error)
+	// Deletes a consumer's cursor. The messages stay.
 	DeleteConsumer(ctx context.Context, in *DeleteConsumerRequest, opts ...grpc.CallOption) (*DeleteConsumerResponse, error)
 }
 
@@ -185,8 +189,11 @@ type DurableTopicServiceServer interface {
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
 	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
 	UpdateTopic(context.Context, *UpdateTopicRequest) (*TopicInfo, error)
+	// Deletes the topic with its messages and consumers. A new topic of that name continues the numbering.
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
+	// The topic's size and limits, and its consumers' cursors.
 	DescribeTopic(context.Context, *DescribeTopicRequest) (*TopicInfo, error)
+	// Lists the topics in pages, each of which is sorted by name.
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
 	// Appends all messages or none, and replies once they are committed.
 	Append(context.Context, *AppendRequest) (*AppendResponse, error)
@@ -196,6 +203,7 @@ type DurableTopicServiceServer interface {
 	Fetch(context.Context, *FetchRequest) (*FetchResponse, error)
 	// Creates the consumer if it is new. A cursor moves backwards only with `rewind`.
 	CommitCursor(context.Context, *CommitCursorRequest) (*CommitCursorResponse, error)
+	// Deletes a consumer's cursor. The messages stay.
 	DeleteConsumer(context.Context, *DeleteConsumerRequest) (*DeleteConsumerResponse, error)
 	mustEmbedUnimplementedDurableTopicServiceServer()
 }

@@ -44,7 +44,9 @@ type StatePoolServiceClient interface {
 	CreateStatePool(ctx context.Context, in *CreateStatePoolRequest, opts ...grpc.CallOption) (*CreateStatePoolResponse, error)
 	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
 	SetStatePoolQuota(ctx context.Context, in *SetStatePoolQuotaRequest, opts ...grpc.CallOption) (*SetStatePoolQuotaResponse, error)
+	// Deletes the pool with its document. A new pool of that name continues the versions.
 	DeleteStatePool(ctx context.Context, in *DeleteStatePoolRequest, opts ...grpc.CallOption) (*DeleteStatePoolResponse, error)
+	// Lists the pools in pages, each of which is sorted by name.
 	ListStatePools(ctx context.Context, in *ListStatePoolsRequest, opts ...grpc.CallOption) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
@@ -171,7 +173,9 @@ type StatePoolServiceServer interface {
 	CreateStatePool(context.Context, *CreateStatePoolRequest) (*CreateStatePoolResponse, error)
 	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
 	SetStatePoolQuota(context.Context, *SetStatePoolQuotaRequest) (*SetStatePoolQuotaResponse, error)
+	// Deletes the pool with its document. A new pool of that name continues the versions.
 	DeleteStatePool(context.Context, *DeleteStatePoolRequest) (*DeleteStatePoolResponse, error)
+	// Lists the pools in pages, each of which is sorted by name.
 	ListStatePools(context.Context, *ListStatePoolsRequest) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)

@@ -40,6 +40,7 @@ type WorkerPoolServiceClient interface {
 	Submit(ctx context.Context, in *SubmitRequest, opts ...grpc.CallOption) (*SubmitResponse, error)
 	// One worker. The first request has `open`. Heartbeats are those of PubSubService.Subscribe.
 	Work(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WorkRequest, WorkResponse], error)
+	// Lists the pools that have workers or tasks.
 	ListWorkerPools(ctx context.Context, in *ListWorkerPoolsRequest, opts ...grpc.CallOption) (*ListWorkerPoolsResponse, error)
 }
 
@@ -98,6 +99,7 @@ type WorkerPoolServiceServer interface {
 	Submit(context.Context, *SubmitRequest) (*SubmitResponse, error)
 	// One worker. The first request has `open`. Heartbeats are those of PubSubService.Subscribe.
 	Work(grpc.BidiStreamingServer[WorkRequest, WorkResponse]) error
+	// Lists the pools that have workers or tasks.
 	ListWorkerPools(context.Context, *ListWorkerPoolsRequest) (*ListWorkerPoolsResponse, error)
 	mustEmbedUnimplementedWorkerPoolServiceServer()
 }

@@ -60,6 +60,7 @@ func (b *bench) compare(ctx context.Context, c comparison) error {
 			return fmt.Errorf("%s, warming up: %w", s.name, err)
 		}
 	}
+	rates := make([]*result, len(c.sides))
 	for run := range b.runs {
 		runs := make([]measurement, len(c.sides))
 		for turn := range c.sides {
@@ -73,15 +74,15 @@ func (b *bench) compare(ctx context.Context, c comparison) error {
 				grouped(runs[i].rate()))
 		}
 		for i, m := range runs {
-			m.addTo(b.report, c.name+"."+c.sides[i].name)
+			rates[i] = m.addTo(b.report, c.name+"."+c.sides[i].name)
 		}
-		for i := 1; i < len(runs); i++ {
-			name := c.name + ".ratio"
-			if i > 1 {
-				name = c.name + "." + c.sides[i].name + "_ratio"
-			}
-			b.report.add(name, "x", runs[0].rate()/runs[i].rate())
+	}
+	for i := 1; i < len(rates); i++ {
+		name := c.name + ".ratio"
+		if i > 1 {
+			name = c.name + "." + c.sides[i].name + "_ratio"
 		}
+		b.report.addRatio(name, rates[0], rates[i])
 	}
 	return nil
 }
@@ -93,8 +94,8 @@ type measurement struct {
 	noisePercent         float64
 }
 
-func (m measurement) addTo(r *report, name string) {
-	r.add(name+".ops_per_s", "1/s", m.rate())
+func (m measurement) addTo(r *report, name string) (rate *result) {
+	rate = r.add(name+".ops_per_s", "1/s", m.rate())
 	if m.p99 > 0 {
 		r.add(name+".p50_us", "us", m.p50.Seconds()*1e6)
 		r.add(name+".p99_us", "us", m.p99.Seconds()*1e6)
@@ -102,6 +103,7 @@ func (m measurement) addTo(r *report, name string) {
 	r.add(name+".server_cpu_us", "us", m.serverCPU*1e6/float64(m.operations))
 	r.add(name+".client_cpu_us", "us", m.clientCPU*1e6/float64(m.operations))
 	r.noise = append(r.noise, m.noisePercent)
+	return rate
 }
 
 // measure makes one run, once the processes in all have finished what earlier runs left them.

@@ -15,6 +15,19 @@ const prefix = "messaging."
 type result struct {
 	name, unit string
 	values     []float64
+	// For a ratio, the results that it divides.
+	of, to *result
+}
+
+// summary gives a ratio as that of the medians, so it agrees with the results that are printed beside it.
+func (x *result) summary() (median, least, most float64) {
+	median, least, most = spread(x.values)
+	if x.of != nil {
+		numerator, _, _ := x.of.summary()
+		denominator, _, _ := x.to.summary()
+		median = numerator / denominator
+	}
+	return median, least, most
 }
 
 // report prints results in the formats of troupe-bench.
@@ -22,20 +35,30 @@ type report struct {
 	machine  string
 	runs     int
 	duration time.Duration
-	results  []result
+	results  []*result
 	noise    []float64
 	notes    []string
 	errors   int
 }
 
-// add appends a run's value to the named result.
-func (r *report) add(name, unit string, value float64) {
-	index := slices.IndexFunc(r.results, func(x result) bool { return x.name == prefix+name })
+// add appends a run's value to the named result, and returns that.
+func (r *report) add(name, unit string, value float64) *result {
+	index := slices.IndexFunc(r.results, func(x *result) bool { return x.name == prefix+name })
 	if index < 0 {
 		index = len(r.results)
-		r.results = append(r.results, result{name: prefix + name, unit: unit})
+		r.results = append(r.results, &result{name: prefix + name, unit: unit})
 	}
 	r.results[index].values = append(r.results[index].values, value)
+	return r.results[index]
+}
+
+// addRatio compares two results whose runs have alternated.
+func (r *report) addRatio(name string, of, to *result) {
+	ratio := &result{name: prefix + name, unit: "x", of: of, to: to}
+	for run, value := range of.values {
+		ratio.values = append(ratio.values, value/to.values[run])
+	}
+	r.results = append(r.results, ratio)
 }
 
 func (r *report) describe(peer string) {
@@ -48,11 +71,11 @@ func (r *report) note(format string, arguments ...any) {
 	r.notes = append(r.notes, fmt.Sprintf(format, arguments...))
 }
 
-func (r *report) withNoise() []result {
+func (r *report) withNoise() []*result {
 	if len(r.noise) == 0 {
 		return r.results
 	}
-	return append(slices.Clone(r.results), result{"noise.cpu_percent", "%", r.noise})
+	return append(slices.Clone(r.results), &result{name: "noise.cpu_percent", unit: "%", values: r.noise})
 }
 
 func spread(values []float64) (median, least, most float64) {
@@ -93,7 +116,7 @@ func (r *report) jsonLines() string {
 	}
 	lines := []line{{Name: "machine", Value: r.machine}}
 	for _, x := range r.withNoise() {
-		median, least, most := spread(x.values)
+		median, least, most := x.summary()
 		lines = append(lines,
 			line{x.name, json.Number(exact(median)), x.unit, json.Number(exact(least)), json.Number(exact(most))})
 	}
@@ -109,7 +132,7 @@ func (r *report) jsonLines() string {
 func (r *report) table() string {
 	var rows [][2]string
 	for _, x := range r.withNoise() {
-		median, least, most := spread(x.values)
+		median, least, most := x.summary()
 		rows = append(rows, [2]string{x.name, fmt.Sprintf("%s (%s - %s)", grouped(median), grouped(least), grouped(most))})
 	}
 	rows = append(rows, [2]string{"errors", strconv.Itoa(r.errors)})

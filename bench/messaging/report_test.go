@@ -65,6 +65,14 @@ func TestComparisonAlternatesAndDividesTheFirstSideByTheSecond(t *testing.T) {
 	expectError(t, b.compare(t.Context(), c), "b, warming up: wrong result")
 }
 
+func TestARatioDividesTheMediansAndHasTheRangeOfTheRuns(t *testing.T) {
+	r := &report{}
+	r.addRatio("ratio", &result{values: []float64{10, 20, 40}}, &result{values: []float64{40, 10, 20}})
+	if lines := r.jsonLines(); !strings.Contains(lines, `"value":1.000,"unit":"x","min":0.2500,"max":2.000`) {
+		t.Errorf("got\n%s", lines)
+	}
+}
+
 func TestFlags(t *testing.T) {
 	c, err := parseConfig([]string{"--only=go,messaging.stall", "--seconds", "0.5"})
 	if err != nil || !c.wants("stall") || c.wants("topic") || c.duration != 500*time.Millisecond {

@@ -22,6 +22,10 @@ class ClientSink {
   virtual size_t unread_bytes() const = 0;
   // Calls back once when there are none; never, if the client goes before. One callback waits at a time.
   virtual void WhenRead(std::function<void()> then) = 0;
+  // Frees the unread part of the last response, which must be the only unread one. Returns false if it cannot now.
+  // After true, WhenRead tells when the client can take more; the next Send must repeat that response, and continues
+  // it.
+  virtual bool Recall() { return false; }
   virtual void Finish(const absl::Status& status) = 0;
 };
 

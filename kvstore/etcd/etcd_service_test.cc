@@ -42,6 +42,12 @@ struct Client : ClientSink {
   }
   size_t unread_bytes() const override { return unread; }
   void WhenRead(std::function<void()> then) override { when_read = std::move(then); }
+  bool Recall() override {
+    if (unread == 0) return false;
+    responses.pop_back();
+    unread = 1;
+    return true;
+  }
   void Finish(const absl::Status& status) override { end = status; }
 
   void Run() {
@@ -307,21 +313,26 @@ TEST_F(EtcdServiceTest, StalledWatchersGiveTheirMemoryToOthers) {
   size_t unread = 0;
   for (const auto& client : clients_) unread += client->unread;
   EXPECT_LT(unread, kReplyLimit);
-  Run(absl::Seconds(20));
   EXPECT_EQ(Take(large), "0@2 +a");
-  EXPECT_TRUE(absl::IsUnavailable(clients_.front()->end));
+
+  // The feed forgets the event that was interrupted, so it is read from the leader.
+  Put("bcdef", large_);
+  for (int i = 0; i < 12; ++i) clients_[i]->stalled = false;
+  Run(absl::Seconds(2));
+  for (int i = 0; i < 12; ++i) EXPECT_EQ(Take(*clients_[i]), "0@2 +a, 0@4 +b, 0@5 +c, 0@6 +d, 0@7 +e, 0@8 +f");
 }
 
-TEST_F(EtcdServiceTest, SoDoWatchersThatReadVerySlowly) {
-  for (int i = 0; i < 4; ++i) WatchAll().stalled = true;
-  Client& healthy = WatchAll();
-  Put("a", large_);
-  for (int second = 0; second < 12; ++second) {
-    EXPECT_TRUE(second > 8 || healthy.responses.empty());
-    for (const auto& client : clients_) client->unread -= client->unread / 100;
-    Run(absl::Seconds(1));
-  }
-  EXPECT_EQ(Take(healthy), "0@2 +a");
+TEST_F(EtcdServiceTest, AnInterruptedResponseEndsItsStreamIfItsEventsArePurged) {
+  for (int i = 0; i < 8; ++i) WatchAll().stalled = true;
+  Put("abcdefg", large_);
+  ASSERT_TRUE(Call(&EtcdService::Compact, "revision: 8").ok());
+  Run(absl::Seconds(70));
+  Client& interrupted = *clients_[2];
+  ASSERT_EQ(interrupted.unread, 1);
+  interrupted.stalled = false;
+  Run(absl::Seconds(1));
+  EXPECT_EQ(Take(interrupted), "");
+  EXPECT_TRUE(absl::IsUnavailable(interrupted.end));
 }
 
 TEST_F(EtcdServiceTest, AKeyspaceWithTooManyWatchesLosesOnlyNewOnes) {

@@ -147,10 +147,9 @@ void KeyspaceFeed::Tick() {
     context_.feeds.erase(keyspace_);
     return;
   }
-  // Ticks are counted instead of time, so that a pause of this node is not held against the leader or a client.
+  // Ticks are counted instead of time, so that a pause of this node is not held against the leader.
   const bool leaderless = ++silent_seconds_ > kPollSeconds + kLeaderlessSeconds;
-  const bool short_of_memory = context_.pool->has_waiters();
-  for (const auto& [id, stream] : streams_) stream->Tick(leaderless, short_of_memory);
+  for (const auto& [id, stream] : streams_) stream->Tick(leaderless);
   Advance();
   Executor& executor = context_.node.executor();
   executor.RunAt(executor.Now() + absl::Seconds(1), context_.strand->Bind(weak_from_this(), [this] { Tick(); }));

@@ -34,8 +34,10 @@ inline constexpr size_t kRecentEventBytes = 4 << 20;
 struct WatchContext {
   const ServingNode& node;
   const std::shared_ptr<WatchStrand> strand = std::make_shared<WatchStrand>();
-  // For events that are being fetched, or that clients have yet to read.
-  const std::shared_ptr<ReplyPool> pool = std::make_shared<ReplyPool>(node.max_reply_bytes() / 2);
+  // For the rounds of WatchOutput. Nobody waits for it, since stalled clients may hold all of it.
+  const std::shared_ptr<ReplyPool> rounds = std::make_shared<ReplyPool>(node.max_reply_bytes() / 4);
+  // For events that are being fetched, or are in a WatchDelivery.
+  const std::shared_ptr<ReplyPool> fetches = std::make_shared<ReplyPool>(node.max_reply_bytes() / 2);
   // For the streams and watches themselves, and for unanswered requests.
   const ReadBudget registrations{2 * node.max_reply_bytes()};
   const ReadBudget requests{node.max_reply_bytes()};

@@ -82,7 +82,7 @@ WatchMultiplexer::WatchMultiplexer(WatchContext& context, bool require_leader, s
     : context_(context),
       id_(++context.last_stream_id),
       require_leader_(require_leader),
-      output_(std::move(sink), context.pool) {}
+      output_(std::move(sink), context.rounds) {}
 
 void WatchMultiplexer::Answer(Request& request) {
   if (request.message.has_create_request()) {
@@ -186,11 +186,13 @@ void WatchMultiplexer::CancelBelow(int64_t revision, int64_t compact_revision) {
   }
 }
 
-void WatchMultiplexer::Tick(bool leaderless, bool short_of_memory) {
+void WatchMultiplexer::Tick(bool leaderless) {
   if (leaderless && require_leader_) return Finish(kNoLeader());
-  const bool stalled = blocked_ && output_.TickAndCheckStalled();
-  if (stalled && short_of_memory && (output_.holds_memory() || fetch_ != nullptr)) return Finish(kWatcherStalled());
-  if (fetch_ != nullptr && fetch_->state == Fetch::State::kFailed && !leaderless) EndFetch();
+  if (fetch_ != nullptr && fetch_->memory == nullptr && !leaderless) {
+    if (!delivery_.has_value()) behind_.push_back(fetch_->cursor);
+    fetch_ = nullptr;
+    feed_->Notify(*this);
+  }
   if (++seconds_ % kProgressSeconds != 0) return;
   for (const auto& [id, cursor] : cursors_) {
     if (!cursor->request.progress_notify() || !std::exchange(cursor->quiet, true)) continue;
@@ -206,25 +208,26 @@ void WatchMultiplexer::Schedule(EventCursor& cursor) {
 }
 
 void WatchMultiplexer::Pump() {
-  if (blocked_ || stopped_) return;
-  const bool fetched = fetch_ != nullptr && fetch_->state == Fetch::State::kDone;
-  output_.BeginRound(fetched ? std::move(fetch_->memory) : nullptr);
+  if (blocked_ || stopped_ || (delivery_.has_value() && !Deliver())) return;
+  output_.BeginRound();
   ready_.splice(ready_.end(), ahead_);
-  if (fetched) SendFetched(*std::exchange(fetch_, nullptr));
   while (output_.Reserve(0) && Step()) {
   }
   // The cursors that are left need the room of what was sent.
-  blocked_ = output_.EndRound() || !ready_.empty();
-  if (blocked_) {
-    return output_.sink().WhenRead(context_.strand->Bind(weak_from_this(), [this] {
-      blocked_ = false;
-      // Here too, or a busy cursor would keep the others from catching up.
-      BeginFetch();
-      Pump();
-    }));
-  }
-  BeginFetch();
+  if (output_.EndRound() || !ready_.empty()) return PumpWhenRead();
+  FetchNext();
   if (!requests_.empty() || !ahead_.empty()) feed_->Notify(*this);
+}
+
+void WatchMultiplexer::PumpWhenRead() {
+  if (std::exchange(blocked_, true)) return;
+  output_.sink().WhenRead(context_.strand->Bind(weak_from_this(), [this] {
+    blocked_ = false;
+    output_.OnRead();
+    // Here too, or a busy cursor would keep the others from catching up.
+    FetchNext();
+    Pump();
+  }));
 }
 
 bool WatchMultiplexer::Step() {
@@ -272,36 +275,21 @@ bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
   for (const size_t max_bytes : {WatchOutput::kRoundBytes, WatchOutput::kUnreservedBytes}) {
     const EventWindow::Selection selection = feed_->recent().Select(cursor.filter, cursor.next, through, max_bytes);
     if (!output_.Reserve(selection.bytes)) continue;
-    SendEvents(cursor, selection);
+    MoveCursor(cursor, selection.next, selection.events.size());
+    if (selection.events.empty()) return true;
+    output_.Send(Response(cursor.id, std::max(selection.last_event, cursor.created_revision)), selection,
+                 cursor.request.fragment());
     return true;
   }
   return false;
 }
 
-void WatchMultiplexer::SendFetched(const Fetch& fetch) {
-  EventCursor& cursor = *fetch.cursor;
-  // Never beyond the feed, whose revision a later progress notification names.
-  const int64_t through = std::min(fetch.events.last(), feed_->revision());
-  // A cursor that only needed memory is the first to use it.
-  ready_.insert(cursor.next > through ? ready_.begin() : ready_.end(), fetch.cursor);
-  while (cursor.next <= through && cursor.compact_revision == 0 && !cursor.canceled) {
-    const auto selection = fetch.events.Select(cursor.filter, cursor.next, through, WatchOutput::kRoundBytes);
-    if (selection.bytes > context_.node.max_reply_bytes()) {
-      cursor.compact_revision = selection.last_event + 1;
-    } else {
-      SendEvents(cursor, selection);
-    }
-  }
-}
-
-void WatchMultiplexer::SendEvents(EventCursor& cursor, const EventWindow::Selection& selection) {
-  cursor.next = selection.next;
-  if (selection.events.empty()) return;
+void WatchMultiplexer::MoveCursor(EventCursor& cursor, int64_t next, size_t events_sent) {
+  cursor.next = next;
+  if (events_sent == 0) return;
   cursor.quiet = false;
   cursor.progress_due = false;
-  context_.events_sent += selection.events.size();
-  output_.Send(Response(cursor.id, std::max(selection.last_event, cursor.created_revision)), selection,
-               cursor.request.fragment());
+  context_.events_sent += events_sent;
 }
 
 void WatchMultiplexer::SendProgress() {
@@ -323,16 +311,19 @@ etcdserverpb::WatchResponse WatchMultiplexer::Response(int64_t watch_id, int64_t
   return response;
 }
 
-void WatchMultiplexer::BeginFetch() {
-  if (stopped_ || fetch_ != nullptr || behind_.empty()) return;
-  const Cursor& cursor = behind_.front();
-  fetch_ =
-      std::make_shared<Fetch>(Fetch{cursor, std::make_unique<ReplyMemory>(context_.pool), EventWindow(cursor->next)});
+void WatchMultiplexer::FetchNext() {
+  if (stopped_ || fetch_ != nullptr || delivery_.has_value() || behind_.empty()) return;
+  BeginFetch(behind_.front());
   behind_.pop_front();
+}
+
+void WatchMultiplexer::BeginFetch(const Cursor& cursor) {
+  fetch_ = std::make_shared<Fetch>(
+      Fetch{cursor, std::make_unique<ReplyMemory>(context_.fetches), EventWindow(cursor->next)});
   ReserveForFetch();
 }
 
-// It needs no deadline: the holders' reads have one, and their streams are finished if they stall.
+// It needs no deadline: the holders' reads have one, and their deliveries are preempted.
 void WatchMultiplexer::ReserveForFetch() {
   fetch_->memory->Resize(fetch_->events.bytes() + kFetchBytes, context_.node.executor(), Instant::Never())
       .Then(context_.strand->Bind(
@@ -357,13 +348,13 @@ void WatchMultiplexer::FetchPage() {
 void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
   EventCursor& cursor = *fetch_->cursor;
   if (!page.ok()) {
-    *fetch_ = {fetch_->cursor, nullptr, EventWindow(cursor.next), Fetch::State::kFailed};
+    *fetch_ = {fetch_->cursor, nullptr, EventWindow(cursor.next)};
     return;
   }
   fetch_->events.Append(*page, cursor.filter);
   if (page->compacted()) {
     cursor.compact_revision = page->head().compacted();
-  } else if (fetch_->events.last() < cursor.next) {
+  } else if (fetch_->events.last() < (delivery_.has_value() ? run_.through : cursor.next)) {
     if (fetch_->events.bytes() <= context_.node.max_reply_bytes()) return ReserveForFetch();
     // This makes clients list again. After any other error they would retry the same revision forever.
     cursor.compact_revision = cursor.next + 1;
@@ -372,8 +363,53 @@ void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
 }
 
 void WatchMultiplexer::EndFetch() {
-  fetch_->state = Fetch::State::kDone;
-  Pump();
+  const std::shared_ptr<Fetch> fetch = std::move(fetch_);
+  const EventCursor& cursor = *fetch->cursor;
+  const bool recent = cursor.next >= feed_->recent().first();
+  const EventWindow& events = recent ? feed_->recent() : fetch->events;
+  const bool rebuilds = delivery_.has_value();
+  if (!rebuilds) {
+    // Never beyond the feed, whose revision a later progress notification names.
+    int64_t through = std::min(events.last(), feed_->revision());
+    if (recent) through = events.Select(cursor.filter, cursor.next, through, WatchOutput::kRoundBytes).next - 1;
+    run_ = {fetch->cursor, Response(cursor.id, 0), through};
+    delivery_.emplace(context_, output_.sink());
+  }
+  // A rebuild differs if the events were compacted in the meantime.
+  if (!delivery_->Load(SerializeRun(events), std::move(fetch->memory))) return Finish(kWatcherStalled());
+  rebuilds ? Pump() : PumpWhenRead();
+}
+
+std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& events) {
+  EventCursor& cursor = *run_.cursor;
+  std::vector<std::string> messages;
+  int64_t next = cursor.next;
+  run_.events = 0;
+  while (next <= run_.through && cursor.compact_revision == 0 && !cursor.canceled) {
+    const EventWindow::Selection selection = events.Select(cursor.filter, next, run_.through, WatchOutput::kRoundBytes);
+    if (selection.bytes > context_.node.max_reply_bytes()) {
+      if (messages.empty()) cursor.compact_revision = selection.last_event + 1;
+      break;
+    }
+    next = selection.next;
+    if (selection.events.empty()) break;
+    run_.events += selection.events.size();
+    run_.response.mutable_header()->set_revision(std::max(selection.last_event, cursor.created_revision));
+    SerializeWatchResponse(run_.response, selection, cursor.request.fragment(), messages);
+  }
+  run_.through = next - 1;
+  return messages;
+}
+
+bool WatchMultiplexer::Deliver() {
+  const WatchDelivery::Outcome outcome = delivery_->SendNext();
+  if (outcome == WatchDelivery::Outcome::kSent) PumpWhenRead();
+  if (outcome == WatchDelivery::Outcome::kNeedsLoad && fetch_ == nullptr) BeginFetch(run_.cursor);
+  if (outcome != WatchDelivery::Outcome::kComplete) return false;
+  delivery_.reset();
+  MoveCursor(*run_.cursor, run_.through + 1, run_.events);
+  ready_.push_back(std::move(run_.cursor));
+  return true;
 }
 
 }  // namespace troupe::etcd

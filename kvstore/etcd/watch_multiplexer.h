@@ -6,9 +6,12 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "kvstore/etcd/keyspace_feed.h"
+#include "kvstore/etcd/watch_delivery.h"
 #include "kvstore/etcd/watch_output.h"
 
 namespace troupe::etcd {
@@ -27,7 +30,7 @@ struct EventCursor {
   int64_t next = 0;
   int64_t last = 0;
   int64_t compact_revision = 0;  // if not 0, it is to be canceled with this
-  bool queued = false;           // in one of the stream's lists, or in its fetch
+  bool queued = false;           // in one of the stream's lists, its fetch or its delivery
   bool canceled = false;
   bool quiet = true;  // no event was sent in this period of `progress_notify`
   bool progress_due = false;
@@ -48,7 +51,7 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   // The feed calls these three, and then Pump if they have asked for it.
   void Offer(EventCursor& cursor, const etcdserverpb::Event& event);
   void CancelBelow(int64_t revision, int64_t compact_revision);
-  void Tick(bool leaderless, bool short_of_memory);
+  void Tick(bool leaderless);
   // Sends what is due and fits.
   void Pump();
   // What the client has not read stays reserved until the session is destroyed.
@@ -64,12 +67,16 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   };
   // Gets a cursor the memory for its next revision, and the events too unless the feed has them.
   struct Fetch {
-    enum class State { kRunning, kFailed, kDone };
-
     Cursor cursor;
-    std::unique_ptr<ReplyMemory> memory;
+    std::unique_ptr<ReplyMemory> memory;  // null after a failure
     EventWindow events;
-    State state = State::kRunning;
+  };
+  // What a delivery holds: the events from the cursor's next revision on. The cursor moves when it is complete.
+  struct FetchedRun {
+    Cursor cursor;
+    etcdserverpb::WatchResponse response;
+    int64_t through = 0;
+    size_t events = 0;
   };
 
   void Answer(Request& request);
@@ -79,21 +86,25 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   void Stop();
 
   void Schedule(EventCursor& cursor);
+  void PumpWhenRead();
   // Sends about one response. Returns false if there is none, or no room for it.
   bool Step();
   bool Serve(const Cursor& cursor);
   // Returns false if the cursor's next revision does not fit.
   bool SendRecent(EventCursor& cursor);
-  void SendFetched(const Fetch& fetch);
-  void SendEvents(EventCursor& cursor, const EventWindow::Selection& selection);
+  void MoveCursor(EventCursor& cursor, int64_t next, size_t events_sent);
   void SendProgress();
   etcdserverpb::WatchResponse Response(int64_t watch_id, int64_t revision) const;
 
-  void BeginFetch();
+  void FetchNext();
+  void BeginFetch(const Cursor& cursor);
   void ReserveForFetch();
   void FetchPage();
   void OnFetched(const absl::StatusOr<EtcdEventPage>& page);
   void EndFetch();
+  std::vector<std::string> SerializeRun(const EventWindow& events);
+  // Returns true once the delivery is complete.
+  bool Deliver();
 
   WatchContext& context_;
   const uint64_t id_;
@@ -113,6 +124,8 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   std::list<Cursor> ahead_;   // the feed has only a part of their next revision
   std::list<Cursor> behind_;  // they wait for a fetch
   std::shared_ptr<Fetch> fetch_;
+  FetchedRun run_;
+  std::optional<WatchDelivery> delivery_;  // of run_
 };
 
 }  // namespace troupe::etcd

@@ -12,27 +12,10 @@ namespace {
 constexpr size_t kFragmentBytes = 2 << 20;
 constexpr uint8_t kEventsTag = (etcdserverpb::WatchResponse::kEventsFieldNumber << 3) | 2;
 
-constexpr size_t kStalledSeconds = 3;
-constexpr size_t kRoundSeconds = 10;
-constexpr size_t kMinBytesPerSecond = 1 << 20;
-
 }  // namespace
 
-void WatchOutput::BeginRound(std::unique_ptr<ReplyMemory> reserved) {
-  if (reserved != nullptr) memory_ = std::move(reserved);
-  unread_ = sink_->unread_bytes();
-  round_seconds_ = 0;
-  stalled_seconds_ = 0;
-}
-
-bool WatchOutput::Reserve(size_t event_bytes) {
-  const size_t needed = unread_ + event_bytes;
-  return unread_ < kRoundBytes &&
-         (needed <= std::max(kUnreservedBytes, memory_->bytes()) || memory_->TryResize(needed));
-}
-
-void WatchOutput::Send(etcdserverpb::WatchResponse response, const EventWindow::Selection& selection,
-                       bool may_fragment) {
+void SerializeWatchResponse(etcdserverpb::WatchResponse response, const EventWindow::Selection& selection,
+                            bool may_fragment, std::vector<std::string>& messages) {
   auto event = selection.events.begin();
   do {
     auto end = event;
@@ -43,7 +26,7 @@ void WatchOutput::Send(etcdserverpb::WatchResponse response, const EventWindow::
       bytes = with_next;
     }
     response.set_fragment(end != selection.events.end());
-    std::string message;
+    std::string& message = messages.emplace_back();
     message.reserve(bytes + EventWindow::kFramingBytes);
     response.AppendToString(&message);
     for (; event != end; ++event) {
@@ -51,22 +34,28 @@ void WatchOutput::Send(etcdserverpb::WatchResponse response, const EventWindow::
       const uint8_t* after = google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(event->size(), framing + 1);
       message.append(reinterpret_cast<const char*>(framing), after - framing).append(*event);
     }
+  } while (response.fragment());
+}
+
+bool WatchOutput::Reserve(size_t event_bytes) {
+  const size_t needed = unread_ + event_bytes;
+  return unread_ < kRoundBytes && (needed <= std::max(kUnreservedBytes, memory_.bytes()) || memory_.TryResize(needed));
+}
+
+void WatchOutput::Send(etcdserverpb::WatchResponse response, const EventWindow::Selection& selection,
+                       bool may_fragment) {
+  std::vector<std::string> messages;
+  SerializeWatchResponse(std::move(response), selection, may_fragment, messages);
+  for (const std::string& message : messages) {
     unread_ += message.size();
     sink_->Send(message);
-  } while (response.fragment());
+  }
 }
 
 bool WatchOutput::EndRound() {
   const bool blocks = unread_ > kUnreservedBytes;
-  memory_->TryResize(blocks ? std::min(unread_, memory_->bytes()) : 0);
+  memory_.TryResize(blocks ? std::min(unread_, memory_.bytes()) : 0);
   return blocks;
-}
-
-bool WatchOutput::TickAndCheckStalled() {
-  const size_t before = std::exchange(unread_, sink_->unread_bytes());
-  stalled_seconds_ = unread_ > 0 && unread_ >= before ? stalled_seconds_ + 1 : 0;
-  ++round_seconds_;
-  return stalled_seconds_ >= kStalledSeconds || round_seconds_ >= kRoundSeconds + memory_->bytes() / kMinBytesPerSecond;
 }
 
 }  // namespace troupe::etcd

@@ -7,7 +7,9 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "cluster/streams/client_stream.h"
 #include "kvstore/etcd/event_window.h"
@@ -15,16 +17,19 @@
 
 namespace troupe::etcd {
 
+// Appends the serialized response to `messages`, in fragments if it is large and that is allowed.
+void SerializeWatchResponse(etcdserverpb::WatchResponse response, const EventWindow::Selection& selection,
+                            bool may_fragment, std::vector<std::string>& messages);
+
 class WatchOutput {
  public:
   static constexpr size_t kUnreservedBytes = 2 << 10;
   static constexpr size_t kRoundBytes = 256 << 10;
 
   WatchOutput(std::shared_ptr<ClientSink> sink, std::shared_ptr<ReplyPool> pool)
-      : sink_(std::move(sink)), memory_(std::make_unique<ReplyMemory>(std::move(pool))) {}
+      : sink_(std::move(sink)), memory_(std::move(pool)) {}
 
-  // `reserved` may be null.
-  void BeginRound(std::unique_ptr<ReplyMemory> reserved);
+  void BeginRound() { unread_ = sink_->unread_bytes(); }
   bool has_unread() const { return unread_ > 0; }
   // Whether this round has room for a response with so many bytes of events.
   bool Reserve(size_t event_bytes);
@@ -32,18 +37,14 @@ class WatchOutput {
             bool may_fragment = false);
   // Returns whether the client must read all of it before the next round.
   bool EndRound();
+  void OnRead() { memory_.TryResize(0); }
 
-  // Call it every second between rounds. Returns whether the client has stopped reading, or reads very slowly.
-  bool TickAndCheckStalled();
-  bool holds_memory() const { return memory_->bytes() > 0; }
   ClientSink& sink() { return *sink_; }
 
  private:
   const std::shared_ptr<ClientSink> sink_;
-  std::unique_ptr<ReplyMemory> memory_;
+  ReplyMemory memory_;
   size_t unread_ = 0;  // at least the sink's
-  size_t round_seconds_ = 0;
-  size_t stalled_seconds_ = 0;
 };
 
 }  // namespace troupe::etcd

@@ -19,6 +19,7 @@ class CallSink final : public ClientSink {
   void Send(std::string_view response) override { call_->SendBytes(response); }
   size_t unread_bytes() const override { return call_->untaken(); }
   void WhenRead(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
+  bool Recall() override { return call_->Recall(); }
   void Finish(const absl::Status& status) override { call_->Finish(status); }
 
  private:

@@ -1,8 +1,6 @@
 #include "server/etcd/gateway_exchange.h"
 
-#include <atomic>
 #include <optional>
-#include <string_view>
 #include <utility>
 
 #include "kvstore/etcd/model/errors.h"
@@ -13,8 +11,6 @@ namespace {
 // Both are below HttpServer::kMaxTime, so that the client gets an error instead of a closed connection.
 constexpr Duration kGatewayCallTimeout = absl::Seconds(20);
 constexpr Duration kGatewayResponseTimeout = absl::Seconds(25);
-// The service ends a stalled watch to get its memory back.
-constexpr Duration kEndedWatchTimeout = absl::Seconds(1);
 // A message may be larger than all that an HttpStream holds.
 constexpr size_t kGatewayPieceBytes = 32 << 10;
 
@@ -27,13 +23,36 @@ class GatewayCall final : public WebSocketCall {
         requires_leader_(request.Header("grpc-metadata-hasleader") == "true") {}
 
   bool requires_leader() const override { return requires_leader_; }
-  // The service limits the unread bytes of all watches, and ends stalled ones, so it must see the JSON too.
-  size_t untaken() const override { return WebSocketCall::untaken() + unsent_json_; }
-  void set_unsent_json(size_t bytes) { unsent_json_ = bytes; }
+  // The service limits the unread bytes of all watches, so it must see the JSON too.
+  size_t untaken() const override {
+    MutexLock lock(line_mutex_);
+    return WebSocketCall::untaken() + line_.size();
+  }
+  bool Recall() override {
+    MutexLock lock(line_mutex_);
+    return !std::exchange(line_, {}).empty();
+  }
+
+  // A watch's response. After a recall it is the same one, and continues where it stopped.
+  void SetLine(std::string line) {
+    MutexLock lock(line_mutex_);
+    line_ = std::move(line);
+  }
+  // Empty if there is no line.
+  std::string TakePiece() {
+    MutexLock lock(line_mutex_);
+    if (line_.empty()) return "";
+    std::string piece = line_.substr(sent_, kGatewayPieceBytes);
+    sent_ = (sent_ + piece.size()) % line_.size();
+    if (sent_ == 0) std::string().swap(line_);
+    return piece;
+  }
 
  private:
   const bool requires_leader_;
-  std::atomic<size_t> unsent_json_ = 0;
+  mutable Mutex line_mutex_;
+  std::string line_ TROUPE_GUARDED_BY(line_mutex_);
+  size_t sent_ TROUPE_GUARDED_BY(line_mutex_) = 0;
 };
 
 GatewayExchange::GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller,
@@ -68,11 +87,10 @@ bool GatewayExchange::Advance() {
   if (http_stream_ == nullptr) {
     if (waited >= kGatewayResponseTimeout) call_->Fail(kTimedOut());
   } else if (http_stream_->gone() || !http_stream_->drained()) {
-    if (waited >= (call_->ended() ? kEndedWatchTimeout : HttpServer::kMaxTime)) http_stream_->End();
+    if (waited >= HttpServer::kMaxTime) http_stream_->End();
     return !http_stream_->gone();
   }
-  while (json_.empty() || route_.kind != GatewayRoute::Kind::kWatch) {
-    call_->set_unsent_json(0);
+  while (!SendPiece()) {
     if (when_sent_ != nullptr) std::exchange(when_sent_, nullptr)();
     std::optional<WebSocketCall::Output> output = call_->Next(/*window_open=*/true);
     if (!output.has_value()) return true;
@@ -88,7 +106,6 @@ bool GatewayExchange::Advance() {
       return false;
     }
   }
-  SendPiece();
   return true;
 }
 
@@ -99,24 +116,26 @@ void GatewayExchange::Drain() {
 absl::Status GatewayExchange::Append(const std::string& serialized) {
   absl::StatusOr<std::string> line = route_.PrintResponse(serialized);
   if (!line.ok()) return line.status();
-  json_ = std::move(json_) + *std::move(line);
+  if (route_.kind == GatewayRoute::Kind::kWatch) {
+    call_->SetLine(*std::move(line));
+  } else {
+    json_ = std::move(json_) + *std::move(line);
+  }
   return absl::OkStatus();
 }
 
-void GatewayExchange::SendPiece() {
+bool GatewayExchange::SendPiece() {
+  const std::string piece = call_->TakePiece();
+  if (piece.empty()) return false;
   if (http_stream_ == nullptr) {
     HttpAnswer answer = GatewaySuccess("");
     answer.stream = http_stream_ = std::make_shared<HttpStream>();
     SendAnswer(std::move(answer));
   }
-  call_->set_unsent_json(json_.size() - sent_);
-  http_stream_->Send(std::string_view(json_).substr(sent_, kGatewayPieceBytes));
+  http_stream_->Send(piece);
   http_stream_->WhenTaken([caller = caller_] { caller->MarkReady(0); });
   waiting_since_ = EventLoop::Now();
-  sent_ += kGatewayPieceBytes;
-  if (sent_ < json_.size()) return;
-  std::string().swap(json_);
-  sent_ = 0;
+  return true;
 }
 
 void GatewayExchange::Finish(const absl::Status& status) {

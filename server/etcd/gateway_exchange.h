@@ -2,7 +2,6 @@
 #ifndef TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_
 #define TROUPE_SERVER_ETCD_GATEWAY_EXCHANGE_H_
 
-#include <cstddef>
 #include <functional>
 #include <memory>
 #include <string>
@@ -31,7 +30,8 @@ class GatewayExchange {
 
  private:
   absl::Status Append(const std::string& serialized);
-  void SendPiece();
+  // Returns false if no part of a watch's response is waiting.
+  bool SendPiece();
   void Finish(const absl::Status& status);
   void SendAnswer(HttpAnswer answer);
 
@@ -43,8 +43,7 @@ class GatewayExchange {
   std::shared_ptr<HttpStream> http_stream_;   // of a watch, from its first message on
   Instant waiting_since_ = EventLoop::Now();  // for the response to begin, or for the client to take a piece
   std::string json_;
-  size_t sent_ = 0;  // the bytes of json_ that http_stream_ has got
-  // The method releases a message's memory in this callback, so it must wait until json_ is gone.
+  // The method releases a message's memory in this callback, so it must wait until the JSON is sent.
   std::function<void()> when_sent_;
 };
 

@@ -30,6 +30,7 @@ class ObservedCall final : public RpcCall {
   void SendBytes(std::string_view serialized) override { call_->SendBytes(serialized); }
   size_t untaken() const override { return call_->untaken(); }
   void WhenTaken(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
+  bool Recall() override { return call_->Recall(); }
   void KeepUntilOver(std::shared_ptr<void> work) override { call_->KeepUntilOver(std::move(work)); }
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override {
     on_finish_(status);

@@ -54,6 +54,8 @@ class RpcCall {
   // Calls back once when there are none, on the connection's thread; never, if the caller goes before. One callback at
   // a time waits.
   virtual void WhenTaken(std::function<void()> then) = 0;
+  // See ClientSink::Recall.
+  virtual bool Recall() { return false; }
   // Keeps `work` until the call is over, however it ends, and then releases it with no lock held. Call it at most once.
   virtual void KeepUntilOver(std::shared_ptr<void> work) = 0;
   // Ends the call, with a last message if there is one. Must be called, and only the first call counts. If the message

@@ -475,6 +475,7 @@ void RpcConnection::Call::SendBytes(std::string_view serialized) { SendFramed(Wr
 void RpcConnection::Call::SendFramed(std::string bytes) {
   MutexLock lock(connection->mutex_);
   if (has_gone || ended) return;
+  if (recalled.has_value()) bytes.erase(0, bytes.size() - *std::exchange(recalled, std::nullopt));
   if (Callbacks::CountUntaken(*this, bytes.size())) {
     Callbacks::Answer(*this, std::move(bytes), std::nullopt);
   } else {
@@ -501,6 +502,16 @@ void RpcConnection::Call::WhenTaken(std::function<void()> then) {
   if (has_gone) return;
   if (out.empty()) return connection->loop_->Post(std::move(then));
   when_taken = std::move(then);
+}
+
+bool RpcConnection::Call::Recall() {
+  MutexLock lock(connection->mutex_);
+  if (not_taken == 0) return false;
+  // One byte stays, to show when the caller can take more.
+  recalled = not_taken.exchange(1) - 1;
+  out.substr(std::exchange(out_sent, 0), 1).swap(out);
+  Callbacks::GiveBack(*this, Held::kStreamBytes);
+  return true;
 }
 
 void RpcConnection::Call::KeepUntilOver(std::shared_ptr<void> its_work) {

@@ -43,6 +43,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }
   void WhenTaken(std::function<void()> then) override;
+  bool Recall() override;
   void KeepUntilOver(std::shared_ptr<void> its_work) override;
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override;
 
@@ -109,6 +110,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   std::string out;
   size_t out_sent = 0;
   std::atomic<size_t> not_taken = 0;  // the rest of `out`
+  std::optional<size_t> recalled;     // the bytes that the last message lacks
   std::function<void()> when_taken;
   Instant give_up;                     // when the rest of the message must have come
   Instant take_by = Instant::Never();  // when the answer must be taken

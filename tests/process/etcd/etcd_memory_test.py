@@ -1,7 +1,10 @@
 """Stalled watchers and huge ranges leave a node with --memory=256MiB within 512 MiB, and others are served."""
 
+import base64
 import concurrent.futures
 import http.client
+import json
+import random
 
 import claims
 import etcd_api
@@ -10,13 +13,25 @@ import node
 
 MIB = 1 << 20
 PATIENCE = 300
+LARGE = random.Random(1).randbytes(MIB)
 
 
 def revisions(watch, count):
     """Those of the watch's next events."""
     seen = []
     while len(seen) < count:
-        seen += [event.kv.mod_revision for event in next(watch).events]
+        for event in next(watch).events:
+            assert event.kv.value == LARGE
+            seen.append(event.kv.mod_revision)
+    return seen
+
+
+def json_revisions(response, count):
+    seen = []
+    while len(seen) < count:
+        for event in json.loads(response.readline())["result"].get("events", []):
+            assert base64.b64decode(event["kv"]["value"]) == LARGE
+            seen.append(int(event["kv"]["mod_revision"]))
     return seen
 
 
@@ -33,13 +48,21 @@ class EtcdMemoryTest(node.NodeTest):
         self.assertLess(peak, 512 * MIB)
 
     def put_large(self, count):
-        return [self.client.Put(key=b"%03d" % i, value=bytes(MIB)).header.revision for i in range(count)]
+        return [self.client.Put(key=b"%03d" % i, value=LARGE).header.revision for i in range(count)]
 
     def stalled_watch(self):
         # Otherwise gRPC widens its window, and buffers what the test does not read.
         options = [("grpc.use_local_subchannel_pool", 1), ("grpc.http2.bdp_probe", 0)]
         channel = self.enterContext(grpc.insecure_channel(self.n1.etcd_address, options))
         return etcd_api.Client(channel).watch(PATIENCE, **etcd_api.ALL_KEYS)
+
+    def json_watch(self):
+        connection = http.client.HTTPConnection(self.n1.etcd_address, timeout=PATIENCE)
+        self.addCleanup(connection.close)
+        connection.request("POST", "/v3/watch", '{"create_request":{"key":"AA==","range_end":"AA=="}}')
+        response = self.enterContext(connection.getresponse())
+        self.assertEqual(response.status, 200)
+        return response
 
     def test_a_stalled_watcher_loses_nothing(self):
         watch = self.stalled_watch()
@@ -50,25 +73,23 @@ class EtcdMemoryTest(node.NodeTest):
     def test_stalled_json_watchers_count_against_the_budget(self):
         node.raise_descriptor_limit()
         for _ in range(600):
-            connection = http.client.HTTPConnection(self.n1.etcd_address, timeout=PATIENCE)
-            self.addCleanup(connection.close)
-            connection.request("POST", "/v3/watch", '{"create_request":{"key":"AA==","range_end":"AA=="}}')
-            self.assertEqual(self.enterContext(connection.getresponse()).status, 200)
-        self.put_large(16)
+            self.json_watch()
+        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 16)
+        written = self.put_large(16)
+        self.assertEqual(healthy.result(), written)
         node.wait_until("some are disconnected", lambda: self.n1.metric("troupe_etcd_watches") < 590, PATIENCE)
         self.assert_bounded()
 
     def test_stalled_watchers_do_not_stop_a_healthy_one(self):
-        stalled = [self.stalled_watch() for _ in range(24)]
-        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 64)
-        written = self.put_large(64)
+        stalled = [(revisions, self.stalled_watch()) for _ in range(32)]
+        stalled += [(json_revisions, self.json_watch()) for _ in range(16)]
+        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 16)
+        written = self.put_large(16)
         self.assertEqual(healthy.result(), written)
+        # Nobody was disconnected for that, and interrupted responses continue at the right byte.
+        for resumed in [self.threads.submit(read, watch, len(written)) for read, watch in stalled]:
+            self.assertEqual(resumed.result(), written)
         self.assert_bounded()
-        with self.assertRaises(grpc.RpcError) as reset:
-            for watch in stalled:
-                revisions(watch, len(written))
-        # etcd's client resumes after these.
-        self.assertIn(reset.exception.code(), (grpc.StatusCode.INTERNAL, grpc.StatusCode.UNAVAILABLE))
 
     def test_thousands_of_watches_share_one_event(self):
         stream = self.client.Watch(PATIENCE)

@@ -73,7 +73,8 @@ void RaisePurgeFloor(int64_t floor, EtcdHead& head) {
 }
 
 bool IsWellFormed(char type, std::string_view row) {
-  if (type == RowKeys::kLatest || type == RowKeys::kOlder) return DecodeMetadata(row).has_value();
+  if (type == RowKeys::kLatest) return DecodeLatest(row).has_value();
+  if (type == RowKeys::kOlder) return DecodeMetadata(row).has_value();
   if (type == RowKeys::kEvent) return DecodeEvent(row).has_value();
   if (type == RowKeys::kLease) return DecodeLeaseRecord(row).has_value();
   return type == RowKeys::kAttachment;

@@ -62,6 +62,30 @@ TEST_F(EvaluatorTest, SingleKeysNeedNoScan) {
   EXPECT_FALSE(keyspace_.batch.changed);
 }
 
+TEST_F(EvaluatorTest, OnlyALargeValueIsReadFromItsEvent) {
+  const auto query = FromText<EtcdRangeQuery>("key: 'k' range_end: 'l' max_items: 1 max_bytes: 9999");
+  for (const size_t size : {kMaxInlineValueBytes, kMaxInlineValueBytes + 1}) {
+    const std::string value(size, 'v');
+    Fill(1, "value: '" + value + "'");
+    store_.before_value = [] {};
+    EXPECT_EQ(ReadRangePage(keyspace_.source, "c", query).value().kvs(0).value(), value);
+    EXPECT_EQ(store_.before_value == nullptr, size > kMaxInlineValueBytes);
+  }
+}
+
+TEST_F(EvaluatorTest, AnInlineValueIsCompleteOrAbsent) {
+  Fill(1, "value: 'vw'");
+  const std::string row_key = "k{blue}k100";
+  const std::string metadata = EncodeMetadata(RowReader(keyspace_.source).Metadata(row_key));
+  EXPECT_EQ(RowReader(keyspace_.source).Get(row_key), metadata + "vw");
+  for (const char* value : {"v", "vwx"}) EXPECT_FALSE(evaluator().Restore(row_key, metadata + value).ok());
+  for (const char* value : {"", "vw"}) {
+    ASSERT_TRUE(evaluator().Restore(row_key, metadata + value).ok());
+    keyspace_.Commit();
+    EXPECT_EQ(Range("key: 'k100'").value().kvs(0).value(), "vw");
+  }
+}
+
 TEST_F(EvaluatorTest, APageCountsTheRestOnlyOnRequestAndKeepsToItsBytes) {
   ASSERT_TRUE(Put("large", "value: '" + std::string(200, 'v') + "'").ok());
   Fill(150);
@@ -128,8 +152,9 @@ TEST_F(EvaluatorTest, ARunningReadSurvivesACompactionButNotAPurge) {
 
 TEST_F(EvaluatorTest, AStateThatIsDroppedDuringAReadIsNotEmpty) {
   Fill(1);
+  Fill(1);
   store_.before_value = [this] { store_.Drop(StateId(1)).IgnoreError(); };
-  EXPECT_EQ(Range("key: 'k100'").status(), absl::UnavailableError("the state was dropped"));
+  EXPECT_EQ(Range("key: 'k100' revision: 2").status(), absl::UnavailableError("the state was dropped"));
 }
 
 TEST_F(EvaluatorTest, ARecoveredKeyspaceIsServedOnlyAfterItsGap) {

@@ -20,6 +20,9 @@ inline constexpr size_t kMaxNestedTxnSteps = 4096;  // comparisons and operation
 // An event's row. With `ignore_value`, its key and value still came in one request.
 inline constexpr size_t kMaxRowValueBytes = kMaxEtcdRequestBytes + 128;
 
+// Up to this size, a key's latest value is also in its `k` row. Larger ones would slow down the scans that only count.
+inline constexpr size_t kMaxInlineValueBytes = 256;
+
 inline constexpr int64_t kMinLeaseSeconds = 2;
 inline constexpr int64_t kMaxLeaseSeconds = 9'000'000'000;
 

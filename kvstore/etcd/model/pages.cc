@@ -69,7 +69,7 @@ void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows
   const size_t max_bytes = std::min<size_t>(query.max_bytes(), kPageBytes);
   size_t visited = 0, bytes = 0;
   // Returns false if the key belongs to the next page.
-  const auto add = [&](std::string_view key, const KeyMetadata& metadata) {
+  const auto add = [&](std::string_view key, const KeyMetadata& metadata, const LatestRow& latest) {
     if (!PassesFilters(query, metadata)) return true;
     if (static_cast<uint64_t>(page.kvs_size()) >= query.max_items()) {
       page.set_more(true);
@@ -77,12 +77,15 @@ void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows
     }
     bytes += key.size() + (query.keys_only() ? 0 : metadata.value_bytes) + kItemOverheadBytes;
     if (bytes > max_bytes) return false;
-    FillItem(key, metadata, query.keys_only() ? std::string() : rows.Value(metadata), *page.add_kvs());
+    const bool is_inline = metadata.position == latest.position && !latest.inline_value.empty();
+    std::string value;
+    if (!query.keys_only()) value = is_inline ? std::string(latest.inline_value) : rows.Value(metadata);
+    FillItem(key, metadata, std::move(value), *page.add_kvs());
     return true;
   };
-  rows.VisitKeys(BoundsOfRange(query.key(), query.range_end()), [&](std::string_view key, const KeyMetadata& latest) {
+  rows.VisitKeys(BoundsOfRange(query.key(), query.range_end()), [&](std::string_view key, const LatestRow& latest) {
     const KeyMetadata metadata = rows.MetadataBefore(key, latest, before);
-    if (++visited > max_rows || (metadata.live() && !add(key, metadata))) {
+    if (++visited > max_rows || (metadata.live() && !add(key, metadata, latest))) {
       page.set_next_key(std::string(key));
       return false;
     }

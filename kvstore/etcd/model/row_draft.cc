@@ -57,7 +57,7 @@ void RowDraft::Delete(std::string_view key, const KeyMetadata& latest) {
 void RowDraft::Supersede(std::string_view key, const KeyMetadata& latest, const KeyMetadata& metadata,
                          std::string_view value) {
   if (latest.position != Position()) Write(keys().Older(key, latest.position), EncodeMetadata(latest));
-  Write(keys().Latest(key), EncodeMetadata(metadata));
+  Write(keys().Latest(key), EncodeLatest(metadata, value));
   Write(keys().Event(metadata.position), EncodeEvent({metadata, latest.position, key, value}));
   if (latest.lease != metadata.lease) {
     if (latest.lease != 0) Write(keys().Attachment(latest.lease, key), std::nullopt);

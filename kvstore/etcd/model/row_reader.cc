@@ -131,8 +131,8 @@ std::optional<EtcdHead> RowReader::Head(uint64_t* row_version) {
 
 KeyMetadata RowReader::Metadata(const std::string& row_key) {
   const std::optional<std::string> row = Get(row_key);
-  const std::optional<KeyMetadata> metadata = row.has_value() ? DecodeMetadata(*row) : KeyMetadata();
-  return Expect(metadata.has_value()) ? *metadata : KeyMetadata();
+  const std::optional<LatestRow> metadata = row.has_value() ? DecodeLatest(*row) : LatestRow();
+  return Expect(metadata.has_value()) ? *metadata : LatestRow();
 }
 
 std::optional<EventRow> RowReader::Event(Position position, std::string& buffer) {
@@ -184,7 +184,7 @@ std::map<int64_t, LeaseRecord> RowReader::Leases() {
 
 void RowReader::VisitKeys(const KeyBounds& bounds, KeyVisitor visit) {
   const auto decode = [&](std::string_view key, std::string_view row) {
-    const std::optional<KeyMetadata> latest = DecodeMetadata(row);
+    const std::optional<LatestRow> latest = DecodeLatest(row);
     return Expect(latest.has_value()) && visit(key, *latest);
   };
   if (!IsSingleKey(bounds)) return Visit(keys_.Prefix(RowKeys::kLatest), bounds, decode);

@@ -41,7 +41,7 @@ class RowReader {
  public:
   // Visitors return whether to go on. They may read, and write any row but those that are still to be visited.
   using RowVisitor = absl::FunctionRef<bool(std::string_view suffix, std::string_view value)>;
-  using KeyVisitor = absl::FunctionRef<bool(std::string_view key, const KeyMetadata& latest)>;
+  using KeyVisitor = absl::FunctionRef<bool(std::string_view key, const LatestRow& latest)>;
 
   // `overlays` has the newest writes first. They and the source must outlive the reader.
   explicit RowReader(const RowSource& source, std::vector<const RowWrites*> overlays = {});

@@ -2,9 +2,9 @@
 // and knows nothing of leaders or links. Read pages.h next for reads, and evaluator.h for writes.
 //
 //   h{NAME}                          EtcdHead
-//   k{NAME} key                      the key's latest KeyMetadata
-//   o{NAME} length(2) key position   its older KeyMetadata
-//   e{NAME} position                 EventRow, the only place of a value
+//   k{NAME} key                      LatestRow
+//   o{NAME} length(2) key position   the key's older KeyMetadata
+//   e{NAME} position                 EventRow, which always has the value
 //   l{NAME} lease(8)                 LeaseRecord
 //   a{NAME} lease(8) key             empty; attaches the key to the lease
 #ifndef TROUPE_KVSTORE_ETCD_MODEL_ROWS_H_
@@ -50,7 +50,11 @@ struct KeyMetadata {
   bool live() const { return version != 0; }
 };
 
-// Points into the row that it was decoded from.
+// These two point into the row that they were decoded from.
+struct LatestRow : KeyMetadata {
+  std::string_view inline_value = {};  // empty if only the event has the value
+};
+
 struct EventRow {
   KeyMetadata metadata;
   Position previous;  // the key's preceding change, which may be purged; revision 0 for none
@@ -92,12 +96,14 @@ inline bool IsStampedRow(std::string_view row_key) { return row_key.starts_with(
 // Decoding gives none for a malformed row.
 std::string EncodeMetadata(const KeyMetadata& metadata);
 std::optional<KeyMetadata> DecodeMetadata(std::string_view row);
+std::string EncodeLatest(const KeyMetadata& metadata, std::string_view value);
+std::optional<LatestRow> DecodeLatest(std::string_view row);
 std::string EncodeEvent(const EventRow& event);
 std::optional<EventRow> DecodeEvent(std::string_view row);
 std::string EncodeLeaseRecord(int64_t ttl_seconds);  // without the stamp
 std::optional<LeaseRecord> DecodeLeaseRecord(std::string_view row);
 
-// What one change adds to the head's `bytes`: its event, and its `k` or `o` row.
+// What one change adds to the head's `bytes`: its event, and its `k` or `o` row without an inline value.
 inline uint64_t ChangeBytes(size_t key_bytes, size_t value_bytes) { return 2 * key_bytes + value_bytes + 128; }
 
 // An empty keyspace with the default settings and no IDs.

@@ -10,16 +10,21 @@
 namespace troupe::etcd {
 namespace {
 
+absl::Status CheckOpen(const EtcdHead& head, std::string_view cluster_id, uint64_t incarnation) {
+  if (incarnation != 0 && head.incarnation() != incarnation) return kKeyspaceReplaced();
+  return head.closed() != EtcdHead::OPEN || head.cluster_id() != cluster_id ? kKeyspaceClosed() : absl::OkStatus();
+}
+
 absl::StatusOr<EtcdHead> ReadOpenHead(const RowSource& source, std::string_view cluster_id, uint64_t incarnation) {
   RowReader rows(source);
   std::optional<EtcdHead> head = rows.Head();
   if (!rows.status().ok()) return rows.status();
-  if (incarnation != 0 && (!head.has_value() || head->incarnation() != incarnation)) return kKeyspaceReplaced();
   if (!head.has_value()) {
+    if (incarnation != 0) return kKeyspaceReplaced();
     if (source.keyspace == kDefaultKeyspace) return EmptyHead();
     return kNoKeyspace();
   }
-  if (head->closed() != EtcdHead::OPEN || head->cluster_id() != cluster_id) return kKeyspaceClosed();
+  if (absl::Status open = CheckOpen(*head, cluster_id, incarnation); !open.ok()) return open;
   head->clear_staged();
   return *std::move(head);
 }
@@ -133,24 +138,38 @@ void FillEventPage(RowReader& rows, const EtcdEventQuery& query, const WorkLimit
   *page.mutable_next() = next.ToProto();
 }
 
-}  // namespace
-
-absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
-                                            const EtcdRangeQuery& query) {
-  absl::StatusOr<EtcdHead> head = ReadOpenHead(source, cluster_id, query.incarnation());
-  if (!head.ok()) return head.status();
-  const absl::StatusOr<Position> before = PositionToRead(query, *head);
+absl::StatusOr<EtcdRangePage> ReadRangeUnder(const EtcdHead& head, const RowSource& source,
+                                             const EtcdRangeQuery& query) {
+  const absl::StatusOr<Position> before = PositionToRead(query, head);
   if (!before.ok()) return before.status();
   EtcdRangePage page;
-  *page.mutable_head() = *std::move(head);
   *page.mutable_before() = before->ToProto();
-  if (query.key().empty() || page.head().incarnation() == 0) return page;
+  EtcdHead& sent = *page.mutable_head();
+  if (query.key().empty()) {
+    sent = head;
+    sent.clear_staged();
+    return page;
+  }
+  sent.set_id(head.id());
+  sent.set_incarnation(head.incarnation());
+  sent.set_revision(head.revision());
+  if (head.incarnation() == 0) return page;
 
   RowReader rows(source);
   FillRangePage(rows, query, source.limits.page_rows, page);
-  if (absl::Status intact = CheckAfterReading(source, rows, page.head(), before->revision - 1); !intact.ok())
-    return intact;
+  if (absl::Status intact = CheckAfterReading(source, rows, head, before->revision - 1); !intact.ok()) return intact;
   return page;
+}
+
+}  // namespace
+
+absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
+                                            const EtcdRangeQuery& query, const EtcdHead* stored_head) {
+  if (stored_head != nullptr && CheckOpen(*stored_head, cluster_id, query.incarnation()).ok())
+    return ReadRangeUnder(*stored_head, source, query);
+  const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, cluster_id, query.incarnation());
+  if (!head.ok()) return head.status();
+  return ReadRangeUnder(*head, source, query);
 }
 
 absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,

@@ -20,8 +20,10 @@
 namespace troupe::etcd {
 
 // Also fails with kCompacted and kFutureRevision. The latest value of a single key takes only point reads.
+// A caller that knows the stored head saves one of those. Unless the query has no key, the page's head has only `id`,
+// `incarnation` and `revision`.
 absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
-                                            const EtcdRangeQuery& query);
+                                            const EtcdRangeQuery& query, const EtcdHead* stored_head = nullptr);
 
 // Never reads beyond the head's revision.
 absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,

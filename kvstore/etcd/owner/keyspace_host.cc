@@ -88,18 +88,18 @@ void KeyspaceHost::OnOwnerFinished(ShardId shard, raft::Term term, const std::st
   if (!Leads(shard, term)) return;
   const auto finished = shards_.at(shard).keyspaces.extract(keyspace);
   // A creation that had timed out may have landed since the owner found no head.
-  if (!finished.empty() && finished.mapped().head.has_value()) Host(shard, keyspace);
+  if (!finished.empty() && finished.mapped().head != nullptr) Host(shard, keyspace);
 }
 
 void KeyspaceHost::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
   if (write.kind != SystemKind::kEtcd || !write.key.starts_with(RowKeys::kHead)) return;
   const std::string keyspace(KeyspaceOfRow(write.key));
-  std::optional<EtcdHead> head;
-  if (write.value.has_value() && !head.emplace().ParseFromString(*write.value)) return;
+  auto head = std::make_shared<EtcdHead>();
+  if (!write.value.has_value() || !head->ParseFromString(*write.value)) head = nullptr;
   MutexLock lock(mutex_);
   if (!shards_.contains(shard)) return;
   std::erase_if(shards_.at(shard).polls, [&](const LongPoll& poll) {
-    return poll.keyspace == keyspace && !(head.has_value() && poll.WaitsAt(*head));
+    return poll.keyspace == keyspace && !(head != nullptr && poll.WaitsAt(*head));
   });
   Host(shard, keyspace).head = std::move(head);
 }
@@ -109,7 +109,7 @@ std::vector<OwnedKeyspace> KeyspaceHost::Owned() const {
   MutexLock lock(mutex_);
   for (const auto& [shard, led] : shards_) {
     for (const auto& [name, keyspace] : led.keyspaces) {
-      if (keyspace.head.has_value()) owned.push_back({name, shard, *keyspace.head});
+      if (keyspace.head != nullptr) owned.push_back({name, shard, *keyspace.head});
     }
   }
   return owned;
@@ -143,11 +143,22 @@ void KeyspaceHost::Read(ShardId shard, const ConfirmedState& confirmed, const st
   page.source = {&states_, confirmed.state, page.read.keyspace(), StateStore::ReadFrom::kMemory, options_.limits};
   const EtcdRangeQuery& range = page.read.range();
   if (page.read.has_range() && range.range_end().empty() && range.max_bytes() <= kMaxBytesReadInTurn) {
-    if (absl::StatusOr<ListenerAnswer> answer = AnswerWithPage(page); answer.ok()) return reply(std::move(answer));
+    absl::StatusOr<ListenerAnswer> answer = AnswerWithPage(page, KnownHead(page).get());
+    if (answer.ok()) return reply(std::move(answer));
   } else if (page.read.wait_ms() > 0) {
     if (absl::Status subscribed = Subscribe(page, reply.deadline()); !subscribed.ok()) return reply(subscribed);
   }
   pages_.Forward(std::move(page), std::move(reply));
+}
+
+std::shared_ptr<const EtcdHead> KeyspaceHost::KnownHead(const ServePage& page) const {
+  static const bool off = getenv("XX_NOHEAD");
+  if (off) return nullptr;  // XX_
+  MutexLock lock(mutex_);
+  if (!Leads(page.shard, page.term)) return nullptr;
+  const auto& keyspaces = shards_.at(page.shard).keyspaces;
+  const auto hosted = keyspaces.find(page.read.keyspace());
+  return hosted == keyspaces.end() ? nullptr : hosted->second.head;
 }
 
 bool KeyspaceHost::LongPoll::WaitsAt(const EtcdHead& head) const {
@@ -165,7 +176,7 @@ absl::Status KeyspaceHost::Subscribe(ServePage& page, Instant deadline) {
   // An owner that has written no head yet is about to, with its fence.
   const bool waits = hosted == led.keyspaces.end()
                          ? poll.keyspace == kDefaultKeyspace && poll.WaitsAt(EmptyHead())
-                         : !hosted->second.head.has_value() || poll.WaitsAt(*hosted->second.head);
+                         : hosted->second.head == nullptr || poll.WaitsAt(*hosted->second.head);
   if (!waits) return absl::OkStatus();
   std::erase_if(led.polls, [](const LongPoll& each) { return !each.wake.awaited(); });
   if (led.polls.size() >= kMaxPollsPerShard) return kTooManyRequests();

@@ -10,7 +10,7 @@
 #define TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_HOST_H_
 
 #include <map>
-#include <optional>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -59,7 +59,7 @@ class KeyspaceHost final : public ShardListener {
  private:
   struct HostedKeyspace {
     Address<KeyspaceOwner> owner;
-    std::optional<EtcdHead> head;  // the last that was written in this term
+    std::shared_ptr<const EtcdHead> head;  // the last that was written in this term, or null
   };
   struct LongPoll {
     std::string keyspace;
@@ -77,6 +77,8 @@ class KeyspaceHost final : public ShardListener {
 
   void Write(ShardId shard, const std::string& payload, Reply<ListenerAnswer> reply);
   void Read(ShardId shard, const ConfirmedState& confirmed, const std::string& payload, Reply<ListenerAnswer> reply);
+  // In the replica's turn, this is the stored head, or null if that is unknown.
+  std::shared_ptr<const EtcdHead> KnownHead(const ServePage& page) const;
   // Sets `page.ready` unless the keyspace has news for it already.
   absl::Status Subscribe(ServePage& page, Instant deadline);
   bool Leads(ShardId shard, raft::Term term) const TROUPE_REQUIRES(mutex_);

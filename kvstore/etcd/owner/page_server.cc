@@ -29,7 +29,7 @@ absl::StatusOr<ScanResult> ScanHeads(const Disk& disk, ShardId shard) {
 
 }  // namespace
 
-absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page) {
+absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page, const EtcdHead* stored_head) {
   EtcdAnswer answer;
   const auto wrap = [&](auto read, auto* field) -> absl::StatusOr<ListenerAnswer> {
     if (IsEtcdError(read.status())) return FinalError(read.status());
@@ -40,7 +40,7 @@ absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page) {
   };
   if (page.read.has_events())
     return wrap(ReadEventPage(page.source, page.cluster_id, page.read.events()), answer.mutable_events());
-  return wrap(ReadRangePage(page.source, page.cluster_id, page.read.range()), answer.mutable_range());
+  return wrap(ReadRangePage(page.source, page.cluster_id, page.read.range(), stored_head), answer.mutable_range());
 }
 
 void PageServer::Handle(ServePage page, Reply<ListenerAnswer> reply, Context& context) {

@@ -27,7 +27,7 @@ struct ServePage {
 };
 
 // Fails only if the store does.
-absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page);
+absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page, const EtcdHead* stored_head = nullptr);
 
 // Lists the heads in this node's state of a shard, without asking its replica or a quorum.
 struct FindKeyspaces {

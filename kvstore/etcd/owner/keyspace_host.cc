@@ -5,6 +5,7 @@
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
+#include "kvstore/etcd/owner/keyspace_finder.h"
 #include "kvstore/etcd/owner/keyspace_owner.h"
 #include "kvstore/etcd/owner/page_server.h"
 
@@ -29,9 +30,8 @@ absl::Status ParseCall(const std::string& payload, const ShardMap& map, ShardId 
 KeyspaceHost::KeyspaceHost(Cluster& cluster, Router& router, Disk disk, Random random, const OwnerOptions& options)
     : cluster_(cluster),
       router_(router),
-      states_(disk.states),
+      disk_(disk),
       options_(options),
-      pages_(cluster.system().Spawn<PageServer>(SpawnOptions{.mailbox_capacity = kMailboxCapacity}, &cluster, disk)),
       write_memory_(router.budget().read_bytes),
       random_(random) {}
 
@@ -39,6 +39,7 @@ bool KeyspaceHost::Leads(ShardId shard, raft::Term term) const {
   return shards_.contains(shard) && shards_.at(shard).term == term;
 }
 
+// An owner must start without a request, to expire leases.
 // The heads that the scan misses, because they are not applied yet, come to OnSystemRowWritten.
 void KeyspaceHost::OnLeadershipGained(ShardId shard, SlotRange, raft::Term term) {
   OnLeadershipLost(shard);
@@ -54,7 +55,7 @@ void KeyspaceHost::OnLeadershipGained(ShardId shard, SlotRange, raft::Term term)
     MutexLock lock(mutex_);
     if (Leads(shard, term)) Host(shard, keyspace);
   };
-  pages_.Tell(FindKeyspaces{shard, wanted, found});
+  cluster_.system().Spawn<KeyspaceFinder>(disk_).Tell(FindKeyspaces{shard, wanted, found});
 }
 
 void KeyspaceHost::OnLeadershipLost(ShardId shard) {
@@ -76,7 +77,7 @@ KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::strin
           .router = router_,
           .shard = shard,
           .term = led.term,
-          .source = {.store = &states_, .keyspace = keyspace, .limits = options_.limits},
+          .source = {.store = &disk_.states, .keyspace = keyspace, .limits = options_.limits},
           .purge_delay = options_.purge_delay,
           .seed = random_.Next(),
           .on_finished = [this, shard, term = led.term, keyspace] { OnOwnerFinished(shard, term, keyspace); }});
@@ -140,7 +141,7 @@ void KeyspaceHost::Read(ShardId shard, const ConfirmedState& confirmed, const st
                         Reply<ListenerAnswer> reply) {
   ServePage page{.cluster_id = cluster_.self().cluster_id, .shard = shard, .term = confirmed.term};
   if (absl::Status valid = ParseCall(payload, router_.map(), shard, page.read); !valid.ok()) return reply(valid);
-  page.source = {&states_, confirmed.state, page.read.keyspace(), StateStore::ReadFrom::kMemory, options_.limits};
+  page.source = {&disk_.states, confirmed.state, page.read.keyspace(), StateStore::ReadFrom::kMemory, options_.limits};
   const EtcdRangeQuery& range = page.read.range();
   if (page.read.has_range() && range.range_end().empty() && range.max_bytes() <= kMaxBytesReadInTurn) {
     absl::StatusOr<ListenerAnswer> answer = AnswerWithPage(page, KnownHead(page).get());
@@ -148,7 +149,7 @@ void KeyspaceHost::Read(ShardId shard, const ConfirmedState& confirmed, const st
   } else if (page.read.wait_ms() > 0) {
     if (absl::Status subscribed = Subscribe(page, reply.deadline()); !subscribed.ok()) return reply(subscribed);
   }
-  pages_.Forward(std::move(page), std::move(reply));
+  Pages().Forward(std::move(page), std::move(reply));
 }
 
 std::shared_ptr<const EtcdHead> KeyspaceHost::KnownHead(const ServePage& page) const {
@@ -159,6 +160,13 @@ std::shared_ptr<const EtcdHead> KeyspaceHost::KnownHead(const ServePage& page) c
   const auto& keyspaces = shards_.at(page.shard).keyspaces;
   const auto hosted = keyspaces.find(page.read.keyspace());
   return hosted == keyspaces.end() ? nullptr : hosted->second.head;
+}
+
+Address<PageServer> KeyspaceHost::Pages() {
+  MutexLock lock(mutex_);
+  if (!pages_)
+    pages_ = cluster_.system().Spawn<PageServer>(SpawnOptions{.mailbox_capacity = kMailboxCapacity}, &cluster_);
+  return pages_;
 }
 
 bool KeyspaceHost::LongPoll::WaitsAt(const EtcdHead& head) const {

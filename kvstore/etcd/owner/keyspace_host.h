@@ -3,7 +3,7 @@
 // A KeyspaceClient on any node sends a call to the shard's replica, which passes it here. A write goes on to its
 // keyspace's owner. A read has been confirmed already: it is answered at once if its rows are in memory, and otherwise
 // by the PageServer. Every node has a host, since any may lead. Without keyspaces, it only looks for heads in the local
-// state once in each term.
+// state once in each term, and keeps no actor.
 //
 // Read next: owner_core.h for the protocol of writes, and page_server.h.
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_HOST_H_
@@ -79,6 +79,8 @@ class KeyspaceHost final : public ShardListener {
   void Read(ShardId shard, const ConfirmedState& confirmed, const std::string& payload, Reply<ListenerAnswer> reply);
   // In the replica's turn, this is the stored head, or null if that is unknown.
   std::shared_ptr<const EtcdHead> KnownHead(const ServePage& page) const;
+  // Starts it on first use.
+  Address<PageServer> Pages();
   // Sets `page.ready` unless the keyspace has news for it already.
   absl::Status Subscribe(ServePage& page, Instant deadline);
   bool Leads(ShardId shard, raft::Term term) const TROUPE_REQUIRES(mutex_);
@@ -88,12 +90,12 @@ class KeyspaceHost final : public ShardListener {
 
   Cluster& cluster_;
   Router& router_;
-  StateStore& states_;
+  const Disk disk_;
   OwnerOptions options_;
-  const Address<PageServer> pages_;
   const ReadBudget write_memory_;  // for the requests of all owners
 
   mutable Mutex mutex_;
+  Address<PageServer> pages_ TROUPE_GUARDED_BY(mutex_);
   Random random_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, HostedShard> shards_ TROUPE_GUARDED_BY(mutex_);
 };

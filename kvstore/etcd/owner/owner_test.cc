@@ -236,6 +236,17 @@ TEST_F(KeyspaceHostTest, AnOwnerWithAStaleHeadNeitherWritesNorAnswers) {
   EXPECT_EQ(Write(PutOf("a")).value().head().revision(), 21);
 }
 
+TEST_F(KeyspaceHostTest, AGetUsesNoHeadOfAnEarlierLeadership) {
+  ASSERT_TRUE(Write(PutOf("a")).ok());
+  EtcdHead head = Head();
+  head.set_revision(10);
+  host_->OnLeadershipLost(0);
+  OverwriteHead(head);
+  EXPECT_EQ(Head().revision(), 10);
+  ReplaceOwner();
+  EXPECT_EQ(Head().revision(), 10);
+}
+
 TEST_F(KeyspaceHostTest, LeasesKeepTheirTtlUnderANewOwnerAndExpireTogether) {
   for (int lease = 1; lease <= 20; ++lease) Track(Send(GrantOf(lease, 10)));
   simulator_.RunFor(absl::Seconds(5));

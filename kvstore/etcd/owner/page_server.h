@@ -2,7 +2,6 @@
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_PAGE_SERVER_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_PAGE_SERVER_H_
 
-#include <functional>
 #include <optional>
 #include <string>
 
@@ -11,7 +10,6 @@
 #include "kvstore/etcd/model/row_reader.h"
 #include "kvstore/etcd/owner/messages.h"
 #include "kvstore/replica/host/read_budget.h"
-#include "kvstore/storage/disk.h"
 
 namespace troupe::etcd {
 
@@ -29,27 +27,17 @@ struct ServePage {
 // Fails only if the store does.
 absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page, const EtcdHead* stored_head = nullptr);
 
-// Lists the heads in this node's state of a shard, without asking its replica or a quorum.
-struct FindKeyspaces {
-  static constexpr bool kControl = true;
-  ShardId shard = 0;
-  std::function<bool()> wanted;  // a scan that fails is repeated while this holds
-  std::function<void(const std::string& keyspace)> found;
-};
-
 class PageServer : public Actor<PageServer> {
  public:
-  PageServer(Cluster* cluster, Disk disk) : cluster_(*cluster), disk_(disk) {}
+  explicit PageServer(Cluster* cluster) : cluster_(*cluster) {}
 
   void Handle(ServePage page, Reply<ListenerAnswer> reply, Context& context);
-  void Handle(FindKeyspaces find, Context& context);
 
  private:
   void Admit(ServePage page, Reply<ListenerAnswer> reply, Context& context);
   void Read(ServePage page, ReadReservation memory, Reply<ListenerAnswer> reply, Context& context);
 
   Cluster& cluster_;
-  const Disk disk_;
   // These are small, because other work for the blocking threads waits behind the pages that were admitted.
   const ReadBudget bulk_budget_{4 * kPageBytes};
   const ReadBudget prompt_budget_{4 * kPageBytes};  // for long polls and single keys, which lists must not delay

@@ -5,6 +5,7 @@
 #include "server/runtime/node_main.h"
 
 int main(int argc, char** argv) {
+  troupe::TuneGrpc();
   troupe::App app;
   troupe::AddCounter(app);
   return troupe::NodeMain(argc, argv, std::move(app));

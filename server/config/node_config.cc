@@ -79,6 +79,7 @@ const std::vector<SettingInfo>& Settings() {
       {"suspect-timeout", "TROUPE_SUSPECT_TIMEOUT", "2s", &NodeConfig::suspect_timeout},
       {"pin-threads", "TROUPE_PIN_THREADS", "0-3,8", &NodeConfig::pin_threads},
       {"etcd-listen", "TROUPE_ETCD_LISTEN", "HOST:PORT", &NodeConfig::etcd_listen},
+      {"peer-transport", "TROUPE_PEER_TRANSPORT", "tcp", &NodeConfig::peer_transport},
   };
   return *settings;
 }
@@ -230,6 +231,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
     if (arg == "--help=cluster") parsed.action = ParsedConfig::Action::kClusterHelp;
     if (arg == "--help=security") parsed.action = ParsedConfig::Action::kSecurityHelp;
     if (arg == "--help=tracing") parsed.action = ParsedConfig::Action::kTracingHelp;
+    if (arg == "--help=tuning") parsed.action = ParsedConfig::Action::kTuningHelp;
     if (arg == "--version") parsed.action = ParsedConfig::Action::kVersion;
     if (parsed.action != ParsedConfig::Action::kRun) return parsed;
   }

@@ -99,6 +99,8 @@ struct NodeConfig {
   std::string pin_threads = "off";
   // HOST:PORT for etcd's v3 API, whose keyspaces are separate from the native keys. Empty for none.
   std::string etcd_listen;
+  // "grpc" or "tcp": the protocol with which this node dials others. It accepts both, so nodes may differ.
+  std::string peer_transport = "grpc";
 };
 
 // A setting as it is in force, with its origin.
@@ -107,7 +109,7 @@ struct SettingInForce {
 };
 
 struct ParsedConfig {
-  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp, kSecurityHelp, kTracingHelp };
+  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp, kSecurityHelp, kTracingHelp, kTuningHelp };
 
   Action action = Action::kRun;
   NodeConfig config;
@@ -170,6 +172,8 @@ std::string_view NodeClusterHelp();
 std::string_view NodeSecurityHelp();
 // The text that --help=tracing prints.
 std::string_view NodeTracingHelp();
+// The text that --help=tuning prints.
+std::string_view NodeTuningHelp();
 
 // The environment and the files of this process, for main(). Files are read within the limits of config_limits.h.
 std::optional<std::string> ProcessEnvironment(const std::string& name);

@@ -80,11 +80,11 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
                   Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
                   Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
                   Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
-                  Pair("pin-threads", "default"), Pair("replace-after", "default"), Pair("replicas", "default"),
-                  Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
-                  Pair("storage", "default"), Pair("suspect-timeout", "default"), Pair("threads", "default"),
-                  Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
-                  Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
+                  Pair("peer-transport", "default"), Pair("pin-threads", "default"), Pair("replace-after", "default"),
+                  Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
+                  Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("suspect-timeout", "default"),
+                  Pair("threads", "default"), Pair("tls-ca", "default"), Pair("tls-cert", "default"),
+                  Pair("tls-key", "default"), Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
                   Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
@@ -165,7 +165,8 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "gossip-period = \"500ms\"     # default\n"
             "suspect-timeout = \"\"        # default\n"
             "pin-threads = \"off\"         # default\n"
-            "etcd-listen = \"\"            # default\n");
+            "etcd-listen = \"\"            # default\n"
+            "peer-transport = \"grpc\"     # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -290,6 +291,15 @@ TEST(NodeConfigTest, ThreadsMemoryAndModeAreChecked) {
   }
 }
 
+TEST(NodeConfigTest, PeerTransportIsGrpcOrTcp) {
+  const Machine file{{}, {{"a", "peer-transport = 'tcp'"}}};
+  EXPECT_EQ(file.Parse({"--config=a"}).value().config.peer_transport, "tcp");
+  const Machine variable{{{"TROUPE_PEER_TRANSPORT", "TCP"}}, {}};
+  EXPECT_EQ(variable.Parse({}).value().config.peer_transport, "tcp");
+  EXPECT_EQ(variable.Parse({"--peer-transport=gRPC"}).value().config.peer_transport, "grpc");
+  EXPECT_EQ(Machine().Error({"--peer-transport=udp"}), "--peer-transport: \"udp\" is neither grpc nor tcp");
+}
+
 TEST(NodeConfigTest, EtcdListenIsAnAddressOrOff) {
   EXPECT_EQ(Machine().Parse({"--etcd-listen=Off"}).value().config.etcd_listen, "");
   EXPECT_THAT(Machine().Error({"--etcd-listen=http://127.0.0.1:2379"}), HasSubstr("is neither HOST:PORT"));
@@ -365,7 +375,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout, pin-threads, etcd-listen");
+            "suspect-timeout, pin-threads, etcd-listen, peer-transport");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

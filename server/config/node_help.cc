@@ -21,13 +21,13 @@ constexpr std::string_view kHelp =
 --log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
 --stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
 --disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
---threads=N --memory=SIZE --pin-threads=CPUS   e.g. 4, 2GiB and 0-3,8 (default: use all, unpinned)
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit; --version prints the version
 --help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect
                        --snapshot-rate=SIZE --gossip-period=TIME --suspect-timeout=TIME
 --help=security        --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen --websocket-origins
 --help=tracing         --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
+--help=tuning          --threads --memory --pin-threads --peer-transport
 Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
 Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.
 )";
@@ -96,6 +96,21 @@ For example:
   troupe-node --name=n1 --otlp-endpoint=http://collector:4317 --trace-sample-ratio=0.01
 )";
 
+constexpr std::string_view kTuningHelp =
+    R"(Flags of troupe-node for resources and speed. Each node may have its own values.
+
+--threads=N            worker threads, 1 to 1024 (default: one for each available CPU)
+--memory=SIZE          budget for caches, queues and virtual actors, at least 256MiB (default: the
+                       memory of the machine or cgroup)
+--pin-threads=CPUS     bind each worker to one CPU: on, off (default), or a list such as 0-3,8
+--peer-transport=grpc|tcp
+                       protocol for dialling other nodes; tcp has lower latency, and every node
+                       accepts both (default grpc)
+
+For example:
+  troupe-node --name=n1 --threads=4 --memory=2GiB --peer-transport=tcp
+)";
+
 }  // namespace
 
 std::string_view NodeHelp() { return kHelp; }
@@ -105,5 +120,7 @@ std::string_view NodeClusterHelp() { return kClusterHelp; }
 std::string_view NodeSecurityHelp() { return kSecurityHelp; }
 
 std::string_view NodeTracingHelp() { return kTracingHelp; }
+
+std::string_view NodeTuningHelp() { return kTuningHelp; }
 
 }  // namespace troupe

@@ -172,6 +172,7 @@ std::optional<std::string> PinThreadsError(const std::string& value) {
 // Returns what is wrong with the value of an optional setting for TLS, metrics or resources, or nothing.
 std::optional<std::string> ProductionSettingError(const std::string& name, const std::string& value) {
   if (name == "pin-threads") return PinThreadsError(value);
+  if (name == "peer-transport" && value != "grpc" && value != "tcp") return "is neither grpc nor tcp";
   if (value.empty()) return std::nullopt;
   if (name == "tls-mode" && value != "required" && value != "transitional") {
     return "is neither required nor transitional; for a node without TLS, set none of the tls settings";

@@ -37,6 +37,7 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--trace-sample-ratio",
                                        "--pin-threads",
                                        "--etcd-listen",
+                                       "--peer-transport",
                                        "--reinitialize"};
   for (const std::string& flag : NodeFlags()) {
     if (!values.contains(flag) || newer.contains(flag)) continue;

@@ -17,6 +17,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "absl/synchronization/mutex.h"
 #include "server/config/config_warnings.h"
 #include "server/runtime/app_flags.h"
 #include "server/runtime/banner.h"
@@ -199,6 +200,9 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
     case ParsedConfig::Action::kTracingHelp:
       std::cout << NodeTracingHelp();
       return 0;
+    case ParsedConfig::Action::kTuningHelp:
+      std::cout << NodeTuningHelp();
+      return 0;
     case ParsedConfig::Action::kVersion:
       std::cout << VersionLine("troupe-node") << "\n";
       return 0;
@@ -210,6 +214,14 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
       break;
   }
   return RunUntilSignal(*parsed, app, std::move(options));
+}
+
+void TuneGrpc() {
+  if (getenv("XX_NOTUNE")) return;
+  absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
+  // By default the threads of all lanes take turns at one epoll set, and wake each other for every message. With poll,
+  // each waits for its own sockets.
+  setenv("GRPC_POLL_STRATEGY", "poll", /*overwrite=*/0);
 }
 
 }  // namespace troupe

@@ -13,6 +13,12 @@ namespace troupe {
 // on_not_ready of `options`. With NOTIFY_SOCKET set, it tells systemd when the node waits, serves and stops.
 int NodeMain(int argc, char** argv, App app = App(), NodeOptions options = {});
 
+// Speeds up messages between nodes, as troupe-node does. Call it first in main, before any thread or use of gRPC. It is
+// optional because both of its changes affect the whole process:
+//  - It turns off the deadlock detection of absl::Mutex, which Debian's Abseil runs on each of gRPC's locks.
+//  - It sets GRPC_POLL_STRATEGY=poll, unless that is set. This slows a grpc++ server with hundreds of connections.
+void TuneGrpc();
+
 }  // namespace troupe
 
 #endif  // TROUPE_SERVER_RUNTIME_NODE_MAIN_H_

@@ -31,7 +31,8 @@ struct NodeOptions {
   // Prefer config.shards, which overrides this for a new cluster. In a cluster of release 0.2 that was created with it,
   // every node needs it until the upgrade is finalized. 0 for the default.
   uint32_t shards = 0;
-  // For benchmarks: the lanes that this node dials by gRPC, if not the default ones.
+  // For benchmarks: the lanes that this node dials by gRPC, if not the default ones. With config.peer_transport "tcp"
+  // there are none.
   std::optional<std::set<Lane>> grpc_lanes;
   // Called once, on a thread of its own, when the node has been decommissioned, has finished its calls and has left the
   // cluster. It should tell another thread to call Node::Stop. NodeMain exits with 0 instead.

@@ -121,7 +121,9 @@ absl::Status NodeRuntime::Listen() {
   transport_.SetMaxQueuedBytes(budgets_.lane_queue_bytes);
   transport_.SetTls(tls_);
   bootstrap_.SetTls(tls_);
-  DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
+  if (options_.config.peer_transport == "grpc") {
+    DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
+  }
   std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
   bootstrap_.AddTo(peer_methods);
   absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(

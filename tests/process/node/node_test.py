@@ -95,6 +95,7 @@ class FlagTest(ProcessTest):
             ("suspect-timeout", "", "default"),
             ("pin-threads", "off", "default"),
             ("etcd-listen", "", "default"),
+            ("peer-transport", "grpc", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

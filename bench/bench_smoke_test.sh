@@ -96,7 +96,7 @@ lines = [json.loads(line) for line in open(sys.argv[1])]
 assert "compared with erlang 1.0, protoactor 1.0" in lines[0]["value"], lines[0]
 values = {line["name"].removeprefix("remote."): line["value"] for line in lines[1:]}
 compared = [result + peer for result in ("tell.per_s", "ask_64.per_s", "ask_1.p50_us", "ask_1.p99_us")
-            for peer in ("", ".erlang", ".protoactor")]
+            for peer in ("", ".tcp", ".erlang", ".protoactor")]
 assert sorted(values) == sorted(compared + ["tell.ratio", "ask_64.ratio", "stall.mib"]), lines
 assert all(values[name] > 0 for name in compared), lines
 assert math.isclose(values["tell.ratio"], values["tell.per_s"] / 20, rel_tol=0.01), lines

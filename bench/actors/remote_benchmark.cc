@@ -18,6 +18,7 @@ using bench::RemoteSystem;
 constexpr double kStallSeconds = 3;
 constexpr double kQuickSeconds = 0.05;
 constexpr char kStallResult[] = "stall.mib";
+constexpr char kTcpSuffix[] = ".tcp";  // of the results with --peer-transport=tcp
 
 struct RemoteResult {
   std::string name;  // as the senders print it
@@ -57,14 +58,15 @@ absl::Status MeasureSystem(const BenchRun& run, const RemoteSystem& system, bool
   }
   if (names.empty()) return absl::OkStatus();
   const bool ours = system.threads == 0;
-  ShowProgress(ours ? "Troupe" : absl::StrCat(system.version, "  threads: ", system.threads));
+  ShowProgress(ours ? "Troupe over " + system.transport : absl::StrCat(system.version, "  threads: ", system.threads));
   const absl::StatusOr<std::map<std::string, double>> measured = RunRemotePair(system, names, seconds, run.stop);
   if (!measured.ok()) return measured.status();
   for (const RemoteResult& result : results) {
     const auto found = measured->find(result.name);
     if (found == measured->end()) continue;
     if (ours) {
-      run.results.Add(result.name, found->second, result.unit).less_is_better = !result.IsRate();
+      const std::string name = result.name + (system.transport == "tcp" ? kTcpSuffix : "");
+      run.results.Add(name, found->second, result.unit).less_is_better = !result.IsRate();
     } else {
       run.results.AddPeer(result.name, system.name, system.threads, found->second);
     }
@@ -75,7 +77,8 @@ absl::Status MeasureSystem(const BenchRun& run, const RemoteSystem& system, bool
 // Also records a rate's ratio to the better peer.
 Row Summarize(const RemoteResult& result, Results& results) {
   const Series& series = results.Of(result.name);
-  Row row = {series.name, WithSpread(SpreadOf(series.runs))};
+  const std::vector<double>& tcp = results.Of(result.name + kTcpSuffix).runs;
+  Row row = {series.name, WithSpread(SpreadOf(series.runs)), tcp.empty() ? "-" : Grouped(SpreadOf(tcp).median)};
   for (const std::string& peer : bench::RemotePeerNames()) {
     row.push_back(series.peers.contains(peer) ? Grouped(series.PeersBest(peer).median) : "-");
   }
@@ -96,10 +99,10 @@ absl::Status RunRemoteBenchmark(const BenchRun& run) {
   report.runs = config.quick ? 1 : config.runs;
   report.seconds = absl::Seconds(seconds);
   run.results.set_prefix("remote.");
-  const RemoteSystem troupe = bench::TroupeRemoteSystem();
+  const RemoteSystem troupe = bench::TroupeRemoteSystem("grpc");
   std::vector<RemoteSystem> peers;
   if (!config.peers.empty()) peers = bench::RemotePeersIn(config.peers);
-  std::vector<RemoteSystem> systems = {troupe};
+  std::vector<RemoteSystem> systems = {troupe, bench::TroupeRemoteSystem("tcp")};
   systems.insert(systems.end(), peers.begin(), peers.end());
   const absl::Cleanup clear_progress = [] { ShowProgress(""); };
   for (int i = 0; i < report.runs; ++i) {
@@ -113,7 +116,7 @@ absl::Status RunRemoteBenchmark(const BenchRun& run) {
       MeasureSystem(run, troupe, /*stall=*/true, config.quick ? kQuickSeconds : kStallSeconds, *results);
   if (!status.ok()) return status;
 
-  Row& headings = report.table.emplace_back(Row{"result", "ours"});
+  Row& headings = report.table.emplace_back(Row{"result", "ours", "over tcp"});
   for (const std::string& peer : bench::RemotePeerNames()) headings.push_back(peer);
   headings.emplace_back("ratio");
   for (const RemoteResult& result : *results) report.table.push_back(Summarize(result, run.results));

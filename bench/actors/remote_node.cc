@@ -212,6 +212,7 @@ class WorkloadRunner : public Actor<WorkloadRunner> {
 };
 
 int Main(int argc, char** argv) {
+  TuneGrpc();
   std::string workloads;
   std::string seconds = "1";
   App app;

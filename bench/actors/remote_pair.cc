@@ -72,12 +72,14 @@ class ProcessPair {
 
  private:
   absl::Status StartNodes(const std::vector<std::string>& workloads, double seconds) {
-    auto receiver = NodeProcess::Start(system_.command[0], directory_, {.name = "receiver"}, stop_);
+    const std::string transport = "--peer-transport=" + system_.transport;
+    auto receiver =
+        NodeProcess::Start(system_.command[0], directory_, {.name = "receiver", .flags = {transport}}, stop_);
     if (!receiver.ok()) return receiver.status();
     receiver_ = *std::move(receiver);
     return Launch({system_.command[0], "--name=sender", "--listen=127.0.0.1:0", "--data-dir=" + directory_ + "/sender",
                    "--join=" + receiver_->address(), "--workloads=" + absl::StrJoin(workloads, ","),
-                   absl::StrCat("--seconds=", seconds)},
+                   absl::StrCat("--seconds=", seconds), transport},
                   "sender", sender_);
   }
 
@@ -120,7 +122,9 @@ absl::StatusOr<std::map<std::string, double>> RunPairIn(const std::string& direc
 
 }  // namespace
 
-RemoteSystem TroupeRemoteSystem() { return {.name = kTroupe, .command = {ProgramBesideThis("troupe-bench-node")}}; }
+RemoteSystem TroupeRemoteSystem(const std::string& transport) {
+  return {.name = kTroupe, .command = {ProgramBesideThis("troupe-bench-node")}, .transport = transport};
+}
 
 std::vector<std::string> RemotePeerNames() { return {"erlang", "protoactor"}; }
 

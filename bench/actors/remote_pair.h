@@ -27,9 +27,11 @@ struct RemoteSystem {
   std::string version;  // such as "Erlang/OTP 25.2.3"
   int threads = 0;      // per process
   std::vector<std::string> command;
+  std::string transport = {};  // only for Troupe
 };
 
-RemoteSystem TroupeRemoteSystem();
+// `transport` is a value of --peer-transport.
+RemoteSystem TroupeRemoteSystem(const std::string& transport);
 
 std::vector<std::string> RemotePeerNames();
 

@@ -30,6 +30,12 @@ ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, 
                       .kind = SystemKind::kActor}};
 }
 
+std::vector<std::string> KeysOfPage(const ScanResult& page) {
+  std::vector<std::string> keys(page.entries.size());
+  std::ranges::transform(page.entries, keys.begin(), &KeyRecord::key);
+  return keys;
+}
+
 absl::Status UnparsableRow(const std::string& key) {
   return absl::DataLossError(absl::StrCat("the row ", KeyForPeople(key), " cannot be parsed"));
 }

@@ -26,6 +26,7 @@ struct ResultMemory;
 namespace durable {
 
 ScanShard ScanOfActorRows(std::string prefix, std::optional<std::string> after, size_t limit);
+std::vector<std::string> KeysOfPage(const ScanResult& page);
 absl::Status UnparsableRow(const std::string& key);
 
 // For Router::List: the heads of a type in shard order, from a token on. An empty type stands for all. The filter will

@@ -18,6 +18,7 @@
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/hosts/worker_session.h"
 #include "durable/actors/lru_table.h"
+#include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/expiry_sweeper.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/tell_sender.h"

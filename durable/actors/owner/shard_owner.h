@@ -79,36 +79,44 @@ class ShardOwner : public Actor<ShardOwner> {
   void Later(const std::string& name, Duration delay, Action action, Context& context);
   // Polls for cycles of asks, changed hosts and drained inboxes, for as long as an actor waits for one of them.
   void Poll(Context& context);
-  void SearchCycles(Context& context);
   void EvictCached(Context& context);
-  void ProbeDisks(Context& context);
-  // For reminders, for retries, and after a failover for the queues that the last owner left.
-  void WakeDue(Context& context);
-  void WakeLater(const std::string& actor, Duration delay, Context& context);
-  // For a type's backlog, or with no type for the due window. It retries until it succeeds.
-  void ScanDue(const std::string& type, const std::string& after, Context& context);
 
   ActorTime TimeOf(Context& context) const;
-  void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
   void RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context);
-  Backlog& BacklogOf(std::string_view type);
-  void SetStage(OwnedActor& actor, InboxStage stage);
-  void DrainBacklog(std::string_view type, Context& context);
-  // For an idle actor whose row in the due index has had its wake.
-  void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
-  void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
-  void CheckHead(const ActorPtr& actor, Context& context);
-  void ListDeadLetters(const ActorPtr& actor, Context& context);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   // A write that changes nothing.
   WriteKeys Barrier() const;
+
+  // shard_owner_wakes.cc
+  // For reminders, for retries, and after a failover for the queues that the last owner left.
+  void WakeDue(Context& context);
+  void WakeLater(const std::string& actor, Duration delay, Context& context);
+  void RetryWake(const std::string& actor, const absl::Status& cause, Context& context);
+  // For a type's backlog, or with no type for the due window. It retries until it succeeds.
+  void ScanDue(const std::string& type, const std::string& after, Context& context);
+  // For an idle actor whose row in the due index has had its wake.
+  void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
+  Backlog& BacklogOf(std::string_view type);
+  void SetStage(OwnedActor& actor, InboxStage stage);
+  void DrainBacklog(std::string_view type, Context& context);
+
+  // shard_owner_storage.cc
+  void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
+  void StartStorageIo(const ActorPtr& actor, Activation::Output& output, Context& context);
+  void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
+  void CheckHead(const ActorPtr& actor, Context& context);
+  void ListDeadLetters(const ActorPtr& actor, Context& context);
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
+  void ProbeDisks(Context& context);
+
+  // shard_owner_cycles.cc
+  void SearchCycles(Context& context);
 
   // shard_owner_status.cc
   actor::v1::Reply ReportActivity(const std::string& name, Context& context) const;
@@ -141,6 +149,26 @@ class ShardOwner : public Actor<ShardOwner> {
   bool has_waiting_actors_ = false;
   bool has_run_turns_ = false;
 };
+
+template <typename Action>
+void ShardOwner::Later(const std::string& name, Duration delay, Action action, Context& context) {
+  const auto [timer, is_new] = timers_.try_emplace(name);
+  if (!is_new && timer->second.first <= context.Now() + delay) return;
+  if (!is_new) context.Cancel(timer->second.second);
+  OwnerTimer message{[this, name, action = std::move(action), context]() mutable {
+    if (timers_.erase(name) > 0) std::invoke(action, *this, context);
+  }};
+  timer->second = {context.Now() + delay, context.After(delay, std::move(message))};
+}
+
+template <typename R, typename Take>
+void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context, Take take) {
+  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R> outcome) mutable {
+    if (actor->aborted) return;
+    const absl::Status taken = take(actor->activation, std::move(outcome));
+    taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);
+  });
+}
 
 }  // namespace troupe::durable
 

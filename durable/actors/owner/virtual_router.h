@@ -29,11 +29,6 @@ class HostDirectory;
 class OwnerTable;
 class VirtualEndpoint;
 
-// The size limit for a message that an inbox must store. The error is that of a call.
-absl::Status CheckQueuedPayload(const actor::v1::Call& call);
-// Router::CheckClusterVersion with the error of a call.
-absl::Status CheckVersionForCall(const Router& router, uint32_t needed, const std::string& what);
-
 // A call to a durable actor is retried until its deadline, and any other only while it was certainly not delivered.
 // Thread-safe, and no call blocks. The arguments must outlive the actor system.
 class VirtualRouter final : public VirtualCalls {

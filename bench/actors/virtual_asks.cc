@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
+#include <list>
 #include <set>
 #include <thread>
 #include <utility>
@@ -40,15 +41,16 @@ absl::StatusOr<std::string> ReadValue(NodeProcess& process, const std::string& w
 // Commands the callers in the three nodes of one system.
 class NodeCallers {
  public:
-  // The nodes are named `prefix` and 1, 2 or 3.
-  NodeCallers(const BenchRun& run, const ProcessCluster& nodes, std::string prefix)
-      : run_(run), nodes_(nodes), prefix_(std::move(prefix)) {}
+  // The nodes are named `prefix` and 1, 2 or 3. `result` is the name of their rate.
+  NodeCallers(const BenchRun& run, const ProcessCluster& nodes, std::string prefix, std::string result)
+      : run_(run), nodes_(nodes), prefix_(std::move(prefix)), result_(std::move(result)) {}
   NodeCallers(const NodeCallers&) = delete;
   NodeCallers& operator=(const NodeCallers&) = delete;
   ~NodeCallers() {
     for (const int fifo : fifos_) close(fifo);
   }
 
+  const std::string& result() const { return result_; }
   std::string PathOf(size_t node, const char* extension) const {
     return absl::StrCat(run_.directory, "/", prefix_, node + 1, extension);
   }
@@ -84,13 +86,13 @@ class NodeCallers {
     return sum;
   }
 
-  absl::Status WarmUp(const std::string& system) {
-    if (run_.config.quick) return AsksPerSecond(run_.config.seconds).status();
+  absl::Status WarmUp() {
+    if (run_.config.quick) return absl::OkStatus();
     double best = 0;
     for (int round = 1, steady = 0; round <= kMaxWarmUpRounds && steady < kSteadyRounds; ++round) {
       const absl::StatusOr<double> rate = AsksPerSecond(kWarmUpRound);
       if (!rate.ok()) return rate.status();
-      ShowRun(system + " warm-up", round, *rate, "1/s");
+      ShowRun("virtual." + result_ + " warm-up", round, *rate, "1/s");
       steady = *rate > kWarmUpGain * best ? 0 : steady + 1;
       best = std::max(best, *rate);
     }
@@ -101,58 +103,73 @@ class NodeCallers {
   const BenchRun& run_;
   const ProcessCluster& nodes_;
   const std::string prefix_;
+  const std::string result_;
   std::vector<int> fifos_;
 };
 
-absl::Status MeasureOnce(const BenchRun& run, NodeCallers& callers, const std::string& name) {
-  const absl::StatusOr<double> rate = callers.AsksPerSecond(run.config.seconds);
-  if (rate.ok()) run.results.Add(name, *rate, "1/s");
-  return rate.status();
-}
+// Pekko with one number of threads.
+struct ShardingPeerCluster {
+  ShardingPeerCluster(const BenchRun& run, int threads)
+      : nodes(run.stop),
+        callers(run, nodes, absl::StrCat("pekko-w", threads, "-"), absl::StrCat("ask.per_s.pekko.w", threads)) {}
 
-// Starts a cluster of the peer, and alternates between it and ours. The peer's result is called `name`.
-absl::Status CompareWithPeer(const BenchRun& run, int threads, const std::string& name, NodeCallers& ours) {
-  ProcessCluster nodes(run.stop);
-  NodeCallers theirs(run, nodes, absl::StrCat("pekko-w", threads, "-"));
-  if (absl::Status made = theirs.MakeFifos(); !made.ok()) return made;
+  ProcessCluster nodes;
+  NodeCallers callers;
+};
+
+absl::Status StartShardingPeer(const BenchRun& run, int threads, ShardingPeerCluster& peer) {
+  if (absl::Status made = peer.callers.MakeFifos(); !made.ok()) return made;
   std::string seed;
   for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
     std::vector<std::string> command = {absl::StrCat(run.config.peers, "/", kShardingPeer, "_peer"),
-                                        absl::StrCat(threads), theirs.PathOf(node, ".fifo")};
+                                        absl::StrCat(threads), peer.callers.PathOf(node, ".fifo")};
     if (node > 0) command.push_back(seed);
-    if (absl::Status started = nodes.AddProgram(command, theirs.PathOf(node, ".log")); !started.ok()) return started;
-    const auto address = ReadValue(nodes.process(node), "address", absl::Now() + kOutputPatience, run.stop);
+    absl::Status started = peer.nodes.AddProgram(command, peer.callers.PathOf(node, ".log"));
+    if (!started.ok()) return started;
+    const auto address = ReadValue(peer.nodes.process(node), "address", absl::Now() + kOutputPatience, run.stop);
     if (!address.ok()) return address.status();
     if (node == 0) seed = *address;
   }
-  absl::Status status = theirs.WarmUp("virtual." + name);
-  for (int i = 0; i < run.config.runs && status.ok(); ++i) {
-    status = MeasureOnce(run, theirs, name);
-    if (status.ok()) status = MeasureOnce(run, ours, "ask.per_s");
+  return absl::OkStatus();
+}
+
+// Each round has one run of each system, so that a change in the machine's speed affects them all.
+absl::Status MeasureAsksInTurns(const BenchRun& run, const std::vector<NodeCallers*>& systems) {
+  for (NodeCallers* callers : systems) {
+    if (absl::Status warm = callers->WarmUp(); !warm.ok()) return warm;
   }
-  return status;
+  // Round 0 activates the actors that were passivated while other systems warmed up.
+  for (int round = 0; round <= run.config.runs; ++round) {
+    for (size_t turn = 0; turn < systems.size(); ++turn) {
+      NodeCallers& callers = *systems[(round + turn) % systems.size()];
+      const absl::StatusOr<double> rate = callers.AsksPerSecond(run.config.seconds);
+      if (!rate.ok()) return rate.status();
+      if (round > 0) run.results.Add(callers.result(), *rate, "1/s");
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::Status MeasureBeside(const BenchRun& run, NodeCallers& ours) {
-  absl::Status status = ours.WarmUp("virtual.ask.per_s");
+  std::vector<NodeCallers*> systems = {&ours};
   std::ifstream file(absl::StrCat(run.config.peers, "/", kShardingPeer, ".version"));
   std::string version;
   if (run.config.peers.empty() || !std::getline(file, version)) {
     run.AddNote("not compared with Pekko: ./run bench virtual --install-peers builds it");
-    for (int i = 0; i < run.config.runs && status.ok(); ++i) status = MeasureOnce(run, ours, "ask.per_s");
-    return status;
+    return MeasureAsksInTurns(run, systems);
   }
   run.AddNote("compared with " + version);
   const int cores = std::max(1, static_cast<int>(std::thread::hardware_concurrency()));
-  double best = 0;
+  std::list<ShardingPeerCluster> peers;
   for (const int threads : std::set<int>{1, cores}) {
-    const std::string name = absl::StrCat("ask.per_s.pekko.w", threads);
-    if (status.ok()) status = CompareWithPeer(run, threads, name, ours);
-    best = std::max(best, SpreadOf(run.results.Of(name).runs).median);
+    ShardingPeerCluster& peer = peers.emplace_back(run, threads);
+    if (absl::Status started = StartShardingPeer(run, threads, peer); !started.ok()) return started;
+    systems.push_back(&peer.callers);
   }
-  const double median = SpreadOf(run.results.Of("ask.per_s").runs).median;
-  if (status.ok()) run.results.Add("ask.ratio", best > 0 ? median / best : 0, "x");
-  return status;
+  if (absl::Status measured = MeasureAsksInTurns(run, systems); !measured.ok()) return measured;
+  const auto median = [&](const auto& peer) { return SpreadOf(run.results.Of(peer.callers.result()).runs).median; };
+  run.results.Compare("ask.ratio", ours.result(), std::ranges::max_element(peers, {}, median)->callers.result());
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -160,7 +177,7 @@ absl::Status MeasureBeside(const BenchRun& run, NodeCallers& ours) {
 absl::Status MeasureAsks(const BenchRun& run) {
   TroupeCluster nodes(run.directory, run.stop,
                       {.program = "troupe-bench-node", .flags = {"--commands=" + run.directory}});
-  NodeCallers ours(run, nodes, "n");
+  NodeCallers ours(run, nodes, "n", "ask.per_s");
   absl::Status status = ours.MakeFifos();
   if (status.ok()) status = AwaitSteadyCluster(nodes);
   return status.ok() ? MeasureBeside(run, ours) : status;

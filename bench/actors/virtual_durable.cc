@@ -57,13 +57,12 @@ absl::Status CompareWithSets(const BenchRun& run, const std::string& name, uint3
       return absl::UnavailableError("a call failed: " + writes.errors.begin()->second.first_message);
     }
     if (round == 0) continue;
-    const double sets_per_s = FiguresOf(sets, 0).ops_per_s;
     run.results.Add(name + ".per_s", writes.calls_per_s(), "1/s");
     run.results.Add(name + ".p50_ms", PercentileMs(writes.asks, 50), "ms");
     run.results.Add(name + ".p99_ms", PercentileMs(writes.asks, 99), "ms");
-    run.results.Add(name + ".kv_per_s", sets_per_s, "1/s");
-    run.results.Add(name + ".kv_ratio", writes.calls_per_s() / sets_per_s, "x");
+    run.results.Add(name + ".kv_per_s", FiguresOf(sets, 0).ops_per_s, "1/s");
   }
+  run.results.Compare(name + ".kv_ratio", name + ".per_s", name + ".kv_per_s");
   return RequireCorrect(counters);
 }
 

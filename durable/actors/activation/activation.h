@@ -61,11 +61,11 @@ class Activation {
   // See Inbox::Load for `in_process`.
   void Load(LoadedActor actor, bool in_process = false);
   void set_instance(InstanceRef instance) { turns_.set_instance(std::move(instance)); }
-  void Add(WaitingCall call) { calls_.Add(std::move(call)); }
+  void Add(WaitingCall&& call) { calls_.Add(std::move(call)); }
   // `row_ms` is the time of a row in the due index, which is deleted if the head does not name it; or 0.
   void Wake(int64_t row_ms) { woken_by_ = row_ms; }
   void OnRead(const RowRead& read, ActorRecord::Row row) { record_.OnRead(read, std::move(row)); }
-  void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
+  void OnTurns(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now) {
     turns_.OnResults(std::move(results), now);
   }
   absl::Status OnPage(const PageRead& read, std::vector<pb::QueuedMessage> messages);

@@ -227,7 +227,7 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
   return !suspect;
 }
 
-void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
+void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now) {
   const Phase before = std::exchange(phase_, Phase::kIdle);
   if (before == Phase::kCancelled) return;
   CHECK(before == Phase::kAtHost) << "results without a request";

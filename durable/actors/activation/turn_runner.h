@@ -49,7 +49,7 @@ class TurnRunner {
   std::optional<pb::TurnBatch> NextBatch(const ActorTime& now, bool checks_state);
   // True once for a batch that may be waiting for a place under needs that have changed.
   bool TakeWithdrawal();
-  void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
+  void OnResults(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now);
   // Applies results while there is space for their effects.
   void ApplyResults(const ActorTime& now);
   // Carries out a SKIP. Gives nothing while it waits for a row.

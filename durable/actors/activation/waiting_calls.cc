@@ -22,7 +22,7 @@ bool HasReceipt(const pb::OwnerCall& call) {
 
 }  // namespace
 
-void WaitingCalls::Add(WaitingCall call) {
+void WaitingCalls::Add(WaitingCall&& call) {
   call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
   call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
   // Clients cannot crowd out the calls that accepted messages need, nor a deletion.
@@ -99,7 +99,7 @@ void WaitingCalls::FailAll(const absl::Status& error) {
   }
 }
 
-WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator call, CallResult result) {
+WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator call, CallResult&& result) {
   if (call->call.durable()) {
     record_.commits().AddTrace(TraceContextOf(call->call.call()));
     record_.commits().ReplyAfterCommit({std::move(call->reply), std::move(result), std::move(call->hold)});

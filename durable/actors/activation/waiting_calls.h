@@ -45,7 +45,7 @@ class WaitingCalls {
   explicit WaitingCalls(ActorRecord& record) : record_(record) {}
 
   // Rejects the call if too many wait.
-  void Add(WaitingCall call);
+  void Add(WaitingCall&& call);
   // Passes asks on to asks(), and carries out all other calls, while the open batch has space.
   void Admit(Inbox& inbox, TurnRunner& turns, Deletion& deletion, const ActorTime& now);
 
@@ -57,14 +57,14 @@ class WaitingCalls {
   // The asks that other actors wait for, including those that are not admitted yet.
   std::vector<WaitingCall*> NestedAsks();
   // Removes an ask. A durable actor replies after the next commit or check of its head.
-  List::iterator Finish(List::iterator ask, CallResult result) { return Finish(asks_, ask, std::move(result)); }
+  List::iterator Finish(List::iterator ask, CallResult&& result) { return Finish(asks_, ask, std::move(result)); }
   List::iterator Fail(List::iterator ask, const absl::Status& error) { return Fail(asks_, ask, error); }
   void FailAll(const absl::Status& error);
 
   bool empty() const { return arrivals_.empty() && asks_.empty(); }
 
  private:
-  List::iterator Finish(List& list, List::iterator call, CallResult result);
+  List::iterator Finish(List& list, List::iterator call, CallResult&& result);
   List::iterator Fail(List& list, List::iterator call, const absl::Status& error);
   List::iterator Remove(List& list, List::iterator call);
   // The row besides the head that a call without a receipt may need.

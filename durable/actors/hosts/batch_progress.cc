@@ -29,7 +29,8 @@ void BatchProgress::Report() {
     results_.set_idle_timeout_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(rules_->idle_timeout)));
     if (names_host_) *results_.mutable_host() = HostIdOf(handle_.node(), worker());
   }
-  absl::StatusOr<pb::TurnResults> results = std::exchange(results_, {});
+  absl::StatusOr<pb::TurnResults> results(absl::in_place);
+  results->Swap(&results_);
   if (closed_ && !error_.ok()) results = error_;
   Reply<pb::TurnResults> reply = std::move(reply_);
   const MutexUnlock unlock(mutex_);
@@ -63,14 +64,14 @@ bool BatchProgress::Begin(std::shared_ptr<const TurnRules> rules, Instant now) {
   return true;
 }
 
-bool BatchProgress::Add(pb::TurnResult result, Instant now) {
+bool BatchProgress::Add(pb::TurnResult&& result, Instant now) {
   MutexLock lock(mutex_);
   if (!ended_) Append(std::move(result));
   turn_began_ = now;
   return !ended_;
 }
 
-void BatchProgress::Append(pb::TurnResult result) {
+void BatchProgress::Append(pb::TurnResult&& result) {
   if (result.outcome().has_failure() && !result.has_retry()) *result.mutable_retry() = rules_->retry;
   *results_.add_results() = std::move(result);
 }

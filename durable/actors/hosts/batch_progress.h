@@ -32,7 +32,7 @@ struct TurnRules {
 // Thread-safe.
 class BatchProgress {
  public:
-  BatchProgress(pb::TurnBatch batch, pb::BatchHandle handle, Reply<pb::TurnResults> reply, Instant now)
+  BatchProgress(pb::TurnBatch&& batch, pb::BatchHandle&& handle, Reply<pb::TurnResults> reply, Instant now)
       : batch_(std::move(batch)), handle_(std::move(handle)), created_(now), reply_(std::move(reply)) {}
 
   // `worker` is 0 for a host in this process.
@@ -44,7 +44,7 @@ class BatchProgress {
   bool Follows(uint64_t owner, uint64_t state) const;
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
-  bool Add(pb::TurnResult result, Instant now);
+  bool Add(pb::TurnResult&& result, Instant now);
   // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
   void SetTurnKnown(bool known) { turn_known_ = known; }
   // Another host may be able to run the batch. This rules out its worker, or without one the whole node.
@@ -79,7 +79,7 @@ class BatchProgress {
  private:
   static constexpr uint64_t kUnplaced = UINT64_MAX;
 
-  void Append(pb::TurnResult result) TROUPE_REQUIRES(mutex_);
+  void Append(pb::TurnResult&& result) TROUPE_REQUIRES(mutex_);
   // These release the mutex for a while.
   void Report() TROUPE_REQUIRES(mutex_);
   void Stop(absl::Status error) TROUPE_REQUIRES(mutex_);

@@ -63,7 +63,7 @@ pb::BatchNeeds BatchScheduler::NeedsOf(const pb::TurnBatch& batch) const {
   return needs;
 }
 
-void BatchScheduler::Run(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
+void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   if (batch.has_resume()) return Resume(batch, std::move(reply));
   if (batch.has_request() ? batch.request().needs().type().empty() : TypeOfActor(batch.actor()).empty()) {
     return reply(absl::InvalidArgumentError("a batch needs a type"));

@@ -35,7 +35,7 @@ class BatchScheduler {
   BatchScheduler(Executor& executor, std::string node, HostDirectory& directory);
 
   // Also for resumptions and requests for places.
-  void Run(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
+  void Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply);
   void Withdraw(const pb::WithdrawBatch& request);
   void AbandonAllOf(uint64_t owner);
   void OnHandlerAsk(const pb::HandlerAsk& ask);

@@ -251,7 +251,7 @@ Future<ResultOf<M>> HostDirectory::AskRemote(const Target& target, M message, Du
   return std::move(future);
 }
 
-Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch, Target& target) {
+Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch&& batch, Target& target) {
   const std::string_view type = TypeOfActor(batch.actor());
   if (!batch.has_resume()) {
     if (batch.has_place()) {

@@ -83,7 +83,7 @@ class HostDirectory {
 
   // A batch goes to its reserved place, its instance, this node, or a node that the actor's name selects, and avoids
   // the hosts that have refused it. `target` is set to that node, where its resumptions and its withdrawal must go.
-  Future<pb::TurnResults> Run(pb::TurnBatch batch, Target& target);
+  Future<pb::TurnResults> Run(pb::TurnBatch&& batch, Target& target);
   void Withdraw(const Target& target, const std::string& actor, uint64_t owner);
   // Tells the host of an ask's last caller that its handler has begun or ceased to wait.
   void ReportAsk(const pb::OwnerCall& ask, uint64_t id, bool ended);

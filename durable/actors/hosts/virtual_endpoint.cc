@@ -8,7 +8,7 @@
 
 namespace troupe::durable {
 
-void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context&) {
+void VirtualEndpoint::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context&) {
   owners_.Forward(std::move(call), std::move(reply));
 }
 

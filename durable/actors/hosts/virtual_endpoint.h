@@ -16,7 +16,7 @@ class HostDirectory;
 class LocalOwners {
  public:
   virtual ~LocalOwners() = default;
-  virtual void Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const = 0;
+  virtual void Forward(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply) const = 0;
   virtual void Forward(pb::CycleProbe probe) const = 0;
   // The backlog, dead letters and suspended actors of the shards that are led here.
   virtual pb::NodeCounts Counts() const = 0;
@@ -37,7 +37,7 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
  public:
   VirtualEndpoint(const LocalOwners* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
 
-  void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(pb::CycleProbe probe, Context& context);
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
   void Handle(const pb::Places& unused, Context& context);

@@ -19,6 +19,12 @@
 namespace troupe::durable {
 namespace {
 
+// Not in nested messages. DiscardUnknownFields visits every field by reflection, which is too slow for each call.
+void ClearUnknownFields(google::protobuf::Message& message) {
+  const google::protobuf::Reflection& reflection = *message.GetReflection();
+  if (!reflection.GetUnknownFields(message).empty()) reflection.MutableUnknownFields(&message)->Clear();
+}
+
 absl::Status CheckCallers(const pb::OwnerCall& ask) {
   for (const std::string& caller : ask.callers()) {
     if (absl::Status valid = CheckVirtualName(caller); !valid.ok()) return valid;
@@ -44,7 +50,8 @@ absl::Status CheckVolatileCall(const actor::v1::Call& call) {
 
 absl::Status PrepareUserMessage(const HostDirectory& hosts, pb::OwnerCall& call) {
   // Unknown fields would escape the size limits.
-  call.mutable_call()->DiscardUnknownFields();
+  ClearUnknownFields(*call.mutable_call());
+  if (call.call().has_request_id()) ClearUnknownFields(*call.mutable_call()->mutable_request_id());
   AdoptTraceparent(*call.mutable_call());
   if (absl::Status valid = CheckCall(call.call()); !valid.ok()) return valid;
   if (!call.call().callers().empty()) {

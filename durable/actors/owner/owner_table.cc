@@ -58,7 +58,7 @@ Address<ShardOwner> OwnerTable::Find(uint32_t shard) const {
   return found == owners_.end() ? Address<ShardOwner>() : found->second.owner;
 }
 
-void OwnerTable::Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const {
+void OwnerTable::Forward(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply) const {
   const Address<ShardOwner> owner = Find(call.shard());
   if (!owner) return reply(NotOwnerError());
   owner.Forward(std::move(call), std::move(reply));

@@ -64,7 +64,7 @@ class OwnerTable final : public ShardListener, public LocalOwners {
   Address<ShardOwner> Find(uint32_t shard) const;
   std::vector<ShardId> Shards() const;
   pb::NodeCounts Counts() const override;
-  void Forward(pb::OwnerCall call, Reply<actor::v1::Reply> reply) const override;
+  void Forward(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply) const override;
   void Forward(pb::CycleProbe probe) const override;
 
   // From now on, `observer` gets the head's key after each commit of an actor of this type in a shard that is led here.

@@ -25,7 +25,7 @@ constexpr Duration kWaitWhileCutOff = absl::Milliseconds(500);
 
 }  // namespace
 
-VirtualRouter::RoutedCall::RoutedCall(VirtualRouter& router, pb::OwnerCall call, Duration timeout,
+VirtualRouter::RoutedCall::RoutedCall(VirtualRouter& router, pb::OwnerCall&& call, Duration timeout,
                                       Done<actor::v1::Reply> done)
     : router_(router),
       call_(std::move(call)),
@@ -79,7 +79,7 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
     span_.SetAttribute("troupe.attempts", absl::StrCat(attempt));
   }
   Send(*target).Then([self = shared_from_this(), attempt, replica = target->replica,
-                      tried = std::move(tried)](CallResult result) mutable {
+                      tried = std::move(tried)](CallResult&& result) mutable {
     self->OnResult(attempt, replica, std::move(tried), std::move(result));
   });
   // A pause must hold at the leader that confirms it, so its attempts do not overlap.
@@ -116,7 +116,8 @@ Future<actor::v1::Reply> VirtualRouter::RoutedCall::Send(const Routes::Target& t
   return ResolvedFuture<actor::v1::Reply>(absl::UnavailableError(endpoint.status().message()));
 }
 
-void VirtualRouter::RoutedCall::OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult result) {
+void VirtualRouter::RoutedCall::OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried,
+                                         CallResult&& result) {
   if (result.ok()) {
     result->set_node(router_.NodeNameOf(replica));
     return Finish(std::move(result));
@@ -165,7 +166,7 @@ void VirtualRouter::RoutedCall::Fail(int attempt, const absl::Status& error) {
   Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
 }
 
-void VirtualRouter::RoutedCall::Finish(CallResult result) {
+void VirtualRouter::RoutedCall::Finish(CallResult&& result) {
   if (finished_.exchange(true)) return;
   attempts_ = kNoMoreAttempts;
   --router_.calls_;

@@ -16,7 +16,7 @@ namespace troupe::durable {
 
 class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall> {
  public:
-  RoutedCall(VirtualRouter& router, pb::OwnerCall call, Duration timeout, Done<actor::v1::Reply> done);
+  RoutedCall(VirtualRouter& router, pb::OwnerCall&& call, Duration timeout, Done<actor::v1::Reply> done);
   // A stopped executor drops the timer of a retry.
   ~RoutedCall();
 
@@ -33,10 +33,10 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
 
   bool ShouldReturnToClient() const;
   Future<actor::v1::Reply> Send(const Routes::Target& target);
-  void OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult result);
+  void OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult&& result);
   void RetryLater(int attempt, const absl::Status& error);
   void Fail(int attempt, const absl::Status& error);
-  void Finish(CallResult result);
+  void Finish(CallResult&& result);
 
   VirtualRouter& router_;
   pb::OwnerCall call_;

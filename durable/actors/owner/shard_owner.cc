@@ -46,7 +46,7 @@ ActorTime ShardOwner::TimeOf(Context& context) const {
   return {absl::ToUnixMillis(env_.router.executor().WallTime()), shard_clock_ + elapsed_ms};
 }
 
-void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context) {
+void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context) {
   if (!*leads_) return reply(NotOwnerError());
   if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
   if (call.kind() == pb::OwnerCall::AWAIT_IDLE) return AwaitIdle(call, std::move(reply), context);
@@ -96,7 +96,8 @@ void ShardOwner::Poll(Context& context) {
 }
 
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
-  if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
+  const bool durable = actor->activation.durable();
+  if (durable && !*leads_) return Abort(actor, NotOwnerError(), context);
   if (!actor->activation.loaded()) return;
   const ActorTime now = TimeOf(context);
   const HostsVersion hosts = HostsOf(*actor);
@@ -104,8 +105,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   OwnerSettings& settings = table_.settings();
   if (settings.cluster_version < kNewestClusterVersion)
     settings.cluster_version = env_.router.routes().shared_map()->version;
-  ActorConditions conditions{shortage_, hosts, actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open(),
-                             !*leads_};
+  const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
+  ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
   if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
   Activation::Output output = actor->activation.Advance(now, conditions);
   if (settings.checks_invariants) actor->activation.CheckInvariants(now);
@@ -131,10 +132,10 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
     if (!has_timer && table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
     if (!*leads_ && table_.busy().empty()) context.Stop();
   }
-  DrainBacklog(type, context);
+  if (durable) DrainBacklog(type, context);
 }
 
-void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context) {
+void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context) {
   has_run_turns_ = true;
   batch.set_shard(shard_);
   batch.set_term(census_->term());
@@ -143,7 +144,7 @@ void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& c
         static_cast<uint32_t>(std::max<int64_t>(0, deadline.nanos() - context.Now().nanos()) / 1'000'000 + 1));
   }
   Await(actor, env_.hosts.Run(std::move(batch), actor->target), context,
-        [this, context, &owned = *actor](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
+        [this, context, &owned = *actor](Activation& activation, absl::StatusOr<pb::TurnResults>&& results) mutable {
           if (results.ok() && !results->results().empty()) SetStage(owned, InboxStage::kNone);  // it has had its turn
           if (results.ok() && owned.target.endpoint)
             results->mutable_host()->set_node(owned.target.node);  // for release 0.4

@@ -62,7 +62,7 @@ class ShardOwner : public Actor<ShardOwner> {
              std::shared_ptr<ShardCensus> census);
 
   void Started(Context& context) { WakeDue(context); }
-  void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
   void Handle(DueChanged changed, Context& context);
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
@@ -84,7 +84,7 @@ class ShardOwner : public Actor<ShardOwner> {
   ActorTime TimeOf(Context& context) const;
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
-  void RunTurns(const ActorPtr& actor, pb::TurnBatch batch, Context& context);
+  void RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
@@ -163,7 +163,7 @@ void ShardOwner::Later(const std::string& name, Duration delay, Action action, C
 
 template <typename R, typename Take>
 void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context, Take take) {
-  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R> outcome) mutable {
+  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R>&& outcome) mutable {
     if (actor->aborted) return;
     const absl::Status taken = take(actor->activation, std::move(outcome));
     taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);

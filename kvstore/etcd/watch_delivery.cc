@@ -1,20 +1,21 @@
 #include "kvstore/etcd/watch_delivery.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
-
-#include "absl/hash/hash.h"
 
 namespace troupe::etcd {
 
 bool WatchDelivery::Load(std::vector<std::string> responses, std::unique_ptr<ReplyMemory> memory) {
-  const size_t checksum = absl::HashOf(responses);
+  size_t bytes = 0, checksum = 0;
+  for (const std::string& response : responses) {
+    bytes += response.size();
+    checksum = 31 * checksum + std::hash<std::string>()(response);
+  }
   if (checksum_.value_or(checksum) != checksum) return false;
   checksum_ = checksum;
   responses_ = std::move(responses);
   memory_ = std::move(memory);
-  size_t bytes = 0;
-  for (const std::string& response : responses_) bytes += response.size();
   memory_->TryResize(std::min(bytes, memory_->bytes()));
   PreemptAfter(slice_);
   return true;

@@ -105,7 +105,11 @@ void Results::Flush() {
       // A run in which every call failed has no ratio.
       if (divisors[run] > 0) ratios.push_back(dividends[run] / divisors[run]);
     }
-    if (!ratios.empty()) report_.Add(Ratio{quotient.name, SpreadOf(std::move(ratios)).median});
+    const double divisor = SpreadOf(divisors).median;
+    if (ratios.empty() || divisor == 0) continue;
+    Spread spread = SpreadOf(std::move(ratios));
+    spread.median = SpreadOf(dividends).median / divisor;
+    report_.Add(Figure{quotient.name, spread, "x"});
   }
   series_.clear();
   quotients_.clear();

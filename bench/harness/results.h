@@ -52,7 +52,8 @@ class Results {
   void AddLoad(const std::string& name, const LoadResult& load, const std::string& unit, double per_operation);
   // Adds a peer's run to a result that we have measured. The report gets NAME.PEER, with its best number of threads.
   void AddPeer(const std::string& name, const std::string& peer, int threads, double value);
-  // Asks for the median of the runs' ratios between two results. It is left out if either has no run.
+  // Asks for the ratio of two results' medians, with the range of the runs' ratios. It is left out if either has no
+  // run.
   void Compare(const std::string& name, const std::string& dividend, const std::string& divisor);
 
   // Errors make the benchmark exit with 1.

@@ -46,13 +46,13 @@ TEST(SeriesTest, WithoutPeersThereIsNoRatio) {
   EXPECT_EQ(alone.PeersBest("caf").median, 0);
 }
 
-TEST(ResultsTest, FlushReportsMediansPeersAndTheMedianOfTheRunsRatiosOnce) {
+TEST(ResultsTest, FlushReportsMediansPeersAndTheRatioOfTheMediansOnce) {
   std::ostringstream out;
   LiveReport report({.machine = "m"}, /*json=*/true, out);
   Results results(report);
   results.set_prefix("p.");
-  for (const double value : {1, 8, 9, 5}) results.Record("b", value, "s");
-  for (const double value : {1, 2, 3, 0}) results.Record("a", value, "s");
+  for (const double value : {1, 8, 9, 1}) results.Record("b", value, "s");
+  for (const double value : {1, 4, 2, 0}) results.Record("a", value, "s");
   results.AddPeer("b", "caf", /*threads=*/1, 7);
   results.AddPeer("b", "caf", /*threads=*/2, 6);
   results.Compare("ratio", "b", "a");
@@ -60,10 +60,10 @@ TEST(ResultsTest, FlushReportsMediansPeersAndTheMedianOfTheRunsRatiosOnce) {
   results.Flush();
   results.Flush();
   EXPECT_EQ(out.str(), R"({"name":"machine","value":"m","unit":""}
-{"name":"p.b","value":6.500,"unit":"s","min":1.000,"max":9.000}
+{"name":"p.b","value":4.500,"unit":"s","min":1.000,"max":9.000}
 {"name":"p.b.caf","value":6.000,"unit":"s","min":6.000,"max":6.000}
-{"name":"p.a","value":1.500,"unit":"s","min":0.0000,"max":3.000}
-{"name":"p.ratio","value":3.000,"unit":"x"}
+{"name":"p.a","value":1.500,"unit":"s","min":0.0000,"max":4.000}
+{"name":"p.ratio","value":3.000,"unit":"x","min":1.000,"max":4.500}
 )");
 }
 

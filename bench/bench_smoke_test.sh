@@ -203,6 +203,13 @@ assert all(values[f"kv3.beyond_memory.compacting.{call}.p99_ms"] > 0 for call in
 assert values["kv3.beyond_memory.compacting.compacted_mib"] >= 0, values
 assert not any("etcd" in name for name in values), values
 PYTHON
+rm started
+"$bench" kv --nodes=3 --json --quick --baseline-node=other-node --shards=3 --keys=250 --only=kv3.list_20 >builds.jsonl ||
+  fail "the comparison of two builds exited with $?"
+[[ $(grep -c '' started)/$(grep -c -- --shards=3 started) == 3/1 ]] || fail "the baseline ran as $(cat started)"
+for result in kv3.list_20.cpu_ratio baseline.list_20.node_cpu_us; do
+  grep -qF "$result" builds.jsonl || fail "$result is missing: $(cat builds.jsonl)"
+done
 nothing_left 'the cluster benchmark'
 
 status=0

@@ -13,11 +13,11 @@ bench() {
     case $argument in
       --install-peers) install_peers=yes for_peers=(erlang-base libcaf-dev) ;;
       --etcd=off) arguments+=("$argument") ;;
-      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]*)
+      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]* | --baseline-node=[!/]*)
         arguments+=("${argument%%=*}=$caller_directory/${argument#*=}")
         ;;
       [!/]*)
-        [[ $previous != --html && $previous != --troupe-node ]] || argument=$caller_directory/$argument
+        [[ $previous != --html && $previous != --*-node ]] || argument=$caller_directory/$argument
         arguments+=("$argument")
         ;;
       *) arguments+=("$argument") ;;
@@ -32,7 +32,7 @@ bench() {
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
   fi
-  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched) ]]; then
+  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then
     steps=3
     packages "${for_build[@]}"
     build //apps:troupe-bench

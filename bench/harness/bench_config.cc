@@ -11,6 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "server/config/node_config.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -41,7 +42,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
 --runs=N            timed runs of each case (default 5; for etcd 3, for scale 1; memory is measured once;
-                    virtual kills ten owners for each run, and measures drain once)
+                    failover has ten faults for each run; virtual measures drain once)
 --quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
@@ -56,6 +57,10 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --etcd=PATH         etcd, kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if installed);
                     with "off", neither etcd nor Redis is run
 --troupe-node=PATH  kv, etcd, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
+--baseline-node=PATH  kv with --nodes=3: compare with this node instead of other stores. Both clusters get equally
+                    many calls at the same time, and *.cpu_ratio is the nodes' CPU time per call over the baseline's
+--shards=N          kv with --nodes=3: the number of shards (default 64), except for kv3.contention and kv3.idle
+--keys=N            kv with --nodes=3: the number of keys that are written for listings (default 1000000)
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
@@ -84,12 +89,22 @@ bench::BenchFlag SecondsFlag(const std::string& name, absl::Duration& duration) 
           }};
 }
 
+bench::BenchFlag NodeFlag(const std::string& name, std::string& program) {
+  return {name, "the path of a troupe-node program", [&program](const std::string& value) {
+            std::error_code ignored;
+            program = std::filesystem::absolute(value, ignored);
+            return std::filesystem::is_regular_file(value, ignored) && access(value.c_str(), X_OK) == 0;
+          }};
+}
+
 std::vector<bench::BenchFlag> FlagsOf(BenchConfig& config) {
   return {
       SecondsFlag("--seconds", config.seconds),
       SecondsFlag("--down", config.down),
       bench::NumberFlag("--runs", 1, 1000, config.runs),
       bench::NumberFlag("--round-trip", 1, 1000, config.round_trip_ms),
+      bench::NumberFlag("--shards", 1, NodeConfig::kMaxShards, config.shards),
+      bench::NumberFlag("--keys", 100, 10'000'000, config.keys),
       bench::SwitchFlag("--quick", config.quick),
       bench::SwitchFlag("--watched", config.watched),
       bench::PathFlag("--etcd", config.etcd, "the path of an etcd server program, or off"),
@@ -103,12 +118,8 @@ std::vector<bench::BenchFlag> FlagsOf(BenchConfig& config) {
       // The directory's name becomes part of a shell command.
       {"--peers", "a directory without a quote in its name",
        [&](const auto& value) { return !config.peers.assign(value).empty() && value.find('\'') == std::string::npos; }},
-      {"--troupe-node", "the path of a troupe-node program",
-       [&](const auto& value) {
-         std::error_code ignored;
-         config.troupe_node = std::filesystem::absolute(value, ignored);
-         return std::filesystem::is_regular_file(value, ignored) && access(value.c_str(), X_OK) == 0;
-       }},
+      NodeFlag("--troupe-node", config.troupe_node),
+      NodeFlag("--baseline-node", config.baseline_node),
   };
 }
 
@@ -151,8 +162,15 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   if (config.watched && config.nodes == 1 && suite != "actors") {
     return absl::InvalidArgumentError("--watched: belongs to actors, and to --nodes=3");
   }
-  if (config.nodes == 1 && config.down > absl::ZeroDuration()) {
-    return absl::InvalidArgumentError("--down: belongs to --nodes=3");
+  for (const std::string flag : {"--down", "--shards", "--keys", "--baseline-node"}) {
+    if (config.nodes == 1 && given->flags.contains(flag)) {
+      return absl::InvalidArgumentError(flag + ": belongs to --nodes=3");
+    }
+  }
+  for (const std::string flag : {"--etcd", "--watched", "--down", "--round-trip"}) {
+    if (!config.baseline_node.empty() && given->flags.contains(flag)) {
+      return absl::InvalidArgumentError("--baseline-node: cannot be combined with " + flag);
+    }
   }
   if (config.round_trip_ms > 0 && (config.nodes == 1 || config.watched || config.down > absl::ZeroDuration())) {
     return absl::InvalidArgumentError("--round-trip: belongs to --nodes=3, without --watched and --down");

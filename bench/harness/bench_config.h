@@ -28,6 +28,12 @@ struct BenchConfig : bench::CommonBenchFlags {
   std::string etcd;
   // The program of the nodes that a benchmark starts: an absolute path, or a name in the directory of this program.
   std::string troupe_node = "troupe-node";
+  // For kv with three nodes only: another build of the node, which is compared with instead of other stores.
+  std::string baseline_node;
+  // For kv with three nodes only: the shards of clusters whose workload needs no particular number; 0 for the default.
+  int shards = 0;
+  // For kv with three nodes only: the size of the store for listings.
+  int keys = 1'000'000;
   // For kv with three nodes only: measures nothing but how one of them catches up that was down for so long under load.
   absl::Duration down;
   // For kv with three nodes only: delays the links between them, and measures only the contended transactions.

@@ -102,6 +102,18 @@ TEST(BenchConfigTest, TakesAnotherNodeOnlyWhereNodesAreStarted) {
   EXPECT_THAT(ErrorOf({"kv", "--endpoint=n1:7101", "--troupe-node=/bin/true"}), HasSubstr("without --endpoint"));
 }
 
+TEST(BenchConfigTest, ShardsKeysAndABaselineBelongToTheClusterBenchmark) {
+  const auto config = ParseBenchConfig({"kv", "--nodes=3", "--shards=12", "--keys=500", "--baseline-node=/bin/true"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->shards, 12);
+  EXPECT_EQ(config->keys, 500);
+  EXPECT_EQ(config->baseline_node, "/bin/true");
+  EXPECT_EQ(ErrorOf({"kv", "--shards=12"}), "--shards: belongs to --nodes=3");
+  EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--shards=0"}), HasSubstr("from 1 to 1024"));
+  EXPECT_EQ(ErrorOf({"kv", "--nodes=3", "--baseline-node=/bin/true", "--etcd=x"}),
+            "--baseline-node: cannot be combined with --etcd");
+}
+
 TEST(BenchConfigTest, AQuickClusterBenchmarkRunsOnce) {
   const absl::StatusOr<BenchConfig> config = ParseBenchConfig({"kv", "--nodes=3", "--quick"});
   ASSERT_TRUE(config.ok()) << config.status();

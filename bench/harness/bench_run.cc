@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 
 #include "absl/strings/escaping.h"
@@ -55,6 +56,26 @@ absl::Status BenchRun::MeasureLoad(const std::string& name, const ProcessCluster
     results.Record(name + ".node_cpu_us", node_seconds / operations * 1e6, "us");
     results.Record(name + ".client_cpu_us", client_seconds / operations * 1e6, "us");
   }
+  return absl::OkStatus();
+}
+
+absl::Status BenchRun::MeasureInStep(const ClusterLoad& ours, const ClusterLoad& baseline) const {
+  LoadInStep({ours.load, baseline.load}, std::min(config.seconds / 4, absl::Seconds(1)), stop);
+  const std::array before = {ours.nodes.Sum(CpuSeconds), baseline.nodes.Sum(CpuSeconds)};
+  const std::vector<LoadResult> loads = LoadInStep({ours.load, baseline.load}, config.seconds, stop);
+  if (stop) return absl::CancelledError("interrupted");
+  std::array<double, 2> calls = {}, cpu_us = {};
+  for (size_t i = 0; i < loads.size(); ++i) {
+    const ClusterLoad& side = i == 0 ? ours : baseline;
+    results.CountFailures(side.name, loads[i]);
+    calls[i] = static_cast<double>(loads[i].latency.count());
+    if (calls[i] == 0) return absl::UnavailableError(side.name + ": no call succeeded");
+    cpu_us[i] = (side.nodes.Sum(CpuSeconds) - before[i]) / calls[i] * 1e6;
+    results.Record(side.name + ".node_cpu_us", cpu_us[i], "us");
+    results.Record(side.name + ".p50_ms", PercentileMs(loads[i].latency, 50), "ms");
+  }
+  results.Record(ours.name + ".calls_ratio", calls[0] / calls[1], "x");
+  results.Add(ours.name + ".cpu_ratio", cpu_us[0] / cpu_us[1], "x");
   return absl::OkStatus();
 }
 

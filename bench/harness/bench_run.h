@@ -14,6 +14,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "bench/harness/bench_config.h"
+#include "bench/harness/in_step.h"
 #include "bench/harness/results.h"
 
 namespace troupe {
@@ -29,6 +30,11 @@ struct BenchRun {
     std::string name;
     Work measure;
   };
+  struct ClusterLoad {
+    std::string name;
+    const ProcessCluster& nodes;
+    TimedLoad load;
+  };
 
   // Gives `work` a new `directory`, and removes it afterwards. The logs in it stay if `work` fails or adds errors.
   absl::Status InNewDirectory(const Work& work) const;
@@ -38,6 +44,9 @@ struct BenchRun {
   // per operation of all `nodes` together, and NAME.client_cpu_us that of this process.
   absl::Status MeasureLoad(const std::string& name, const ProcessCluster& nodes, const Load& load,
                            const std::string& unit = "ops/s", double per_operation = 1) const;
+  // The same for two clusters at once, see LoadInStep. They share the machine, so each has only NAME.node_cpu_us and
+  // NAME.p50_ms. NAME.cpu_ratio is our CPU time per call over the baseline's, and NAME.calls_ratio should be near 1.
+  absl::Status MeasureInStep(const ClusterLoad& ours, const ClusterLoad& baseline) const;
 
   // Says with which peers the results are compared, and which of the `missing` ones they are not.
   template <typename Peer>

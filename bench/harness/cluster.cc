@@ -167,7 +167,9 @@ absl::Status TroupeCluster::FindLeaders() {
       leader_of_slot_[slot] = leader;
     }
   }
-  return leaders.size() == size() ? absl::OkStatus() : absl::UnavailableError(absl::StrCat(leaders.size(), " do"));
+  return !leaders.empty() && leaders.size() == std::min<size_t>(size(), map.shards().size())
+             ? absl::OkStatus()
+             : absl::UnavailableError(absl::StrCat(leaders.size(), " do"));
 }
 
 absl::Status TroupeCluster::AwaitLeaders() {

@@ -77,6 +77,7 @@ struct ClusterSetup {
   std::vector<std::string> flags;       // "{name}" stands for the node's name
   ClientOptions admin = {.ordered_endpoints = true};
   DelayedLinks* links = nullptr;  // if set, the nodes advertise its relays; it must outlive the cluster
+  bool baseline = false;          // runs config.baseline_node, with a "b" before each name
 };
 
 // Starting or restarting one of these nodes returns when it serves.
@@ -90,7 +91,9 @@ class TroupeCluster : public ProcessCluster {
   // The nodes are in the run's directory, and their program is its config.troupe_node instead of setup.program.
   explicit TroupeCluster(const BenchRun& run, ClusterSetup setup = {})
       : TroupeCluster(run.directory, run.stop, std::move(setup)) {
-    setup_.program = run.config.troupe_node;
+    setup_.program = setup_.baseline ? run.config.baseline_node : run.config.troupe_node;
+    if (setup_.baseline) setup_.name_prefix.insert(0, "b");
+    if (setup_.shards == 0) setup_.shards = run.config.shards;
   }
 
   absl::Status AddNodes(size_t count);
@@ -103,7 +106,7 @@ class TroupeCluster : public ProcessCluster {
   // Whether one node may fail, as the last node sees it.
   absl::Status CheckHealth();
   absl::Status AwaitHealth();
-  // AwaitHealth, and then until every node leads a shard.
+  // AwaitHealth, and then until every node leads a shard, as far as there are shards.
   absl::Status AwaitLeaders();
   // Returns once no replica or leader has to move. It calls `on_poll` every 50 ms.
   absl::Status AwaitBalance(const std::function<void()>& on_poll = [] {});

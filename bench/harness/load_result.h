@@ -41,6 +41,14 @@ struct LoadResult {
       first_failure = status.ToString();
     }
   }
+
+  // Adds a later part of the same run.
+  void Add(const LoadResult& part) {
+    latency.Add(part.latency);
+    if (failed == 0) first_failure = part.first_failure;
+    failed += part.failed;
+    seconds += part.seconds;
+  }
 };
 
 // Repeats a blocking operation, which returns a status, for `duration` or until it has failed `max_failures` times.

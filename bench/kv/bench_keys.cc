@@ -73,13 +73,14 @@ absl::Status CheckSwapped(bool succeeded) {
   return succeeded ? absl::OkStatus() : absl::DataLossError("a key does not have the version of its last write");
 }
 
-SwappedKeys NewSwappedKeys(CallKind kind) {
+SwappedKeys NewSwappedKeys(CallKind kind, int shards) {
   const std::string prefix = kind == CallKind::kTransferTag ? absl::StrCat("{", UnusedPrefix(), "}") : UnusedPrefix();
   const std::string first = NumberedKey(prefix, 0);
   if (kind == CallKind::kSwap || kind == CallKind::kSwapOrGet) return {{first}};
-  const ShardMap map = ShardMap::Founding(kShardsOfCluster);
+  const ShardMap map = ShardMap::Founding(shards > 0 ? shards : kShardsOfCluster);
+  const bool apart = kind == CallKind::kTransfer && shards != 1;
   uint64_t second = 1;
-  while (kind == CallKind::kTransfer && map.ShardOf(NumberedKey(prefix, second)) == map.ShardOf(first)) ++second;
+  while (apart && map.ShardOf(NumberedKey(prefix, second)) == map.ShardOf(first)) ++second;
   return {{first}, {NumberedKey(prefix, second)}};
 }
 

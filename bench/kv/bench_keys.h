@@ -19,8 +19,7 @@ enum class CallKind {
   kSet,
   kWriteBatch,        // kBatchKeys of them, each written independently
   kMostlyGet,         // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)
-  kList,              // kListedKeys of kMillionKeys with a common prefix
-  kListTag,           // the same of kTaggedKeys, where the prefix has a complete {tag}
+  kListOfKeys,        // kListedKeys of the given keys, with a common prefix
   kSwap,              // a transaction that compares the version of the caller's own key, and writes it
   kTransfer,          // the same with two keys in different shards
   kTransferTag,       // the same with two keys that share a {tag}
@@ -31,7 +30,6 @@ enum class CallKind {
 
   // Only in etcd's API.
   kSwapOrGet,    // kSwap, which reads the key if the comparison fails, as Kubernetes does
-  kListOfKeys,   // kList of the given keys
   kListInPages,  // all given keys, once, however long that takes
 };
 inline constexpr int kBatchKeys = 100;
@@ -50,8 +48,8 @@ struct SwappedKey {
 };
 using SwappedKeys = std::vector<SwappedKey>;
 
-// New keys for one caller of such a kind.
-SwappedKeys NewSwappedKeys(CallKind kind);
+// New keys for one caller of such a kind, in a cluster of so many shards; 0 for the default.
+SwappedKeys NewSwappedKeys(CallKind kind, int shards = 0);
 
 inline constexpr size_t kSmallValueBytes = 100;
 
@@ -61,6 +59,8 @@ struct BenchKeys {
   uint64_t begin;
   uint64_t end;
   size_t value_bytes = kSmallValueBytes;
+
+  bool operator==(const BenchKeys&) const = default;
 
   std::string Draw(Random& random) const { return key_of(begin + random.Below(end - begin)); }
   // How many of them one request writes to fill a store.

@@ -85,9 +85,9 @@ LoadResult ClientLoad::EndRun() {
 }
 
 LoadResult ClientLoad::Run(CallKind call, int callers, absl::Duration duration, const BenchKeys& keys) {
-  if (call == CallKind::kList || call == CallKind::kListTag) {
+  if (call == CallKind::kListOfKeys) {
     return RunBlocking(duration, stop_, /*max_failures=*/UINT64_MAX, [&] {
-      const std::string prefix = DrawListPrefix(call == CallKind::kList ? kMillionKeys : kTaggedKeys, random_);
+      const std::string prefix = DrawListPrefix(keys, random_);
       const auto page = client_.List({.prefix = prefix, .page_size = kListedKeys, .page_token = ""}, kTimeout);
       return page.ok() ? CheckListed(page->entries.size()) : page.status();
     });
@@ -124,7 +124,7 @@ absl::Status ClientLoad::Set(const std::string& key) { return client_.Set(key, V
 ClientLoad::BeginCall ClientLoad::CallsOf(CallKind kind, int callers, const BenchKeys& keys) {
   if (!IsSwap(kind)) return [=, this](TimedCall call) { Send(kind, keys, call); };
   std::vector<SwappedKeys> swapped(callers);
-  for (SwappedKeys& own : swapped) own = NewSwappedKeys(kind);
+  for (SwappedKeys& own : swapped) own = NewSwappedKeys(kind, shards_);
   return [this, swapped = std::move(swapped)](TimedCall call) mutable { Swap(swapped[call.caller], call); };
 }
 

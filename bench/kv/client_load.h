@@ -43,17 +43,17 @@ class ClientLoad {
   // Begins one call with client(). Both threads may run it at once.
   using BeginCall = std::function<void(TimedCall)>;
 
-  // `stop` must outlive it.
+  // `stop` must outlive it. `shards` is for NewSwappedKeys.
   ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
-             const ClientOptions& options = {})
-      : stop_(stop), client_(endpoints, options) {}
+             const ClientOptions& options = {}, int shards = 0)
+      : stop_(stop), shards_(shards), client_(endpoints, options) {}
 
   Client& client() { return client_; }
 
   absl::Status Fill(const BenchKeys& keys);
 
   // Any kind but kEcho, kBatchGet, kAtomicGet and kSetWithSnapshots. Listings have one caller. `keys` are those of
-  // kGet, kSet and kWriteBatch.
+  // kGet, kSet, kWriteBatch and kListOfKeys.
   LoadResult Run(CallKind call, int callers, absl::Duration duration, const BenchKeys& keys = kPlainKeys);
   // The same without listings, until EndRun.
   void BeginRun(CallKind call, int callers, const BenchKeys& keys = kPlainKeys);
@@ -77,6 +77,7 @@ class ClientLoad {
   void End(TimedCall call, const absl::Status& status);
 
   const std::atomic<bool>& stop_;
+  const int shards_;
   Mutex mutex_;
   CondVar ended_;
   Random random_{1};

@@ -31,6 +31,7 @@ struct Calls {
   const char* peer = nullptr;
   // Another of these workloads that it is compared with, if both are measured.
   const char* baseline = nullptr;
+  bool tagged = false;  // lists kTaggedKeys
 };
 
 constexpr Calls kCalls[] = {
@@ -49,8 +50,8 @@ constexpr Calls kCalls[] = {
     {"set_1", 1, CallKind::kSet, Via::kLibrary, "set_1"},
     {"set_batched", 8, CallKind::kWriteBatch},
     {"ycsb_b", 64, CallKind::kMostlyGet, Via::kLibrary, "mostly_get_64"},
-    {"list_20", 1, CallKind::kList, Via::kLibrary, "list_20"},
-    {"list_20_tag", 1, CallKind::kListTag, Via::kLibrary, "list_20_tag"},
+    {"list_20", 1, CallKind::kListOfKeys, Via::kLibrary, "list_20"},
+    {"list_20_tag", 1, CallKind::kListOfKeys, Via::kLibrary, "list_20_tag", nullptr, /*tagged=*/true},
     {"cas_64", 64, CallKind::kSwap, Via::kLeader, "cas_64"},
     {"cas_64_any_node", 64, CallKind::kSwap, Via::kAnyNode, "cas_64"},
     {"cas_64_session", 64, CallKind::kSwap, Via::kLibrary, "cas_64"},
@@ -105,6 +106,41 @@ absl::Status CheckWorkloadNames(const std::vector<std::string>& names, std::vect
   return absl::OkStatus();
 }
 
+// Both kinds of clients of one cluster.
+class ClusterClients {
+ public:
+  // The names of the results begin with `name`.
+  ClusterClients(const BenchRun& run, TroupeCluster& nodes, std::string name)
+      : name_(std::move(name)),
+        nodes_(nodes),
+        client_(nodes.endpoints(), run.stop, {}, run.config.shards),
+        stubs_(nodes.endpoints(), run.stop, {}, run.config.shards) {}
+
+  absl::Status Prepare(const std::vector<BenchKeys>& stored) {
+    for (const BenchKeys& keys : stored) {
+      absl::Status filled = client_.Fill(keys);
+      if (absl::IsCancelled(filled)) return filled;
+      if (!filled.ok()) return absl::UnavailableError("the keys could not be set: " + filled.ToString());
+    }
+    // The nodes share the shards among them some seconds after the third is there.
+    if (absl::Status balanced = nodes_.AwaitBalance(); !balanced.ok()) return balanced;
+    return stubs_.Connect().status();
+  }
+
+  BenchRun::ClusterLoad LoadOf(const Calls& calls, const BenchKeys& keys) {
+    return {absl::StrCat(name_, ".", calls.name), nodes_, [=, this](absl::Duration duration) {
+              if (calls.via == Via::kLibrary) return client_.Run(calls.call, calls.callers, duration, keys);
+              return stubs_.Run(calls.call, calls.callers, duration, calls.via == Via::kLeader ? &nodes_ : nullptr);
+            }};
+  }
+
+ private:
+  const std::string name_;
+  TroupeCluster& nodes_;
+  ClientLoad client_;
+  LoadGenerator stubs_;
+};
+
 class ClusterBenchmark {
  public:
   explicit ClusterBenchmark(const BenchRun& run) : run_(run), config_(run.config) {
@@ -143,16 +179,37 @@ class ClusterBenchmark {
 
   bool WantsCall(CallKind call) const { return std::ranges::find(wanted_, call, &Calls::call) != wanted_.end(); }
 
-  bool WantsPeers() const {
-    const auto wanted = [&](const ComparedPart& part) { return WantsAny(part.workloads); };
-    return IsFullRun() && config_.etcd != "off" && (!wanted_.empty() || std::ranges::any_of(ComparedParts(), wanted));
+  bool WantsPeerCalls() const {
+    return std::ranges::any_of(wanted_, [](const Calls& calls) { return calls.peer != nullptr; });
   }
 
-  // The keys beyond kPlainKeys that the wanted calls need.
-  std::vector<BenchKeys> FurtherKeys() const {
-    if (WantsCall(CallKind::kListTag)) return {kMillionKeys, kTaggedKeys};
-    if (WantsCall(CallKind::kList) || WantsCall(CallKind::kMostlyGet)) return {kMillionKeys};
-    return {};
+  bool WantsPeers() const {
+    if (!IsFullRun() || config_.etcd == "off" || !config_.baseline_node.empty()) return false;
+    const auto wanted = [&](const ComparedPart& part) { return WantsAny(part.workloads); };
+    return WantsPeerCalls() || std::ranges::any_of(ComparedParts(), wanted);
+  }
+
+  // Each prefix has a hundred of them.
+  BenchKeys ListedKeys() const { return {BigKey, 0, static_cast<uint64_t>(config_.keys - config_.keys % 100)}; }
+
+  BenchKeys KeysOf(const Calls& calls) const {
+    if (calls.call == CallKind::kListOfKeys) return calls.tagged ? kTaggedKeys : ListedKeys();
+    return calls.call == CallKind::kMostlyGet ? kMillionKeys : kPlainKeys;
+  }
+
+  // The keys that the wanted workloads of the first cluster need.
+  std::vector<BenchKeys> StoredKeys() const {
+    if (!IsFullRun()) return {kPlainKeys};
+    std::vector<BenchKeys> stored;
+    const auto add = [&](const BenchKeys& keys) {
+      if (std::ranges::count(stored, keys) == 0) stored.push_back(keys);
+    };
+    if (WantsAny({"failover", "failover_silent", "rolling_restart"})) add(kPlainKeys);
+    for (const Calls& calls : wanted_) {
+      if (calls.tagged) add(ListedKeys());
+      add(KeysOf(calls));
+    }
+    return stored;
   }
 
   absl::Status RunFirstCluster(const BenchRun& here) {
@@ -170,14 +227,13 @@ class ClusterBenchmark {
     if (!status.ok()) return status;
     run_.results.Add("kv3.form_3.s", absl::ToDoubleSeconds(absl::Now() - third_began), "s");
     run_.results.Flush();
-    const absl::Status filled = ClientLoad(nodes.endpoints(), run_.stop).Fill(kPlainKeys);
-    if (absl::IsCancelled(filled)) return filled;
-    if (!filled.ok()) return absl::UnavailableError("the keys could not be set: " + filled.ToString());
-    // The nodes share the shards among them some seconds after the third is there.
-    if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
+    ClusterClients clients(run_, nodes, "kv3");
+    if (absl::Status prepared = clients.Prepare(StoredKeys()); !prepared.ok()) return prepared;
     if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(run_, nodes);
     if (config_.watched) return MeasureWatched(run_, nodes);
-    status = MeasureCalls(nodes, here.directory);
+    if (!wanted_.empty()) {
+      status = config_.baseline_node.empty() ? MeasureCalls(here, nodes, clients) : MeasureBuilds(here, nodes, clients);
+    }
     nodes.SetFrozen(false);
     run_.results.Flush();
     return status.ok() ? MeasureOutages(run_, nodes) : status;
@@ -201,28 +257,39 @@ class ClusterBenchmark {
   absl::StatusOr<std::unique_ptr<LoadedStore>> StartPeer(const PeerProgram& peer, const std::string& directory) {
     if (peer.name == "redis") return StartRedis(directory, run_.stop);
     absl::StatusOr<std::unique_ptr<ComparedStore>> etcd = StartEtcd(peer.path, directory + "/etcd", run_.stop);
-    absl::Status status = etcd.ok() ? (*etcd)->Fill(kPlainKeys) : etcd.status();
-    for (const BenchKeys& keys : FurtherKeys()) {
+    absl::Status status = etcd.status();
+    for (const BenchKeys& keys : StoredKeys()) {
       if (status.ok()) status = (*etcd)->Fill(keys);
     }
     if (!status.ok()) return status;
     return *std::move(etcd);
   }
 
-  // A busy machine changes its speed within a minute. So each run loads all clusters, one right after the other, and
-  // those whose turn it is not are frozen meanwhile.
-  absl::Status MeasureCalls(TroupeCluster& nodes, const std::string& directory) {
-    if (wanted_.empty()) return absl::OkStatus();
-    ClientLoad client(nodes.endpoints(), run_.stop);
-    for (const BenchKeys& keys : FurtherKeys()) {
-      if (absl::Status filled = client.Fill(keys); !filled.ok()) return filled;
+  absl::Status MeasureBuilds(const BenchRun& here, TroupeCluster& nodes, ClusterClients& clients) {
+    TroupeCluster baseline(here, {.baseline = true});
+    if (absl::Status started = baseline.StartHealthy(); !started.ok()) return started;
+    ClusterClients theirs(run_, baseline, "baseline");
+    absl::Status status = theirs.Prepare(StoredKeys());
+    for (int run = 0; run < config_.runs; ++run) {
+      for (const Calls& calls : wanted_) {
+        if (status.ok()) status = nodes.AwaitLeaders();
+        if (status.ok()) status = baseline.AwaitLeaders();
+        if (!status.ok()) return status;
+        status = run_.MeasureInStep(clients.LoadOf(calls, KeysOf(calls)), theirs.LoadOf(calls, KeysOf(calls)));
+      }
     }
-    LoadGenerator stubs(nodes.endpoints(), run_.stop);
-    if (const absl::StatusOr<int> pid = stubs.Connect(); !pid.ok()) return pid.status();
-    nodes.SetFrozen(true);
+    return status;
+  }
+
+  // A busy machine changes its speed within seconds. So each workload runs on all clusters, one right after the other,
+  // and those whose turn it is not are frozen meanwhile.
+  absl::Status MeasureCalls(const BenchRun& here, TroupeCluster& nodes, ClusterClients& clients) {
     std::vector<std::unique_ptr<LoadedStore>> peers;
     for (const PeerProgram& program : programs_) {
-      absl::StatusOr<std::unique_ptr<LoadedStore>> started = StartPeer(program, directory);
+      const bool has_calls = program.name != "redis" || WantsCall(CallKind::kGet) || WantsCall(CallKind::kSet);
+      if (!WantsPeerCalls() || !has_calls) continue;
+      nodes.SetFrozen(true);
+      absl::StatusOr<std::unique_ptr<LoadedStore>> started = StartPeer(program, here.directory);
       if (!started.ok()) return started.status();
       peers.emplace_back(*std::move(started))->nodes().SetFrozen(true);
     }
@@ -232,39 +299,37 @@ class ClusterBenchmark {
       for (const PeerProgram& peer : programs_) Compare(calls, peer.name, absl::StrCat(peer.name, ".", calls.peer));
     }
     for (int run = 0; run < config_.runs; ++run) {
-      nodes.SetFrozen(false);
-      // Leaders may have changed since the last run.
-      if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
       for (const Calls& calls : wanted_) {
-        const auto load = [&](absl::Duration duration) {
-          if (calls.via == Via::kLibrary) return client.Run(calls.call, calls.callers, duration);
-          return stubs.Run(calls.call, calls.callers, duration, calls.via == Via::kLeader ? &nodes : nullptr);
-        };
-        const bool batched = calls.call == CallKind::kWriteBatch;
-        const absl::Status done = run_.MeasureLoad(absl::StrCat("kv3.", calls.name), nodes, load,
-                                                   batched ? "keys/s" : "ops/s", batched ? kBatchKeys : 1);
-        if (!done.ok()) return done;
-      }
-      nodes.SetFrozen(true);
-      for (const auto& peer : peers) {
-        if (absl::Status done = MeasurePeer(*peer, static_cast<size_t>(run)); !done.ok()) return done;
+        absl::Status status = MeasureOurs(nodes, clients, calls);
+        for (const auto& peer : peers) {
+          if (status.ok()) status = MeasurePeer(*peer, nodes, calls, static_cast<size_t>(run));
+        }
+        if (!status.ok()) return status;
       }
     }
     return absl::OkStatus();
   }
 
-  absl::Status MeasurePeer(LoadedStore& peer, size_t run) {
+  absl::Status MeasureOurs(TroupeCluster& nodes, ClusterClients& clients, const Calls& calls) {
+    nodes.SetFrozen(false);
+    // Leaders may have changed since the last turn.
+    if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
+    const BenchRun::ClusterLoad ours = clients.LoadOf(calls, KeysOf(calls));
+    const bool batched = calls.call == CallKind::kWriteBatch;
+    return run_.MeasureLoad(ours.name, nodes, ours.load, batched ? "keys/s" : "ops/s", batched ? kBatchKeys : 1);
+  }
+
+  absl::Status MeasurePeer(LoadedStore& peer, TroupeCluster& ours, const Calls& calls, size_t run) {
+    const CallPlan plan = {calls.call, calls.callers, KeysOf(calls)};
+    if (calls.peer == nullptr || !peer.Has(plan)) return absl::OkStatus();
+    const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
+    if (run_.results.Of(figure + ".per_s").runs.size() > run) return absl::OkStatus();  // another row has the same
+    ours.SetFrozen(true);
     peer.nodes().SetFrozen(false);
-    for (const Calls& calls : wanted_) {
-      const CallPlan plan = {calls.call, calls.callers};
-      if (calls.peer == nullptr || !peer.Has(plan)) continue;
-      const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
-      if (run_.results.Of(figure + ".per_s").runs.size() > run) continue;  // another row has the same
-      const auto load = [&](absl::Duration duration) { return peer.Run(plan, duration); };
-      if (absl::Status done = run_.MeasureLoad(figure, peer.nodes(), load); !done.ok()) return done;
-    }
+    absl::Status done =
+        run_.MeasureLoad(figure, peer.nodes(), [&](absl::Duration duration) { return peer.Run(plan, duration); });
     peer.nodes().SetFrozen(true);
-    return absl::OkStatus();
+    return done;
   }
 
   // Asks for the ratio to the workload `other`, as kv3.NAME.LABEL_ratio.

@@ -11,7 +11,7 @@
 namespace troupe {
 namespace {
 
-constexpr int kOutages = 50;
+constexpr int kOutagesPerRun = 10;
 constexpr absl::Duration kCatchUpPatience = absl::Seconds(60);
 constexpr int kCallersWhileRestarting = 16;
 constexpr absl::Duration kIdle = absl::Seconds(10);
@@ -35,7 +35,7 @@ absl::Status MeasureFailover(const std::string& name, const BenchRun& run, Troup
                              const std::function<void(size_t)>& hurt, const std::function<absl::Status(size_t)>& heal) {
   std::vector<double> outages;
   ClientLoad client(nodes.endpoints(), run.stop);
-  for (int i = 0; i < kOutages && !run.stop; ++i) {
+  for (int i = 0; i < kOutagesPerRun * run.config.runs && !run.stop; ++i) {
     const size_t victim = static_cast<size_t>(i) % nodes.size();
     if (absl::Status ready = nodes.AwaitLeaders(); !ready.ok()) return ready;
     const std::string key = KeyLedBy(nodes, victim);

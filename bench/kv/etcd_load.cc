@@ -90,8 +90,6 @@ class EtcdApiStore : public ComparedStore {
     const DrawKey uniform = [&](Random& random) { return calls.keys.Draw(random); };
     if (kind == CallKind::kGet) return Get(callers, uniform, wants_more);
     if (kind == CallKind::kMostlyGet) return MostlyGet(callers, wants_more);
-    if (kind == CallKind::kList) return List(callers, kMillionKeys, wants_more);
-    if (kind == CallKind::kListTag) return List(callers, kTaggedKeys, wants_more);
     if (kind == CallKind::kListOfKeys) return List(callers, calls.keys, wants_more);
     if (kind == CallKind::kListInPages) return ListInPages(calls.keys);
     if (IsSwap(kind)) return Swap(kind, callers, wants_more);

@@ -41,13 +41,13 @@ absl::Status FillStores(const BenchRun& run, const ComparedStores& stores, const
 }
 
 // One run each of WORKLOAD.get and WORKLOAD.set.
-absl::Status MeasureGetsAndSets(const BenchRun& run, ComparedStore& store, const std::string& workload,
+absl::Status MeasureGetsAndSets(const BenchRun& run, const ComparedStores& stores, const std::string& workload,
                                 const BenchKeys& keys) {
   for (const CallKind kind : {CallKind::kGet, CallKind::kSet}) {
     const std::string name = workload + (kind == CallKind::kGet ? ".get" : ".set");
     if (!run.config.Wants("kv3." + name)) continue;
-    const auto load = [&](absl::Duration duration) { return store.Run({kind, kCallersOfLargeValues, keys}, duration); };
-    if (absl::Status done = run.MeasureLoad(store.name() + "." + name, store.nodes(), load); !done.ok()) return done;
+    if (absl::Status done = MeasureStores(run, stores, name, {kind, kCallersOfLargeValues, keys}); !done.ok())
+      return done;
   }
   return absl::OkStatus();
 }
@@ -95,8 +95,11 @@ absl::Status MeasureLargeValues(const BenchRun& run, const std::string& etcd) {
   const BenchKeys keys = LargeValues(run, kCachedBytes);
   if (absl::Status filled = FillStores(run, *stores, "values_10kb", keys); !filled.ok()) return filled;
   for (const char* name : {"values_10kb.get", "values_10kb.set"}) CompareWithEtcd(run, name, "per_s");
-  return UseInTurns(run, *stores, run.config.runs,
-                    [&](ComparedStore& store, size_t) { return MeasureGetsAndSets(run, store, "values_10kb", keys); });
+  absl::Status status;
+  for (int i = 0; i < run.config.runs && status.ok(); ++i) {
+    status = MeasureGetsAndSets(run, *stores, "values_10kb", keys);
+  }
+  return status;
 }
 
 absl::Status MeasureBeyondMemory(const BenchRun& run, const std::string& etcd) {
@@ -111,11 +114,13 @@ absl::Status MeasureBeyondMemory(const BenchRun& run, const std::string& etcd) {
   for (const char* name : {"beyond_memory.compacting.get", "beyond_memory.compacting.set"}) {
     CompareWithEtcd(run, name, "p99_ms");
   }
-  absl::Status status = UseInTurns(run, *stores, run.config.runs, [&](ComparedStore& store, size_t) {
-    absl::Status done = MeasureGetsAndSets(run, store, "beyond_memory", keys);
-    if (!done.ok() || !run.config.Wants("kv3.beyond_memory.compacting")) return done;
-    return MeasureDuringCompaction(run, store, keys);
-  });
+  absl::Status status;
+  for (int i = 0; i < run.config.runs && status.ok(); ++i) {
+    status = MeasureGetsAndSets(run, *stores, "beyond_memory", keys);
+    if (!status.ok() || !run.config.Wants("kv3.beyond_memory.compacting")) continue;
+    status = UseInTurns(run, *stores, 1,
+                        [&](ComparedStore& store, size_t) { return MeasureDuringCompaction(run, store, keys); });
+  }
   if (!status.ok()) return status;
   for (const auto& store : *stores) {
     run.results.Add(store->name() + ".beyond_memory.peak_mib", store->nodes().Max(PeakResidentMib), "MiB");

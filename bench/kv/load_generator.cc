@@ -19,8 +19,8 @@ constexpr absl::Duration kSnapshotTimeout = absl::Seconds(10);
 }  // namespace
 
 LoadGenerator::LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
-                             const ClientOptions& options)
-    : stop_(stop), channels_(options) {
+                             const ClientOptions& options, int shards)
+    : stop_(stop), shards_(shards), channels_(options) {
   for (const std::string& endpoint : endpoints) nodes_.push_back({endpoint, channels_.Connect(endpoint)});
   for (uint64_t i = 0; i < kPlainKeys.end; ++i) keys_.push_back(PlainKey(i));
 }
@@ -77,7 +77,7 @@ LoadResult LoadGenerator::Run(CallKind kind, int callers, absl::Duration duratio
 
 LoadResult LoadGenerator::Swap(CallKind kind, int callers, absl::Duration duration, const TroupeCluster* leaders) {
   std::vector<SwappedKeys> keys(callers);
-  for (SwappedKeys& own : keys) own = NewSwappedKeys(kind);
+  for (SwappedKeys& own : keys) own = NewSwappedKeys(kind, shards_);
   kv::v1::TxnRequest txn;
   auto begin = [&](NextCall call) {
     txn.Clear();

@@ -24,9 +24,9 @@ namespace troupe {
 //   Keys:     100,000 of 16 bytes, drawn evenly; values of 100 bytes that do not compress.
 class LoadGenerator {
  public:
-  // `stop` must outlive the generator. `options` must have passed CheckClientOptions.
+  // `stop` must outlive the generator. `options` must have passed CheckClientOptions. `shards` is for NewSwappedKeys.
   LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
-                const ClientOptions& options = {});
+                const ClientOptions& options = {}, int shards = 0);
 
   // Returns the first node's process id on its own machine. Fails with kUnavailable if a node does not answer in 5 s.
   absl::StatusOr<int> Connect();
@@ -61,6 +61,7 @@ class LoadGenerator {
   absl::Status ScanSnapshot(const std::string& prefix) const;
 
   const std::atomic<bool>& stop_;
+  const int shards_;
   ChannelFactory channels_;
   std::vector<Node> nodes_;
   size_t next_node_ = 0;

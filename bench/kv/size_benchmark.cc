@@ -61,6 +61,7 @@ class SizeBenchmark {
 
   absl::Status TimeRestart(ComparedStore& cluster, size_t node, void (ProcessCluster::*end)(size_t),
                            const char* result) {
+    if (!run_.config.Wants(absl::StrCat("kv3.", workload_, ".", result))) return absl::OkStatus();
     if (absl::Status written = cluster.Fill(kRecentKeys); !written.ok()) return written;
     (cluster.nodes().*end)(node);
     const absl::Time begin = absl::Now();

@@ -11,7 +11,8 @@ namespace {
 
 class TroupeStore final : public ComparedStore {
  public:
-  TroupeStore(const BenchRun& run, const ClusterSetup& setup) : stop_(run.stop), nodes_(run, setup) {}
+  TroupeStore(const BenchRun& run, const ClusterSetup& setup)
+      : stop_(run.stop), baseline_(setup.baseline), nodes_(run, setup) {}
 
   absl::Status Start() {
     if (absl::Status started = nodes_.StartHealthy(); !started.ok()) return started;
@@ -19,7 +20,7 @@ class TroupeStore final : public ComparedStore {
     return AwaitHealth();
   }
 
-  std::string name() const override { return "kv3"; }
+  std::string name() const override { return baseline_ ? "baseline" : "kv3"; }
   ProcessCluster& nodes() override { return nodes_; }
   LoadResult Run(const CallPlan& calls, absl::Duration duration) override {
     return client_->Run(calls.kind, calls.callers, duration, calls.keys);
@@ -31,6 +32,7 @@ class TroupeStore final : public ComparedStore {
 
  private:
   const std::atomic<bool>& stop_;
+  const bool baseline_;
   std::optional<ClientLoad> client_;
   TroupeCluster nodes_;  // destroyed first, so that the client does not wait for frozen nodes
 };
@@ -71,11 +73,31 @@ absl::Status UseInTurns(const BenchRun& run, const ComparedStores& stores, size_
   return absl::OkStatus();
 }
 
-absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd, const ClusterSetup& setup) {
-  auto ours = std::make_unique<TroupeStore>(run, setup);
-  if (absl::Status started = ours->Start(); !started.ok()) return started;
+absl::Status MeasureStores(const BenchRun& run, const ComparedStores& stores, const std::string& workload,
+                           const CallPlan& calls) {
+  const auto load_of = [&](ComparedStore& store) -> BenchRun::ClusterLoad {
+    return {store.name() + "." + workload, store.nodes(), std::bind_front(&ComparedStore::Run, &store, calls)};
+  };
+  if (!run.config.baseline_node.empty()) {
+    const auto measure = [&] { return run.MeasureInStep(load_of(*stores[0]), load_of(*stores[1])); };
+    stores[1]->nodes().SetFrozen(false);  // so that neither has more time for its compactions
+    return stores[0]->Use([&] { return stores[1]->Use(measure); });
+  }
+  return UseInTurns(run, stores, 1, [&](ComparedStore& store, size_t) {
+    const BenchRun::ClusterLoad side = load_of(store);
+    return run.MeasureLoad(side.name, side.nodes, side.load);
+  });
+}
+
+absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd, ClusterSetup setup) {
   ComparedStores stores;
-  stores.emplace_back(std::move(ours))->nodes().SetFrozen(true);
+  for (const bool baseline : {false, true}) {
+    if (baseline && run.config.baseline_node.empty()) break;
+    setup.baseline = baseline;
+    auto store = std::make_unique<TroupeStore>(run, setup);
+    if (absl::Status started = store->Start(); !started.ok()) return started;
+    stores.emplace_back(std::move(store))->nodes().SetFrozen(true);
+  }
   if (etcd.empty()) return stores;
   auto theirs = StartEtcd(etcd, absl::StrCat(run.directory, "/etcd-", setup.name_prefix), run.stop);
   if (!theirs.ok()) return theirs.status();

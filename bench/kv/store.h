@@ -21,7 +21,7 @@ class LoadedStore {
  public:
   virtual ~LoadedStore() = default;
 
-  // What the names of its results begin with: "kv3", "etcd" or "redis".
+  // What the names of its results begin with: "kv3", "baseline", "etcd" or "redis".
   virtual std::string name() const = 0;
   virtual ProcessCluster& nodes() = 0;
 
@@ -58,10 +58,13 @@ using ComparedStores = std::vector<std::unique_ptr<ComparedStore>>;
 absl::Status UseInTurns(const BenchRun& run, const ComparedStores& stores, size_t turns,
                         const std::function<absl::Status(ComparedStore&, size_t turn)>& work);
 
-// Starts an empty cluster of Troupe, and one of etcd unless the path `etcd` is empty. Both are left frozen. Clusters in
-// the same directory need different name prefixes.
-absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd,
-                                           const ClusterSetup& setup = {});
+// Measures one run of STORE.WORKLOAD on each of StartStores' stores: in turns, but in step with a baseline.
+absl::Status MeasureStores(const BenchRun& run, const ComparedStores& stores, const std::string& workload,
+                           const CallPlan& calls);
+
+// Starts empty clusters of Troupe, of config.baseline_node and of `etcd`, unless such a path is empty. They are left
+// frozen. Clusters in the same directory need different name prefixes.
+absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd, ClusterSetup setup = {});
 
 // Starts three members with no keys, and default settings except for a larger quota. The paths of their data and
 // logs begin with `path_prefix`.

@@ -22,8 +22,7 @@ absl::StatusOr<LoadResult> TimeSingleEvents(ComparedStore& cluster, absl::Durati
     const absl::StatusOr<LoadResult> part =
         DeliverEvents(cluster, {.first_node = node}, duration / ComparedStore::kNodes, stop);
     if (!part.ok()) return part.status();
-    all.latency.Add(part->latency);
-    all.seconds += part->seconds;
+    all.Add(*part);
   }
   return all;
 }
@@ -91,13 +90,8 @@ absl::Status MeasureWatchEvents(const BenchRun& run, const std::string& etcd) {
   if (!clusters.ok()) return clusters.status();
   CompareWithEtcd(run, "watch_latency", "p99_ms");
   CompareWithEtcd(run, "watch_1000", "per_s");
-  for (int i = 0; i < run.config.runs; ++i) {
-    for (const auto& cluster : *clusters) {
-      absl::Status status = cluster->Use([&] { return MeasureEventsOnce(*cluster, run); });
-      if (!status.ok()) return status;
-    }
-  }
-  return absl::OkStatus();
+  return UseInTurns(run, *clusters, run.config.runs,
+                    [&](ComparedStore& cluster, size_t) { return MeasureEventsOnce(cluster, run); });
 }
 
 absl::Status MeasureIdleWatchers(const BenchRun& run, const std::string& etcd) {

@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
-"""Measures an old and a new troupe-bench in turns, and says what of the new one is worse.
+"""Compares an old and a new build, and says what of the new one is worse.
 
-Each round runs the old program, the new one and the old one again, in an order that changes, so that a machine whose
-speed drifts is equally unfair to all three. Nothing is compared across rounds. Of each figure it prints
+A machine's speed can change within a second, so each round measures both as close together as it can:
 
-  ratio   the median over the rounds of new / old, where old is the geometric mean of the round's two;
-  spread  how far such a median may be from 1 by chance, as the old program beside itself shows: when four in five of
-          the rounds' ratios of the two olds are within q, then 4 q / sqrt(rounds - 2). That is three to four standard
-          errors and more where rounds are few: of simulated comparisons of a program with itself, in 55 figures and 7
-          rounds, one in thirty called anything worse, and one in eight where a run in twelve was disturbed; in 10
-          rounds half as many. It is never less than what the figures are rounded to.
+  kv            starts three nodes of each build, and loads both clusters at the same time with equally many requests.
+                What counts is the nodes' CPU time per request, and the median latency.
+  actors, raft  would take each other's cores, so one program runs for some milliseconds in one build, then in the other.
+
+The builds change places in every round. Nothing is compared across rounds. Of each figure it prints
+
+  ratio   the median over the rounds of new / old;
+  spread  how far that may be off by chance: when four in five of the rounds' ratios are within q of it, then
+          4 q / sqrt(rounds - 2). That is about four standard errors, and never less than the figures' rounding.
 
 A figure is worse, or better, when its ratio is off by more than 3 % and by more than its spread.
 Exit codes: 0 nothing is worse, 1 something is or a run failed, 2 wrong usage, 130 interrupted.
@@ -19,11 +21,9 @@ Exit codes: 0 nothing is worse, 1 something is or a run failed, 2 wrong usage, 1
 
 import argparse
 import filecmp
-import itertools
 import json
 import math
 import os
-import re
 import signal
 import statistics
 import subprocess
@@ -33,13 +33,14 @@ from decimal import Decimal
 from typing import NamedTuple
 
 LEAST_CHANGE = math.log(1.03)
-LOWER_IS_BETTER = {"ns", "us", "ms", "s", "bytes", "%"}
-HIGHER_IS_BETTER = {"1/s", "ratio", "x"}
-# Figures of the machine, which no change of this tree can make worse, begin with this.
-NOT_OURS = "disk."
-# For each suite: the rounds, and the seconds of a run, as troupe-bench takes them. On two cores actors take some ten
-# minutes, kv eight, raft four.
-DEFAULTS = {"actors": (7, 0.5), "kv": (8, 1), "raft": (12, 1)}
+LOWER_IS_BETTER = {"ns", "us", "ms", "s", "bytes", "MiB", "%"}
+HIGHER_IS_BETTER = {"1/s", "ops/s", "events/s", "ratio", "x"}
+# For each suite, the --seconds of troupe-bench.
+SECONDS = {"actors": 0.05, "kv": 3, "raft": 0.05}
+# Without --rounds, each program has at least so many rounds, and more until it has had so much time.
+LEAST_ROUNDS = 10
+SECONDS_OF_PROGRAM = 15
+KV_WORKLOADS = ["get_64", "get_64_session", "get_1", "set_64", "set_64_session", "set_1", "list_20"]
 # The time that a run may need beside its timed part: keys to set, a million actors.
 RUN_SECONDS_AT_MOST = 600
 
@@ -56,33 +57,27 @@ class Value(NamedTuple):
 
 
 class Figure:
-    """The values of one figure, with a list for each of the three runs of a round, and the verdict on them."""
+    """The values of one figure, by build and round, and the verdict on them."""
 
     def __init__(self, name, unit):
         self.name = name
         self.unit = unit
-        self.values = {"old": [], "again": [], "new": []}
+        self.old, self.new = [], []
         self.ratio = self.spread = None
         self.verdict = "?"
-
-    def old(self):
-        return self.values["old"] + self.values["again"]
-
-    def new(self):
-        return self.values["new"]
 
     def better(self):
         return "lower" if self.unit in LOWER_IS_BETTER else "higher" if self.unit in HIGHER_IS_BETTER else None
 
     def judge(self):
-        if not self.old() or not self.new():
-            self.verdict = "only in new" if self.new() else "only in old"
+        if not self.old or not self.new:
+            self.verdict = "only in new" if self.new else "only in old"
             return
-        old, again, new = ([log_of(value) for value in self.values[run]] for run in ("old", "again", "new"))
-        change = statistics.median(n - (o + a) / 2 for o, a, n in zip(old, again, new))
-        spread = max(spread_of([a - o for o, a in zip(old, again)]), rounding_of(self.old()) + rounding_of(self.new()))
+        changes = [log_of(new) - log_of(old) for old, new in zip(self.old, self.new)]
+        change = statistics.median(changes)
+        spread = max(spread_of([each - change for each in changes]), rounding_of(self.old) + rounding_of(self.new))
         self.ratio, self.spread = math.exp(change), math.exp(spread) - 1
-        if self.better() is None or self.name.startswith(NOT_OURS):
+        if self.better() is None:
             self.verdict = "not judged"
         elif abs(change) <= max(LEAST_CHANGE, spread):
             self.verdict = "same"
@@ -96,7 +91,7 @@ def log_of(value):
 
 
 def spread_of(differences):
-    """Returns the spread, as the text above defines it. `differences`: of the logarithms of the two old runs, by round."""
+    """Returns the spread, as the text above defines it. `differences`: from the median, of logarithms."""
     within = sorted(map(abs, differences))[math.ceil(0.8 * len(differences)) - 1]
     return 4 * within / math.sqrt(len(differences) - 2)
 
@@ -110,59 +105,25 @@ def median_of(values):
     return statistics.median(value.number for value in values)
 
 
-def is_named(names, figure, suite):
-    """Whether one of the names is the figure's, or its beginning up to a dot. The suite's name may be left out."""
-    return any(figure == full or figure.startswith(full + ".") for n in names for full in (n, suite + "." + n))
-
-
-def read_figures(text):
-    """Reads a run's JSON lines. Returns (unit, Value) by name, the machine, and the percent of a core that others took."""
-    figures, machine, noise = {}, "", None
-    for line in text.splitlines():
-        # Decimal keeps the number of digits.
-        item = json.loads(line, parse_float=Decimal, parse_int=Decimal)
-        name, value = item["name"], item["value"]
-        if name == "machine":
-            machine = value.split(";")[0]
-        elif name.endswith("noise.cpu_percent"):
-            noise = float(value)
-        elif name != "errors" and "noise" not in name:
-            figures[name] = (item["unit"], Value(float(value), 10.0 ** value.as_tuple().exponent))
-    return figures, machine, noise
-
-
-class Bench:
-    """One of the two programs that are compared."""
-
-    def __init__(self, side, program):
-        self.side = side
-        self.program = program
-        help_text = subprocess.run([program, "--help"], capture_output=True, text=True, check=False, timeout=60).stdout
-        self.flags = set(re.findall(r"^(--[a-z-]+)", help_text, re.MULTILINE))
-        self.complained = False
-
-    def run(self, arguments):
-        """Returns what the program prints; empty if it does not know what the arguments ask for."""
-        command = [self.program] + arguments
-        child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                 text=True)
-        try:
-            out, errors = child.communicate(timeout=RUN_SECONDS_AT_MOST)
-        except subprocess.TimeoutExpired:
-            raise Failure("%s: did not end within %d s: %s" % (self.side, RUN_SECONDS_AT_MOST, " ".join(command)))
-        finally:
-            end(child)
-        if child.returncode == 130:
-            raise KeyboardInterrupt
-        if child.returncode == 2:
-            if not self.complained:
-                say("%s: %s" % (self.side, errors.strip()))
-            self.complained = True
-            return ""
-        if child.returncode != 0:
-            raise Failure("%s: exit code %d of %s\n%s" %
-                          (self.side, child.returncode, " ".join(command), errors.strip()))
-        return out
+def run_bench(side, command):
+    """Returns the JSON lines that troupe-bench prints; none if the old one does not know what it is asked for."""
+    child = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                             text=True)
+    try:
+        out, errors = child.communicate(timeout=RUN_SECONDS_AT_MOST)
+    except subprocess.TimeoutExpired:
+        raise Failure("%s: did not end within %d s: %s" % (side, RUN_SECONDS_AT_MOST, " ".join(command)))
+    finally:
+        end(child)
+    if child.returncode == 130:
+        raise KeyboardInterrupt
+    if child.returncode == 2 and side == "old":
+        say("old: " + errors.strip().split(";")[0])
+    elif child.returncode != 0:
+        raise Failure("%s: exit code %d of %s\n%s" % (side, child.returncode, " ".join(command), errors.strip()),
+                      2 if child.returncode == 2 else 1)
+    # Decimal keeps the number of digits.
+    return [json.loads(line, parse_float=Decimal, parse_int=Decimal) for line in out.splitlines()]
 
 
 def end(child):
@@ -176,45 +137,70 @@ def end(child):
             child.communicate()
 
 
-def measure(arguments, old, new):
-    """Returns the figures, not yet judged, the machine, and for each run how busy other processes were."""
-    command = [arguments.suite, "--json", "--runs=1", "--seconds=%g" % arguments.seconds]
-    command += ["--quick"] if arguments.quick else []
-    # A program that does not know --only runs all figures, and then the other program must too: earlier figures change
-    # later ones.
-    if arguments.only and all("--only" in bench.flags for bench in (old, new)):
-        command.append("--only=" + ",".join(arguments.only))
-    figures, machine, noise = {}, "", []
-    orders = itertools.cycle([("old", "new", "again"), ("again", "old", "new"), ("new", "again", "old")])
-    began = time.monotonic()
-    for number, order in zip(range(1, arguments.rounds + 1), orders):
-        for run in order:
-            show("round %d of %d, %s%s" % (number, arguments.rounds, run, time_left(began, number, arguments.rounds)))
-            found, its_machine, its_noise = read_figures((new if run == "new" else old).run(command))
-            machine = its_machine or machine
-            noise += [] if its_noise is None else [its_noise]
-            for name, (unit, value) in found.items():
-                if not arguments.only or is_named(arguments.only, name, arguments.suite):
-                    figures.setdefault(name, Figure(name, unit)).values[run].append(value)
-        if number == 1:
-            check_names(arguments, figures)
-    show("")
-    return list(figures.values()), machine, noise
+class Comparison:
+    """Runs the rounds, and collects the figures, the machine, and for each run how busy other processes were."""
 
+    def __init__(self, arguments):
+        self.arguments = arguments
+        self.directories = {"old": arguments.old, "new": arguments.new}
+        self.figures, self.machine, self.noise = {}, "", []
 
-def check_names(arguments, figures):
-    for name in arguments.only:
-        if not any(is_named([name], figure, arguments.suite) for figure in figures):
-            raise Failure("--only: no figure of %s is called %s; ./run bench %s --json shows all" %
-                          (arguments.suite, name, arguments.suite), 2)
-    if not any(figure.old() and figure.new() for figure in figures.values()):
-        raise Failure("no figure is there on both sides, so there is nothing to compare")
+    def measure(self):
+        only = self.arguments.only
+        if self.arguments.suite == "kv":
+            self.repeat(self.load_clusters, ["kv3." + name.removeprefix("kv3.") for name in only or KV_WORKLOADS])
+        elif self.arguments.suite == "raft":
+            self.repeat(self.take_turns, [])  # it has one program
+            wanted = tuple("raft.%s." % name.removeprefix("raft.") for name in only) or ""
+            self.figures = {name: figure for name, figure in self.figures.items() if (name + ".").startswith(wanted)}
+        else:
+            # One run gives a program's figure together with that for one worker.
+            for program in dict.fromkeys(name.removesuffix(".w1") for name in self.run("new", only, "--quick")):
+                self.repeat(self.take_turns, [program])
+        if not any(figure.old and figure.new for figure in self.figures.values()):
+            raise Failure("no figure is there on both sides, so there is nothing to compare")
 
+    def repeat(self, one_round, only):
+        rounds, order = 0, ["old", "new"]
+        until = time.monotonic() + (0 if self.arguments.rounds else SECONDS_OF_PROGRAM)
+        while rounds < (self.arguments.rounds or LEAST_ROUNDS) or time.monotonic() < until:
+            rounds += 1
+            show("round %d  %.60s" % (rounds, ",".join(only)))
+            found = dict(zip(order, one_round(*order, only)))
+            for side, figures in found.items():
+                for name, (unit, value) in figures.items():
+                    getattr(self.figures.setdefault(name, Figure(name, unit)), side).append(value)
+            if not found["old"]:
+                break
+            order.reverse()
+        show("")
 
-def time_left(began, number, rounds):
-    if number == 1:
-        return ""
-    return ", %d min left" % math.ceil((time.monotonic() - began) / (number - 1) * (rounds - number + 1) / 60)
+    def take_turns(self, first, second, only):
+        return self.run(first, only), self.run(second, only)
+
+    def load_clusters(self, first, second, only):
+        found = self.run("new", only, "--nodes=3", "--keys=100000",
+                         "--troupe-node=%s/troupe-node" % self.directories[first],
+                         "--baseline-node=%s/troupe-node" % self.directories[second])
+        names = [name.removeprefix("baseline.") for name in found if name.startswith("baseline.")]
+        return [{"kv3." + name: found[prefix + name] for name in names} for prefix in ("kv3.", "baseline.")]
+
+    def run(self, side, only, *flags):
+        """Returns (unit, Value) by name."""
+        command = [self.directories[side] + "/troupe-bench", self.arguments.suite, "--json", "--runs=1",
+                   "--seconds=%g" % self.arguments.seconds, *flags]
+        command += ["--quick"] if self.arguments.quick else []
+        command += ["--only=" + ",".join(only)] if only else []
+        figures = {}
+        for item in run_bench(side, command):
+            name, value = item["name"], item["value"]
+            if name == "machine":
+                self.machine = value.split(";")[0]
+            elif name.endswith("noise.cpu_percent"):
+                self.noise.append(float(value))
+            else:
+                figures[name] = (item["unit"], Value(float(value), 10.0 ** value.as_tuple().exponent))
+        return figures
 
 
 def grouped(values):
@@ -228,7 +214,7 @@ def table_of(figures):
     rows = [("figure", "unit", "better", "old", "new", "new/old", "spread", "")]
     for figure in figures:
         judged = figure.ratio is not None
-        rows.append((figure.name, figure.unit, figure.better() or "?", grouped(figure.old()), grouped(figure.new()),
+        rows.append((figure.name, figure.unit, figure.better() or "?", grouped(figure.old), grouped(figure.new),
                      "%.3f" % figure.ratio if judged else "-", "%.1f %%" % (100 * figure.spread) if judged else "-",
                      {"same": "", "worse": "WORSE"}.get(figure.verdict, figure.verdict)))
     widths = [max(map(len, column)) for column in zip(*rows)]
@@ -236,28 +222,28 @@ def table_of(figures):
     return "\n".join(line.format(*row).rstrip() for row in rows)
 
 
-def json_of(figures, head, arguments):
+def json_of(figures, head):
     lines = [{"name": "machine", "value": head["machine"], "old": head["old"], "new": head["new"],
-              "rounds": arguments.rounds, "noise_cpu_percent": head["noise"]}]
+              "rounds": head["rounds"], "noise_cpu_percent": head["noise"]}]
     for figure in figures:
-        old, new = (median_of(side) if side else None for side in (figure.old(), figure.new()))
+        old, new = (median_of(side) if side else None for side in (figure.old, figure.new))
         lines.append({"name": figure.name, "unit": figure.unit, "better": figure.better(), "old": old, "new": new,
                       "ratio": figure.ratio, "spread": figure.spread, "verdict": figure.verdict})
     lines.append({"name": "worse", "value": sum(figure.verdict == "worse" for figure in figures)})
     return "\n".join(json.dumps(line) for line in lines)
 
 
-def text_of(figures, head, arguments):
+def text_of(figures, head):
     noise = "" if head["noise"] is None else "; other processes took %.0f %% of a core beside it" % head["noise"]
     worse = [figure.name for figure in figures if figure.verdict == "worse"]
     lines = ["machine: " + head["machine"] + noise, "old:     " + head["old"], "new:     " + head["new"],
-             "medians of %d rounds of old, new and old again; spread: how far old beside itself is off by chance" %
-             arguments.rounds, "", table_of(figures), ""]
+             "medians of at least %d rounds; spread: how far new/old may be off by chance" % head["rounds"],
+             "", table_of(figures), ""]
     compared = sum(figure.ratio is not None for figure in figures)
     lines.append("%d of %d figures are worse by more than 3 %% and more than their spread" % (len(worse), compared))
     if worse:
-        lines.append("closer: ./run bench %s --beside=%s --rounds=%d --only=%s" %
-                     (arguments.suite, arguments.beside, 2 * arguments.rounds, ",".join(worse)))
+        lines.append("closer: --rounds=%d --only=%s" % (2 * max(len(f.new) for f in figures if f.name in worse),
+                                                        ",".join(worse)))
     return "\n".join(lines)
 
 
@@ -299,9 +285,9 @@ def number_in(kind, least, most):
 
 def parse(words):
     parser = Parser(add_help=False, allow_abbrev=False)
-    parser.add_argument("suite", choices=DEFAULTS)
+    parser.add_argument("suite", choices=SECONDS)
     parser.add_argument("--beside", required=True)
-    parser.add_argument("--rounds", type=number_in(int, 3, 1000))
+    parser.add_argument("--rounds", type=number_in(int, 3, 10000))
     parser.add_argument("--seconds", type=number_in(float, 0.05, 60))
     parser.add_argument("--only", default="")
     for flag in ("--json", "--quick"):
@@ -311,9 +297,7 @@ def parse(words):
     arguments = parser.parse_args(words)
     if arguments.quick and arguments.suite != "actors":
         parser.error("--quick: belongs to actors")
-    rounds, seconds = DEFAULTS[arguments.suite]
-    arguments.rounds = arguments.rounds or rounds
-    arguments.seconds = arguments.seconds or seconds
+    arguments.seconds = arguments.seconds or SECONDS[arguments.suite]
     arguments.only = [name for name in arguments.only.split(",") if name]
     return arguments
 
@@ -329,16 +313,20 @@ def show(text):
 
 
 def compare(arguments):
-    programs = [os.path.join(directory, "troupe-bench") for directory in (arguments.old, arguments.new)]
-    figures, machine, noise = measure(arguments, Bench("old", programs[0]), Bench("new", programs[1]))
+    comparison = Comparison(arguments)
+    comparison.measure()
+    figures, noise = list(comparison.figures.values()), comparison.noise
+    program = "troupe-node" if arguments.suite == "kv" else "troupe-bench"
+    programs = [os.path.join(directory, program) for directory in (arguments.old, arguments.new)]
     for figure in figures:
         figure.judge()
     changes = " with changes" if git("status", "--porcelain", "--untracked-files=no") else ""
     same = ", byte for byte the old program" if filecmp.cmp(*programs, shallow=False) else ""
-    head = {"machine": machine, "noise": statistics.median(noise) if noise else None,
+    head = {"machine": comparison.machine, "noise": statistics.median(noise) if noise else None,
+            "rounds": min(len(figure.new) for figure in figures if figure.ratio),
             "old": git("log", "-1", "--format=%h %s", arguments.beside, "--") or arguments.beside,
             "new": git("log", "-1", "--format=%h %s") + changes + same}
-    print((json_of if arguments.json else text_of)(figures, head, arguments))
+    print((json_of if arguments.json else text_of)(figures, head))
     return 1 if any(figure.verdict == "worse" for figure in figures) else 0
 
 

@@ -19,8 +19,8 @@ PROGRAM = pathlib.Path(__file__).resolve().parent / "beside.py"
 # A stand-in for the bench. It prints the file of its first, second, ... run, and notes its arguments.
 BENCH = """#!/bin/bash
 cd "${0%/*}"
-if [[ $1 == --help ]]; then cat help; exit; fi
 echo "$*" >>calls
+echo "${PWD##*/}" >>../order
 if [[ -e sleeps ]]; then
   trap 'echo stopped >>calls; exit 130' TERM
   while :; do sleep 0.05; done
@@ -28,12 +28,18 @@ fi
 if [[ -e says ]]; then cat says >&2; exit "$(cat exits)"; fi
 cat "run.$(($(wc -l <calls)))"
 """
+# The same for clusters, where the new node takes a fifth more CPU time.
+CLUSTER_BENCH = r"""#!/bin/bash
+if [[ $* == *--baseline-node=*/old/troupe-node* ]]; then ours=120.0 baseline=100.0; else ours=100.0 baseline=120.0; fi
+echo "$ours ${*: -1}" >>"${0%/*}/calls"
+printf '{"name":"%s","value":%s,"unit":"us"}\n' kv3.form_3.s 1 kv3.set_64.node_cpu_us $ours \
+  baseline.set_64.node_cpu_us $baseline
+"""
 
 
-def judged(old, again, new, unit="ns", name="f", step=0.01):
-    figure = beside.Figure(name, unit)
-    for run, numbers in (("old", old), ("again", again), ("new", new)):
-        figure.values[run] = [beside.Value(number, step) for number in numbers]
+def judged(old, new, unit="ns", step=0.01):
+    figure = beside.Figure("f", unit)
+    figure.old, figure.new = ([beside.Value(number, step) for number in numbers] for numbers in (old, new))
     figure.judge()
     return figure
 
@@ -48,60 +54,53 @@ class FigureTest(unittest.TestCase):
     def test_a_clear_change_is_worse_or_better_by_what_is_better(self):
         for unit, new, verdict in (("ns", 115, "worse"), ("ns", 87, "better"), ("1/s", 87, "worse"),
                                    ("1/s", 115, "better"), ("bytes", 115, "worse"), ("ratio", 115, "better")):
-            figure = judged(self.noisy(100), self.noisy(100), self.noisy(new), unit)
+            figure = judged(self.noisy(100), self.noisy(new), unit)
             self.assertEqual(figure.verdict, verdict, (unit, new))
             self.assertAlmostEqual(figure.ratio, new / 100, delta=0.03)
 
     def test_less_than_3_percent_is_the_same_however_steady(self):
-        self.assertEqual(judged([100.0] * 10, [100.0] * 10, [102.9] * 10).verdict, "same")
-        self.assertEqual(judged([100.0] * 10, [100.0] * 10, [103.1] * 10).verdict, "worse")
+        self.assertEqual(judged([100.0] * 10, [102.9] * 10).verdict, "same")
+        self.assertEqual(judged([100.0] * 10, [103.1] * 10).verdict, "worse")
 
     def test_noise_is_not_called_worse(self):
         for noise in (0.02, 0.05, 0.2):
-            worse = [judged(self.noisy(100, noise=noise), self.noisy(100, noise=noise), self.noisy(100, noise=noise))
-                     .verdict == "worse" for _ in range(1000)]
+            worse = [judged(self.noisy(100, noise=noise), self.noisy(100, noise=noise)).verdict == "worse"
+                     for _ in range(1000)]
             self.assertLess(sum(worse), 4, noise)
 
     def test_a_run_that_was_disturbed_hides_no_change(self):
-        again = self.noisy(100)
-        again[3] *= 2
-        self.assertEqual(judged(self.noisy(100), again, self.noisy(115)).verdict, "worse")
+        old = self.noisy(100)
+        old[3] *= 2
+        self.assertEqual(judged(old, self.noisy(115)).verdict, "worse")
 
     def test_a_machine_that_slows_down_is_no_change(self):
         drift = [1.1 ** number for number in range(10)]
-        figure = judged(*([100 * d * n for d, n in zip(drift, self.noisy(1))] for _ in range(3)))
+        figure = judged(*([100 * d * n for d, n in zip(drift, self.noisy(1))] for _ in range(2)))
         self.assertEqual(figure.verdict, "same")
         self.assertAlmostEqual(figure.ratio, 1, delta=0.03)
 
-    def test_the_spread_is_that_of_the_old_beside_itself(self):
-        steady = judged(self.noisy(100), self.noisy(100), self.noisy(115))
-        noisy = judged(self.noisy(100, noise=0.2), self.noisy(100, noise=0.2), self.noisy(115))
+    def test_the_spread_is_that_of_the_rounds(self):
+        steady = judged(self.noisy(100), self.noisy(115))
+        noisy = judged(self.noisy(100, noise=0.2), self.noisy(115))
         self.assertLess(steady.spread, 0.07)
         self.assertGreater(noisy.spread, 0.15)
         self.assertEqual(noisy.verdict, "same")
 
     def test_rounding_is_no_change(self):
         old, new = [0.12] * 10, [0.13] * 10
-        self.assertEqual(judged(old, old, new, step=0.01).verdict, "same")
-        self.assertEqual(judged(old, old, new, step=0.0001).verdict, "worse")
+        self.assertEqual(judged(old, new, step=0.01).verdict, "same")
+        self.assertEqual(judged(old, new, step=0.0001).verdict, "worse")
 
     def test_zeros_have_a_ratio_too(self):
-        self.assertEqual(judged([0.0] * 5, [0.0] * 5, [0.01] * 5, "%").verdict, "same")
-        self.assertEqual(judged([0.0] * 5, [0.0] * 5, [5.0] * 5, "%").verdict, "worse")
+        self.assertEqual(judged([0.0] * 5, [0.01] * 5, "%").verdict, "same")
+        self.assertEqual(judged([0.0] * 5, [5.0] * 5, "%").verdict, "worse")
 
     def test_what_one_side_lacks_is_listed(self):
-        self.assertEqual(judged([], [], [1.0] * 5).verdict, "only in new")
-        self.assertEqual(judged([1.0] * 5, [1.0] * 5, []).verdict, "only in old")
+        self.assertEqual(judged([], [1.0] * 5).verdict, "only in new")
+        self.assertEqual(judged([1.0] * 5, []).verdict, "only in old")
 
-    def test_the_disk_and_unknown_units_are_not_judged(self):
-        self.assertEqual(judged([1.0] * 5, [1.0] * 5, [9.0] * 5, "us", "disk.fdatasync_append.p50_us").verdict,
-                         "not judged")
-        self.assertEqual(judged([1.0] * 5, [1.0] * 5, [9.0] * 5, "parrots").verdict, "not judged")
-
-    def test_names_mean_figures_by_whole_parts(self):
-        for name in ("ask", "actors.ask", "ask.us", "actors.ask.us.w1"):
-            self.assertTrue(beside.is_named([name], "actors.ask.us.w1", "actors"), name)
-        self.assertFalse(beside.is_named(["ask"], "actors.ask_outside.us", "actors"))
+    def test_unknown_units_are_not_judged(self):
+        self.assertEqual(judged([1.0] * 5, [9.0] * 5, "parrots").verdict, "not judged")
 
 
 class ProgramTest(unittest.TestCase):
@@ -112,28 +111,28 @@ class ProgramTest(unittest.TestCase):
         self.stand_in("old", {"a.ns": 100, "b.per_s": 1000})
         self.stand_in("new", {"a.ns": 100, "b.per_s": 1000})
 
-    def stand_in(self, side, figures, flags=("--json", "--only")):
+    def stand_in(self, side, figures, prefix="actors."):
         directory = self.home / side
         directory.mkdir(exist_ok=True)
         chance = random.Random(side)
         (directory / "troupe-bench").write_text(BENCH)
         (directory / "troupe-bench").chmod(0o755)
-        (directory / "help").write_text("".join(flag + "  does so\n" for flag in flags))
+        (directory / "troupe-node").write_text(side)
         for number in range(1, 31):
             lines = [{"name": "machine", "value": "2 x CPU; other processes took 3 %", "unit": ""}]
-            lines += [{"name": "actors." + name, "value": round(value * (1 + chance.gauss(0, 0.01)), 2),
+            lines += [{"name": prefix + name, "value": round(value * (1 + chance.gauss(0, 0.01)), 2),
                        "unit": "ns" if name.endswith("ns") else "1/s"} for name, value in figures.items()]
             lines.append({"name": "actors.noise.cpu_percent", "value": 7.5, "unit": "%"})
             (directory / f"run.{number}").write_text("".join(json.dumps(line) + "\n" for line in lines))
 
-    def command(self, *more):
-        return [sys.executable, PROGRAM, "actors", "--beside=abc", f"--old={self.home}/old", f"--new={self.home}/new",
+    def command(self, *more, suite="raft"):
+        return [sys.executable, PROGRAM, suite, "--beside=abc", f"--old={self.home}/old", f"--new={self.home}/new",
                 "--rounds=10", *more]
 
-    def call(self, *more):
+    def call(self, *more, suite="raft"):
         # Runs outside any clone, whose commits could have those names.
-        return subprocess.run(self.command(*more), capture_output=True, text=True, check=False, cwd=self.home,
-                              timeout=60)
+        return subprocess.run(self.command(*more, suite=suite), capture_output=True, text=True, check=False,
+                              cwd=self.home, timeout=60)
 
     def calls(self, side):
         return (self.home / side / "calls").read_text().splitlines()
@@ -144,8 +143,8 @@ class ProgramTest(unittest.TestCase):
         self.assertIn("machine: 2 x CPU; other processes took 8 % of a core", done.stdout)
         self.assertIn("0 of 2 figures are worse", done.stdout)
         self.assertIn("byte for byte the old program", done.stdout)
-        self.assertEqual(len(self.calls("old")), 20)
-        self.assertEqual(self.calls("new"), ["actors --json --runs=1 --seconds=0.5"] * 10)
+        self.assertEqual((self.home / "order").read_text().split(), ["old", "new", "new", "old"] * 5)
+        self.assertEqual(self.calls("new"), ["raft --json --runs=1 --seconds=0.05"] * 10)
 
     def test_something_worse_is_marked_and_ends_with_1(self):
         self.stand_in("new", {"a.ns": 150, "b.per_s": 1500})
@@ -169,21 +168,29 @@ class ProgramTest(unittest.TestCase):
         self.assertAlmostEqual(a["new"] / a["old"], a["ratio"], delta=0.03)
         self.assertEqual(worse, {"name": "worse", "value": 1})
 
-    def test_only_is_told_to_both_programs_or_to_neither(self):
-        done = self.call("--only=a")
-        self.assertEqual((done.returncode, "actors.b" in done.stdout), (0, False), done)
-        self.assertTrue(all(call.endswith(" --only=a") for call in self.calls("old") + self.calls("new")))
-        for side in ("old", "new"):
-            (self.home / side / "calls").unlink()
-        self.stand_in("old", {"a.ns": 100, "b.per_s": 1000}, flags=["--json"])
-        done = self.call("--only=a")
-        self.assertEqual((done.returncode, "actors.b" in done.stdout), (0, False), done)
-        self.assertFalse(any("--only" in call for call in self.calls("old") + self.calls("new")))
+    def test_each_actor_program_has_rounds_of_its_own(self):
+        self.stand_in("new", {"a.ns": 100, "a.ns.w1": 100, "b.per_s": 1000})
+        done = self.call("--only=a,b", suite="actors")
+        self.assertEqual(done.returncode, 0, done)
+        self.assertTrue(self.calls("new")[0].endswith(" --quick --only=a,b"))
+        self.assertEqual(self.calls("new")[1:], self.calls("old"))
+        self.assertEqual([call.split()[-1] for call in self.calls("old")],
+                         ["--only=actors.a.ns"] * 10 + ["--only=actors.b.per_s"] * 10)
 
-    def test_a_name_of_no_figure_is_told_after_one_round(self):
-        done = self.call("--only=parrot")
+    def test_one_client_loads_both_clusters_which_change_places(self):
+        (self.home / "new/troupe-bench").write_text(CLUSTER_BENCH)
+        done = self.call("--only=set_64", suite="kv")
+        self.assertEqual(done.returncode, 1, done)
+        self.assertRegex(done.stdout, r"kv3.set_64.node_cpu_us +us +lower +100.0 +120.0 +1.200 .* WORSE\n")
+        self.assertIn("1 of 1 figures are worse", done.stdout)
+        self.assertEqual(self.calls("new"), ["100.0 --only=kv3.set_64", "120.0 --only=kv3.set_64"] * 5)
+
+    def test_a_name_of_no_figure_is_told_after_one_run(self):
+        (self.home / "new/says").write_text("error: --only: no such figure: parrot\n")
+        (self.home / "new/exits").write_text("2")
+        done = self.call("--only=parrot", suite="actors")
         self.assertEqual((done.returncode, len(self.calls("new"))), (2, 1), done)
-        self.assertIn("error: --only: no figure of actors is called parrot", done.stderr)
+        self.assertIn("error: --only: no such figure: parrot", done.stderr)
 
     def test_a_program_that_fails_is_quoted(self):
         (self.home / "old/says").write_text("error: messages were lost\n")
@@ -215,7 +222,7 @@ class ProgramTest(unittest.TestCase):
             self.assertEqual(self.calls("old")[-1], "stopped")
 
     def test_wrong_usage_is_told_before_anything_runs(self):
-        for words, what in ((["actors", "--beside=x", "--rounds=2"], "number from 3 to 1000: value: '2'"),
+        for words, what in ((["actors", "--beside=x", "--rounds=2"], "number from 3 to 10000: value: '2'"),
                             (["actors", "--beside=x", "--peers=y"], "unrecognized arguments: --peers=y"),
                             (["parrots", "--beside=x"], "invalid choice: 'parrots'"),
                             (["kv", "--beside=x", "--quick"], "--quick: belongs to actors"),

@@ -39,6 +39,20 @@ uint64_t HashOfPiece(const StateView::Piece& piece) {
   return hash.hash;
 }
 
+absl::Status StateView::VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
+                                        SystemRowVisitor visit) {
+  ScanRequest request{.max_entries = 128, .max_bytes = 256 << 10, .kind = kind, .range = {from, to}};
+  while (true) {
+    const absl::StatusOr<ScanResult> rows = Scan({0, kSlots - 1}, request);
+    if (!rows.ok()) return rows.status();
+    for (const KeyRecord& row : rows->entries) {
+      if (!visit(row.key, row.record.value)) return absl::OkStatus();
+    }
+    if (!rows->more) return absl::OkStatus();
+    request.range.from = rows->entries.back().key + '\0';
+  }
+}
+
 absl::StatusOr<std::vector<std::unique_ptr<StateView>>> StateStore::OpenViews(const std::vector<StateId>& states) {
   std::vector<std::unique_ptr<StateView>> views;
   for (const StateId state : states) {

@@ -24,6 +24,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/record.h"
@@ -100,6 +101,11 @@ class StateView {
   virtual const RowLayout& layout() const = 0;
   // Scans the keys of these slots, in byte order. Keys that have reached their end are left out.
   virtual absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) = 0;
+  // Passes the system rows in [from, to) to `visit`, ascending, until it returns false. It may use this view. Unlike
+  // Scan, this need not copy them. Only for kinds whose rows never expire.
+  using SystemRowVisitor = absl::FunctionRef<bool(std::string_view key, std::string_view value)>;
+  virtual absl::Status VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
+                                       SystemRowVisitor visit);
   // Reads on from a place, which is empty at the beginning, until `max_bytes` are reached; at least one record or row,
   // if there is one. All records are there, whatever their end.
   virtual absl::StatusOr<Piece> Read(const std::string& from, size_t max_bytes) = 0;

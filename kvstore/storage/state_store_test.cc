@@ -294,6 +294,21 @@ TEST_P(StateStoreTest, SystemRowsAreApartFromKeysAndFromOtherKinds) {
   EXPECT_THAT(RowsInPieces(**store_->OpenView(kOne)), ElementsAre("0:a=key", "1:a=1", "1:b=2", "255:a=later"));
 }
 
+TEST_P(StateStoreTest, AVisitorOfSystemRowsMayScanAndStop) {
+  Apply(kOne, {Row("a", "1"), Row("b", "2"), Row("bb", "later", kLaterKind), Row("c", ""), Row("d", "4")}, At(1));
+  const std::unique_ptr<StateView> view = std::move(store_->OpenViews({kOne})->front());
+  for (const bool go_on : {true, false}) {
+    std::string seen;
+    const auto visit = [&](std::string_view key, std::string_view value) {
+      EXPECT_EQ(view->Scan({0, kSlots - 1}, {.max_entries = 1, .kind = kAuth})->entries.at(0).key, "a");
+      seen.append(key).append("=").append(value).append(" ");
+      return go_on;
+    };
+    EXPECT_TRUE(view->VisitSystemRows(kAuth, "b", "d", visit).ok());
+    EXPECT_EQ(seen, go_on ? "b=2 c= " : "b=2 ");
+  }
+}
+
 TEST_P(StateStoreTest, SystemRowsAreImportedReplacedAndDropped) {
   ASSERT_TRUE(store_->Import(kOne, {.writes = {Put("a", "key", 1), Row("a", "1"), Row("b", "2")}}).ok());
   Crash();

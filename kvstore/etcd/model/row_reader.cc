@@ -10,11 +10,6 @@
 namespace troupe::etcd {
 namespace {
 
-// Scans grow, so that a visitor that stops early wastes little, and one that goes on seeks rarely.
-constexpr size_t kFirstScanRows = 128;
-constexpr size_t kMaxScanRows = 1024;
-constexpr size_t kMaxScanBytes = 256 << 10;
-
 bool IsSingleKey(const KeyBounds& bounds) {
   return bounds.end.size() == bounds.begin.size() + 1 && bounds.end.back() == '\0' &&
          bounds.end.starts_with(bounds.begin);
@@ -58,25 +53,17 @@ std::optional<Record> RowReader::ReadStored(const std::string& row_key) {
   return read.ok() ? std::move(read->records.front()) : std::nullopt;
 }
 
-ScanResult RowReader::ScanStored(ScanRange range, size_t max_rows) {
-  if (!MayBlock()) return {};
-  if (view_ == nullptr) {
-    // A view from OpenViews reuses its iterator, but only OpenView waits for a stalled store.
-    if (auto views = source_.store->OpenViews({source_.state}); views.ok()) {
-      view_ = std::move(views->front());
-    } else if (auto view = source_.store->OpenView(source_.state); view.ok()) {
-      view_ = *std::move(view);
-    } else {
-      status_ = view.status();
-      return {};
-    }
+bool RowReader::OpenView() {
+  if (!MayBlock() || view_ != nullptr) return status_.ok();
+  // A view from OpenViews reuses its iterator, but only OpenView waits for a stalled store.
+  if (auto views = source_.store->OpenViews({source_.state}); views.ok()) {
+    view_ = std::move(views->front());
+  } else if (auto view = source_.store->OpenView(source_.state); view.ok()) {
+    view_ = *std::move(view);
+  } else {
+    status_ = view.status();
   }
-  const uint16_t slot = SlotOf(keys_.Head());
-  absl::StatusOr<ScanResult> scanned = view_->Scan(
-      {slot, slot},
-      {.max_entries = max_rows, .max_bytes = kMaxScanBytes, .kind = SystemKind::kEtcd, .range = std::move(range)});
-  status_.Update(scanned.status());
-  return scanned.ok() ? *std::move(scanned) : ScanResult();
+  return status_.ok();
 }
 
 std::optional<std::string> RowReader::Get(const std::string& row_key) {
@@ -93,30 +80,34 @@ std::optional<std::string> RowReader::Get(const std::string& row_key) {
 }
 
 void RowReader::Visit(const std::string& prefix, const KeyBounds& bounds, RowVisitor visit) {
-  std::string from = prefix + bounds.begin;
+  const std::string from = prefix + bounds.begin;
   const std::string end = bounds.end.empty() ? EndOfPrefix(prefix) : prefix + bounds.end;
+  if (from >= end || !OpenView()) return;
   const auto emit = [&](std::string_view row_key, std::string_view value) {
     ++rows_read_;
     bytes_read_ += row_key.size() + value.size();
     return status_.ok() && visit(row_key.substr(prefix.size()), value);
   };
   const RowWrites::value_type* write = FirstWrite(overlays_, from);
-  const auto emit_writes_before = [&](const std::string& row_key) {
+  const auto emit_writes_before = [&](std::string_view row_key) {
     for (; write != nullptr && write->first < row_key; write = FirstWrite(overlays_, write->first + '\0')) {
       if (write->second.has_value() && !emit(write->first, *write->second)) return false;
     }
     return true;
   };
-  for (size_t rows = kFirstScanRows; from < end; rows = std::min(2 * rows, kMaxScanRows)) {
-    const ScanResult stored = ScanStored({from, end}, rows);
-    for (const KeyRecord& row : stored.entries) {
-      if (!emit_writes_before(row.key)) return;
-      const bool overwritten = write != nullptr && write->first == row.key;
-      if (!overwritten && !emit(row.key, row.record.value)) return;
-    }
-    from = stored.more ? stored.entries.back().key + '\0' : end;
-  }
-  emit_writes_before(end);
+  bool go_on = true;
+  const auto emit_stored = [&](std::string_view row_key, std::string_view value) {
+    go_on = emit_writes_before(row_key);
+    const bool overwritten = write != nullptr && write->first == row_key;
+    if (go_on && !overwritten) go_on = emit(row_key, value);
+    return go_on;
+  };
+  static const bool off = getenv("XX_NOVISIT");
+  if (off)
+    status_.Update(view_->StateView::VisitSystemRows(SystemKind::kEtcd, from, end, emit_stored));
+  else
+    status_.Update(view_->VisitSystemRows(SystemKind::kEtcd, from, end, emit_stored));
+  if (go_on) emit_writes_before(end);
 }
 
 std::optional<EtcdHead> RowReader::Head(uint64_t* row_version) {
@@ -151,9 +142,13 @@ KeyMetadata RowReader::MetadataBefore(std::string_view key, const KeyMetadata& l
     const std::optional<EventRow> event = Event(latest.position, buffer);
     if (event.has_value() && event->previous < before) return Metadata(keys_.Older(key, event->previous));
   }
-  const ScanResult older = ScanStored({keys_.Older(key, {}), keys_.Older(key, before), /*reverse=*/true}, 1);
-  if (older.entries.empty()) return {};
-  const std::optional<KeyMetadata> metadata = DecodeMetadata(older.entries.front().record.value);
+  if (!OpenView()) return {};
+  ScanRange range{keys_.Older(key, {}), keys_.Older(key, before), /*reverse=*/true};
+  const absl::StatusOr<ScanResult> older =
+      view_->Scan({0, kSlots - 1}, {.max_entries = 1, .kind = SystemKind::kEtcd, .range = std::move(range)});
+  status_.Update(older.status());
+  if (!older.ok() || older->entries.empty()) return {};
+  const std::optional<KeyMetadata> metadata = DecodeMetadata(older->entries.front().record.value);
   return Expect(metadata.has_value()) ? *metadata : KeyMetadata();
 }
 

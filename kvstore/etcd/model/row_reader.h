@@ -76,7 +76,8 @@ class RowReader {
 
  private:
   std::optional<Record> ReadStored(const std::string& row_key);
-  ScanResult ScanStored(ScanRange range, size_t max_rows);
+  // Returns whether `view_` may be used.
+  bool OpenView();
   bool MayBlock();
 
   const RowSource& source_;

@@ -84,6 +84,17 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
   return piece;
 }
 
+absl::Status RocksDbStateView::VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
+                                               SystemRowVisitor visit) {
+  const std::shared_ptr<CheckedScan> rows = snapshot_->Seek(SystemKey(state_, kind, from), SystemKey(state_, kind, to));
+  for (; rows->Valid(); rows->Next()) {
+    const std::string_view row = rows->value();
+    if (const auto header = DecodeRecord(row, /*with_value=*/false); !header.ok()) return header.status();
+    if (!visit(UserKey(*rows), row.substr(row.size() - ValueSize(row)))) break;
+  }
+  return rows->status();
+}
+
 // Collects the rows of a scan until its result has `more`.
 class RocksDbStateView::PageBuilder {
  public:

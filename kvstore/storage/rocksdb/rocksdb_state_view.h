@@ -50,6 +50,8 @@ class RocksDbStateView final : public StateView {
   const AppliedPoint& applied() const override { return applied_; }
   const RowLayout& layout() const override { return layout_; }
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override;
+  absl::Status VisitSystemRows(SystemKind kind, const std::string& from, const std::string& to,
+                               SystemRowVisitor visit) override;
   absl::StatusOr<Piece> Read(const std::string& from, size_t max_bytes) override;
 
  private:

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -113,7 +115,8 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 	open := &messagingv1.SubscribeRequest{Open: &messagingv1.SubscribeRequest_Open{
 		Pattern: pattern, Group: options.Group, Client: options.Client,
 	}}
-	openedBefore := false
+	// A gap follows each link that has opened, unless it is drained to its end.
+	var owesGap atomic.Bool
 	subscription, err := openStream(ctx, c, func(l *link, emit func(Delivery) error) error {
 		stream, err := openDuplex(l, func(ctx context.Context, _ ...grpc.CallOption) (subscribeStream, error) {
 			return messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe(ctx, grpc.ForceCodecV2(newSubscribeCodec()))
@@ -127,15 +130,19 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 		recv := func() (*messagingv1.SubscribeResponse, error) {
 			return &response.head, stream.stream.RecvMsg(&response)
 		}
-		for {
+		for opened := false; ; {
 			head, err := receive(l, recv)
+			if err == io.EOF && opened && l.draining.Err() != nil {
+				owesGap.Store(false)
+			}
 			if err != nil {
 				return err
 			}
 			deliveries := s.expect(response.deliveries)
-			gap := head.Gap != nil || (head.Opened && openedBefore)
+			gap := head.Gap != nil || (head.Opened && owesGap.Load())
 			if head.Opened {
-				openedBefore = true
+				opened = true
+				owesGap.Store(true)
 				l.established()
 			}
 			if gap {
@@ -152,7 +159,7 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 		}
 	})
 	if err == nil {
-		subscription.drains = true
+		subscription.afterDrain = func() (Delivery, bool) { return Delivery{Gap: true}, owesGap.Swap(false) }
 	}
 	return subscription, err
 }

@@ -101,8 +101,8 @@ func (d *duplex[Request, Response]) recv() (*Response, error) { return receive(d
 type Stream[T any] struct {
 	task   *task
 	events chan T
-	// Only a subscription has something to drain.
-	drains bool
+	// Only a subscription has something to drain. This may then give a last event.
+	afterDrain func() (T, bool)
 	// Only a watch of keys has a position.
 	position *watchPosition
 }
@@ -158,10 +158,19 @@ func (s *Stream[T]) take(ctx context.Context) (event T, err error) {
 		select {
 		case event = <-s.events:
 		default:
-			err = cmp.Or(s.task.err, ErrClosed)
+			return s.end()
 		}
 	}
 	return event, err
+}
+
+func (s *Stream[T]) end() (none T, err error) {
+	if s.task.err == nil && s.afterDrain != nil {
+		if event, ok := s.afterDrain(); ok {
+			return event, nil
+		}
+	}
+	return none, cmp.Or(s.task.err, ErrClosed)
 }
 
 // All yields events, and at last the error that Next returned.
@@ -187,7 +196,7 @@ func (s *Stream[T]) Cursor() string {
 // Drain unsubscribes, without waiting. Next returns all that the node has sent, and then ErrClosed. While deliveries
 // wait for Ack or Reject, it stays subscribed, for up to Config.Timeout. For a watch, it is the same as Close.
 func (s *Stream[T]) Drain() {
-	if s.drains {
+	if s.afterDrain != nil {
 		s.task.drain()
 	} else {
 		s.Close()

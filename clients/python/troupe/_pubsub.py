@@ -218,9 +218,11 @@ class AsyncSubscription(AsyncService):
         timeout: Duration | None,
     ) -> None:
         request = pb.SubscribeRequest(open=opening)
-        super().__init__(connection, _SUBSCRIBE, request, self._consume, timeout, dispatcher.finished)
+        super().__init__(connection, _SUBSCRIBE, request, self._consume, timeout, self._finish_deliveries)
         self._deliver = deliver
-        self._resubscribed = self._dropping = False
+        self._dropping = False
+        # A gap follows each stream, unless it is drained to its end.
+        self._owes_gap = False
         self._dispatcher = dispatcher
         self._task.add_done_callback(lambda _: dispatcher.cancel())
 
@@ -247,27 +249,37 @@ class AsyncSubscription(AsyncService):
         stream.finish()
         await asyncio.wait([self._task], timeout=_FLUSH_TIME)
 
+    async def _finish_deliveries(self) -> None:
+        if self._stopping and self._owes_gap and not self._task.done():
+            self._owes_gap = False
+            await self._report_gap(0)
+        await self._dispatcher.finished()
+
+    async def _report_gap(self, dropped: int) -> None:
+        async def deliver() -> None:
+            if not self._dropping:
+                await self._deliver(Gap(dropped))
+
+        await self._dispatcher.submit(deliver)
+
     async def _consume(self, stream: Stream[pb.SubscribeResponse]) -> None:
         async def deliver(wire: pb.TopicMessage) -> None:
             if not self._dropping and not (wire.ack_token and acks.leaving):
                 await self._deliver(acks.expect(wire))
 
-        async def report_gap(dropped: int) -> None:
-            if not self._dropping:
-                await self._deliver(Gap(dropped))
-
         acks = self._acks = _Acks(stream)
-        if self._resubscribed:
-            await self._dispatcher.submit(functools.partial(report_gap, 0))
-        self._resubscribed = True
+        if self._owes_gap:
+            await self._report_gap(0)
+        self._owes_gap = True
         try:
             async for response in stream:
                 if response.HasField("gap"):
-                    await self._dispatcher.submit(functools.partial(report_gap, response.gap.dropped))
+                    await self._report_gap(response.gap.dropped)
                 # A message that waits would keep its whole response in memory.
                 for wire in map(copy.deepcopy, response.messages) if self._dispatcher.ordered else response.messages:
                     if not self._dropping:
                         await self._dispatcher.submit(functools.partial(deliver, wire), wire.topic, len(wire.data))
+            self._owes_gap = not acks.leaving
         finally:
             # The messages that still wait can no longer be acknowledged.
             acks.leaving = True
@@ -281,10 +293,14 @@ class AsyncListener(AsyncFeed[Message | Gap]):
     async def drain(self) -> None:
         """Unsubscribes. The iterator ends after the messages that have arrived, which can still be acknowledged."""
         self._service._owner.check()
+        if self._service._stopping or self._service._task.done():
+            return
         self._service._stopping = True
         if self._service._stream:
             self._service._acks.leave(self._service._connection.timeout)
         else:
+            # It was reconnecting. The caller may be the reader, so this must not wait for room.
+            self._items.append(Gap(0))
             await self._service.stop()
 
     async def close(self) -> None:

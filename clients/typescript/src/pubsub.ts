@@ -113,6 +113,8 @@ export class PubSub {
     });
     const { log, onError } = this.caller.settings;
     let connections = 0;
+    let draining = false;
+    // Stays false if the subscription is ended while it has no connection.
     let leaving = false;
     // Each settles when the ack of a running handler has been sent.
     const acking = new Set<Promise<void>>();
@@ -157,12 +159,19 @@ export class PubSub {
           .then(() => Promise.all(acking))
           .then(() => link.end());
       },
-      () => lanes.finished(),
+      async () => {
+        await lanes.finished();
+        // No reconnection will report what a broken stream has lost.
+        if (draining && !scope.signal.aborted && !(leaving && stream.completed)) reportGap(undefined);
+      },
     );
     service.closed.then(stop, stop);
     return {
       closed: service.closed,
-      drain: (options) => service.close(options),
+      drain(options) {
+        draining = true;
+        return service.close(options);
+      },
       close(options) {
         stop();
         return service.close(options);

@@ -76,6 +76,11 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     return this.opened.link.outdated;
   }
 
+  /** The node has ended the current connection with OK. */
+  get completed(): boolean {
+    return this.opened.link.completed;
+  }
+
   /** Yields all responses, including the one that opens each connection. Iterate it once. */
   async *responses(): AsyncGenerator<Received<I, O>, void> {
     const { signal } = this.scope;
@@ -85,7 +90,7 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
       for (let breaks = 0; ; breaks++) {
         const since = performance.now();
         const cause = yield* this.untilBreak();
-        if (this.draining && logAs && !signal.aborted && !this.opened.link.completed) {
+        if (this.draining && logAs && !signal.aborted && !this.completed) {
           log(`${logAs} lost a stream before it was drained: ${cause}`);
         }
         if (this.draining || signal.aborted) return;

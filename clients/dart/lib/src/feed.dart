@@ -21,6 +21,7 @@ final class Feed<T> {
   final Iterable<T> Function(Fields) _decode;
   final _controller = StreamController<T>();
   Completer<void>? _resumed;
+  T? _lossNotice;
   var _pumping = false;
   var _closed = false;
 
@@ -35,8 +36,10 @@ final class Feed<T> {
     await finished;
   }
 
-  /// Runs [unsubscribe], and passes on what the node has sent until then, for up to [limit].
-  Future<void> drain(Duration limit, void Function(Link) unsubscribe) async {
+  /// Runs [unsubscribe], and passes on what the node has sent until then, for up to [limit]. If the stream is or gets
+  /// broken, the last event is [lossNotice].
+  Future<void> drain(Duration limit, void Function(Link) unsubscribe, T lossNotice) async {
+    _lossNotice = lossNotice;
     final clock = Stopwatch()..start();
     await _source.finish(limit, unsubscribe);
     // The source ends at once if its connection is lost, but the listener may not have got all events yet.
@@ -72,6 +75,7 @@ final class Feed<T> {
         }
         await _demand();
       }
+      if (_lossNotice case final notice? when !_closed && !_source.drained) _controller.add(notice);
     } on Object catch (error, trace) {
       if (!_closed) _controller.addError(error, trace);
     } finally {

@@ -127,7 +127,8 @@ final class Subscription extends StreamView<SubscriptionEvent> {
 
   /// Unsubscribes, and waits up to [timeout] for the listener to work through all that was received.
   /// Messages of `publishAcked` that it has not got yet are left to the publisher's next attempt.
-  Future<void> drainAndClose({Duration timeout = const Duration(seconds: 10)}) => _feed.drain(timeout, _acks.leave);
+  Future<void> drainAndClose({Duration timeout = const Duration(seconds: 10)}) =>
+      _feed.drain(timeout, _acks.leave, const Gap._(null));
 
   /// Waits up to [timeout] for a running handler, and ends the stream. Other messages that were received are dropped,
   /// and count as rejected.

@@ -48,6 +48,9 @@ final class ResumingStream {
   /// The link of the last response, to which replies must go.
   Link get link => _link!;
 
+  /// Whether the node has ended the stream without an error, as [finish] had asked.
+  bool get drained => _finishing && link.completed;
+
   Future<void> open() async {
     try {
       await _establish(_caller.timeoutOf(_options));

@@ -6,7 +6,8 @@ import grpc
 import node
 from lossy_proxy import LossyProxy
 from scenario import MIB, Scenario
-from sdk_profile import SDK, needs
+from sdk_driver import Command
+from sdk_profile import SDK, needs, slow
 
 from troupe.messaging.v1 import state_pools_pb2, state_pools_pb2_grpc
 
@@ -58,6 +59,24 @@ class PubSubTest(Scenario):
             handled.append(staying.event())
         self.assertCountEqual([event.bytes("data") for event in handled], before + after)
 
+    @slow
+    def test_a_drain_that_breaks_reports_a_gap(self) -> None:
+        for breaks_first in (False, True):
+            proxy, driver = self.through_proxy()
+            subscription = self.subscribe(driver, self.name)
+            proxy.hold_replies_at(self.key)
+            self.sdk.call("publish", topic=self.name, data=[b"lost"])
+            node.wait_until("the message is on its way", proxy.holding.is_set)
+            proxy.drop_replies()
+            if breaks_first:
+                proxy.close()
+                driver.send("get", key=self.key, timeout_ms=100).error()
+            drain = driver.send("drain", stream=subscription.id)
+            driver.send("get", key=self.key, timeout_ms=100).outcome()  # Usually, the drain has begun by then.
+            proxy.close()
+            drain.result()
+            self.assertEqual([bool(event["gap"]) for event in subscription.events_so_far()], [True], breaks_first)
+
     def test_a_direct_message_reaches_only_the_named_client(self):
         ada, bob = (self.subscribe(self.peer, self.name, client=name) for name in ("ada", "bob"))
         self.sdk.call("publish", topic=self.name, data=[b"for ada"], to="ada")
@@ -89,14 +108,14 @@ class PubSubTest(Scenario):
 
     def test_a_frozen_subscriber_holds_nobody_up_and_gets_a_gap_notice(self):
         frozen = self.start_driver(self.cluster.endpoints(0))
-        slow, quick = self.subscribe(frozen, self.name + ".#"), self.subscribe(self.peer, self.name + ".small")
+        stalled, quick = self.subscribe(frozen, self.name + ".#"), self.subscribe(self.peer, self.name + ".small")
         frozen.send_signal(signal.SIGSTOP)
         for _ in range(32):
             self.sdk.call("publish", topic=self.name + ".large", data=[bytes(MIB)])
         self.sdk.call("publish", topic=self.name + ".small", data=[b"m"])
         self.assertEqual(quick.event().bytes("data"), b"m")
         frozen.send_signal(signal.SIGCONT)
-        self.assertLess(len(slow.events_until(lambda event: event["gap"])), 32)
+        self.assertLess(len(stalled.events_until(lambda event: event["gap"])), 32)
 
 
 class DurableTopicTest(Scenario):
@@ -109,6 +128,27 @@ class DurableTopicTest(Scenario):
 
     def subjects(self, **options):
         return [each["subject"] for each in self.fetch(**options).result().list("messages")]
+
+    def test_concurrent_appends_have_their_own_results_and_take_effect_once(self) -> None:
+        def send(*subjects: str) -> Command:
+            return driver.send("append", topic=self.name, messages=[{"subject": x, "data": b"m"} for x in subjects])
+
+        self.sdk.call("topic_create", topic=self.name, max_messages=0)
+        proxy, driver = self.through_proxy(*self.cluster.endpoints(1))
+        proxy.drop_replies()
+        groups = [[f"s{i}.{j}" for j in range(1 + i % 3)] for i in range(24)]
+        appends = [send(*group) for group in groups[:12]]
+        node.wait_until("their replies are lost", lambda: len(self.subjects()) >= sum(map(len, groups[:12])))
+        proxy.close()
+        firsts = [each.result().int64("sequence") for each in appends]
+        appends = [send(*group) for group in groups[12:]]
+        invalid = [send("valid", "not..valid"), send()]
+        firsts += [each.result().int64("sequence") for each in appends]
+        expected = [pair for group, first in zip(groups, firsts, strict=True) for pair in enumerate(group, first)]
+        for each in invalid:
+            self.assert_fails(each, "INVALID_ARGUMENT")
+        stored = self.fetch().result()["messages"]
+        self.assertEqual([(each.int64("sequence"), each["subject"]) for each in stored], sorted(expected))
 
     def test_a_consumer_continues_at_its_cursor(self):
         created = [self.sdk.call("topic_create", topic=self.name, max_messages=0)["created"] for _ in range(2)]

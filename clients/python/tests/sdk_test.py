@@ -617,6 +617,99 @@ class StatusTest(ScriptedNode):
         self.assertEqual(await self.client.replay_dead_letters("a"), troupe.Replayed(count=4, skipped=2))
 
 
+class SharedAppendTest(ScriptedNode):
+    """A request is in flight throughout. The node numbers messages from 100, and holds a request with b"held"."""
+
+    async def asyncSetUp(self):
+        async def answer(requests, context):
+            data = [each.data for each in requests[-1].messages]
+            try:
+                if b"first" in data:
+                    await asyncio.Event().wait()
+                if b"held" in data:
+                    await self.released.wait()
+            except asyncio.CancelledError:
+                self.cancelled.append(data)
+                raise
+            for code in ("INVALID_ARGUMENT", "OUT_OF_RANGE", "NOT_FOUND"):
+                if code.encode() in data:
+                    await fail(context, code)
+            return durable_topics_pb2.AppendResponse(sequence=100)
+
+        async def serving(*_):
+            return True
+
+        self.enterContext(mock.patch.object(Connection, "_serves", serving))
+        self.enterContext(mock.patch("troupe._appender._DEADLINE_SLACK", 0.5))
+        await super().asyncSetUp()
+        self.released, self.cancelled = asyncio.Event(), []
+        self.requests = self.serve("Append", durable_topics_pb2.AppendRequest, answer)
+        (self.first,) = self.start("first")
+        self.addCleanup(self.first.cancel)
+        await until(lambda: self.requests)
+        self.requests.clear()
+
+    def start(self, *data, **options):
+        return [asyncio.create_task(self.client.topic("t").append(each, **options)) for each in data]
+
+    def sizes(self):
+        return sorted(len(each.messages) for each in self.requests)
+
+    async def test_a_request_is_limited_in_messages_and_bytes(self):
+        self.assertEqual(await asyncio.gather(*self.start(*["m"] * 103)), [*range(100, 200), 100, 101, 102])
+        await asyncio.gather(*self.start(*[bytes(100_000)] * 3))
+        self.assertEqual(self.sizes(), [1, 2, 3, 100])
+
+    async def test_an_invalid_append_fails_alone(self):
+        for code in ("INVALID_ARGUMENT", "OUT_OF_RANGE"):
+            good, bad = await asyncio.gather(*self.start("m", code), return_exceptions=True)
+            self.assertEqual((good, bad.code.name), (100, code))
+
+    async def test_each_caller_gets_an_error_of_its_own(self):
+        one, other = await asyncio.gather(*self.start("m", "NOT_FOUND"), return_exceptions=True)
+        self.assertEqual((type(one), str(other), self.sizes()), (troupe.NotFoundError, "scripted", [2]))
+        self.assertIsNot(one, other)
+
+    async def test_a_cancellation_affects_only_its_caller(self):
+        unsent, sent, kept = self.start("unsent", "held", "kept")
+        await asyncio.sleep(0)
+        unsent.cancel()
+        await until(lambda: self.requests)
+        sent.cancel()
+        self.released.set()
+        self.assertEqual((await kept, self.sizes()), (101, [2]))
+
+    async def test_a_request_ends_with_its_last_caller(self):
+        appends = self.start("held", "m", timeout=60)
+        await until(lambda: self.requests)
+        for each in appends:
+            each.cancel()
+        await until(lambda: [b"held", b"m"] in self.cancelled)
+
+    async def test_an_append_keeps_its_own_deadline(self):
+        before, hasty, after = self.start("held") + self.start("held", timeout=0.1) + self.start("held")
+        with self.assertRaises(troupe.TroupeError):
+            await hasty
+        self.released.set()
+        self.assertEqual((await before, await after), (100, 100))
+
+    async def test_a_sampled_append_shares_no_request(self):
+        for flags in ("00", "01"):
+            with troupe.trace(f"00-{'1' * 32}-{'2' * 16}-{flags}"):
+                await asyncio.gather(*self.start("a", "b"))
+        self.assertEqual(self.sizes(), [1, 1, 2])
+
+    async def test_closing_tells_what_may_have_been_appended(self):
+        appends = [self.first, *self.start("held")]
+        await until(lambda: self.requests)
+        self.enterContext(mock.patch("troupe._appender._MAX_DELAY", 30))
+        appends += self.start("unsent")
+        await asyncio.sleep(0)
+        await self.client.close()
+        errors = await asyncio.gather(*appends, return_exceptions=True)
+        self.assertEqual(list(map(type, errors)), [troupe.UnknownOutcomeError] * 2 + [troupe.ClosedError])
+
+
 class MessagingTest(ScriptedNode):
     async def test_an_invalid_message_fails_alone_and_the_rest_of_its_batch_keeps_its_order(self):
         published = []
@@ -788,6 +881,20 @@ class MessagingTest(ScriptedNode):
         asyncio.get_running_loop().call_soon(proceed.set)
         await subscription.drain()
         self.assertEqual((handled, acks), (["a", "c"], [1]))
+
+    async def test_a_listener_whose_drain_breaks_ends_with_a_gap(self):
+        async def serve(requests, context):
+            yield pubsub_pb2.SubscribeResponse(opened=True, messages=[{}] * 20).SerializeToString()
+            async for _ in requests:
+                pass
+            await fail(context, "UNAVAILABLE")
+
+        self.methods["Subscribe"] = grpc.stream_stream_rpc_method_handler(serve)
+        listener, items = await self.client.listen("t"), []
+        async for item in listener:
+            await listener.drain()
+            items.append(item)
+        self.assertEqual(items[20:], [troupe.Gap(0)])
 
     async def test_a_draining_listener_can_acknowledge_all_that_it_yields(self):
         acks = self.serve_until_unsubscribed([{"ack_token": 1}, {"ack_token": 2}], [{"ack_token": 3}])

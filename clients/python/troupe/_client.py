@@ -9,6 +9,7 @@ from typing import Any, Self
 
 from . import _coordination, _elections, _host, _management, _pubsub
 from ._actors import AsyncActor
+from ._appender import Appender
 from ._connection import Connection
 from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Credentials, FileName, Tls
@@ -54,6 +55,7 @@ class AsyncClient(KeyValue):
         super().__init__(Connection(endpoints, credentials, to_seconds(timeout, "timeout"), spread))
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)
+        self._appender = Appender(self._connection)
 
     async def close(self) -> None:
         """Ends all calls, feeds and services at once. Leases are no longer renewed, and expire.
@@ -188,7 +190,7 @@ class AsyncClient(KeyValue):
 
     def topic(self, name: str) -> AsyncTopic:
         """A handle for the durable topic of this name. It makes no call."""
-        return AsyncTopic(self._connection, name)
+        return AsyncTopic(self._connection, self._appender, name)
 
     def pool(self, name: str) -> AsyncPool:
         """A handle for the worker pool of this name. It makes no call."""

@@ -8,6 +8,7 @@ import math
 import time
 from collections.abc import AsyncGenerator, Iterable
 
+from ._appender import Appender
 from ._connection import JOBS_VERSION, Connection, Rpc, time_left
 from ._encoding import Data, Duration, to_bytes, to_millis, to_seconds, to_text, to_time
 from ._proto import durable_topics_pb2 as pb
@@ -28,7 +29,6 @@ _CREATE = Rpc(_SERVICE + "CreateTopic", pb.CreateTopicResponse, Retry.WRITE)
 _UPDATE = Rpc(_SERVICE + "UpdateTopic", pb.TopicInfo, Retry.WRITE)
 _DELETE = Rpc(_SERVICE + "DeleteTopic", pb.DeleteTopicResponse, Retry.WRITE)
 _DESCRIBE = Rpc(_SERVICE + "DescribeTopic", pb.TopicInfo)
-_APPEND = Rpc(_SERVICE + "Append", pb.AppendResponse, Retry.WRITE)
 _APPEND_ONCE = Rpc(_SERVICE + "AppendOnce", pb.AppendResponse, Retry.WRITE)
 _FETCH = Rpc(_SERVICE + "Fetch", pb.FetchResponse)
 _COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
@@ -151,8 +151,9 @@ class _Progress:
 class AsyncTopic:
     """A replicated log of messages, with a cursor for each consumer."""
 
-    def __init__(self, connection: Connection, name: str) -> None:
+    def __init__(self, connection: Connection, appender: Appender, name: str) -> None:
         self._connection = connection
+        self._appender = appender
         self._name = name
 
     async def create(
@@ -219,7 +220,7 @@ class AsyncTopic:
         key = to_text(idempotency_key, "idempotency_key")
         request = pb.AppendRequest(topic=self._name, messages=stored, idempotency_key=key)
         if not key:
-            return (await self._connection.write(_APPEND, request, timeout)).sequence
+            return await self._appender.append(request, timeout)
         timeout = await self._connection.require_version(JOBS_VERSION, "an append with an idempotency key", timeout)
         return (await self._connection.call(_APPEND_ONCE, request, timeout)).sequence
 

@@ -16,6 +16,11 @@ def traceparent() -> str:
     return _current.get()
 
 
+def is_sampled() -> bool:
+    parent = traceparent()
+    return bool(parent and int(parent[-1], 16) & 1)
+
+
 @contextlib.contextmanager
 def trace(parent: str | None) -> Iterator[None]:
     """Makes a W3C traceparent the parent of the calls in the block. An empty or malformed one means no parent."""

@@ -95,11 +95,7 @@ export class Caller {
   /** For several calls with one deadline: gives a function that returns the options for the next one. */
   withinDeadline(options: CallOptions): () => CallOptions {
     const deadline = performance.now() + this.timeoutOf(options);
-    return () => {
-      const timeoutMs = deadline - performance.now();
-      if (timeoutMs > 0) return { ...options, timeoutMs };
-      throw new TroupeError("DEADLINE_EXCEEDED", "the call did not finish in time; raise timeoutMs");
-    };
+    return () => ({ ...options, timeoutMs: msUntil(deadline) });
   }
 
   /** Gives a controller that is aborted with `signal` or the client. Its user must abort it when it is done. */
@@ -168,6 +164,13 @@ export class Caller {
     for (const scope of this.scopes) scope.abort(reason);
     for (const transport of this.transports) transport.close();
   }
+}
+
+/** The timeout of a further call within a deadline on the monotonic clock. */
+export function msUntil(deadline: number): number {
+  const timeoutMs = deadline - performance.now();
+  if (timeoutMs > 0) return timeoutMs;
+  throw new TroupeError("DEADLINE_EXCEEDED", "the call did not finish in time; raise timeoutMs");
 }
 
 function policyOf(method: Method<DescMessage, DescMessage>, policy: Policy): Policy {

@@ -1,5 +1,6 @@
 import { ActorRef, type ManagedActorRef, type TypedActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
+import { Appender } from "./appender.js";
 import { Caller, type CallOptions, type Settings } from "./caller.js";
 import { type DeadLetterInfo, listDeadLetters, replayDeadLetters, type Replayed } from "./dead-letters.js";
 import { DurableTopic } from "./durable-topic.js";
@@ -47,7 +48,7 @@ export function settingsOf(options: ClientOptions, name = `browser ${randomId().
 export function newClient(transports: readonly Transport[], options: ClientOptions = {}, name?: string): Client {
   if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
   const caller = new Caller(transports, settingsOf(options, name));
-  return new Client(caller, new Publisher(caller));
+  return new Client(caller, new Publisher(caller), new Appender(caller));
 }
 
 /** A client of one cluster. Make it with `connect`, and share it. */
@@ -58,6 +59,7 @@ export class Client {
   constructor(
     private readonly caller: Caller,
     private readonly publisher: Publisher,
+    private readonly appender: Appender,
   ) {
     this.kv = new Kv(caller);
     this.pubsub = new PubSub(caller, publisher, this);
@@ -65,7 +67,7 @@ export class Client {
 
   /** Gives a view of this client whose calls have this W3C trace context by default. Closing either closes both. */
   withTrace(traceparent: string | undefined): Client {
-    return new Client(this.caller.withTrace(traceparent), this.publisher);
+    return new Client(this.caller.withTrace(traceparent), this.publisher, this.appender);
   }
 
   /** Grants a lease of 1 s to 30 days, and keeps it alive. */
@@ -140,12 +142,12 @@ export class Client {
 
   /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */
   host(types: readonly ActorType[], options: HostOptions = {}): Promise<Service> {
-    return host(this.caller, (caller) => new Client(caller, this.publisher), types, options);
+    return host(this.caller, (caller) => new Client(caller, this.publisher, this.appender), types, options);
   }
 
   /** A handle for the durable topic of this name. It makes no call. */
   topic(name: string): DurableTopic {
-    return new DurableTopic(this.caller, name);
+    return new DurableTopic(this.caller, this.appender, name);
   }
 
   /** A handle for the worker pool of this name. It makes no call. */

@@ -1,3 +1,4 @@
+import type { Appender } from "./appender.js";
 import type { Caller, CallOptions } from "./caller.js";
 import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
 import { hasCode, UnknownOutcomeError } from "./errors.js";
@@ -102,6 +103,7 @@ function infoOf(info: WireInfo): TopicInfo {
 export class DurableTopic {
   constructor(
     private readonly caller: Caller,
+    private readonly appender: Appender,
     readonly name: string,
   ) {}
 
@@ -138,9 +140,10 @@ export class DurableTopic {
       topic: this.name,
       messages: messages.map(({ subject, data }, i) => ({ subject, data: bytes(`messages[${i}].data`, data) })),
     };
-    const { idempotencyKey } = options;
+    const { idempotencyKey, signal, timeoutMs } = options;
     if (!idempotencyKey) {
-      return (await this.caller.write(rpc.append, (requestId) => ({ ...request, requestId }), options)).sequence;
+      const traceparent = this.caller.traceparentOf(options);
+      return this.appender.append(this.name, request.messages, { signal, timeoutMs, traceparent });
     }
     const append = () => this.caller.call(rpc.appendOnce, { ...request, idempotencyKey }, options, { kind: "write" });
     return (await sinceVersion(this.caller, JOBS_VERSION, "an append's idempotencyKey", options, append)).sequence;

@@ -70,8 +70,8 @@ func (l *keyLoad) gets(ctx context.Context, duration time.Duration) (sample, err
 	})
 }
 
-// cppSide asks "troupe-bench client" for runs; see bench/kv/client_driver.h.
-func cppSide(driver *process, cluster *troupeCluster, call string) side {
+// driverSide asks another process for runs, in the protocol of bench/kv/client_driver.h.
+func driverSide(name string, driver *process, cluster *troupeCluster, call string) side {
 	run := func(ctx context.Context, duration time.Duration) (s sample, err error) {
 		before, err := driver.awaitReady(ctx)
 		if err != nil {
@@ -89,12 +89,12 @@ func cppSide(driver *process, cluster *troupeCluster, call string) side {
 		}
 		var seconds float64
 		if _, err := fmt.Sscan(output[len(before):], &s.operations, &seconds, &s.p50, &s.p99); err != nil {
-			return s, fmt.Errorf("troupe-bench printed %q", tail(output[len(before):]))
+			return s, fmt.Errorf("%s printed %q", driver.name, tail(output[len(before):]))
 		}
 		s.elapsed = time.Duration(seconds * float64(time.Second))
 		return s, nil
 	}
-	return side{name: "cpp", servers: cluster.nodes, clients: []*process{driver}, run: run}
+	return side{name: name, servers: cluster.nodes, clients: []*process{driver}, run: run}
 }
 
 func measureGoSDK(ctx context.Context, b *bench) error {
@@ -116,10 +116,10 @@ func measureGoSDK(ctx context.Context, b *bench) error {
 		return err
 	}
 	err = b.compare(ctx, comparison{name: "go_get", sides: []side{
-		{name: "go", servers: cluster.nodes, run: load.gets}, cppSide(driver, cluster, "get")}})
+		{name: "go", servers: cluster.nodes, run: load.gets}, driverSide("cpp", driver, cluster, "get")}})
 	if err != nil {
 		return err
 	}
 	return b.compare(ctx, comparison{name: "go_set", sides: []side{
-		{name: "go", servers: cluster.nodes, run: load.sets, check: load.checkSets}, cppSide(driver, cluster, "set")}})
+		{name: "go", servers: cluster.nodes, run: load.sets, check: load.checkSets}, driverSide("cpp", driver, cluster, "set")}})
 }

@@ -28,6 +28,7 @@ var parts = []part{
 	{"pubsub_1", func(ctx context.Context, b *bench) error { return measurePubSub(ctx, b, 1) }},
 	{"pubsub_32", func(ctx context.Context, b *bench) error { return measurePubSub(ctx, b, 32) }},
 	{"topic", measureTopic},
+	{"appends", measureAppends},
 	{"pool", measurePool},
 	{"actor", measureActor},
 	{"go", measureGoSDK},

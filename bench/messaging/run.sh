@@ -23,8 +23,9 @@ bench_messaging() {
   if [[ $with_peers == yes ]]; then
     begin peers
     mkdir -p "$to"
-    rm -f "$to"/{nats,typescript,restate}.version
+    rm -f "$to"/{nats,python,typescript,restate}.version
     compile_peer nats "$(command -v go)" 'Go is not installed'
+    compile_peer python "$(command -v python3)" 'Python is not installed'
     compile_peer typescript "$(command -v npm)" 'Node.js is not installed'
     compile_peer restate "$to/typescript.version" 'it needs the TypeScript handler'
     finish ok "${versions:-none}"
@@ -43,6 +44,18 @@ build_nats() {
   "$to/nats_peer" --version | sed -n 's/^nats-server: v/NATS /p' | grep .
 }
 
+# The peer is a virtual environment with the current grpcio and protobuf. The SDK runs from the source tree.
+build_python() {
+  local python=$to/python_peer/bin/python
+  if [[ $install == yes ]]; then
+    python3 -m venv "$to/python_peer" >&2 && "$python" -m pip install --quiet grpcio protobuf >&2 || return
+  fi
+  printf '#!/usr/bin/env bash\nPYTHONPATH=%q exec %q -B %q "$@"\n' \
+    "$PWD/clients/python" "$python" "$from/handlers/producer.py" >"$to/python_peer_producer" &&
+    chmod +x "$to/python_peer_producer" &&
+    "$python" -c 'import grpc, platform; print("Python", platform.python_version(), "with grpcio", grpc.__version__)'
+}
+
 # Compiles the SDK every time, since it is what is measured.
 build_typescript() {
   local sdk=$PWD/clients/typescript
@@ -52,6 +65,7 @@ build_typescript() {
     echo '{"type": "module"}' >"$to/typescript/package.json" &&
     ln -sfn "$sdk" "$to/typescript/node_modules/@troupe/client" &&
     compile_handler troupe "$to/typescript" "$to/typescript_peer" &&
+    compile_handler producer "$to/typescript" "$to/typescript_peer_producer" &&
     echo "Node.js $(node --version | tr -d v)"
 }
 

@@ -102,11 +102,7 @@ void RowReader::Visit(const std::string& prefix, const KeyBounds& bounds, RowVis
     if (go_on && !overwritten) go_on = emit(row_key, value);
     return go_on;
   };
-  static const bool off = getenv("XX_NOVISIT");
-  if (off)
-    status_.Update(view_->StateView::VisitSystemRows(SystemKind::kEtcd, from, end, emit_stored));
-  else
-    status_.Update(view_->VisitSystemRows(SystemKind::kEtcd, from, end, emit_stored));
+  status_.Update(view_->VisitSystemRows(SystemKind::kEtcd, from, end, emit_stored));
   if (go_on) emit_writes_before(end);
 }
 

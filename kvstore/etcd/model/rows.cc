@@ -100,8 +100,6 @@ std::optional<KeyMetadata> DecodeMetadata(std::string_view row) {
 }
 
 std::string EncodeLatest(const KeyMetadata& metadata, std::string_view value) {
-  static const bool off = getenv("XX_NOINLINE");
-  if (off) value = {};  // XX_
   if (value.size() > kMaxInlineValueBytes) value = {};
   std::string row;
   row.reserve(kMetadataBytes + value.size());

@@ -153,8 +153,6 @@ void KeyspaceHost::Read(ShardId shard, const ConfirmedState& confirmed, const st
 }
 
 std::shared_ptr<const EtcdHead> KeyspaceHost::KnownHead(const ServePage& page) const {
-  static const bool off = getenv("XX_NOHEAD");
-  if (off) return nullptr;  // XX_
   MutexLock lock(mutex_);
   if (!Leads(page.shard, page.term)) return nullptr;
   const auto& keyspaces = shards_.at(page.shard).keyspaces;

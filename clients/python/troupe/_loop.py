@@ -48,6 +48,26 @@ class _Loop:
         return answered.wait(_MAX_LAG)
 
 
+class _Completion:
+    """Lets one thread wait for a future, at less cost than `concurrent.futures.wait`.
+
+    Waiting in `Future.exception` would confuse its TimeoutError with one from a signal handler.
+    """
+
+    def __init__(self, future: concurrent.futures.Future[Any]) -> None:
+        self._pending = threading.Lock()
+        self._pending.acquire()
+        future.add_done_callback(lambda _: self._pending.release())
+
+    def wait(self, timeout: float) -> bool:
+        # A signal does not end a wait if it comes just before it, or to another thread. Its handler runs between waits.
+        deadline = time.monotonic() + timeout
+        while not self._pending.acquire(timeout=min(max(deadline - time.monotonic(), 0), _MAX_LAG)):
+            if time.monotonic() >= deadline:
+                return False
+        return True
+
+
 # All clients share one loop, because the loops of a process compete for gRPC's events.
 _shared: _Loop | None = None
 # A signal handler may make a call while its thread holds this.
@@ -90,6 +110,7 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
         work.close()
         raise
     future: concurrent.futures.Future[R] = concurrent.futures.Future()
+    completion = _Completion(future)
     task: asyncio.Task[None] | None = None
 
     async def complete() -> None:
@@ -119,7 +140,7 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
     try:
         shared.loop.call_soon_threadsafe(begin)
         patience = max(timeout, 0)
-        while not _ends_within(future, patience):
+        while not completion.wait(patience):
             if not shared.responds() and not future.done():
                 if future.cancel():
                     raise DeadlineExceededError(f"nothing was done: {_BLOCKED}")
@@ -131,16 +152,6 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[
         shared.loop.call_soon_threadsafe(abandon)
         raise
     return future.result()
-
-
-def _ends_within(future: concurrent.futures.Future[Any], timeout: float) -> bool:
-    # A signal does not end a wait if it comes just before it, or to another thread. Its handler runs between two waits.
-    deadline = time.monotonic() + timeout
-    # Waiting in Future.exception would confuse its TimeoutError with one from a signal handler.
-    while not concurrent.futures.wait([future], min(max(deadline - time.monotonic(), 0), _MAX_LAG)).done:
-        if time.monotonic() >= deadline:
-            return False
-    return True
 
 
 async def _discard(result: Any) -> None:

@@ -1,6 +1,7 @@
 #include "bench/kv/cluster_benchmark.h"
 
 #include <algorithm>
+#include <future>
 #include <iostream>
 #include <iterator>
 #include <memory>
@@ -228,12 +229,11 @@ class ClusterBenchmark {
     run_.results.Add("kv3.form_3.s", absl::ToDoubleSeconds(absl::Now() - third_began), "s");
     run_.results.Flush();
     ClusterClients clients(run_, nodes, "kv3");
-    if (absl::Status prepared = clients.Prepare(StoredKeys()); !prepared.ok()) return prepared;
+    status = config_.baseline_node.empty() ? clients.Prepare(StoredKeys()) : MeasureBuilds(here, nodes, clients);
+    if (!status.ok()) return status;
     if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(run_, nodes);
     if (config_.watched) return MeasureWatched(run_, nodes);
-    if (!wanted_.empty()) {
-      status = config_.baseline_node.empty() ? MeasureCalls(here, nodes, clients) : MeasureBuilds(here, nodes, clients);
-    }
+    if (config_.baseline_node.empty()) status = MeasureCalls(here, nodes, clients);
     nodes.SetFrozen(false);
     run_.results.Flush();
     return status.ok() ? MeasureOutages(run_, nodes) : status;
@@ -269,7 +269,10 @@ class ClusterBenchmark {
     TroupeCluster baseline(here, {.baseline = true});
     if (absl::Status started = baseline.StartHealthy(); !started.ok()) return started;
     ClusterClients theirs(run_, baseline, "baseline");
-    absl::Status status = theirs.Prepare(StoredKeys());
+    // Both at once, or only one would still be flushing its keys during the first run.
+    std::future<absl::Status> prepared = std::async(std::launch::async, [&] { return theirs.Prepare(StoredKeys()); });
+    absl::Status status = clients.Prepare(StoredKeys());
+    status.Update(prepared.get());
     for (int run = 0; run < config_.runs; ++run) {
       for (const Calls& calls : wanted_) {
         if (status.ok()) status = nodes.AwaitLeaders();

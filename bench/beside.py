@@ -6,6 +6,8 @@ A machine's speed can change within a second, so each round measures both as clo
   kv            starts three nodes of each build, and loads both clusters at the same time with equally many requests.
                 What counts is the nodes' CPU time per request, and the median latency.
   actors, raft  would take each other's cores, so one program runs for some milliseconds in one build, then in the other.
+  --one-core    runs those on one core at the same time instead. That is far more precise, but doubles the times, and
+                hides what happens between workers.
 
 The builds change places in every round. Nothing is compared across rounds. Of each figure it prints
 
@@ -29,6 +31,7 @@ import statistics
 import subprocess
 import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from decimal import Decimal
 from typing import NamedTuple
 
@@ -37,6 +40,7 @@ LOWER_IS_BETTER = {"ns", "us", "ms", "s", "bytes", "MiB", "%"}
 HIGHER_IS_BETTER = {"1/s", "ops/s", "events/s", "ratio", "x"}
 # For each suite, the --seconds of troupe-bench.
 SECONDS = {"actors": 0.05, "kv": 3, "raft": 0.05}
+SECONDS_ON_ONE_CORE = 1.5  # many of the scheduler's time slices
 # Without --rounds, each program has at least so many rounds, and more until it has had so much time.
 LEAST_ROUNDS = 10
 SECONDS_OF_PROGRAM = 15
@@ -147,16 +151,20 @@ class Comparison:
 
     def measure(self):
         only = self.arguments.only
+        local_round = self.take_turns
+        if self.arguments.one_core:
+            os.sched_setaffinity(0, {max(os.sched_getaffinity(0))})  # the programs inherit it
+            local_round = self.run_together
         if self.arguments.suite == "kv":
             self.repeat(self.load_clusters, ["kv3." + name.removeprefix("kv3.") for name in only or KV_WORKLOADS])
         elif self.arguments.suite == "raft":
-            self.repeat(self.take_turns, [])  # it has one program
+            self.repeat(local_round, [])  # it has one program
             wanted = tuple("raft.%s." % name.removeprefix("raft.") for name in only) or ""
             self.figures = {name: figure for name, figure in self.figures.items() if (name + ".").startswith(wanted)}
         else:
             # One run gives a program's figure together with that for one worker.
             for program in dict.fromkeys(name.removesuffix(".w1") for name in self.run("new", only, "--quick")):
-                self.repeat(self.take_turns, [program])
+                self.repeat(local_round, [program])
         if not any(figure.old and figure.new for figure in self.figures.values()):
             raise Failure("no figure is there on both sides, so there is nothing to compare")
 
@@ -177,6 +185,11 @@ class Comparison:
 
     def take_turns(self, first, second, only):
         return self.run(first, only), self.run(second, only)
+
+    def run_together(self, first, second, only):
+        with ThreadPoolExecutor() as pool:
+            other = pool.submit(self.run, second, only)
+            return self.run(first, only), other.result()
 
     def load_clusters(self, first, second, only):
         found = self.run("new", only, "--nodes=3", "--keys=100000",
@@ -270,7 +283,7 @@ def commit_of(name):
 class Parser(argparse.ArgumentParser):
     def error(self, message):
         raise Failure("%s; with --beside there are: %s" % (message, " ".join(
-            "--" + flag for flag in ("rounds=N", "seconds=N", "only=NAME[,NAME]", "json", "quick"))), 2)
+            "--" + flag for flag in ("rounds=N", "seconds=N", "only=NAME[,NAME]", "json", "quick", "one-core"))), 2)
 
 
 def number_in(kind, least, most):
@@ -290,14 +303,16 @@ def parse(words):
     parser.add_argument("--rounds", type=number_in(int, 3, 10000))
     parser.add_argument("--seconds", type=number_in(float, 0.05, 60))
     parser.add_argument("--only", default="")
-    for flag in ("--json", "--quick"):
+    for flag in ("--json", "--quick", "--one-core"):
         parser.add_argument(flag, action="store_true")
     for directory in ("--old", "--new"):
         parser.add_argument(directory)
     arguments = parser.parse_args(words)
     if arguments.quick and arguments.suite != "actors":
         parser.error("--quick: belongs to actors")
-    arguments.seconds = arguments.seconds or SECONDS[arguments.suite]
+    if arguments.one_core and arguments.suite == "kv":
+        parser.error("--one-core: belongs to actors and raft")
+    arguments.seconds = arguments.seconds or (SECONDS_ON_ONE_CORE if arguments.one_core else SECONDS[arguments.suite])
     arguments.only = [name for name in arguments.only.split(",") if name]
     return arguments
 

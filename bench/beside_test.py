@@ -177,6 +177,15 @@ class ProgramTest(unittest.TestCase):
         self.assertEqual([call.split()[-1] for call in self.calls("old")],
                          ["--only=actors.a.ns"] * 10 + ["--only=actors.b.per_s"] * 10)
 
+    def test_on_one_core_both_programs_run_at_once(self):
+        os.mkfifo(self.home / "meeting")
+        for side, meet in (("old", "echo >../meeting"), ("new", "cat ../meeting >/dev/null")):
+            (self.home / side / "troupe-bench").write_text(f"{BENCH}{meet}\ngrep Cpus_allowed_list /proc/$$/status >cpus")
+        done = self.call("--one-core")
+        self.assertEqual(done.returncode, 0, done)
+        for side in ("old", "new"):
+            self.assertEqual((self.home / side / "cpus").read_text().split()[1], str(max(os.sched_getaffinity(0))))
+
     def test_one_client_loads_both_clusters_which_change_places(self):
         (self.home / "new/troupe-bench").write_text(CLUSTER_BENCH)
         done = self.call("--only=set_64", suite="kv")

@@ -1,8 +1,7 @@
 // The dialling side of LinkService, on the asynchronous API of grpc++.
 //
-// The sender's thread starts a write, and usually completes it. Each lane has one completion queue, whose thread
-// delivers the received frames itself: passing them to the lane's loop would cost a wake-up per batch.
-#include <grpcpp/alarm.h>
+// The sender's thread starts a write. Each lane has one completion queue, whose thread delivers the received frames
+// itself: passing them to the lane's loop would cost a wake-up per batch.
 #include <grpcpp/generic/generic_stub.h>
 #include <grpcpp/grpcpp.h>
 #include <netdb.h>
@@ -11,7 +10,6 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
-#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -67,23 +65,13 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
  public:
   // The completion queue's tag. A stream has at most one reading and one writing operation in flight.
   struct Operation {
-    // Hands a completion that another thread has caught to the queue's thread.
-    void Requeue(bool ok) {
-      requeued_ok = ok;
-      alarm.Set(&connection->queue_, gpr_inf_past(GPR_CLOCK_MONOTONIC), this);
-    }
-    void Complete(bool ok) { (connection->*done)(std::exchange(requeued_ok, std::nullopt).value_or(ok)); }
-
     DialledConnection* connection;
     void (DialledConnection::*done)(bool ok);
-    std::optional<bool> requeued_ok = {};
-    grpc::Alarm alarm = {};
   };
 
   DialledConnection(const SocketAddress& address, const TlsContext* tls, Lane lane, grpc::CompletionQueue& queue,
                     EventLoop& loop)
       : loop_(loop),
-        queue_(queue),
         tls_(tls != nullptr),
         stub_(ChannelTo(address, tls)),
         stream_(stub_.PrepareCall(&context_, LinkMethodName(lane), &queue)) {}
@@ -111,7 +99,7 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
     if (writing_) return queued_.empty();
     const Write write = TakeWrite();
     lock.Unlock();
-    WriteWithoutWakeup(write);
+    StartWrite(write);
     return true;
   }
 
@@ -172,28 +160,6 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
     if (!write.batch.empty()) stream_->Write(grpc::ByteBuffer(write.batch.data(), write.batch.size()), &written_);
   }
 
-  // Most writes complete within the call that starts them. gRPC's thread-local cache catches the first completion on
-  // this thread, which would otherwise wake the queue's thread. Unlike DoThenAsyncNext, this never polls the queue.
-  void WriteWithoutWakeup(const Write& write) {
-    static const bool xx = getenv("XX_NOCACHE");
-    if (xx) return StartWrite(write);
-    grpc_completion_queue_thread_local_cache_init(queue_.cq());
-    StartWrite(write);
-    void* tag = nullptr;
-    int success = 0;
-    if (grpc_completion_queue_thread_local_cache_flush(queue_.cq(), &tag, &success) == 0) return;
-    bool ok = success != 0;
-    if (!static_cast<grpc::internal::CompletionQueueTag*>(tag)->FinalizeResult(&tag, &ok)) return;
-    if (tag != &written_ || !ok || !TryEndWrite()) static_cast<Operation*>(tag)->Requeue(ok);
-  }
-
-  // Returns false if more has to follow the write, which is left to the queue's thread.
-  bool TryEndWrite() {
-    MutexLock lock(mutex_);
-    writing_ = !queued_.empty() || ending_ || finished_;
-    return !writing_;
-  }
-
   void OnStarted(bool ok) {
     connected_ = ok;
     OnWritten(ok);
@@ -226,11 +192,8 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
         self->ResumeReading();
       });
     }
-    static const int xx = getenv("XX_ORDER") ? atoi(getenv("XX_ORDER")) : 0;
-    if (xx < 0) stream_->Read(&received_, &read_);
     ReportMessages();
-    for (int i = 0; i < xx; ++i) std::this_thread::yield();
-    if (xx >= 0) stream_->Read(&received_, &read_);
+    stream_->Read(&received_, &read_);
   }
 
   void OnFinished(bool /*ok*/) {
@@ -275,7 +238,6 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   }
 
   EventLoop& loop_;
-  grpc::CompletionQueue& queue_;
   const bool tls_;
   RemotePeer peer_;  // set before the first message is reported
   grpc::GenericStub stub_;
@@ -344,9 +306,8 @@ class GrpcDialer final : public LaneDialer {
     void* tag = nullptr;
     bool ok = false;
     while (queue_->Next(&tag, &ok)) {
-      auto& operation = *static_cast<DialledConnection::Operation*>(tag);
-      DialledConnection* const connection = operation.connection;
-      operation.Complete(ok);
+      const auto [connection, done] = *static_cast<DialledConnection::Operation*>(tag);
+      (connection->*done)(ok);
       if (!connection->done()) continue;
       const std::shared_ptr<DialledConnection> last = connection->shared_from_this();
       MutexLock lock(mutex_);

@@ -217,7 +217,6 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
 }
 
 void TuneGrpc() {
-  if (getenv("XX_NOTUNE")) return;
   absl::SetMutexDeadlockDetectionMode(absl::OnDeadlockCycle::kIgnore);
   // By default the threads of all lanes take turns at one epoll set, and wake each other for every message. With poll,
   // each waits for its own sockets.

@@ -2,7 +2,10 @@
 
 import claims
 import node
+import tls_cluster
 from lanes import await_connections, connections
+
+from troupe.kv.v1 import kv_pb2
 
 
 class LinksTest(node.NodeTest):
@@ -17,6 +20,43 @@ class LinksTest(node.NodeTest):
             member.start(listen=member.address)
             self.await_copies(members[0])
             await_connections(members, only_grpc)
+
+
+class PeerTransportTest(tls_cluster.TlsTest):
+    def switch_node_by_node(self, start):
+        addresses = {name: node.lasting_address() for name in ("n1", "n2")}
+        members = {}
+
+        def restart(name, transport):
+            if name in members:
+                members[name].stop()
+            role = ["--shards=1", "--replicas=1"] if name == "n1" else ["--storage=off", "--join=" + addresses["n1"]]
+            metrics = node.lasting_address()
+            flags = [*role, "--peer-transport=" + transport, "--metrics-listen=" + metrics]
+            members[name] = start(*flags, name=name, listen=addresses[name])
+            members[name].http_address = metrics  # it needs no TLS
+
+        def forward_a_write():
+            members["n2"].kv.Set(kv_pb2.SetRequest(key=b"key", value=b"value"), timeout=node.DEADLINE)
+
+        def await_protocol(expected):
+            for lane in ("actors", "control"):
+                node.wait_until(f"{lane} has {expected}", lambda: connections(members["n1"], lane) == expected)
+
+        restart("n1", "grpc")
+        restart("n2", "tcp")
+        forward_a_write()
+        restart("n1", "tcp")
+        forward_a_write()
+        await_protocol({"grpc": 0, "tcp": 1})
+        restart("n2", "grpc")
+        forward_a_write()
+
+    def test_nodes_switch_one_at_a_time(self):
+        self.switch_node_by_node(self.start_node)
+
+    def test_nodes_with_tls_switch_one_at_a_time(self):
+        self.switch_node_by_node(self.start_tls_node)
 
 
 if __name__ == "__main__":

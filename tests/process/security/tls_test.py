@@ -197,6 +197,8 @@ class PeerTest(tls_peers.OpenSslTest):
             "no-downgrade": (n1, (other.issue("no-downgrade"), [other]), ["--tls-mode=transitional"], UNTRUSTED),
             "secure": (plaintext, (), [], "it does not use TLS"),
             "insecure": (required, None, [], "requires TLS"),
+            "secure-tcp": (plaintext, (), ["--peer-transport=tcp"], "it does not use TLS"),
+            "insecure-tcp": (required, None, ["--peer-transport=tcp"], "TLS is required; start every node with"),
         }
         waiting = []
         for name, (seed, files, flags, cause) in cases.items():

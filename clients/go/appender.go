@@ -50,6 +50,8 @@ type appendBatch struct {
 	start, done chan struct{}
 	sequence    uint64
 	err         error
+	// The callers that have neither left nor woken up to the result.
+	asleep sync.WaitGroup
 }
 
 type sharedAppend struct {
@@ -139,6 +141,7 @@ func (b *appendBatch) tryAdd(call *sharedAppend) bool {
 	b.messages += call.messages
 	b.bytes += len(call.encoded)
 	b.waiting++
+	b.asleep.Add(1)
 	return true
 }
 
@@ -165,6 +168,7 @@ func (a *appender) endRequest(topic DurableTopic) {
 
 // await returns nil when the batch has its result, or the error of a call that has left it.
 func (a *appender) await(ctx context.Context, batch *appendBatch, call *sharedAppend) error {
+	defer batch.asleep.Done()
 	select {
 	case <-batch.done:
 		return nil
@@ -209,9 +213,9 @@ func (a *appender) run(topic DurableTopic, batch *appendBatch) {
 	runtime.Gosched()
 	a.send(topic, batch)
 	close(batch.done)
-	// Otherwise the first caller to append again would go alone, and the others would wait for it.
+	// Otherwise the first callers to append again would take a commit of their own, and the others would wait for it.
 	if len(batch.appends) > 1 {
-		runtime.Gosched()
+		batch.asleep.Wait()
 	}
 	a.endRequest(topic)
 }

@@ -141,6 +141,30 @@ func TestConcurrentAppendsTakeEffectOnceAtTheirSequenceNumbers(t *testing.T) {
 	}
 }
 
+func TestASharedRequestCountsUntilAllItsCallersHaveWoken(t *testing.T) {
+	topic, deadline := busyTopic(t, &fakeLog{}), time.Now().Add(maxWriteTime)
+	a := &topic.client.appender
+	requests := func() int {
+		a.mutex.Lock()
+		defer a.mutex.Unlock()
+		return a.topics[topic.name].requests
+	}
+	ctx, _ := withDeadline(t, deadline)
+	batch, send := heldBatch(topic, deadline)
+	slow := &sharedAppend{deadline: deadline}
+	a.join(topic, slow)
+	quick := joinBatch(t, ctx, topic, batch, Record{Subject: "a"})
+	send()
+	next(t, quick)
+	// The slow caller does not block the next batch.
+	must(topic.Append(ctx, Record{Subject: "b"}))
+	await(t, "the held and the shared request are left", func() bool { return requests() == 2 })
+	if err := a.await(ctx, batch, slow); err != nil {
+		t.Error(err)
+	}
+	await(t, "the shared request has ended", func() bool { return requests() == 1 })
+}
+
 func TestAnInvalidAppendFailsAlone(t *testing.T) {
 	log := &fakeLog{}
 	topic, deadline := busyTopic(t, log), time.Now().Add(silenceLimit)

@@ -62,6 +62,11 @@ class Activation {
   void Load(LoadedActor actor, bool in_process = false);
   void set_instance(InstanceRef instance) { turns_.set_instance(std::move(instance)); }
   void Add(WaitingCall&& call) { calls_.Add(std::move(call)); }
+  // For a new activation, whose first call is at its host already; see BatchOfDirectCall. OnTurns must follow.
+  void AdoptDirectCall(WaitingCall&& call) {
+    calls_.Add(std::move(call));
+    turns_.AdoptDirectCall();
+  }
   // `row_ms` is the time of a row in the due index, which is deleted if the head does not name it; or 0.
   void Wake(int64_t row_ms) { woken_by_ = row_ms; }
   void OnRead(const RowRead& read, ActorRecord::Row row) { record_.OnRead(read, std::move(row)); }

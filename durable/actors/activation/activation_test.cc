@@ -12,6 +12,7 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/journal_rows.h"
 #include "durable/actors/lru_table.h"
+#include "durable/actors/owner/activation_table.h"
 #include "durable/actors/owner/due_window.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
@@ -211,6 +212,80 @@ TEST_F(ActivationTest, OnlyTheCallsOfTheCommitInFlightHaveAnUnknownOutcome) {
   EXPECT_EQ(DeliveryIn(0), CallError::MAYBE_DELIVERED);
   EXPECT_EQ(DeliveryIn(1), CallError::NOT_DELIVERED);
   EXPECT_EQ(DeliveryIn(2), CallError::NOT_DELIVERED);
+}
+
+class DirectCallTest : public ::testing::Test {
+ protected:
+  static constexpr ActorTime kNow{1000, 1000};
+
+  WaitingCall Ask(const std::string& text) {
+    pb::OwnerCall call;
+    call.mutable_call()->set_actor(name_);
+    call.mutable_call()->set_json(text);
+    auto [future, reply] = MakeFuture<actor::v1::Reply>();
+    std::move(future).Then([this, text](const CallResult& result) { replies_ += text + (result.ok() ? "+" : "-"); });
+    return {std::move(call), std::move(reply)};
+  }
+
+  pb::TurnBatch AskDirectly(const std::string& text) {
+    WaitingCall& ask = table_.BeginDirect(name_)->ask = Ask(text);
+    return BatchOfDirectCall(ask, table_.identity(), kNow.wall_ms);
+  }
+
+  Activation& activation() { return table_.Use(name_, /*durable=*/false).actor->activation; }
+
+  void FinishTurn() {
+    activation().CheckInvariants(kNow);
+    pb::TurnResults results;
+    results.add_results()->mutable_outcome()->mutable_reply();
+    activation().OnTurns(std::move(results), kNow);
+  }
+
+  const std::string name_ = "a:1";
+  std::string replies_;
+  TypeStatsTable stats_;
+  ActorMemory memory_{1 << 20};
+  ActivationTable table_{/*owner=*/7, OwnerSettings(), stats_, memory_};
+};
+
+TEST_F(DirectCallTest, HasTheBatchThatAnActivationWouldForm) {
+  const pb::TurnBatch direct = AskDirectly("a");
+  EXPECT_TRUE(table_.EndDirect(name_).has_value());
+  table_.identity().last_number = 0;
+  activation().Add(Ask("a"));
+  EXPECT_EQ(activation().Advance(kNow).turns.value().DebugString(), direct.DebugString());
+}
+
+TEST_F(DirectCallTest, TheNextCallWaitsForIt) {
+  AskDirectly("a");
+  EXPECT_EQ(table_.at_work(), 1U);
+  EXPECT_EQ(table_.BeginDirect(name_), nullptr);
+  activation().Add(Ask("b"));
+  EXPECT_FALSE(activation().Advance(kNow).turns.has_value());
+  EXPECT_EQ(table_.BeginDirect(name_), nullptr);
+  EXPECT_FALSE(table_.EndDirect(name_).has_value());
+  FinishTurn();
+  EXPECT_EQ(activation().Advance(kNow).turns.value().turns(0).call().json(), "b");
+  EXPECT_EQ(replies_, "a+");
+}
+
+TEST_F(DirectCallTest, ADeposedOwnerAwaitsItsResult) {
+  AskDirectly("a");
+  table_.AdoptAllDirect();
+  EXPECT_TRUE(table_.busy().contains(name_));
+  activation().Add(Ask("b"));
+  EXPECT_TRUE(activation().Advance(kNow, {.deposed = true}).withdraws);
+  FinishTurn();
+  activation().Advance(kNow, {.deposed = true});
+  EXPECT_EQ(replies_, "a+b-");
+}
+
+TEST_F(DirectCallTest, AnActorThatMayHaveRunElsewhereGetsNone) {
+  AskDirectly("a");
+  activation().OnTurns(CrashError("lost"), kNow);
+  table_.Retire(table_.Use(name_, /*durable=*/false).actor, Instant());
+  EXPECT_EQ(table_.at_work(), 0U);
+  EXPECT_EQ(table_.BeginDirect(name_), nullptr);
 }
 
 }  // namespace

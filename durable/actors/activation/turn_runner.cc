@@ -50,7 +50,11 @@ AskId CrashKeyOf(const actor::v1::Call& call) {
   return {XXH3_64bits_withSeed(call.actor().data(), call.actor().size(), id.first), id.second};
 }
 
-void AddAskTurn(pb::TurnBatch& batch, const pb::OwnerCall& ask, AskId id) {
+void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner) {
+  if (!std::exchange(waiting.at_host, true)) waiting.number = ++owner.last_number;
+  const pb::OwnerCall& ask = waiting.call;
+  // Only an actor that is not durable gets asks without an ID, and those never run twice.
+  const AskId id = StableIdOf(ask.call()).value_or(AskId(owner.token, waiting.number));
   pb::TurnBatch::Turn& turn = *batch.add_turns();
   *turn.mutable_call() = PayloadOf(ask.call());
   turn.set_read_only(ask.read_only());
@@ -58,6 +62,10 @@ void AddAskTurn(pb::TurnBatch& batch, const pb::OwnerCall& ask, AskId id) {
   turn.set_id_low(id.second);
   if (!ask.sender().empty()) turn.set_sender(ask.sender());
   if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
+  if (const auto name = ShortNameOf(ask.call().actor());
+      name.has_value() && owner.settings.cluster_version >= kProgressVersion) {
+    turn.set_id(MessageIdOf(*name, turn));
+  }
 }
 
 int ClosenessOf(const pb::TurnResults& refusal) {
@@ -69,6 +77,25 @@ int ClosenessOf(const pb::TurnResults& refusal) {
 }
 
 }  // namespace
+
+pb::TurnBatch BatchOfDirectCall(WaitingCall& call, OwnerIdentity& owner, int64_t wall_ms) {
+  pb::TurnBatch wire;
+  AddAskTurn(wire, call, owner);
+  wire.set_actor(call.call.call().actor());
+  wire.set_owner(owner.token);
+  wire.set_awaited(true);
+  wire.set_resumable(true);
+  wire.set_movable(true);
+  wire.set_committed(true);
+  wire.set_time_ms(wall_ms);
+  return wire;
+}
+
+void TurnRunner::AdoptDirectCall() {
+  batch_.turns.push_back({false, calls_.asks().front().number});
+  batch_.priority = kAskPriority;
+  phase_ = Phase::kAtHost;
+}
 
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool checks_state) {
   const bool resumes = phase_ == Phase::kApplying && applied_ == results_.results_size();
@@ -216,13 +243,7 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::
   const bool suspect = crashes != owner_.crashes.end();
   if (suspect && !batch.turns.empty()) return false;
   if (suspect) batch.crashes = crashes->second;
-  if (!std::exchange(ask->at_host, true)) ask->number = ++owner_.last_number;
-  // Only an actor that is not durable gets asks without an ID, and those never run twice.
-  AddAskTurn(wire, ask->call, StableIdOf(ask->call.call()).value_or(AskId(owner_.token, ask->number)));
-  if (const auto name = ShortNameOf(record_.name());
-      name.has_value() && owner_.settings.cluster_version >= kProgressVersion) {
-    wire.mutable_turns()->rbegin()->set_id(MessageIdOf(*name, *wire.turns().rbegin()));
-  }
+  AddAskTurn(wire, *ask, owner_);
   batch.turns.push_back({false, (ask++)->number});
   return !suspect;
 }

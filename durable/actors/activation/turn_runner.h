@@ -37,6 +37,9 @@ struct InstanceRef {
   uint64_t idle_timeout_ms = 0;
 };
 
+// The batch that an idle TurnRunner would form for this call of an actor that is not durable.
+pb::TurnBatch BatchOfDirectCall(WaitingCall& call, OwnerIdentity& owner, int64_t wall_ms);
+
 class TurnRunner {
  public:
   TurnRunner(bool durable, OwnerIdentity& owner, ActorRecord& record, WaitingCalls& calls, Inbox& inbox,
@@ -47,6 +50,8 @@ class TurnRunner {
   // The next turns, or the request for further results of the last ones. With `checks_state`, a suspended actor that
   // has no turn to run has a host try to load its state.
   std::optional<pb::TurnBatch> NextBatch(const ActorTime& now, bool checks_state);
+  // The only waiting call is at its host already, in the BatchOfDirectCall.
+  void AdoptDirectCall();
   // True once for a batch that may be waiting for a place under needs that have changed.
   bool TakeWithdrawal();
   void OnResults(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now);

@@ -22,9 +22,13 @@ bool HasReceipt(const pb::OwnerCall& call) {
 
 }  // namespace
 
+size_t WaitingCall::BytesOf(const pb::OwnerCall& call) {
+  const size_t payload = call.messages().empty() ? PayloadBytes(call.call()) : call.ByteSizeLong();
+  return payload + call.call().traceparent().size() + call.call().tracestate().size();
+}
+
 void WaitingCalls::Add(WaitingCall&& call) {
-  call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
-  call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
+  call.bytes = WaitingCall::BytesOf(call.call);
   // Clients cannot crowd out the calls that accepted messages need, nor a deletion.
   const pb::OwnerCall::Kind kind = call.call.kind();
   const size_t shares =

@@ -34,6 +34,8 @@ struct WaitingCall {
   bool at_host = false;
   bool failed_in_cycle = false;
 
+  // What counts towards kMaxQueueBytes.
+  static size_t BytesOf(const pb::OwnerCall& call);
   // The tell of an actor that is not durable is acknowledged when it arrives.
   bool abandoned() const { return !reply.awaited() && (call.durable() || call.kind() != pb::OwnerCall::TELL); }
 };

@@ -13,6 +13,7 @@ constexpr size_t kHostIdBytes = 96;
 }  // namespace
 
 ActivationTable::Found ActivationTable::Use(const std::string& name, bool durable) {
+  AdoptDirect(name);
   std::shared_ptr<OwnedActor>& actor = busy_[name];
   if (actor != nullptr) return {.actor = actor};
   std::optional<Cached> cached = (durable ? idle_ : volatile_).Take(name);
@@ -58,6 +59,31 @@ void ActivationTable::Evict(Instant now) {
       }
     }
   }
+}
+
+DirectCall* ActivationTable::BeginDirect(const std::string& name) {
+  if (busy_.contains(name) || volatile_.Find(name) != nullptr) return nullptr;
+  const auto [entry, is_new] = direct_.try_emplace(name);
+  return is_new ? &entry->second : nullptr;
+}
+
+std::optional<Reply<actor::v1::Reply>> ActivationTable::EndDirect(const std::string& name) {
+  const auto direct = direct_.extract(name);
+  if (direct.empty()) return std::nullopt;
+  return std::move(direct.mapped().ask.reply);
+}
+
+void ActivationTable::AdoptDirect(const std::string& name) {
+  const auto direct = direct_.extract(name);
+  if (direct.empty()) return;
+  auto actor = std::make_shared<OwnedActor>(name, /*durable=*/false, owner_, stats_.Of(TypeOfActor(name)));
+  actor->target = std::move(direct.mapped().target);
+  actor->activation.AdoptDirectCall(std::move(direct.mapped().ask));
+  busy_.emplace(name, std::move(actor));
+}
+
+void ActivationTable::AdoptAllDirect() {
+  while (!direct_.empty()) AdoptDirect(std::string(direct_.begin()->first));
 }
 
 }  // namespace troupe::durable

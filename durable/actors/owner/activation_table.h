@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -31,6 +32,12 @@ struct OwnedActor {
   HostDirectory::Target target;          // where its last batch went
 };
 
+// An ask that went straight to a host in this process, because its actor is not durable and had no other work.
+struct DirectCall {
+  WaitingCall ask;
+  HostDirectory::Target target;
+};
+
 class ActivationTable {
  public:
   using Busy = std::unordered_map<std::string, std::shared_ptr<OwnedActor>>;
@@ -42,7 +49,7 @@ class ActivationTable {
   ActivationTable(uint64_t owner, OwnerSettings settings, TypeStatsTable& stats, ActorMemory& memory)
       : owner_{.token = owner, .settings = settings}, stats_(stats), idle_(memory), volatile_(memory) {}
 
-  // The actor is busy until Retire or Remove.
+  // The actor is busy until Retire or Remove. Its activation takes over any direct call.
   Found Use(const std::string& name, bool durable);
   // Moves an idle activation into the cache.
   void Retire(const std::shared_ptr<OwnedActor>& actor, Instant now);
@@ -50,9 +57,19 @@ class ActivationTable {
   // Drops what has not been used for long, or exceeds the memory budget.
   void Evict(Instant now);
 
+  // Null if the actor is at work, or if its instance may be outside this process.
+  DirectCall* BeginDirect(const std::string& name);
+  // Gives nothing if an activation has taken over the call.
+  std::optional<Reply<actor::v1::Reply>> EndDirect(const std::string& name);
+  // Makes the actor busy if it has a direct call.
+  void AdoptDirect(const std::string& name);
+  void AdoptAllDirect();
+
+  OwnerIdentity& identity() { return owner_; }
   OwnerSettings& settings() { return owner_.settings; }
 
   const Busy& busy() const { return busy_; }
+  size_t at_work() const { return busy_.size() + direct_.size(); }
   bool has_cached() const { return !idle_.items().empty() || !volatile_.items().empty(); }
   uint64_t owner() const { return owner_.token; }
 
@@ -68,6 +85,7 @@ class ActivationTable {
   OwnerIdentity owner_;
   TypeStatsTable& stats_;
   Busy busy_;
+  std::unordered_map<std::string, DirectCall> direct_;
   LruTable<Cached> idle_;
   // An actor that is not durable loses its state with its entry, so durable ones must not displace it.
   LruTable<Cached> volatile_;

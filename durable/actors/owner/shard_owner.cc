@@ -46,8 +46,14 @@ ActorTime ShardOwner::TimeOf(Context& context) const {
   return {absl::ToUnixMillis(env_.router.executor().WallTime()), shard_clock_ + elapsed_ms};
 }
 
+void ShardOwner::RefreshClusterVersion() {
+  auto& version = table_.settings().cluster_version;
+  if (version < kNewestClusterVersion) version = env_.router.routes().shared_map()->version;
+}
+
 void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Context& context) {
   if (!*leads_) return reply(NotOwnerError());
+  table_.AdoptDirect(call.call().actor());
   if (call.kind() == pb::OwnerCall::ACTIVITY) return reply(ReportActivity(call.call().actor(), context));
   if (call.kind() == pb::OwnerCall::AWAIT_IDLE) return AwaitIdle(call, std::move(reply), context);
   if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
@@ -60,10 +66,11 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
   }
   const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
-  if (table_.busy().size() >= kMaxBusyActors && !cancels) {
+  if (table_.at_work() >= kMaxBusyActors && !cancels) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
   }
+  if (TryRunDirectly(call, reply, context)) return;
   const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
   if (found.actor->activation.durable() != call.durable()) {
     return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
@@ -102,9 +109,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   const ActorTime now = TimeOf(context);
   const HostsVersion hosts = HostsOf(*actor);
   const std::string_view type = TypeOfActor(actor->name());
-  OwnerSettings& settings = table_.settings();
-  if (settings.cluster_version < kNewestClusterVersion)
-    settings.cluster_version = env_.router.routes().shared_map()->version;
+  RefreshClusterVersion();
+  const OwnerSettings& settings = table_.settings();
   const bool backlogged = durable && actor->stage != InboxStage::kAwaitsPlace && !BacklogOf(type).open();
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
   if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
@@ -130,29 +136,9 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
     const bool has_timer = table_.has_cached();
     table_.Retire(actor, context.Now());
     if (!has_timer && table_.has_cached()) Later("cache", kCacheTickInterval, &ShardOwner::EvictCached, context);
-    if (!*leads_ && table_.busy().empty()) context.Stop();
+    if (!*leads_ && table_.at_work() == 0) context.Stop();
   }
   if (durable) DrainBacklog(type, context);
-}
-
-void ShardOwner::RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context) {
-  has_run_turns_ = true;
-  batch.set_shard(shard_);
-  batch.set_term(census_->term());
-  if (const Instant deadline = actor->activation.first_deadline(); deadline != Instant::Never()) {
-    batch.set_max_wait_ms(
-        static_cast<uint32_t>(std::max<int64_t>(0, deadline.nanos() - context.Now().nanos()) / 1'000'000 + 1));
-  }
-  Await(actor, env_.hosts.Run(std::move(batch), actor->target), context,
-        [this, context, &owned = *actor](Activation& activation, absl::StatusOr<pb::TurnResults>&& results) mutable {
-          if (results.ok() && !results->results().empty()) SetStage(owned, InboxStage::kNone);  // it has had its turn
-          if (results.ok() && owned.target.endpoint)
-            results->mutable_host()->set_node(owned.target.node);  // for release 0.4
-          const std::shared_ptr<const pb::HostId> before = activation.instance().host;
-          activation.OnTurns(std::move(results), TimeOf(context));
-          if (activation.instance().host != before) env_.hosts.DropInstance(owned.name(), before.get());
-          return absl::OkStatus();
-        });
 }
 
 HostsVersion ShardOwner::HostsOf(const OwnedActor& actor) const {
@@ -192,7 +178,7 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
   waiters_.Release(actor->name());  // its last commit may have succeeded
   if (actor->woken && *leads_) RetryWake(actor->name(), cause, context);
   DrainBacklog(TypeOfActor(actor->name()), context);
-  if (!*leads_ && table_.busy().empty()) context.Stop();
+  if (!*leads_ && table_.at_work() == 0) context.Stop();
 }
 
 void ShardOwner::EvictCached(Context& context) {
@@ -202,8 +188,9 @@ void ShardOwner::EvictCached(Context& context) {
 
 void ShardOwner::Handle(ResignShard, Context& context) {
   waiters_.ReleaseAll();
+  table_.AdoptAllDirect();
   for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
-  if (!*leads_ && table_.busy().empty()) context.Stop();
+  if (!*leads_ && table_.at_work() == 0) context.Stop();
 }
 
 void ShardOwner::Stopping(Context&) {

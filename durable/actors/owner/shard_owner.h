@@ -82,9 +82,9 @@ class ShardOwner : public Actor<ShardOwner> {
   void EvictCached(Context& context);
 
   ActorTime TimeOf(Context& context) const;
+  void RefreshClusterVersion();
   void Advance(const ActorPtr& actor, Context& context);
   HostsVersion HostsOf(const OwnedActor& actor) const;
-  void RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
@@ -92,6 +92,15 @@ class ShardOwner : public Actor<ShardOwner> {
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   // A write that changes nothing.
   WriteKeys Barrier() const;
+
+  // shard_owner_turns.cc
+  void RunTurns(const ActorPtr& actor, pb::TurnBatch&& batch, Context& context);
+  // Takes the call and its reply if they can be a DirectCall.
+  bool TryRunDirectly(pb::OwnerCall& call, Reply<actor::v1::Reply>& reply, Context& context);
+  // `deadline` is that of the first ask.
+  Future<pb::TurnResults> SendBatch(pb::TurnBatch&& batch, Instant deadline, HostDirectory::Target& target,
+                                    Context& context);
+  void OnTurns(OwnedActor& actor, absl::StatusOr<pb::TurnResults>&& results, Context& context);
 
   // shard_owner_wakes.cc
   // For reminders, for retries, and after a failover for the queues that the last owner left.

@@ -47,6 +47,10 @@ class GatewayCall final : public WebSocketCall {
     if (sent_ == 0) std::string().swap(line_);
     return piece;
   }
+  bool is_mid_line() const {
+    MutexLock lock(line_mutex_);
+    return sent_ > 0;
+  }
 
  private:
   const bool requires_leader_;
@@ -139,6 +143,7 @@ bool GatewayExchange::SendPiece() {
 }
 
 void GatewayExchange::Finish(const absl::Status& status) {
+  if (call_->is_mid_line()) return http_stream_->End();
   if (!status.ok()) {
     HttpAnswer failure = route_.Failure(status);
     if (http_stream_ == nullptr && json_.empty()) return SendAnswer(std::move(failure));

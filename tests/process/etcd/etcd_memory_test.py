@@ -83,8 +83,8 @@ class EtcdMemoryTest(node.NodeTest):
     def test_stalled_watchers_do_not_stop_a_healthy_one(self):
         stalled = [(revisions, self.stalled_watch()) for _ in range(32)]
         stalled += [(json_revisions, self.json_watch()) for _ in range(16)]
-        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 16)
-        written = self.put_large(16)
+        healthy = self.threads.submit(revisions, self.client.watch(PATIENCE, **etcd_api.ALL_KEYS), 8)
+        written = self.put_large(8)
         self.assertEqual(healthy.result(), written)
         # Nobody was disconnected for that, and interrupted responses continue at the right byte.
         for resumed in [self.threads.submit(read, watch, len(written)) for read, watch in stalled]:

@@ -118,6 +118,19 @@ TEST_F(MessagingClientTest, AnExceptionRejectsAndADrainWaitsForTheAcknowledgemen
   EXPECT_EQ(client_.PublishAcked({"a"}, {}, kLong).value().attempts, 2U);
 }
 
+TEST_F(MessagingClientTest, ADrainWhileReconnectingReportsAGap) {
+  std::atomic<bool> disconnected = false;
+  int gaps = 0;
+  SubscribeOptions options;
+  options.on_disconnect = [&](const absl::Status&) { disconnected = true; };
+  options.on_gap = [&](uint64_t) { ++gaps; };
+  std::jthread subscriber = Subscribe([](const PubSubMessage&) { return absl::OkStatus(); }, options);
+  node_ = nullptr;
+  WaitUntil([&] { return disconnected.load(); });
+  subscriber = {};
+  EXPECT_EQ(gaps, 1);
+}
+
 TEST_F(MessagingClientTest, LeavingAConsumerCommitsExactlyWhatWasHandled) {
   const DurableTopicRef topic = client_.topic("log");
   std::string seen;

@@ -47,12 +47,17 @@ class ResumingSubscription final
     request_.mutable_open()->set_client(options.client);
   }
 
+  // No later stream reports the break before a drain's end.
+  void ReportLastGap() {
+    if (broken_ && options_.drain.stop_requested()) ReportGap(0);
+  }
+
  private:
   bool OnResponse(messaging::v1::SubscribeResponse& response, ClientStream& stream) override {
     if (response.opened()) {
-      const bool resumed = MarkOpen();
+      MarkOpen();
       options_.on_open();
-      if (resumed) ReportGap(0);
+      if (std::exchange(broken_, false)) ReportGap(0);
     }
     if (response.has_gap()) ReportGap(response.gap().dropped());
     for (int i = 0; !options_.cancel.stop_requested() && !options_.done(); ++i) {
@@ -64,10 +69,9 @@ class ResumingSubscription final
   }
 
   bool OnBreak(const absl::Status& error, bool was_open) override {
-    if (options_.drain.stop_requested()) {
-      if (was_open && !ended_cleanly()) ReportGap(0);
-      return false;
-    }
+    const bool draining = options_.drain.stop_requested();
+    if (was_open) broken_ = !draining || !ended_cleanly();
+    if (draining) return false;
     if (was_open) options_.on_disconnect(error);
     return !options_.done();
   }
@@ -111,6 +115,7 @@ class ResumingSubscription final
 
   const MessagingClient::Handler& handler_;
   const SubscribeOptions& options_;
+  bool broken_ = false;                     // a stream has broken, and no gap was reported since
   std::atomic<size_t> unacknowledged_ = 0;  // among the running handlers
   HandlerPool pool_;                        // the last member, since its jobs use the others
 };
@@ -146,7 +151,10 @@ absl::StatusOr<MessagingClient::Acked> MessagingClient::PublishAcked(const PubSu
 absl::Status MessagingClient::Subscribe(const std::string& pattern, const Handler& handler,
                                         const SubscribeOptions& options, absl::Duration timeout) {
   if (absl::Status valid = HandlerPool::CheckSize("concurrency", options.concurrency); !valid.ok()) return valid;
-  return ResumingSubscription(pattern, handler, options).Run(calls_->target(), timeout);
+  ResumingSubscription subscription(pattern, handler, options);
+  absl::Status status = subscription.Run(calls_->target(), timeout);
+  if (status.ok()) subscription.ReportLastGap();
+  return status;
 }
 
 absl::StatusOr<messaging::v1::ListSubscriptionsResponse> MessagingClient::ListSubscriptions(absl::Duration timeout) {

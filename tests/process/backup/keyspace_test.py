@@ -183,6 +183,8 @@ class ImportTest(KeyspaceCase):
 class FixtureTest(KeyspaceCase):
     """formats/make_keyspaces.py has recorded these in the middle of a staged deletion."""
 
+    archive = "keyspaces-12.tgz"
+
     def assert_recorded_data(self, at, client):
         found = [(kv.key, kv.value, kv.mod_revision % GAP, kv.version, kv.lease) for kv in contents(client)]
         self.assertEqual(found, [(b"a", b"3", 55, 3, 0), (b"imported", b"v", 7, 3, 0), (b"leased", b"v", 56, 1, -5)])
@@ -191,7 +193,7 @@ class FixtureTest(KeyspaceCase):
         self.assertEqual(self.keyspaces(at)["blue"]["quota_bytes"], 1 << 20)
 
     def test_the_directory_opens_with_its_history(self):
-        self.unpack("keyspaces-12.tgz")
+        self.unpack(self.archive)
         n1 = self.node(data_dir="fixture/n1").start(etcd_api.LISTEN)
         client = etcd_api.connect(self, n1)
         node.wait_until("the deletion is finished", lambda: revision(client) == GAP + 58)
@@ -202,9 +204,13 @@ class FixtureTest(KeyspaceCase):
 
     def test_the_backup_is_restored_with_the_whole_deletion(self):
         target, client = self.serve()
-        self.troupe(target, "restore", self.unpack("keyspaces-12.tgz") / "backup")
+        self.troupe(target, "restore", self.unpack(self.archive) / "backup")
         self.assert_recorded_data(target, client)
         self.assertEqual(list(self.keyspaces(target)), ["blue", "default"])
+
+
+class FixtureWithValuesInKeyRowsTest(FixtureTest):
+    archive = "keyspaces-12-inline.tgz"
 
 
 if __name__ == "__main__":

@@ -87,7 +87,7 @@ def second_run(endpoint: str, etcd: str, work: pathlib.Path) -> None:
 
 
 def main(slow_syncs: str) -> None:
-    archive = HERE / "keyspaces-12.tgz"
+    archive = HERE / "keyspaces-12-inline.tgz"
     if archive.exists():
         sys.exit(f"{archive} exists, and a fixture is never made again")
     with socket.create_server(("127.0.0.1", 0)) as free:

@@ -39,16 +39,15 @@ class PeerTransportTest(tls_cluster.TlsTest):
         def forward_a_write():
             members["n2"].kv.Set(kv_pb2.SetRequest(key=b"key", value=b"value"), timeout=node.DEADLINE)
 
-        def await_protocol(expected):
-            for lane in ("actors", "control"):
-                node.wait_until(f"{lane} has {expected}", lambda: connections(members["n1"], lane) == expected)
+        def only_tcp():
+            return all(connections(members["n1"], lane) == {"grpc": 0, "tcp": 1} for lane in ("actors", "control"))
 
         restart("n1", "grpc")
         restart("n2", "tcp")
         forward_a_write()
         restart("n1", "tcp")
         forward_a_write()
-        await_protocol({"grpc": 0, "tcp": 1})
+        node.wait_until("the lanes use TCP frames", only_tcp)
         restart("n2", "grpc")
         forward_a_write()
 

@@ -130,9 +130,11 @@ void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration t
   if (!valid.ok()) return done(valid);
   absl::StatusOr<RequestId> request_id = RequestIdOf(id);
   if (!request_id.ok()) return done(request_id.status());
+  // An error message needs the write, but not its value.
+  std::optional<std::string> value = std::exchange(write.value, std::nullopt);
   WriteKeys request = OneWrite(write);
+  request.writes.front().value = std::move(value);
   request.id = *request_id;
-  write.value.reset();
   const bool attaches = write.lease != 0;
   auto finish = [&router = router_, write = std::move(write),
                  done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {

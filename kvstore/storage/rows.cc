@@ -1,5 +1,7 @@
 #include "kvstore/storage/rows.h"
 
+#include <google/protobuf/io/coded_stream.h>
+
 #include <memory>
 #include <utility>
 
@@ -77,13 +79,20 @@ raft::LogPoint FromProto(const wire::RaftPoint& from) {
   return {raft::LogIndex(from.index()), raft::Term(from.term()), Get(from.configuration())};
 }
 
-std::string EncodeEntry(const raft::Entry& entry) {
+std::string EncodeEntry(const raft::Entry& entry) { return EncodeEntryHeader(entry) + entry.data; }
+
+std::string EncodeEntryHeader(const raft::Entry& entry) {
   wire::RaftEntry row;
   row.set_term(entry.term.value());
   row.set_kind(static_cast<wire::RaftEntry::Kind>(entry.kind));
-  row.set_data(entry.data);
   if (entry.kind == raft::EntryKind::kConfiguration) Set(entry.configuration, *row.mutable_configuration());
-  return Encode(row);
+  std::string header = Encode(row);
+  if (entry.data.empty()) return header;
+  // The tag and the length of the field `data`, as protobuf writes them.
+  constexpr int kLengthDelimited = 2;
+  uint8_t field[11] = {wire::RaftEntry::kDataFieldNumber << 3 | kLengthDelimited};
+  header.append(field, google::protobuf::io::CodedOutputStream::WriteVarint64ToArray(entry.data.size(), field + 1));
+  return header;
 }
 
 absl::StatusOr<raft::EntryPtr> DecodeEntry(raft::LogIndex index, std::string_view row) {

@@ -16,6 +16,8 @@ class RaftPoint;
 }
 
 std::string EncodeEntry(const raft::Entry& entry);
+// What precedes `entry.data` in its row.
+std::string EncodeEntryHeader(const raft::Entry& entry);
 // The index stands in the row's key.
 absl::StatusOr<raft::EntryPtr> DecodeEntry(raft::LogIndex index, std::string_view row);
 

@@ -63,6 +63,7 @@ void RaftLinks::SendFrames(uint32_t node, std::vector<ShardMessage> messages) {
   if (!holder.has_value()) return;
   const std::string cluster_id = cluster_.self().cluster_id;
   std::vector<ShardMessage> frame;
+  frame.reserve(messages.size());
   size_t bytes = 0;
   const auto send = [&] {
     // The lane is full, or the node is gone: Raft notices.

@@ -16,6 +16,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb/cache_misses.h"
 #include "kvstore/storage/rocksdb/rocksdb_cache_budget.h"
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
 #include "kvstore/storage/rocksdb/rocksdb_compaction_damage.h"
@@ -82,6 +83,7 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   table.cache_index_and_filter_blocks = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   options.listeners.push_back(budget);
+  options.statistics = std::make_shared<CacheMissCounter>(options.statistics);  // the views' scans rely on it
   // The index has each block's first key, so a scan that ends before it does not read the block.
   table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearchWithFirstKey;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -118,9 +120,24 @@ void RemoveImports(rocksdb::Env& env, const std::string& directory) {
   }
 }
 
+// A batch that grows copies all that it has.
+size_t ExpectedChangeBytes(const StateChange& change) {
+  constexpr size_t kAppliedBytes = 256, kRowBytes = 32;
+  size_t bytes = kAppliedBytes;
+  for (const KeyWrite& write : change.writes) {
+    bytes += kRowBytes + write.key.size() + (write.value.has_value() ? write.value->size() : 0);
+  }
+  for (const AnswersRow& answers : change.answers) bytes += kRowBytes + answers.row.size();
+  return bytes;
+}
+
 class BatchWriter final : public RowWriter {
  public:
-  void Put(std::string_view key, std::string_view row) override { Must(batch_.Put(key, row)); }
+  explicit BatchWriter(size_t reserved_bytes = 0) : batch_(reserved_bytes) {}
+
+  void PutParts(std::string_view key, std::string_view header, std::string_view body) override {
+    PutJoined(batch_, key, header, body);
+  }
   void Delete(std::string_view key) override { Must(batch_.Delete(key)); }
   void DeleteRange(std::string_view begin, std::string_view end) override { Must(batch_.DeleteRange(begin, end)); }
   rocksdb::WriteBatch* batch() { return &batch_; }
@@ -134,7 +151,9 @@ class ImportWriter final : public RowWriter {
  public:
   using Rows = std::vector<std::pair<std::string, std::string>>;
 
-  void Put(std::string_view key, std::string_view row) override { rows_.emplace_back(key, row); }
+  void PutParts(std::string_view key, std::string_view header, std::string_view body) override {
+    rows_.emplace_back(key, header).second.append(body);
+  }
   void Delete(std::string_view) override {}
   void DeleteRange(std::string_view, std::string_view) override {}
   const Rows& Sorted() {
@@ -265,10 +284,14 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
   if (absl::Status writable = CheckWritable(); !writable.ok()) return writable;
   const absl::StatusOr<RowLayout> layout = LayoutFor(state, change);
   if (!layout.ok()) return layout.status();
-  BatchWriter writer;
+  BatchWriter writer(ExpectedChangeBytes(change));
   if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
   for (const RowType& type : RowTypes()) type.write(state, *layout, change, writer);
+  applied_points_.Forget(state);
   const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
+  if (written.ok() && change.applied.has_value()) {
+    applied_points_.Set(state, *change.applied, db_->GetLatestSequenceNumber());
+  }
   if (written.ok()) OnWritten(state, change);
   return ToStatus(written, "write to", directory_);
 }
@@ -302,6 +325,7 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
   options.move_files = true;
   options.write_global_seqno = false;  // it would be written into the files, for releases of RocksDB long ago
   if (status.ok()) {
+    applied_points_.Forget(state);
     ++ingestions_;
     status = ToStatus(db_->IngestExternalFile(paths, options), "import files into", directory_);
     --ingestions_;
@@ -352,6 +376,9 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
 
 absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::ReadApplied(StateId state,
                                                                            const rocksdb::ReadOptions& options) {
+  if (options.snapshot != nullptr) {
+    if (auto cached = applied_points_.At(state, options.snapshot->GetSequenceNumber())) return cached;
+  }
   std::string row;
   const rocksdb::Status found = db_->Get(options, StateKey(kApplied, state), &row);
   if (found.IsNotFound()) return std::nullopt;
@@ -434,6 +461,7 @@ absl::StatusOr<std::vector<StateId>> RocksDbStateStore::States() {
 absl::Status RocksDbStateStore::Drop(StateId state) {
   BatchWriter writer;
   DeleteState(state, writer);
+  applied_points_.Forget(state);
   // No caller retries, and the state would take space until the next start.
   rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
   for (int retry = 0; written.IsIncomplete() && retry < kDropRetries; ++retry) {

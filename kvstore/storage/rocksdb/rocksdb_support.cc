@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 #include <rocksdb/cache.h>
 #include <rocksdb/statistics.h>
+#include <rocksdb/write_batch.h>
 
 #include <filesystem>
 #include <utility>
@@ -164,6 +165,12 @@ absl::Status RemoveNote(rocksdb::Env& env, const std::string& directory) {
 }
 
 void Must(const rocksdb::Status& added) { CHECK(added.ok()) << added.ToString(); }
+
+void PutJoined(rocksdb::WriteBatch& batch, std::string_view key, std::string_view header, std::string_view body) {
+  const rocksdb::Slice whole_key(key);
+  const rocksdb::Slice row[] = {header, body};
+  Must(batch.Put(rocksdb::SliceParts(&whole_key, 1), rocksdb::SliceParts(row, 2)));
+}
 
 uint64_t UnflushedBytes(rocksdb::DB& db) {
   uint64_t bytes = 0;

@@ -62,6 +62,8 @@ EngineCounts CountsOf(const rocksdb::DB& db);
 
 // For operations that cannot fail, such as adding to a WriteBatch.
 void Must(const rocksdb::Status& added);
+// Adds the row `header` + `body`, and copies the body only once.
+void PutJoined(rocksdb::WriteBatch& batch, std::string_view key, std::string_view header, std::string_view body);
 
 inline std::string_view View(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 

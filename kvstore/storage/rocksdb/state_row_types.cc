@@ -38,19 +38,16 @@ absl::Status ReadAnswerRow(std::string_view key, std::string_view row, StateView
   return absl::OkStatus();
 }
 
-// The caller keeps `buffer` between rows, which saves an allocation for each.
-void WriteRecordRow(std::string_view key, const KeyWrite& write, std::string& buffer, RowWriter& writer) {
+void WriteRecordRow(std::string_view key, const KeyWrite& write, RowWriter& writer) {
   if (!write.value.has_value()) return writer.Delete(key);
-  EncodeRecord(write, buffer);
-  writer.Put(key, buffer);
+  writer.PutParts(key, EncodeRecordHeader(write), *write.value);
 }
 
 template <char Kind>
 void WriteDataRows(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) {
-  std::string buffer;
   for (const KeyWrite& write : change.writes) {
     if (write.kind != SystemKind::kNone || layout.IsOrdered(write.key) != (Kind == kOrdered)) continue;
-    WriteRecordRow(DataKey(state, layout, write.key), write, buffer, writer);
+    WriteRecordRow(DataKey(state, layout, write.key), write, writer);
   }
 }
 
@@ -63,9 +60,8 @@ absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::
 }
 
 void WriteSystemRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
-  std::string buffer;
   for (const KeyWrite& write : change.writes) {
-    if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, buffer, writer);
+    if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, writer);
   }
   if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value()) {
     writer.DeleteRange(SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key));

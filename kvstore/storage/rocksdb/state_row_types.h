@@ -20,7 +20,8 @@ namespace troupe::state_rows {
 class RowWriter {
  public:
   virtual ~RowWriter() = default;
-  virtual void Put(std::string_view key, std::string_view row) = 0;
+  void Put(std::string_view key, std::string_view row) { PutParts(key, "", row); }
+  virtual void PutParts(std::string_view key, std::string_view header, std::string_view body) = 0;
   virtual void Delete(std::string_view key) = 0;
   virtual void DeleteRange(std::string_view begin, std::string_view end) = 0;
 };

@@ -87,11 +87,11 @@ size_t ValueSize(std::string_view row) {
   return row.size() > header ? row.size() - header : 0;
 }
 
-void EncodeRecord(const KeyWrite& write, std::string& row) {
-  row.assign(1, write.expires == 0 ? kLasts : kEnds);
+std::string EncodeRecordHeader(const KeyWrite& write) {
+  std::string row(1, write.expires == 0 ? kLasts : kEnds);
   AppendBigEndian(row, write.revision, 8);
   if (write.expires != 0) AppendBigEndian(row, write.expires, kEndBytes);
-  row += *write.value;
+  return row;
 }
 
 }  // namespace troupe::state_rows

@@ -48,8 +48,8 @@ Expiry DecodeExpiry(std::string_view key);
 absl::StatusOr<Record> DecodeRecord(std::string_view row, bool with_value);
 // The size of the value in the row of a record.
 size_t ValueSize(std::string_view row);
-// `write` must have a value.
-void EncodeRecord(const KeyWrite& write, std::string& row);
+// What precedes the value in the row of a record.
+std::string EncodeRecordHeader(const KeyWrite& write);
 
 }  // namespace troupe::state_rows
 

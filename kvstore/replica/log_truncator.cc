@@ -40,8 +40,12 @@ void LogTruncator::Truncate(raft::Raft& raft, raft::LogIndex flushed, const std:
   size_t bytes = 0;
   for (const raft::EntryPtr& entry : raft.log().From(start + 1, point - start, SIZE_MAX)) bytes += entry->bytes();
   Release(std::min(bytes, bytes_));
+  TruncateOnDisk(raft.log(), point);
   raft.Compact(point);
-  host_.disk.writer.Write({.shard = shard_, .compact = raft.log().start()}, [] {});
+}
+
+void LogTruncator::TruncateOnDisk(const raft::Log& log, raft::LogIndex flushed) {
+  if (flushed > log.start().index) host_.disk.writer.Write({.shard = shard_, .compact = log.PointAt(flushed)}, [] {});
 }
 
 }  // namespace troupe::replica

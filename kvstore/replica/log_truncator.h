@@ -24,6 +24,8 @@ class LogTruncator {
   void Reset() { Release(bytes_); }
   // Drops entries up to `flushed`, the index that the state store has on disk, except those that followers need.
   void Truncate(raft::Raft& raft, raft::LogIndex flushed, const std::vector<FollowerPosition>& followers);
+  // Followers are served from memory, so the disk needs no entry up to `flushed`.
+  void TruncateOnDisk(const raft::Log& log, raft::LogIndex flushed);
 
  private:
   void Release(size_t bytes);

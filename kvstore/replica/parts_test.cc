@@ -405,6 +405,21 @@ TEST_F(ReplicaPartsTest, TruncationReleasesTheNodesLogBudget) {
   EXPECT_EQ(*host_.uncut_bytes, 0);
 }
 
+TEST_F(ReplicaPartsTest, TruncatingOnDiskKeepsTheEntriesForFollowers) {
+  Lead();
+  for (int i = 0; i < 2; ++i) Commit(Encode({"k", "v"}));
+  const LogWrite entries{.shard = kId, .append = raft_.log().From(LogIndex(1), SIZE_MAX, SIZE_MAX)};
+  ASSERT_TRUE(logs_.Write({&entries}, /*sync=*/true).ok());
+  LogTruncator truncator(kId, host_);
+  truncator.TruncateOnDisk(raft_.log(), LogIndex(2));
+  EXPECT_EQ(raft_.log().start().index, LogIndex(0));
+  truncator.Truncate(raft_, LogIndex(3), {{.match = LogIndex(1)}});
+  EXPECT_EQ(raft_.log().start().index, LogIndex(1));
+  RunTasks();
+  EXPECT_EQ(logs_.Load(kId)->copy.start, At(2));
+  EXPECT_EQ(logs_.Load(kId)->entries.size(), 1);
+}
+
 TEST_F(ReplicaPartsTest, ALogOverItsBudgetKeepsItsNewestEntriesForASnapshot) {
   Lead();
   LogTruncator truncator(kId, host_);

@@ -167,13 +167,14 @@ void Replica::Handle(RaftMessages messages, Context& context) {
   Advance(context);
 }
 
-void Replica::Handle(StatesFlushed, Context& context) {
+void Replica::Handle(StatesFlushed message, Context& context) {
   Parts& p = *parts_;
   if (!p.raft.has_value()) return;
   context.RunBlocking([&states = host_.disk.states, state = p.state.id()] { return states.Flushed(state); },
-                      [&p, context](const absl::StatusOr<std::optional<AppliedPoint>>& flushed) {
+                      [&p, context, message](const absl::StatusOr<std::optional<AppliedPoint>>& flushed) {
                         if (!flushed.ok() || !flushed->has_value()) return;
                         const raft::LogIndex index = (*flushed)->point.index;
+                        if (message.keep_in_memory) return p.truncator.TruncateOnDisk(p.raft->log(), index);
                         p.truncator.Truncate(*p.raft, index, p.peers.Positions(*p.raft, context.Now()));
                       });
 }
@@ -311,6 +312,21 @@ void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& 
   if (parts_->reads.scans() >= kMaxScans) return reply(replica::BusyError(shard_));
   parts_->reads.Add(std::move(confirm), std::move(reply));
   Advance(context);
+}
+
+void Replica::Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Context& context) {
+  Parts& p = *parts_;
+  if (p.leads() && p.reader.IsReadable(begin.read, p.raft->commit())) {
+    if (std::optional<Future<void>> round = p.reads.BeginSharedRound(*p.raft, host_.begin_read_round)) {
+      return reply(TentativeRead{p.reader.GrantRead(p.raft->term(), context.Now()), *std::move(round)});
+    }
+  }
+  auto [confirmed, confirm] = MakeFuture<ConfirmedState>(context.system().executor(), reply.deadline());
+  std::move(confirmed).Then([reply = std::move(reply)](absl::StatusOr<ConfirmedState> state) mutable {
+    if (!state.ok()) return reply(state.status());
+    reply(TentativeRead{*std::move(state), ResolvedFuture<void>(absl::OkStatus())});
+  });
+  Handle(std::move(begin.read), std::move(confirm), context);
 }
 
 void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context) {

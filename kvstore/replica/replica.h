@@ -58,7 +58,7 @@ class Replica : public Actor<Replica> {
 
   void Handle(RaftTick, Context& context);
   void Handle(RaftMessages messages, Context& context);
-  void Handle(StatesFlushed, Context& context);
+  void Handle(StatesFlushed message, Context& context);
   void Handle(WantedCopies wanted, Context& context);
   void Handle(NodeGone gone, Context& context);
   void Handle(GiveUpLead, Context& context);
@@ -69,6 +69,7 @@ class Replica : public Actor<Replica> {
   void Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& context);
   void Handle(ScanShard scan, Reply<ScanResult> reply, Context& context);
   void Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context);
+  void Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Context& context);
   void Handle(BarrierStep step, Reply<ScanResult> reply, Context& context);
   void Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context);
   void Handle(ReadChanges read, Reply<ChangePage> reply, Context& context);

@@ -267,6 +267,37 @@ TEST_P(LogStoreTest, ACrashLeavesEitherTheReplicaOrItsTombstone) {
   EXPECT_GT(lost, 0);
 }
 
+TEST_P(LogStoreTest, EntriesOfAnyLengthAreReadBack) {
+  LogWrite write{.begin = NewCopy(7, 1), .hard_state = raft::HardState()};
+  for (const size_t bytes : {0, 1, 127, 128, 16383, 16384}) {
+    write.append.push_back(Entry(write.append.size() + 1, 1, std::string(bytes, 'x')));
+  }
+  Write(write);
+  Reopen();
+  const StoredLog log = store_->Load(0).value();
+  ASSERT_EQ(log.entries.size(), write.append.size());
+  for (size_t i = 0; i < log.entries.size(); ++i) EXPECT_EQ(log.entries[i]->data, write.append[i]->data);
+}
+
+TEST(RocksDbLogStoreTest, TruncatedEntriesAreNotWrittenToTables) {
+  constexpr size_t kEntryBytes = 600 << 10;
+  const auto env = MachineWith(std::make_shared<ForgetfulFileSystem>());
+  const auto store =
+      RocksDbLogStore::Open("/log", env.get(), "", OpenMode::kNormal, {.log_memtable_bytes = 1 << 20}).value();
+  const auto write = [&](const LogWrite& change) { ASSERT_TRUE(store->Write({&change}, /*sync=*/true).ok()); };
+  write({.begin = NewCopy(7, 1), .hard_state = raft::HardState()});
+  for (const uint64_t index : {1, 3}) {
+    write({.append = {Entry(index, 1, std::string(kEntryBytes, 'x'))}});
+    write({.compact = NewCopy(7, 1, index, 1).start});
+    write({.append = {Entry(index + 1, 1)}});
+    // Pausing waits for the flush.
+    ASSERT_TRUE(store->db().PauseBackgroundWork().ok() && store->db().ContinueBackgroundWork().ok());
+    EXPECT_LT(store->pending_bytes(), kEntryBytes);
+    EXPECT_EQ(store->Load(0)->entries.size(), 1);
+  }
+  EXPECT_THAT(store->counts(), testing::Contains(testing::Pair("flush_bytes_written", testing::Lt(kEntryBytes))));
+}
+
 INSTANTIATE_TEST_SUITE_P(Stores, LogStoreTest, testing::Values(Kind::kMemory, Kind::kRocksDb),
                          [](const auto& info) { return info.param == Kind::kMemory ? "Memory" : "RocksDb"; });
 

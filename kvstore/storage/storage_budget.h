@@ -13,8 +13,8 @@ struct StorageBudget {
   // What is not flushed is replayed from the Raft logs at the next start, and their entries are kept until then. This
   // bounds both.
   size_t state_memtable_bytes = 32 << 20;
-  // Entries are dropped soon after they were written, so most never leave memory.
-  size_t log_memtable_bytes = 16 << 20;
+  // It is usually flushed earlier, once its entries are truncated (Store::CutLogsIfLong).
+  size_t log_memtable_bytes = 32 << 20;
 };
 
 }  // namespace troupe

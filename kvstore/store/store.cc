@@ -64,6 +64,13 @@ void KeepReplicaHolders(std::set<std::string>& addresses, const ClusterMap& map,
   addresses = std::move(kept);
 }
 
+// The log store's memtable holds half of `max_log_bytes`. Entries that are truncated before it is full never reach a
+// table. With little memory, the many small tables of the state store would cost more than that saves.
+size_t BytesBetweenFlushes(size_t max_log_bytes) {
+  constexpr size_t kMinBytes = 16 << 20;
+  return max_log_bytes / 3 >= kMinBytes ? max_log_bytes / 3 : max_log_bytes;
+}
+
 }  // namespace
 
 std::string StoreName(std::string_view node) { return std::string("store@").append(node); }
@@ -227,18 +234,20 @@ void Store::TellOfLeaders(Instant now) {
 // One flush serves all shards: each would leave a file, and too many files stop the writes.
 void Store::CutLogsIfLong(Context& context) {
   // What is kept for a follower that is behind stays after a cut. It must not cause flush after flush.
-  if (flushing_ || *uncut_bytes_ < kept_bytes_ + around_.max_log_bytes) {
-    kept_bytes_ = std::min(kept_bytes_, uncut_bytes_->load());
-    return;
-  }
+  const size_t bytes = *uncut_bytes_;
+  kept_bytes_ = std::min(kept_bytes_, bytes);
+  flushed_bytes_ = std::min(flushed_bytes_, bytes);
+  const bool keep_in_memory = bytes < kept_bytes_ + around_.max_log_bytes;
+  if (flushing_ || (keep_in_memory && bytes < flushed_bytes_ + BytesBetweenFlushes(around_.max_log_bytes))) return;
   flushing_ = true;
-  kept_bytes_ = *uncut_bytes_;
+  flushed_bytes_ = bytes;
+  if (!keep_in_memory) kept_bytes_ = bytes;
   context.RunBlocking([&states = around_.disk.states] { return states.Flush(); },
-                      [this](const absl::Status& flushed) {
+                      [this, keep_in_memory](const absl::Status& flushed) {
                         flushing_ = false;
                         // A full disk may refuse. The logs then grow until there is room.
                         if (!flushed.ok()) return;
-                        for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
+                        for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{keep_in_memory});
                       });
 }
 
@@ -437,20 +446,10 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   for (const ShardId shard : scan.shards) {
     if (const auto here = replicas_.find(shard); here != replicas_.end()) replicas.emplace_back(*here);
   }
-  Future<ConfirmedShards> confirmations = ConfirmReads(replicas, scan.request);
-  auto run = [&states = around_.disk.states, &executor = context.system().executor(), map = around_.routes.shard_map(),
-              scan = std::move(scan), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
-    return ScanConfirmed(states, map, std::move(shards), scan.request, scan.skip, [&] { return executor.Now() < end; });
-  };
-  context.Then(std::move(confirmations), [context, run = std::move(run),
-                                          reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
-    if (!confirmed.ok()) return reply(confirmed.status());
-    context.RunInBackground(
-        [run = std::move(run), shards = *std::move(confirmed)]() mutable -> absl::StatusOr<ShardScans> {
-          return run(std::move(shards));
-        },
-        [reply = std::move(reply)](absl::StatusOr<ShardScans> scans) mutable { reply(std::move(scans)); });
-  });
+  Future<ShardScans> scans = ScanReplicas(context.system().executor(), around_.disk.states, around_.routes.shard_map(),
+                                          replicas, std::move(scan));
+  // A background thread has a low priority, so it must not hold the locks of a connection.
+  context.Then(std::move(scans), std::move(reply));
 }
 
 void RaftInbox::OnLost(const std::string& peer, Lane lane, const FrameLoss&) {

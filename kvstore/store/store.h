@@ -151,7 +151,8 @@ class Store : public Actor<Store> {
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   const ReadBudget loads_{around_.budget.read_bytes};
   const ReadBudget bulk_loads_{around_.budget.read_bytes};
-  size_t kept_bytes_ = 0;  // the part of them that was there at the last flush
+  size_t kept_bytes_ = 0;     // the part of `uncut_bytes_` that was there at the last truncation in memory
+  size_t flushed_bytes_ = 0;  // the same, at the last flush
   bool flushing_ = false;
   bool keeping_clock_ = false;
   bool looking_at_disk_ = false;

@@ -37,7 +37,9 @@ struct RaftMessages {
   bool legacy_clock = false;  // the sender runs release 0.2
 };
 // The states are on disk as they were, so logs may be cut up to there.
-struct StatesFlushed {};
+struct StatesFlushed {
+  bool keep_in_memory = false;  // truncate only the log on disk
+};
 
 struct FetchedState {
   StateId state;
@@ -72,6 +74,15 @@ struct ConfirmRead {
   // The rows that the caller will read. The answer waits for their locks.
   std::optional<KeyBounds> bounds = std::nullopt;
   SystemKind kind = SystemKind::kNone;
+};
+// The same for a caller that reads while the leadership is being confirmed.
+struct TentativeRead {
+  ConfirmedState state;
+  Future<void> confirmed;  // what was read must be discarded unless this is OK
+};
+struct BeginTentativeRead {
+  using Result = TentativeRead;
+  ConfirmRead read;
 };
 // Takes one step of the conversion to the ordered layout (storage/layout_conversion.h).
 struct ConversionProgress {

@@ -38,6 +38,16 @@ std::string EntryKey(ShardId shard, raft::LogIndex index) {
 
 raft::LogIndex IndexOf(std::string_view entry_key) { return raft::LogIndex(ReadBigEndian(entry_key.substr(3))); }
 
+// A batch that grows copies all that it has.
+size_t ExpectedBatchBytes(const std::vector<const LogWrite*>& writes) {
+  constexpr size_t kRowBytes = 64;
+  size_t bytes = (writes.size() + 1) * kRowBytes;
+  for (const LogWrite* write : writes) {
+    for (const raft::EntryPtr& entry : write->append) bytes += kRowBytes + entry->data.size();
+  }
+  return bytes;
+}
+
 rocksdb::Options MakeOptions(rocksdb::Env* env, OpenMode mode) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
@@ -46,6 +56,8 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, OpenMode mode) {
   if (mode != OpenMode::kReadOnly) options.memtable_factory = std::make_shared<rocksdb::VectorRepFactory>();
   options.allow_concurrent_memtable_write = false;
   options.compression = rocksdb::kNoCompression;
+  // With one column family, this only limits how much of a write-ahead log is preallocated at a time.
+  options.max_total_wal_size = 16 << 20;
   return options;
 }
 
@@ -91,7 +103,10 @@ absl::Status RocksDbLogStore::CheckManifest(const std::string& directory, rocksd
 }
 
 RocksDbLogStore::RocksDbLogStore(std::string directory, std::unique_ptr<LogMark> mark, std::unique_ptr<rocksdb::DB> db)
-    : directory_(std::move(directory)), mark_(std::move(mark)), db_(std::move(db)) {}
+    : directory_(std::move(directory)),
+      mark_(std::move(mark)),
+      db_(std::move(db)),
+      early_flush_bytes_(db_->GetOptions().write_buffer_size / 2) {}
 
 absl::Status RocksDbLogStore::CheckMark() {
   std::string last;
@@ -154,7 +169,7 @@ absl::StatusOr<raft::LogIndex> RocksDbLogStore::FindLast(ShardId shard, raft::Lo
 }
 
 absl::Status RocksDbLogStore::Write(const std::vector<const LogWrite*>& writes, bool sync) {
-  rocksdb::WriteBatch batch;
+  rocksdb::WriteBatch batch(ExpectedBatchBytes(writes));
   {
     MutexLock lock(mutex_);
     for (const LogWrite* write : writes) Add(*write, batch);
@@ -171,7 +186,24 @@ absl::Status RocksDbLogStore::Write(const std::vector<const LogWrite*>& writes, 
     erased_.Add({EntryKey(write->shard, {}), EntryKey(write->shard, raft::LogIndex(UINT64_MAX)),
                  db_->GetLatestSequenceNumber()});
   }
+  // The replicas truncate their logs at about the same time, which may take several rounds.
+  if (std::ranges::none_of(writes, [](const LogWrite* write) { return write->compact.has_value(); })) {
+    FlushIfMostlyTruncated();
+  }
   return sync ? mark_->SetRound(round_) : absl::OkStatus();
+}
+
+// A flush leaves out the entries that were truncated in the same memtable, so now it has the least to write.
+void RocksDbLogStore::FlushIfMostlyTruncated() {
+  if (truncated_bytes_ < early_flush_bytes_) return;
+  truncated_bytes_ = 0;
+  // With two flushes in progress, writes would stall.
+  uint64_t flushing = 0;
+  if (!db_->GetIntProperty(rocksdb::DB::Properties::kNumImmutableMemTable, &flushing) || flushing > 0) return;
+  rocksdb::FlushOptions options;
+  options.wait = false;
+  options.allow_write_stall = true;  // otherwise this call may wait for a compaction
+  (void)db_->Flush(options);         // an error that matters fails the next write
 }
 
 absl::Status RocksDbLogStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }
@@ -212,6 +244,7 @@ void RocksDbLogStore::Add(const LogWrite& write, rocksdb::WriteBatch& batch) {
     CHECK(write.compact->index <= log.last) << "shard " << shard << " compacts past the end of its log";
     Must(batch.DeleteRange(EntryKey(shard, log.copy.start.index), EntryKey(shard, write.compact->index + 1)));
     log.copy.start = *write.compact;
+    truncated_bytes_ += std::exchange(log.appended_bytes, 0);
   }
   if (write.begin || write.compact) Must(batch.Put(ShardKey(kCopy, shard), EncodeCopy(logs_.at(shard).copy)));
   if (write.hard_state) Must(batch.Put(ShardKey(kHardState, shard), EncodeHardState(*write.hard_state)));
@@ -235,7 +268,10 @@ void RocksDbLogStore::Append(ShardId shard, const std::vector<raft::EntryPtr>& e
   CHECK(first > log.copy.start.index && first <= log.last + 1) << "shard " << shard << " leaves a gap in its log";
   // The old end must go, too: a start would take it for the end of the new entries, and its terms may be lower.
   if (first <= log.last) Must(batch.DeleteRange(EntryKey(shard, first), EntryKey(shard, log.last + 1)));
-  for (const raft::EntryPtr& entry : entries) Must(batch.Put(EntryKey(shard, entry->index), EncodeEntry(*entry)));
+  for (const raft::EntryPtr& entry : entries) {
+    PutJoined(batch, EntryKey(shard, entry->index), EncodeEntryHeader(*entry), entry->data);
+    log.appended_bytes += entry->bytes();
+  }
   log.last = entries.back()->index;
 }
 

@@ -74,13 +74,15 @@ class RocksDbLogStore final : public LogStore {
  private:
   struct Log {
     Copy copy;
-    raft::LogIndex last;  // the end of the log, as on disk; that of copy.start when the log is empty
+    raft::LogIndex last;        // the end of the log, as on disk; that of copy.start when the log is empty
+    size_t appended_bytes = 0;  // since the last truncation
   };
 
   RocksDbLogStore(std::string directory, std::unique_ptr<LogMark> mark, std::unique_ptr<rocksdb::DB> db);
   absl::Status CheckMark();
   absl::Status ReadCopies();
   absl::Status ReadPlacement();
+  void FlushIfMostlyTruncated();
   void Erase(ShardId shard, rocksdb::WriteBatch& batch) TROUPE_REQUIRES(mutex_);
   absl::StatusOr<raft::LogIndex> FindLast(ShardId shard, raft::LogIndex start);
   void Add(const LogWrite& write, rocksdb::WriteBatch& batch) TROUPE_REQUIRES(mutex_);
@@ -90,7 +92,9 @@ class RocksDbLogStore final : public LogStore {
   const std::string directory_;
   const std::unique_ptr<LogMark> mark_;
   const std::unique_ptr<rocksdb::DB> db_;
-  uint64_t round_ = 0;  // only Write uses it
+  uint64_t round_ = 0;          // only Write uses it
+  size_t truncated_bytes_ = 0;  // likewise; an estimate, since the last early flush
+  const size_t early_flush_bytes_;
   DeletedRanges erased_;
 
   mutable Mutex mutex_;

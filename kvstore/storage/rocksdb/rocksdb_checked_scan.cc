@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "kvstore/storage/rocksdb/cache_misses.h"
+
 namespace troupe {
 namespace {
 
@@ -24,10 +26,9 @@ CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string en
   // Without a bound, the last step would walk over all tombstones that follow the range.
   read_options_.iterate_upper_bound = &upper_bound_;
   read_options_.iterate_lower_bound = &lower_bound_;
-  rocksdb::ReadOptions witness_options = read_options_;
-  witness_options.ignore_range_deletions = true;
+  const uint64_t misses = CacheMissCounter::OfThisThread();
   rows_.reset(db.NewIterator(read_options_));
-  witness_.reset(db.NewIterator(witness_options));
+  if (!options.lazy_witness || CacheMissCounter::OfThisThread() != misses) OpenWitness();
   Seek(begin, std::move(end), options.reverse);
 }
 
@@ -38,21 +39,45 @@ void CheckedScan::Seek(std::string_view begin, std::string end, bool reverse) {
   reverse_ = reverse;
   lower_bound_ = reverse ? rocksdb::Slice(begin_) : rocksdb::Slice();
   upper_bound_ = end_;
-  const uint64_t skipped = SkippedTombstones();
+  const uint64_t skipped = SkippedTombstones(), misses = CacheMissCounter::OfThisThread();
   Start(*rows_);
   tombstones_ = SkippedTombstones() - skipped;
   steps_ = 0;
-  Start(*witness_);
-  status_ = ToStatus(Confirm(), "scan", db_.GetName());
+  if (witness_ == nullptr && CacheMissCounter::OfThisThread() != misses) OpenWitness();
+  if (witness_ != nullptr) Start(*witness_);
+  status_ = absl::OkStatus();
+  CheckStep();
 }
 
 void CheckedScan::Next() {
-  const uint64_t skipped = SkippedTombstones();
+  if (witness_ == nullptr) previous_key_ = key();
+  const uint64_t skipped = SkippedTombstones(), misses = CacheMissCounter::OfThisThread();
   Step(*rows_);
   tombstones_ += SkippedTombstones() - skipped;
   ++steps_;
-  Step(*witness_);
-  status_ = ToStatus(Confirm(), "scan", db_.GetName());
+  if (witness_ != nullptr) {
+    Step(*witness_);
+  } else if (CacheMissCounter::OfThisThread() != misses) {
+    OpenWitness();
+    CatchUpWitness();
+  }
+  CheckStep();
+}
+
+void CheckedScan::OpenWitness() {
+  rocksdb::ReadOptions options = read_options_;
+  options.ignore_range_deletions = true;
+  witness_.reset(db_.NewIterator(options));
+}
+
+void CheckedScan::CatchUpWitness() {
+  reverse_ ? witness_->SeekForPrev(previous_key_) : witness_->Seek(previous_key_);
+  if (witness_->Valid() && witness_->key() == previous_key_) Step(*witness_);
+}
+
+void CheckedScan::CheckStep() {
+  const rocksdb::Status checked = witness_ == nullptr ? rows_->status() : Confirm();
+  if (!checked.ok()) status_ = ToStatus(checked, "scan", db_.GetName());
 }
 
 void CheckedScan::ReportIfSlow() {

@@ -36,11 +36,14 @@ struct CheckedScanOptions {
   // If set, gets the range of a scan that was slowed down by the tombstones of single rows, which a compaction removes.
   DeletedRanges* slow_ranges = nullptr;
   bool reverse = false;  // starts at the last row, and descends
+  // Starts the witness only with the first step that reads a file: until then there is no error to drop. The database
+  // must have a CacheMissCounter.
+  bool lazy_witness = false;
 };
 
 inline constexpr CheckedScanOptions kHousekeepingScan = {.fill_cache = false, .max_confirmed_deletions = 16};
 
-// By all iterators of this thread. A CheckedScan has two.
+// By all iterators of this thread. A CheckedScan has one or two.
 uint64_t SkippedTombstones();
 
 class CheckedScan {
@@ -66,6 +69,11 @@ class CheckedScan {
   const absl::Status& status() const { return status_; }
 
  private:
+  void OpenWitness();
+  // Moves a new witness to the row after `previous_key_`.
+  void CatchUpWitness();
+  // Sets the status after a step.
+  void CheckStep();
   // Advances the witness to the current row, or to the end of the range.
   rocksdb::Status Confirm();
   // Whether the witness has yet to reach the current row, or the end of the range.
@@ -87,7 +95,8 @@ class CheckedScan {
   std::optional<rocksdb::ManagedSnapshot> own_snapshot_;
   rocksdb::ReadOptions read_options_;
   std::unique_ptr<rocksdb::Iterator> rows_;
-  std::unique_ptr<rocksdb::Iterator> witness_;
+  std::unique_ptr<rocksdb::Iterator> witness_;  // null until it is needed
+  std::string previous_key_;                    // kept while there is no witness
   absl::Status status_;
 };
 

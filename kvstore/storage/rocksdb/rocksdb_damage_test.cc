@@ -1,4 +1,5 @@
 // Damage in stores with hundreds of table files: every scan gives the right result or an error.
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
@@ -122,6 +123,37 @@ TEST_F(TableDamageTest, NoScanSkipsADamagedTable) {
                                                        [](std::string& table) { table.resize(table.size() / 2); }};
   for (size_t i = 0; 4 * i < tables_.size(); ++i) ScanWithDamage(tables_[4 * i], i % 2 == 0, damages[i % 3]);
   for (const auto& [scan, result] : expected_) EXPECT_GT(detected_[scan], 0) << scan;
+}
+
+// Such a listing has no witness until it leaves the cache, which it does at the damaged table.
+TEST_F(TableDamageTest, AListingThatBeginsInTheCacheSkipsNoDamagedTable) {
+  FillState();
+  int detected = 0;
+  for (size_t i = 0; i < tables_.size(); i += 23) {
+    const auto flip = [i](std::string& table) { (i % 2 == 0 ? table.front() : table.back()) ^= 1; };
+    const auto store = *RocksDbStateStore::Open("/state", env_.get(), "", OpenMode::kReadOnly);
+    const auto view = *store->OpenView(kState);
+    files_->Edit(tables_[i], flip);
+    for (const bool reverse : {i % 3 == 0, i % 3 != 0}) {
+      const auto list = [&](size_t rows) {
+        return view->Scan({SlotOf("tag"), SlotOf("tag")},
+                          {.max_entries = rows, .max_bytes = SIZE_MAX, .range = {.reverse = reverse}});
+      };
+      list(20).IgnoreError();
+      for (int pass = 0; pass < 2; ++pass) {
+        absl::StatusOr<ScanResult> all = list(SIZE_MAX);
+        if (all.ok()) {
+          if (reverse) std::ranges::reverse(all->entries);
+          EXPECT_EQ(RowDigest().Add(all->entries), *expected_.at("list")) << tables_[i];
+        } else {
+          EXPECT_TRUE(absl::IsDataLoss(all.status())) << all.status();
+          ++detected;
+        }
+      }
+    }
+    files_->Edit(tables_[i], flip);
+  }
+  EXPECT_GT(detected, 0);
 }
 
 TEST_F(TableDamageTest, NoSnapshotSkipsADamagedTableOfSystemRows) {

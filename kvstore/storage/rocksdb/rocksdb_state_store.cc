@@ -287,11 +287,7 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
   BatchWriter writer(ExpectedChangeBytes(change));
   if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
   for (const RowType& type : RowTypes()) type.write(state, *layout, change, writer);
-  applied_points_.Forget(state);
   const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
-  if (written.ok() && change.applied.has_value()) {
-    applied_points_.Set(state, *change.applied, db_->GetLatestSequenceNumber());
-  }
   if (written.ok()) OnWritten(state, change);
   return ToStatus(written, "write to", directory_);
 }
@@ -325,7 +321,6 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
   options.move_files = true;
   options.write_global_seqno = false;  // it would be written into the files, for releases of RocksDB long ago
   if (status.ok()) {
-    applied_points_.Forget(state);
     ++ingestions_;
     status = ToStatus(db_->IngestExternalFile(paths, options), "import files into", directory_);
     --ingestions_;
@@ -376,9 +371,6 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
 
 absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::ReadApplied(StateId state,
                                                                            const rocksdb::ReadOptions& options) {
-  if (options.snapshot != nullptr) {
-    if (auto cached = applied_points_.At(state, options.snapshot->GetSequenceNumber())) return cached;
-  }
   std::string row;
   const rocksdb::Status found = db_->Get(options, StateKey(kApplied, state), &row);
   if (found.IsNotFound()) return std::nullopt;
@@ -461,7 +453,6 @@ absl::StatusOr<std::vector<StateId>> RocksDbStateStore::States() {
 absl::Status RocksDbStateStore::Drop(StateId state) {
   BatchWriter writer;
   DeleteState(state, writer);
-  applied_points_.Forget(state);
   // No caller retries, and the state would take space until the next start.
   rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
   for (int retry = 0; written.IsIncomplete() && retry < kDropRetries; ++retry) {

@@ -16,8 +16,8 @@ namespace {
 using namespace state_rows;
 
 // With fewer skipped tombstones, iterating is about as cheap as looking the keys up.
-constexpr uint64_t kMinSparseTombstones = 32;
-constexpr uint64_t kMinSparseTombstonesPerRow = 8;
+constexpr uint64_t kMinSparseTombstones = 16;
+constexpr uint64_t kMinSparseTombstonesPerRow = 4;
 
 // The records that a scan merges are those under these prefixes: the ordered rows and each bucket that is not
 // converted, or one kind of system rows.
@@ -51,7 +51,8 @@ std::shared_ptr<CheckedScan> ViewSnapshot::Seek(std::string_view begin, std::str
   const CheckedScanOptions options{.snapshot = snapshot_.snapshot(),
                                    .fill_cache = fill_cache,
                                    .slow_ranges = fill_cache ? &slow_ranges_ : nullptr,
-                                   .reverse = reverse};
+                                   .reverse = reverse,
+                                   .lazy_witness = fill_cache};
   auto cursor = std::make_shared<CheckedScan>(db_, begin, std::move(end), options);
   if (keeps_cursor_ && fill_cache) cursor_ = cursor;
   return cursor;

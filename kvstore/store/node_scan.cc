@@ -2,26 +2,57 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <functional>
 #include <memory>
+#include <set>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/reads/skipping_scan.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {
+namespace {
 
-Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas,
-                                     const ScanRequest& request) {
-  auto [all, reply] = MakeFuture<ConfirmedShards>();
-  const auto confirmed = std::make_shared<FanIn<ConfirmedShards>>(
-      ConfirmedShards(), [reply = std::move(reply)](ConfirmedShards shards) mutable { reply(std::move(shards)); });
+struct TentativeScans {
+  ShardScans TakeConfirmed() {
+    std::erase_if(scans, [this](const auto& scan) { return !confirmed.contains(scan.first); });
+    return std::move(scans);
+  }
+
+  ShardScans scans;
+  std::set<ShardId> confirmed;
+};
+
+}  // namespace
+
+Future<ShardScans> ScanReplicas(Executor& executor, StateStore& states, const ShardMap& map,
+                                const std::vector<std::pair<ShardId, Address<Replica>>>& replicas, ScanShards scan) {
+  const ConfirmRead read{BoundsOf(scan.request), scan.request.kind};
+  auto [answer, reply] = MakeFuture<ShardScans>();
+  const auto result = std::make_shared<FanIn<TentativeScans>>(
+      TentativeScans(), [reply = std::move(reply)](TentativeScans all) mutable { reply(all.TakeConfirmed()); });
+  auto run = [&executor, &states, map, result = result, scan = std::move(scan),
+              end = executor.Now() + kLastScanBegins](const ConfirmedShards& shards) {
+    ShardScans scans =
+        ScanConfirmed(states, map, shards, scan.request, scan.skip, [&] { return executor.Now() < end; });
+    result->Update([&](TentativeScans& all) { all.scans = std::move(scans); });
+  };
+  const auto readable = std::make_shared<FanIn<ConfirmedShards>>(
+      ConfirmedShards(), [&executor, run = std::move(run)](ConfirmedShards shards) mutable {
+        // If the queue is full, the answer leaves out all shards.
+        (void)executor.RunInBackground(std::bind_front(std::move(run), std::move(shards)));
+      });
   for (const auto& [shard, replica] : replicas) {
-    replica.Ask(ConfirmRead{BoundsOf(request), request.kind}, kConfirmTimeout)
-        .Then([confirmed, shard = shard](const absl::StatusOr<ConfirmedState>& state) {
-          if (state.ok()) confirmed->Update([&](ConfirmedShards& shards) { shards.emplace_back(shard, *state); });
+    replica.Ask(BeginTentativeRead{read}, kConfirmTimeout)
+        .Then([readable, result, shard = shard](absl::StatusOr<TentativeRead> begun) {
+          if (!begun.ok()) return;
+          readable->Update([&](ConfirmedShards& shards) { shards.emplace_back(shard, std::move(begun->state)); });
+          std::move(begun->confirmed).Then([result, shard](const absl::Status& confirmed) {
+            if (confirmed.ok()) result->Update([shard](TentativeScans& all) { all.confirmed.insert(shard); });
+          });
         });
   }
-  return std::move(all);
+  return std::move(answer);
 }
 
 ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,

@@ -1,5 +1,5 @@
-// Scans several shards that one node leads, for the price of one request, one thread hop and one pair of iterators.
-// Each shard still confirms its leadership, in a round trip that they share.
+// Scans several shards that one node leads, for the price of one request, one thread hop and one cursor.
+// Each shard still confirms its leadership, in a round trip that they share and that runs during the scan.
 #ifndef TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 #define TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 
@@ -35,8 +35,9 @@ inline constexpr Duration kNodeScanTimeout = absl::Milliseconds(400);
 
 using ConfirmedShards = std::vector<std::pair<ShardId, ConfirmedState>>;
 
-Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas,
-                                     const ScanRequest& request);
+// Scans on a background thread. The result arrives on any thread.
+Future<ShardScans> ScanReplicas(Executor& executor, StateStore& states, const ShardMap& map,
+                                const std::vector<std::pair<ShardId, Address<Replica>>>& replicas, ScanShards scan);
 // May wait for the disk. Stops when `has_time` returns false.
 ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
                          const SkipHint& skip, absl::FunctionRef<bool()> has_time);

@@ -36,6 +36,7 @@ class LockedReads {
   void RejectAll(const absl::Status& error);
 
   bool MustWait(const ReadKeyBatch& batch, uint64_t horizon) const;
+  bool MustWait(const ConfirmRead& confirm, uint64_t horizon) const;
   size_t size() const { return keys_ + scans_; }
 
  private:
@@ -46,7 +47,6 @@ class LockedReads {
 
   bool MustWait(const ReadKey& read, uint64_t horizon) const;
   bool MustWait(const ScanShard& scan, uint64_t horizon) const;
-  bool MustWait(const ConfirmRead& confirm, uint64_t horizon) const;
   // Returns how many it has rejected and removed.
   size_t RejectIfStuck(KeyBatchReads& batches) const;
   // Removes the reads for which `leaves(read, horizon)` is true, and returns those that it has not answered.

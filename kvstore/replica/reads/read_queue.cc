@@ -69,16 +69,19 @@ std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& ra
     return std::nullopt;
   }
   waiting_.last_proposed = raft.log().last_index();
-  // Until an entry of this term is committed, the commit index may be too low, and Raft refuses too.
-  if (begin_shared != nullptr && raft.log().TermAt(raft.commit()) == raft.term()) {
-    ReadQuorum quorum = ReadQuorum::Of(shard_, raft);
-    if (std::optional<Future<void>> confirmed = quorum.needed > 0 ? begin_shared(std::move(quorum)) : std::nullopt) {
-      shared_rounds_[++last_round_] = {raft.term(), raft.commit(), std::exchange(waiting_, {})};
-      return SharedRound{last_round_, *std::move(confirmed)};
-    }
+  if (std::optional<Future<void>> confirmed = BeginSharedRound(raft, begin_shared)) {
+    shared_rounds_[++last_round_] = {raft.term(), raft.commit(), std::exchange(waiting_, {})};
+    return SharedRound{last_round_, *std::move(confirmed)};
   }
   if (raft.ReadIndex(last_round_ + 1) == raft::Refusal::kNone) rounds_[++last_round_] = std::exchange(waiting_, {});
   return std::nullopt;
+}
+
+std::optional<Future<void>> ReadQueue::BeginSharedRound(const raft::Raft& leader, const BeginReadRound& begin) const {
+  // Until an entry of this term is committed, the commit index may be too low, and Raft refuses too.
+  if (begin == nullptr || leader.log().TermAt(leader.commit()) != leader.term()) return std::nullopt;
+  ReadQuorum quorum = ReadQuorum::Of(shard_, leader);
+  return quorum.needed > 0 ? begin(std::move(quorum)) : std::nullopt;
 }
 
 void ReadQueue::OnReady(const raft::Ready& ready) {

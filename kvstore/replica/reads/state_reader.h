@@ -46,6 +46,16 @@ class StateReader {
     return true;
   }
 
+  // Whether a read with this read index has neither entries nor locks to wait for.
+  bool IsReadable(const ConfirmRead& read, raft::LogIndex index) const {
+    return state_.applied_index() >= index && !locked_.MustWait(read, state_.locks().changes());
+  }
+  // For callers that read the state themselves. Counts their reads as served.
+  ConfirmedState GrantRead(raft::Term term, Instant now, size_t reads = 1) {
+    reads_served_ += reads;
+    return {state_.id(), host_.shard_clock->Now(now), term, host_.shard_clock};
+  }
+
   // Opens a view and holds it under this ID. The state must be paused.
   template <typename Context, typename OnError>
   void Pin(uint64_t id, Reply<ScanResult> reply, Context& context, OnError on_error) {
@@ -178,9 +188,8 @@ class StateReader {
   template <typename Context, typename OnError>
   bool ServeBatch(ReadBatch batch, ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
     for (auto& [scan, reply] : batch.scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
-    if (!batch.confirmations.empty() || !batch.calls.empty()) {
-      const ConfirmedState confirmed{state_.id(), host_.shard_clock->Now(context.Now()), term, host_.shard_clock};
-      reads_served_ += batch.confirmations.size() + batch.calls.size();
+    if (const size_t reads = batch.confirmations.size() + batch.calls.size(); reads > 0) {
+      const ConfirmedState confirmed = GrantRead(term, context.Now(), reads);
       for (auto& [confirm, reply] : batch.confirmations) reply(confirmed);
       for (auto& [call, reply] : batch.calls) host_.listener->OnCall(shard_, &confirmed, call, reply);
     }

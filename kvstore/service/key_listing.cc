@@ -1,6 +1,7 @@
 #include "kvstore/service/key_listing.h"
 
 #include <algorithm>
+#include <cmath>
 #include <iterator>
 #include <numeric>
 #include <utility>
@@ -26,6 +27,13 @@ constexpr size_t kFirstShardChunkBytes = 512 << 10;
 constexpr Duration kBusyShardPause = absl::Milliseconds(20);
 
 absl::Status LeftForNextPage() { return absl::CancelledError("the shard is left for the next page"); }
+
+// How many of a page's entries to ask each shard for, so that a second round is rare. Keys are spread by hash, so a
+// shard's share deviates from the mean by about its root. Twice the mean leaves room for a filter.
+size_t FirstChunkEntries(size_t page_entries, size_t shards) {
+  const double mean = static_cast<double>(page_entries) / static_cast<double>(shards);
+  return std::min(page_entries, static_cast<size_t>(std::lround(mean + std::max(mean, 4 * std::sqrt(mean)))));
+}
 
 }  // namespace
 
@@ -117,8 +125,8 @@ ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& roun
   if (in_shard_order() && shard == round.front()) {
     bytes = std::min(request_.max_bytes, kFirstShardChunkBytes);
   } else if (!request_.holds_views) {
-    // A page takes about as much from each shard. One that is asked again has more than its share.
-    if (!after.has_value()) entries = std::min(entries, 2 * entries / round.size());
+    // A shard that is asked again has more than its share.
+    if (!after.has_value()) entries = FirstChunkEntries(entries, round.size());
   }
   entries = std::max(entries, request_.min_chunk_entries);
   if (after.has_value() && request_.filter != nullptr) entries = kMaxPageEntries;

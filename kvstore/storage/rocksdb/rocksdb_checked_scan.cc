@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "kvstore/storage/rocksdb/cache_misses.h"
+#include "kvstore/storage/rocksdb/rocksdb_cache_misses.h"
 
 namespace troupe {
 namespace {

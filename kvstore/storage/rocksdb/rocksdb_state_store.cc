@@ -16,8 +16,8 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "kvstore/storage/rocksdb/cache_misses.h"
 #include "kvstore/storage/rocksdb/rocksdb_cache_budget.h"
+#include "kvstore/storage/rocksdb/rocksdb_cache_misses.h"
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
 #include "kvstore/storage/rocksdb/rocksdb_compaction_damage.h"
 #include "kvstore/storage/rocksdb/rocksdb_compactor.h"

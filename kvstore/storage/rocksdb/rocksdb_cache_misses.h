@@ -1,6 +1,6 @@
 // Tells a thread whether a call into RocksDB was served from memory alone, and so cannot have had a read error.
-#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_MISSES_H_
-#define TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_MISSES_H_
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_CACHE_MISSES_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_CACHE_MISSES_H_
 
 #include <rocksdb/statistics.h>
 
@@ -40,4 +40,4 @@ class CacheMissCounter final : public rocksdb::Statistics {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_MISSES_H_
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_CACHE_MISSES_H_

@@ -102,15 +102,20 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
     }
     return result.has_value() ? grpc::Status::OK : status;
   };
-  while (true) {
+  RetryBackoff backoff;
+  for (absl::Duration left = timeout;;) {
     progressed = false;
-    absl::Status status = unary_->Run(read, {timeout}, cancel);
+    const absl::Time deadline = absl::Now() + left;
+    absl::Status status = unary_->Run(read, {left}, cancel);
     if (result.has_value()) return *result;
-    // A shard's view has expired, or the node has gone. As long as keys come, the scan resumes after the last one.
-    const std::optional<absl::Duration> pause = RetryHintOf(status);
-    const bool resumable = pause.has_value() || absl::IsAborted(status) || absl::IsUnavailable(status);
-    if (query.snapshot || !progressed || !resumable || NoNodeAnswered(status)) return status;
-    if (!PauseUnlessCancelled(pause.value_or(absl::ZeroDuration()), cancel)) return absl::CancelledError("cancelled");
+    // A shard's view is lost with its leader, even before the first key. Or the node has gone, or is overloaded.
+    const bool interrupted = progressed && (RetryHintOf(status).has_value() || absl::IsUnavailable(status));
+    if (query.snapshot || NoNodeAnswered(status) || !(interrupted || absl::IsAborted(status))) return status;
+    if (progressed) backoff = {};
+    const absl::Duration pause = backoff.PauseAfter(status);
+    left = progressed ? timeout : deadline - absl::Now() - pause;
+    if (left <= absl::ZeroDuration()) return status;
+    if (!PauseUnlessCancelled(pause, cancel)) return absl::CancelledError("cancelled");
   }
 }
 

@@ -79,6 +79,13 @@ TEST_F(ListingTest, AReverseScanResumesBelowItsLastKeyInTheSameRange) {
   EXPECT_EQ(requests[1].range().DebugString(), requests[0].range().DebugString());
 }
 
+TEST_F(ListingTest, AScanResumesWhenLeadersChangeBetweenTwoKeys) {
+  const ScriptedScan lost = {{}, grpc::ABORTED};
+  EXPECT_EQ(Scan({}, {lost, {{"entries { key: 'a' }"}, grpc::ABORTED}, lost, {{"entries { key: 'b' }"}, grpc::OK}}),
+            absl::OkStatus());
+  EXPECT_EQ(keys_, "ab");
+}
+
 TEST_F(ListingTest, AResumedScanChecksItsNewNodeToo) {
   ExpectTooOld(Scan({.range = range_},
                     {{{echo_ + " entries { key: 'd' }"}, grpc::ABORTED}, {{"entries { key: 'e' }"}, grpc::OK}}));

@@ -117,7 +117,7 @@ TEST_F(ListingRoundTripsTest, KeysLeasesAndUsers) {
   EXPECT_EQ(ListAll(entry().kv(), &KvService::List), "0 in 2");
   Fill("even/", 1000);
   EXPECT_EQ(ListAll(entry().kv(), &KvService::List, "page_size: 1000"), "1000 in 2");
-  EXPECT_EQ(ListAll(entry().kv(), &KvService::List, "page_size: 100"), "1000 in 40");
+  EXPECT_EQ(ListAll(entry().kv(), &KvService::List, "page_size: 100"), "1000 in 22");
   Fill("skewed/{tag}", 100);
   EXPECT_EQ(ListAll(entry().kv(), &KvService::List, "prefix: 'skewed/'"), "100 in 4");
 
@@ -160,8 +160,8 @@ TEST_F(ListingRoundTripsTest, Actors) {
 
   Ask(1, 300);
   EXPECT_EQ(ListActors("page_size: 1000"), "300 in 2");
-  EXPECT_EQ(ListActors("type: 'counter'"), "300 in 10");
-  EXPECT_EQ(ListActors(sorted), "300 in 12");
+  EXPECT_EQ(ListActors("type: 'counter'"), "300 in 8");
+  EXPECT_EQ(ListActors(sorted), "300 in 6");
   // Each release reads a token as a shard and the last actor in it.
   int later = 0;
   const auto position = [&](int i) {
@@ -204,7 +204,7 @@ TEST_F(ListingRoundTripsTest, LargeActorsThatNeedAttentionAreReadInASecondBatch)
     rows.writes.push_back({.key = keys.DeadLetterPrefix() + "1", .value = "", .kind = SystemKind::kActor});
   }
   ASSERT_TRUE(Await(router().WriteEach(std::move(rows), kTimeout)).ok());
-  EXPECT_EQ(ListActors("type: 'counter' sorted: true needing_attention: true"), "100 in 8") << "4 to find them";
+  EXPECT_EQ(ListActors("type: 'counter' sorted: true needing_attention: true"), "100 in 6") << "2 to find them";
 
   // Each batch reserves what its heads need: 400 KiB for the first, and 600 KiB for the second.
   const auto list_with_free_memory = [&](size_t bytes) {

@@ -327,8 +327,9 @@ TEST_F(EtcdServiceTest, AnInterruptedResponseEndsItsStreamIfItsEventsArePurged) 
   Put("abcdefg", large_);
   ASSERT_TRUE(Call(&EtcdService::Compact, "revision: 8").ok());
   Run(absl::Seconds(70));
-  Client& interrupted = *clients_[2];
-  ASSERT_EQ(interrupted.unread, 1);
+  const auto recalled = std::ranges::find(clients_, 1U, &Client::unread);
+  ASSERT_NE(recalled, clients_.end());
+  Client& interrupted = **recalled;
   interrupted.stalled = false;
   Run(absl::Seconds(1));
   EXPECT_EQ(Take(interrupted), "");

@@ -28,8 +28,7 @@ void AppendMetadata(std::string& out, const KeyMetadata& metadata) {
 template <typename Number>
 Number Consume(std::string_view& row) {
   std::make_unsigned_t<Number> number = 0;
-  for (const char byte : std::string_view(row.data(), sizeof(Number)))
-    number = number << 8 | static_cast<uint8_t>(byte);
+  for (const char byte : row.substr(0, sizeof(Number))) number = number << 8 | static_cast<uint8_t>(byte);
   row.remove_prefix(sizeof(Number));
   return static_cast<Number>(number);
 }

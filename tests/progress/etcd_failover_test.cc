@@ -497,7 +497,7 @@ class FailoverTrial {
 
 TEST(EtcdFailoverTest, RepliesAgreeWithTheWatchedHistoryAndAllWorkFinishes) {
 #ifdef TROUPE_MUTANTS
-  constexpr uint64_t kSeeds = 12;
+  constexpr uint64_t kSeeds = 100;  // a run ends at the first seed that finds its bug
 #else
   constexpr uint64_t kSeeds = 3;
 #endif

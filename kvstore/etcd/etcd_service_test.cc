@@ -323,6 +323,24 @@ TEST_F(EtcdServiceTest, StalledWatchersGiveTheirMemoryToOthers) {
   for (int i = 0; i < 12; ++i) EXPECT_EQ(Take(*clients_[i]), "0@2 +a, 0@4 +b, 0@5 +c, 0@6 +d, 0@7 +e, 0@8 +f");
 }
 
+TEST_F(EtcdServiceTest, SoDoWatchersThatReadVerySlowly) {
+  for (int i = 0; i < 8; ++i) WatchAll().stalled = true;
+  Client& healthy = WatchAll();
+  Put("a", large_);
+  // They make progress, and so come back for more after each preemption.
+  const auto trickle_for = [this](int seconds) {
+    for (int step = 0; step < 10 * seconds; ++step) {
+      for (const auto& client : clients_) client->unread -= std::min<size_t>(client->unread, 1000);
+      Run(absl::Milliseconds(100));
+    }
+  };
+  trickle_for(4);
+  Put("b", large_);
+  trickle_for(2);
+  EXPECT_EQ(Take(healthy), "0@2 +a, 0@3 +b");
+  for (const auto& client : clients_) EXPECT_EQ(client->end, absl::OkStatus());
+}
+
 TEST_F(EtcdServiceTest, AnInterruptedResponseEndsItsStreamIfItsEventsArePurged) {
   for (int i = 0; i < 8; ++i) WatchAll().stalled = true;
   Put("abcdefg", large_);

@@ -1,5 +1,14 @@
 #!/usr/bin/python3
-"""Checks that each hunk in tests/mutants/*.patch matches exactly one place, and that no mutant is lost."""
+"""Checks that each hunk in tests/mutants/*.patch matches exactly one place, and that no mutant is lost.
+
+Bazel applies each patch to a copy of the sources, and `mutant_test` links the result in place of the real library. With
+no mutant enabled, it must behave like the original. Only .cc files can be patched, because other libraries compile the
+same headers.
+
+A hunk goes stale only if you change or duplicate its lines. --edit then opens a patched source in $EDITOR, with the
+hunk quoted near its place. Make its change, delete the quote and save. If you move a file, correct its path in the
+patch.
+"""
 
 import argparse
 import dataclasses

@@ -1,4 +1,14 @@
-"""The shared libraries in the tarball. docs/internals/releasing.md explains the choice."""
+"""The shared libraries in the tarball.
+
+On Debian 12, no file may need a glibc newer than 2.34, or a libgcc_s newer than GCC 11's. Three libraries would:
+
+  libarchive  arc4random_buf, 2.36   the CLI links it from libbsd
+  libstdc++   arc4random, 2.36       Debian's archive is relinked with libbsd
+  libgcc_s    _dl_find_object, 2.35  it comes from the system, where glibc itself needs it
+
+libstdc++ stays shared because Debian has no static prometheus-cpp. glibc is not bundled, because it must match the
+system's NSS modules. Debian 13's libraries need a newer glibc throughout, so there its version is only printed.
+"""
 
 import re
 from pathlib import Path

@@ -60,4 +60,4 @@ def check_baseline(needed: list[Requirement]) -> None:
         raise ValueError(
             "the tarball must run with glibc 2.34 and the libgcc_s of GCC 11, but:\n"
             + "".join(f"  {each}\n" for each in too_new)
-            + "Avoid these symbols, or link them from another library; see docs/internals/releasing.md.")
+            + "Avoid these symbols, or link them from another library; see deploy/packaging/runtime.py.")

@@ -14,7 +14,12 @@
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
+//                          restore               TrackActorRestoreResponse: the latest restore; not in backups
 //   SystemKind::kActorDue  TIME{NAME}            empty: the actor has work at that time
+//
+// TAG is the smallest decimal number whose slot is in the bucket. For a user without the admin role, KEY is a SHA-256
+// hash of the key and the user's name. A worker's state is JSON with the type name "json"; the states of sagas and
+// projections are in patterns.proto.
 //
 // A row that an earlier release would misread must be known to durable/messaging/row_versions.h.
 #ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_

@@ -4,6 +4,9 @@
 // deletion leaves a tombstone: a head that has only the last number. Later that number moves into the TombstoneTable of
 // the name's bucket, and the actor's rows go. ReadHead rebuilds the tombstone from there.
 //
+// A table is stored as a varint, the floor, and up to 1,000 entries: the XXH3-64 hash of the actor's name in
+// little-endian order, and a varint with its number minus the floor.
+//
 // Read next: tombstone_sweep.h.
 #ifndef TROUPE_DURABLE_ACTORS_TOMBSTONES_H_
 #define TROUPE_DURABLE_ACTORS_TOMBSTONES_H_

@@ -1,5 +1,13 @@
 // Which cluster version the stored rows of durable actors, topics and state pools need. durable/actors/actor_rows.h has
 // their keys. This links no part of a node, because backups use it.
+//
+//   troupe.topic  state      TopicInfo, with the consumers' cursors
+//                 journal    a StoredMessage for each message, and a DeleteTopicRequest for each deletion. Up to 50 of
+//                            one append share a row, `0x00 EventList` (durable/actors/journal_rows.h).
+//                 data rows  numbered from 0, each about 512 bytes of TopicInfo.Index
+//   troupe.state  state      StoredPool; without data rows, its `document` has the JSON
+//                 data rows  numbered by a PoolNode's ID times 2^24 plus an index: a bucket of an object as a PoolNode,
+//                            or 32 KiB of the JSON of a string, an array or a long key (pool_layout.h)
 #ifndef TROUPE_DURABLE_MESSAGING_ROW_VERSIONS_H_
 #define TROUPE_DURABLE_MESSAGING_ROW_VERSIONS_H_
 

@@ -3,6 +3,8 @@
 // A read confirms the policy as of the moment when it was sent, so a delayed answer cannot extend a revoked permission.
 // Reads overlap, so that there is a recent one to confirm the policy as soon as a new leader answers. Loads do not
 // overlap, so that an older policy never replaces a newer one.
+//
+// A push would not reach a node that is cut off, so it could not bound the time of a revocation.
 #ifndef TROUPE_KVSTORE_AUTH_POLICY_CACHE_H_
 #define TROUPE_KVSTORE_AUTH_POLICY_CACHE_H_
 

@@ -1,14 +1,19 @@
 // A node's data directory: the identity of its owner, and the lock that keeps a second process out.
 //
 //   NODE    the owner's identity, for people and programs: format, ids, name, role, generation, pid, start
-//   PEERS   addresses of the other nodes, a line each: a hint for the next start
+//   PEERS   up to 64 addresses of other nodes, a line each: a hint for the next start
 //   LINEAGE what tells a copied or rolled-back directory (cluster/membership/lineage.h), after a line with its checksum
+//           (a LineageFile with the last 32 processes and 256 storage nodes; ignored if damaged or of another cluster)
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
 //   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
 //   STORE   exists since the store was first made
-//   RECOVERY  the plan of a recovery that is being applied (recovery/survivor.h)
+//   RECOVERY  the RecoveryPlan that is being applied, in JSON (recovery/survivor.h)
 //   log/    the Raft logs of the shards' copies (storage/log_store.h), with log.mark (storage/rocksdb_log_mark.h)
-//   state/  their data (storage/state_store.h)
+//   state/  their data (storage/state_store.h). Like log/, it may be an empty directory at the first start.
+//   GIVEN-UP        in either marks a damaged store, which only a recovery still uses
+//   state.damaged/  a damaged state, until a start finds all replicas intact; inside state/ if that is another volume
+//   migration.tmp/  the new stores during a migration from release 0.1
+//   replaced-N/     what --reinitialize has moved aside
 //
 // Each error says what happened, with the path. If the user can do something about it, a second, indented line says
 // what.

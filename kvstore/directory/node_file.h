@@ -1,4 +1,10 @@
 // The text of NODE, the file that says whose data a directory holds and in which format.
+//
+// It is rewritten atomically at every start, as lines of `key = value`: format (always first), cluster_id, node_id,
+// node_name, role (founder or member), generation, pid, started, and a checksum of all bytes before that line.
+//
+// A recovery replaces the first 8 digits of cluster_id at random, adds one to the next 8, and keeps the last 16. So
+// nodes can tell a cluster's successor from an unrelated cluster.
 #ifndef TROUPE_KVSTORE_DIRECTORY_NODE_FILE_H_
 #define TROUPE_KVSTORE_DIRECTORY_NODE_FILE_H_
 

@@ -9,6 +9,9 @@
 //   3. When the leader reports that its committed members are the target, the controller confirms that in the map.
 //   4. The source no longer finds its replica in the map, and erases it.
 //
+// The row is the key "map" of shard 65535: `0x02 ClusterMapRow`, or in format 5 `0x01` and only identities and targets.
+// A replica ID has the node's number in its top 24 bits. The other 40 come from the epoch, so it is never reused.
+//
 // Read next: planner.h (which moves are needed), reconcile.h (the next map), controller.h (the actor that writes it),
 // placement.h (each node's copy of the map), operator_changes.h, legacy_planner.h (cluster version 5).
 #ifndef TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_

@@ -1,5 +1,8 @@
 // Decides which replicas should move. One pure function serves joins, failures, decommissions, zones and the
 // replication factor.
+//
+// It computes the whole plan each time, so the controller has no state to lose, and any node can show the plan. The map
+// has confirmed members beside the targets, which alone could not tell who holds a shard's last replica.
 #ifndef TROUPE_KVSTORE_PLACEMENT_PLANNER_H_
 #define TROUPE_KVSTORE_PLACEMENT_PLANNER_H_
 

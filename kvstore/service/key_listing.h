@@ -2,6 +2,9 @@
 //
 // Each round asks all shards that the page may need in parallel, so most pages take one or two rounds, whatever the
 // number of shards. Start one with Router::List. Read next: page_merger.h.
+//
+// A node scans all shards that it leads for one request. Page tokens in shard order name a shard and a position in it,
+// which every release understands.
 #ifndef TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 #define TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 

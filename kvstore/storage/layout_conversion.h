@@ -2,6 +2,8 @@
 // some rows and the boundary at once, so a crash can lose steps, but never leaves half of one. The keys, their values
 // and the bucket hashes stay the same, which is why each replica converts by itself and the Raft log knows nothing of
 // it.
+//
+// Rewriting a replica instead would need its size in free space, hold back log truncation and start over after a crash.
 #ifndef TROUPE_KVSTORE_STORAGE_LAYOUT_CONVERSION_H_
 #define TROUPE_KVSTORE_STORAGE_LAYOUT_CONVERSION_H_
 

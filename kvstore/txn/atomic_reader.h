@@ -3,6 +3,8 @@
 // It reads all keys linearizably, and then again. If none has changed, the values were current together between the two
 // passes. Within one shard, one pass is usually enough. After a failure it takes shared locks first. They only keep
 // writers away; the passes still decide, so it does no harm if a resolver has taken them.
+//
+// For missing keys, each replica remembers the revision of the last delete for 256 hashes of keys.
 #ifndef TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 #define TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
 

@@ -6,6 +6,9 @@
 //
 // Moving a fence also fails the group's other uncommitted attempts at that home, which their coordinators retry. So for
 // an overdue intent it first asks the coordinator, and leaves a running attempt alone however long that takes.
+//
+// Intents and decisions are overdue after a second. A home has one fence for each of 256 groups of coordinators, so an
+// abort leaves no row behind.
 #ifndef TROUPE_KVSTORE_TXN_RESOLVER_H_
 #define TROUPE_KVSTORE_TXN_RESOLVER_H_
 

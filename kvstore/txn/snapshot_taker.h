@@ -1,5 +1,8 @@
 // Takes all shards through the steps of a barrier (kvstore/replica/writes/barrier.h), and begins again if any step
 // fails.
+//
+// Drain lapses after 500 ms and 20 round trips, and Hold after 200 ms and 2. For slow disks, retries double the fixed
+// times, up to eightfold. A view's ID names the node that holds it, so it can be read after a change of leader.
 #ifndef TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
 #define TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
 

@@ -4,6 +4,9 @@
 // index. A watcher that resumes, loads the initial state or cannot keep up reads the shard's history by itself until it
 // has caught up with that feed. So a slow watcher costs bounded memory, and delays neither writes nor other watchers.
 //
+// The initial state is loaded without a snapshot. Each page brings the changes to the keys of earlier pages, so a
+// failover loses nothing. Shards are read in parallel but delivered in order, so a cursor holds only one key.
+//
 // Read next: watch_hub.h (the logic), shard_feed.h, watch_tracker.h, watch_queue.h, watch_cursor.h.
 #ifndef TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_
 #define TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_

@@ -6,6 +6,9 @@
 // gRPC, the WebSocket, HTTP, the access check, health checks and reflection all read these tables. They do not depend
 // on a node, because callers are admitted before there is one.
 //
+// A row does not compile without an access rule. The check costs restricted callers a second parse, but no handler can
+// forget it.
+//
 // Read next: handlers.h, and the tables at the end of each *_services.cc.
 #ifndef TROUPE_SERVER_API_API_H_
 #define TROUPE_SERVER_API_API_H_

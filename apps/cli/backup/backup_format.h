@@ -3,6 +3,18 @@
 //
 // Error messages of this folder contain paths as they are; escape them before printing.
 //
+//   MANIFEST              a BackupManifest as one line of JSON, then a line with its checksum
+//   BUCKET-CHECKSUM.keys  a serialized RestoreKeysRequest of any size, with versions and remaining TTLs
+//   system-CHECKSUM.rows  a serialized RestoreSystemRowsRequest; up to about 4 MiB for actors and keyspaces
+//   LOCK, MANIFEST.tmp    locked while a backup is written; the next manifest, or briefly a spool file
+//
+// A manifest's unknown fields are ignored. It is damaged if it fails its checksum, exceeds 4 MiB or 32 levels, or lists
+// another kind of name. A file is damaged if it is missing, is larger than listed, or has another checksum or count.
+//
+// Up to 35,000 files of rows each hold one stage of one shard. The stages are restored in this order: keyspaces, under
+// closed heads; queues, ticks, timeouts, dead letters and events; expiring rows; heads; suspensions and the due index.
+// An incremental backup reads all system rows, but only the buckets that have changed or have TTLs or leased keys.
+//
 // Read next: backup_writer.h and backup_reader.h, and then cluster_backup.h.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_

@@ -1,5 +1,8 @@
 // An actor's writes on their way to the shard. One batch is in flight while the next one collects, so a busy actor
 // commits many turns at once. Pure.
+//
+// The rows cannot show whether a commit adds data, so the owner says so. On a full disk it rejects such turns one by
+// one, or one reminder would fail every commit of its actor, and the reads that wait for it.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_COMMIT_QUEUE_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_COMMIT_QUEUE_H_
 

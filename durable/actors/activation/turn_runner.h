@@ -1,5 +1,19 @@
 // Orders an actor's turns, and has a host run them. Turns run on state that is not committed yet, but no reply and no
-// message leaves before it is. docs/internals/durable-actors.md shows the phases. Pure.
+// message leaves before it is. Pure.
+//
+// It has at most one batch. These are its phases, and what follows each:
+//
+//   kIdle       there is none                     kAtHost when a turn can run
+//   kAtHost     a request is outstanding          kApplying with results or a heartbeat; kForming after a refusal or
+//                                                 withdrawal; kIdle after a failure
+//   kApplying   results wait for space            kAtHost if the host has more; kForming with a reserved place;
+//                                                 otherwise kIdle
+//   kForming    the last batch has run nothing    kAtHost; kIdle if no turn is left
+//   kCancelled  the actor was deleted in kAtHost  kIdle with the reply
+//
+// Each batch names the state that it follows, and a host replaces an instance that has another. An actor that is not
+// durable is bound to its last host instead. If a nested ask is refused as overload, or has not begun after half of its
+// timeout or 5 s, the turns that wait for it are told, and their failure counts no attempt.
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 

@@ -3,6 +3,9 @@
 // While batches wait, a request for places waits in the queue of each other node that hosts their type. So a batch
 // begins wherever a place is free first.
 //
+// That costs an idle round trip for each move, and needs no coordinator. Requests are renewed every 2 s, so that those
+// of a lost node expire.
+//
 // Read next: run_queue.h for their order, batch_progress.h for their results.
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_BATCH_SCHEDULER_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_BATCH_SCHEDULER_H_

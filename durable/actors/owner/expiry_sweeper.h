@@ -1,5 +1,8 @@
 // Deletes the expired receipts and marks of the shards that this node leads. They have no index, which would double
 // their writes, so it scans them, and hurries only while it finds many. It also sweeps their tombstones.
+//
+// A sweep runs every ten minutes. A row must be due by both the wall clock and the shard's, and a mark stays while its
+// sender could repeat a message.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_EXPIRY_SWEEPER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_EXPIRY_SWEEPER_H_
 

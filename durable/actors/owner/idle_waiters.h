@@ -1,4 +1,7 @@
 // The calls that wait at an owner until their actors may have become idle. They keep no actor in memory. Pure.
+//
+// GetActorStatus asks the owner what is in progress and then reads the head, so `running` may be a round trip older. A
+// waiting call names the version that it has read, so it misses no commit just before its arrival.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_IDLE_WAITERS_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_IDLE_WAITERS_H_
 

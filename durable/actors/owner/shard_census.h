@@ -4,6 +4,8 @@
 // A CensusTaker counts the rows once. From then on each write of such a row adjusts a counter, so an idle shard and a
 // shard with only keys cost nothing. A count that has overlapped with writes may be off by those, and is repeated.
 //
+// Stored counters would make all actors of a shard write one row, and periodic scans would step over many tombstones.
+//
 // Read next: census_taker.h, inspect/type_reporter.h.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_CENSUS_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_SHARD_CENSUS_H_

@@ -1,4 +1,10 @@
 // Drives the activations of one shard, for one term in which this node leads it.
+//
+// An ask of an idle, non-durable actor in this process goes to its host without an Activation. One takes over if
+// another call arrives, the term ends, or the result is more than a reply.
+//
+// Waiting writes nothing. For an actor without a host, the owner remembers only the type, and scans the due index again
+// when the type's hosts change.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 

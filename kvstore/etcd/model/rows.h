@@ -2,11 +2,16 @@
 // and knows nothing of leaders or links. Read pages.h next for reads, and evaluator.h for writes.
 //
 //   h{NAME}                          EtcdHead
-//   k{NAME} key                      LatestRow
+//   k{NAME} key                      LatestRow: metadata, and the value if it has at most 256 bytes
 //   o{NAME} length(2) key position   the key's older KeyMetadata
-//   e{NAME} position                 EventRow, which always has the value
-//   l{NAME} lease(8)                 LeaseRecord
+//   e{NAME} position                 EventRow: metadata, the key's preceding position or zeros, key, value
+//   l{NAME} lease(8)                 LeaseRecord: renewal(8) seconds(8)
 //   a{NAME} lease(8) key             empty; attaches the key to the lease
+//
+// A position is `revision(8) index(4)`, and metadata is
+// `position create_revision(8) version(8) lease(8) value_size(4)`. A purge deletes the tombstones and superseded
+// changes below the head's `purge_floor`. Until then, a put counts towards the quota with its value, twice its key, and
+// 128 bytes.
 #ifndef TROUPE_KVSTORE_ETCD_MODEL_ROWS_H_
 #define TROUPE_KVSTORE_ETCD_MODEL_ROWS_H_
 

@@ -6,6 +6,15 @@
 // fences: it loads the head and the leases and rewrites the head, after which no earlier commit can land.
 //
 // Batches of requests take turns with those of maintenance, and both begin with all waiting renewals.
+//
+// Maintenance stores its progress, so a new owner continues it:
+//
+//   Lease expiry     up to 1,000 in a commit, by the shard's clock
+//   Large deletions  are staged at the next revision, which the last commit publishes. Only other leases' renewals
+//                    proceed meanwhile. A full disk refuses such a DeleteRange before it begins.
+//   Compaction       once in each history period, up to the previous period's revision
+//   Purge            1,000 events in a commit
+//   Removal          the head is closed first, and deleted last
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 

@@ -2,6 +2,9 @@
 // restarts and move with snapshots. Every replica writes the same rows.
 //
 // Recording doubles the bytes that a write stores, so it runs only while it is renewed (renew_history_command.h).
+//
+// The log could not serve instead, since it has commands and not outcomes. Changes are numbered without gaps, so a lost
+// row is detected, and a restored key with an old version is not skipped.
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_HISTORY_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_HISTORY_H_
 

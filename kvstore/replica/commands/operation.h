@@ -2,6 +2,16 @@
 //
 // To add one, give it a field in ShardCommand (shard.proto), write a header named *_command.h after the model of
 // skip_revisions_command.h, and add its class to the table in command.cc.
+//
+// An entry's data is `format(1) time(8) ShardCommand`. The formats add:
+//
+//   2  writes; it is still read, but no longer written
+//   3  expired keys, and the marker for comparing replicas
+//   4  increments with a TTL, a shard's target voters, and the revisions that a recovery skips
+//   5  writes of system rows
+//   6  transactions, writes with a lease, and the renewal of the history
+//   7  the phases and rows of transactions across shards
+//   8  Locks with an age and shared keys, and the rows of etcd keyspaces
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 

@@ -7,6 +7,9 @@
 //
 // A round begins only if the last responses predict that it will succeed, and fails as soon as they no longer do. The
 // leader then uses Raft's own round. So time decides which way is taken, but never whether a read is confirmed.
+//
+// No follower takes a turn, and idle shards stay quiescent. Raft's round also serves after 50 ms, and below cluster
+// version 11.
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_READ_ROUNDS_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_READ_ROUNDS_H_
 

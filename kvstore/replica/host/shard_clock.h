@@ -8,6 +8,8 @@
 // reading is only valid for the log that it was taken against. A replica that counted an hour alone, while a quorum
 // that knew nothing of that hour accepted writes, therefore advances nobody's clock, and its own goes back when those
 // writes arrive.
+//
+// Readings travel with votes and heartbeats. Logging them would keep every shard with a TTL from becoming quiescent.
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_SHARD_CLOCK_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_SHARD_CLOCK_H_
 

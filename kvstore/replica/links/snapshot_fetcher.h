@@ -1,4 +1,6 @@
 // The receiving side of snapshot transfers (snapshots.h). It runs in the turns of the Snapshots actor.
+//
+// It ingests table files, because ordinary writes would be compacted repeatedly, which stalls clients.
 #ifndef TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_FETCHER_H_
 #define TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_FETCHER_H_
 

@@ -1,4 +1,7 @@
 // The sending side of snapshot transfers (snapshots.h). It runs in the turns of the Snapshots actor.
+//
+// It announces pieces, and reads each again when the receiver requests it. So it buffers nothing, and a resumed
+// transfer, which compares a hash for each piece, is pipelined too.
 #ifndef TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_SENDER_H_
 #define TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_SENDER_H_
 

@@ -9,6 +9,13 @@
 //   Overload:  a Lock is refused as soon as it cannot expect its turn in time. A full queue refuses its youngest.
 //
 // It goes by the locks as they will be after the proposed entries, so a waiter follows a release in the same entry.
+//
+// A row that neither branch writes has a shared lock, which reads and comparisons pass. Once its TTL is over they wait,
+// or the holder could commit on a key that others saw expired.
+//
+// A queue in which all wait until just before their deadlines commits nothing. So a Lock's expected wait is its
+// position times the median of the recent turns, and the last quarter of its timeout, at most 1.5 s, is kept for
+// committing.
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PARKED_WRITES_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PARKED_WRITES_H_
 

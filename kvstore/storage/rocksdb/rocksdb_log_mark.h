@@ -7,6 +7,11 @@
 // The file is written after each round, which costs no sync, and synced once a second: a process that is killed leaves
 // it as new as the log, and a power failure leaves it a few seconds older. It has two places, which are written in
 // turns, each with a checksum. So a flipped bit or a write that was cut off costs one round.
+//
+// By offset, it has these numbers of 8 bytes, in the machine's byte order:
+//
+//   0, 512  the round, the cluster clock in milliseconds, and their checksum with seed 1; the highest valid ones count
+//   1024    the size and the checksum of a ShardClockCheckpoint, which follows. Losing it only delays expiry.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_LOG_MARK_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_LOG_MARK_H_
 

@@ -1,14 +1,15 @@
 // A LogStore on a RocksDB of its own, with its write-ahead log on: a round is one batch and one fsync.
 //
-//   'c' shard(2)            ->  the copy: replica, state, and the point after which its log begins
-//   'e' shard(2) index(8)   ->  an entry
-//   'f' shard(2)            ->  the state that was taken last for the shard, while it is not that of a copy
-//   'h' shard(2)            ->  term, vote and commit index
-//   'm'                     ->  the cluster map
-//   'n'                     ->  the highest number taken for a state
-//   'o'                     ->  the id of the node that the store belongs to
-//   'r'                     ->  the number of the last round
-//   't' shard(2)            ->  the ID of the last replica that was erased
+//   'c' shard(2)            ->  1 CopyRow: replica, state, and the point after which its log begins
+//   'e' shard(2) index(8)   ->  1 RaftEntry
+//   'f' shard(2)            ->  state(8), which was taken last for the shard, while it is not that of a replica
+//   'h' shard(2)            ->  1 RaftHardState: term, vote and commit index
+//   'm'                     ->  ClusterMapUpdate
+//   'n'                     ->  state(8), the highest number taken
+//   'o'                     ->  the id of the node that the store belongs to, as 32 hex digits
+//   'r'                     ->  round(8), the last one
+//   't' shard(2)            ->  replica(8), the last that was erased. No replica with this or a lower ID is created
+//                               again, since it would have forgotten its votes.
 //
 // Log and state do not share an instance, since a write to the state would wait there behind the log's fsync.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_LOG_STORE_H_

@@ -1,8 +1,8 @@
 // A StateStore on a RocksDB of its own, which writes no log.
 //
 //   'L' state(5)                  ->  the boundary of its layout (row_layout.h); no row for the old layout
-//   'a' state(5)                  ->  how far the state has got
-//   'b' state(5) index(8)         ->  some of what the shard has answered
+//   'a' state(5)                  ->  1 AppliedRow: how far the state has got, written atomically with the data
+//   'b' state(5) index(8)         ->  ShardAnswers: a part of the deduplication table
 //   'c' state(5) key              ->  1 revision(8) value, or 2 revision(8) expires(8) value
 //   'd' state(5) bucket(2) key    ->  the same, in the old layout. A bucket is the top ten bits of a key's slot.
 //   's' state(5) kind(1) key      ->  1 revision(8) value: a system row

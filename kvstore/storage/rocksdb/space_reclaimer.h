@@ -7,6 +7,9 @@
 //
 // On a disk with enough space, only the key ranges of erased replicas are compacted, and those in which scans have
 // stepped over many deleted rows.
+//
+// An erased replica's space returns about 3 s after the last erasure, or every 20 s during a rebalance. An earlier
+// snapshot transfer or listing delays that until it ends.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 

@@ -4,6 +4,10 @@
 // A new row type defines its two functions and gets an entry in state_row_types.cc. Its data needs a field in
 // StateChange and, if snapshots carry it, in StateView::Piece and the snapshot frame. Most new data needs only a
 // SystemKind (keyspace/system_kind.h).
+//
+// A snapshot carries the layout's boundary (0xFF once converted), and the rows 'b', 'c', 'd' and 's'. Row 'a' begins
+// with 2 while an older release's entry that rewrites over 8 MiB is applied in parts; no snapshot is taken meanwhile.
+// `expires` includes a margin of 100 ms for the replicas' clocks, or is 2^63 plus the ID of a lease.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_ROW_TYPES_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_ROW_TYPES_H_
 

@@ -1,6 +1,9 @@
 """Compares three nodes with a real etcd, through the driver in tests/etcd. Start it with: ./run gate --only=etcd
 
 Repeat the random requests with --test_arg=--seed=N.
+
+It ignores IDs and terms in headers, the order of leases and their keys, and how revisions are grouped into watch
+responses.
 """
 
 import argparse

@@ -1,6 +1,8 @@
 """Watches, transactions, locks and leases keep their guarantees under kills, pauses, partitions and replica moves.
 
 The workloads check most invariants as they run. porcupine_test.py checks linearizability under the same faults.
+
+--test_arg=--seed=N repeats the faults, but not their timing.
 """
 
 import claims

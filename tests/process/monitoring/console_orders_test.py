@@ -1,6 +1,10 @@
 """The console in Chromium, for a cluster that runs the Python order service.
 
 With TROUPE_SCREENSHOTS=DIR the pictures for the manual are kept there; docs/images/ has them.
+
+  bazel test --config=opt --nocache_test_results --test_filter='AppearanceTest.*' \\
+    --test_env=TROUPE_SCREENSHOTS=$PWD/docs/images --sandbox_writable_path=$PWD/docs/images \\
+    //tests/process:console_orders_test
 """
 
 import json

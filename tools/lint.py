@@ -1,5 +1,10 @@
 #!/usr/bin/python3
-"""Lints the tree in the current directory with shellcheck, ruff, mypy and clang-tidy. Use it as: ./run lint"""
+"""Lints the tree in the current directory with shellcheck, ruff, mypy and clang-tidy. Use it as: ./run lint
+
+clang-tidy reads the files that differ from a base commit, unless the cache has a clean result for them. The base is
+where the branch left origin/main, or 40 commits back if that is HEAD or unknown. It reads all files with --all, without
+Git history, or if .clang-tidy differs from the base. The other linters always read all files.
+"""
 
 import argparse
 import os

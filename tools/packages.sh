@@ -3,6 +3,14 @@
 
 # Debian's packages by use; see docs/internals/building.md. All that is compiled against is in for_build, even
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
+#   nghttp2, zlib    our gRPC server, and compressed requests
+#   toml++, libedit  the config file, and line editing
+#   libarchive       tar archives of backups, only in the CLI
+#   hwloc            cores and NUMA nodes, for pinned workers
+#   libmicrohttpd    HTTP on our event loop; cpp-httplib needs a thread per connection
+#   wslay            WebSocket framing, without I/O of its own
+#   nlohmann-json    strict JSON; protobuf's parser accepts invalid escapes
+#   jemalloc         glibc's malloc is slow when one thread frees what another allocated
 for_build=(
   bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++
   libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libabsl-dev libgoogle-glog-dev

@@ -1,6 +1,9 @@
 // Records the spans of sampled requests. A request without a sampled context costs one test of an empty string wherever
 // a span could begin.
 //
+// A context travels in its request, and not in the actor runtime's envelopes, so other messages pay nothing. A reminder
+// stores none, or its trace would never end.
+//
 // Read next: trace_context.h.
 #ifndef TROUPE_CLUSTER_TRACING_TRACER_H_
 #define TROUPE_CLUSTER_TRACING_TRACER_H_

@@ -8,6 +8,9 @@
 // other end the frame comes out of the stream and arrives at FrameReceiver::OnFrame. When a stream breaks, OnLost tells
 // the numbers of the frames that may have been lost.
 //
+// Connecting times out after 1 s, or 2 s with TLS, and backs off from 100 ms to 1 s. Keepalive pings go every 10 s,
+// with a timeout of 20 s. Each peer and lane queues 32 MiB; heartbeats and gossip are dropped after 250 ms.
+//
 // Read next: tcp_transport.h, and lane_links.h for the rules by which two nodes share one connection.
 #ifndef TROUPE_CLUSTER_TRANSPORT_TRANSPORT_H_
 #define TROUPE_CLUSTER_TRANSPORT_TRANSPORT_H_

@@ -1,4 +1,8 @@
-# An example that keeps a week of archives on a volume; docs/operating/backup.md says how to install it.
+# An example that keeps a week of archives on a volume. It needs Kubernetes 1.29 or later for podReplacementPolicy.
+# To install it, uncomment it in kustomization.yaml, and run:
+#   kubectl create secret generic troupe-admin -n troupe --from-file=certs/{ca.crt,admin.crt,admin.key}
+#   kubectl apply -n troupe -f deploy/kubernetes/backup-volume.yaml
+#   kubectl apply -k deploy/kubernetes
 apiVersion: batch/v1
 kind: CronJob
 metadata:

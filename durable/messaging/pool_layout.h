@@ -8,6 +8,9 @@
 // So a path costs one small row for each large object on it, whatever the size of the document. Each node knows its
 // size as JSON. Rows are named by their node's ID, which is never reused, so a subtree is removed by unlinking it.
 //
+// An active pool caches up to 4 MiB of the rows that were read, within the actors' share of --memory. After an update,
+// a watcher loads only the rows that changed.
+//
 // Read next: pool_reader.h, pool_tree.h, pool_garbage.h.
 #ifndef TROUPE_DURABLE_MESSAGING_POOL_LAYOUT_H_
 #define TROUPE_DURABLE_MESSAGING_POOL_LAYOUT_H_

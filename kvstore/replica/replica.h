@@ -20,6 +20,10 @@
 //   Waiting:  while no leader is known, requests wait for one, within their deadlines. A follower rejects them.
 //   Limits:   those of keyspace/limits.h. A request beyond them is rejected before it has any effect.
 //
+// A shard is quiescent after an idle second. Node heartbeats go every 150 ms, and 450 ms of silence allows an election.
+// Up to 512 appends or 8 MiB are in flight to a replica. A node receives 4 snapshots at a time, with 64 pieces each and
+// 16 MiB in all in flight, and resumes one from another node after a stall of 10 s.
+//
 // Read next: replica_host.h, policies.h, operation.h, kvstore/raft/raft.h, kvstore/storage/log_writer.h.
 #ifndef TROUPE_KVSTORE_REPLICA_REPLICA_H_
 #define TROUPE_KVSTORE_REPLICA_REPLICA_H_

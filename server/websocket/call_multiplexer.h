@@ -3,6 +3,9 @@
 //
 // A WebSocket has no GOAWAY, so a node that is cut off (server/rpc/reconnect_rounds.h) closes it: after a round, if a
 // call starts or waits for a quorum, and whenever a call has failed.
+//
+// Health checks and operators' calls do not close it. New calls that need a quorum get at most 1 s, except long polls.
+// In the first 5 s, only reads, watches and calls that wait for a quorum are ended, except to move a KeepAlive.
 #ifndef TROUPE_SERVER_WEBSOCKET_CALL_MULTIPLEXER_H_
 #define TROUPE_SERVER_WEBSOCKET_CALL_MULTIPLEXER_H_
 

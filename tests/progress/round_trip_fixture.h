@@ -1,6 +1,15 @@
 // Counts the round trips between nodes that a call waits for, one after the other. Links are slow and all else is fast,
 // so that count is the call's duration. Calls enter at a node without replicas, which is the worst case: each request
 // takes one round trip to its shard's leader, and one from there to a quorum.
+//
+// Bulk work runs in parallel within these bounds:
+//
+//   watches that catch up  16 shards per node; a shard's pages of 1,000 keys or 512 KiB follow each other
+//   verify                 16 shards, and fewer if they take over a second
+//   backup                 3 shards, which need up to 18 MiB each
+//   restore                16,000 keys or 2 MiB
+//   import                 1,000 lines, so that later lines win and it can resume at a line
+//   expired leases         12 per node, each in all of its shards
 #ifndef TROUPE_TESTS_PROGRESS_ROUND_TRIP_FIXTURE_H_
 #define TROUPE_TESTS_PROGRESS_ROUND_TRIP_FIXTURE_H_
 

@@ -3,6 +3,9 @@
 // From cluster version 11 on, all come from one snapshot, which outlasts changes of leader. If a replica that holds it
 // stops, another snapshot is taken, and unchanged buckets are not copied again. An older cluster gives each shard's
 // keys from a view of its own, and then the actors from a cut (backup_cut.h).
+//
+// Nodes leave the leased keys out, because a CLI of release 0.2 would restore them as permanent ones. Deliveries
+// between actors are not drained, because receivers discard what is repeated after a restore.
 #ifndef TROUPE_APPS_CLI_BACKUP_CLUSTER_BACKUP_H_
 #define TROUPE_APPS_CLI_BACKUP_CLUSTER_BACKUP_H_
 

@@ -32,6 +32,9 @@ Where a VALUE, OLD, NEW, JSON or the MESSAGE of publish is expected:
   @FILE                         the contents of the file
   -                             the contents of stdin, unless commands are read from it
 A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
+Quotes may also enclose a flag's value or a file's name: @"my file"
+Unknown escapes are errors. So is del old #not used, because the extra words could be keys.
+If one command of a line cannot be parsed, none runs, except with --keep-going.
 )"},
     {"output", "the output formats",
      R"(Output formats, selected with -o
@@ -42,6 +45,34 @@ A quoted word, and every word after --, is literal: set k "@x", or troupe set k 
          "key_base64" and "value_base64" instead of "key" and "value"
   raw    for get, only the bytes of the value; for other commands, the same as plain
 Results go to stdout. Errors, warnings and progress go to stderr.
+)"},
+    {"columns", "the columns of the plain format",
+     R"(Columns of -o plain
+  watch               type, key, value, version
+  txn                 after a line with OK or no:, operation, key, value or deleted keys, version
+  lease list, show    ID in 16 hex digits, TTL, remaining time, owner; show adds a line per key
+  lock                token, key, lease
+  elect               value, token, key, lease
+  actor list          type, durable, active, hosts, messages, workers, backlog, dead letters,
+                      suspended, blocked
+  actor events        sequence number, time, type, data
+  actor dead-letters  number, time, sender, type, data, last error; for a type, the actor first
+  subscribe           topic, data
+  subscriptions       node, pattern, group, client, delivered, dropped, queued bytes
+  topic list          name, stored messages, limit, consumers, largest lag
+  topic read          sequence number, time, subject, data
+  pool workers        name, workers, sum of their sizes, running, queued, completed, redelivered
+  pool states         name, version, size and quota in bytes
+The lines of rebalance and upgrade start with a label, such as Node or Move.
+)"},
+    {"prompt", "line editing in the interactive shell",
+     R"(The interactive shell
+  Tab                     completes commands, flags, keys, nodes, actors and their messages
+  Ctrl or Alt, and arrow  moves by words
+  Ctrl-R                  searches the history, which leaves out lines that contain a token
+An open quote or a trailing backslash continues on the next line.
+Pasted text is taken as it is, including tabs, and runs line by line; Ctrl-C drops the rest.
+Other control characters need a terminal with bracketed paste. A line must be UTF-8.
 )"},
     {"exit-codes", "the exit codes",
      R"(Exit codes
@@ -56,8 +87,8 @@ Results go to stdout. Errors, warnings and progress go to stderr.
   124  lock or elect did not get the lock within --wait
   125  lock, elect or lease keepalive lost its lock or lease
   126  the command of lock or elect cannot be run; 127 if it was not found
-  130  interrupted by Ctrl-C
-Otherwise, lock and elect exit with the code of their command.
+  130  interrupted by Ctrl-C; watch, subscribe, lock and elect add any other signal's number to 128
+Otherwise, lock and elect exit with the code of their command, or 128 plus its signal.
 -c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
 code of the first failure. The interactive shell exits with 0.
 )"},

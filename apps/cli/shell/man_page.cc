@@ -77,7 +77,7 @@ std::string ManPage() {
     page += RoffCommand(command);
   }
   for (const auto& [heading, topic] :
-       {std::pair{"VALUES", "values"}, {"OUTPUT", "output"}, {"\"EXIT STATUS\"", "exit-codes"}}) {
+       {std::pair{"VALUES", "values"}, {"OUTPUT", "output"}, {"COLUMNS", "columns"}, {"PROMPT", "prompt"}, {"\"EXIT STATUS\"", "exit-codes"}}) {
     absl::StrAppend(&page, ".SH ", heading, "\n", RoffVerbatim(*HelpTopic(topic, NodeControl::kNone)));
   }
   page += ".SH ENVIRONMENT\n";

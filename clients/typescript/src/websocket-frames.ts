@@ -1,4 +1,4 @@
-// The JSON frames of docs/reference/http.md.
+// The JSON frames of server/websocket/json_frames.h.
 import { type DescMessage, fromBinary, fromJson, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
 
 import { codeOf } from "./errors.js";

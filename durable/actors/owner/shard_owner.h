@@ -5,6 +5,9 @@
 //
 // Waiting writes nothing. For an actor without a host, the owner remembers only the type, and scans the due index again
 // when the type's hosts change.
+//
+// Up to 16,384 actors are busy. From 8,192 on, other actors' reminders wait, and from 2,048 running ones of a type, its
+// backlog. A delivery is retried after 0.1 to 5 s, or up to 30 s without a host.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_SHARD_OWNER_H_
 

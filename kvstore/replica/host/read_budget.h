@@ -1,4 +1,16 @@
 // Memory that reads reserve before they load values. Those that do not fit wait in order of arrival.
+//
+// A node has these budgets, as shares of --memory up to 8 GiB:
+//
+//   1/16  single reads of keys, actors, topics and pools: their largest result or 64 KiB if that is free, or else
+//         nothing for 4 KiB. A larger result is read again.
+//   1/32  batches of up to about 50 keys, at 5 KiB for each; 1/16 for larger ones
+//   1/16  values above 4 KiB in those, and results that are read again
+//   1/32  large rows that a read only consults, such as the first message of an inbox
+//   1/16  a replica's reads from disk, and as much for listings and backups
+//
+// A batch holds nothing while it waits for a shard that is known to be down, or for a lock that has delayed reads for
+// over 2 s. Listings are limited by their number instead.
 #ifndef TROUPE_KVSTORE_REPLICA_HOST_READ_BUDGET_H_
 #define TROUPE_KVSTORE_REPLICA_HOST_READ_BUDGET_H_
 

@@ -1,4 +1,7 @@
 // Client writes from their arrival to their reply. Writes that wait together become one log entry.
+//
+// Proposals are not held back to fill entries. Waiting for a sync or for the previous entry makes them no larger, and
+// lowers throughput.
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 

@@ -12,6 +12,10 @@
 //                               again, since it would have forgotten its votes.
 //
 // Log and state do not share an instance, since a write to the state would wait there behind the log's fsync.
+//
+// Entries live for seconds, so they are not compressed. Files are not recycled, so that an old entry never looks like a
+// new one. Given 1.5 GiB of memory, the log is truncated more often here than in memory, so most entries never reach a
+// table, and followers can still catch up.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_LOG_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_LOG_STORE_H_
 

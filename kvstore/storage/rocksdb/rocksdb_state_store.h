@@ -11,6 +11,13 @@
 //   'o'                           ->  the id of the node that the store belongs to
 //
 // state_row_types.h has the table of these row types.
+//
+// It is compressed with LZ4. Small writes are merged for up to 200 ms, or each would write its own applied index and
+// deduplication row. Tables are small on a small disk, so that a compaction fits into the reserve. Statistics dumps are
+// off, because they would wake an idle disk, and a write stall is reported instead of blocking a thread.
+//
+// It caches the keys of tagged prefixes that are mostly tombstones, such as a busy lock's queue. Scans report
+// tombstones for compaction, because RocksDB's own trigger does not see the memtable.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 

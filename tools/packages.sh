@@ -3,6 +3,7 @@
 
 # Debian's packages by use; see docs/internals/building.md. All that is compiled against is in for_build, even
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
+# These libraries need a reason:
 #   nghttp2, zlib    our gRPC server, and compressed requests
 #   toml++, libedit  the config file, and line editing
 #   libarchive       tar archives of backups, only in the CLI

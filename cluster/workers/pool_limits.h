@@ -1,4 +1,4 @@
-// The limits and timeouts of worker pools. docs/reference/limits.md lists them.
+// The limits and timeouts of worker pools. docs/reference/limits.md lists those that users meet.
 #ifndef TROUPE_CLUSTER_WORKERS_POOL_LIMITS_H_
 #define TROUPE_CLUSTER_WORKERS_POOL_LIMITS_H_
 

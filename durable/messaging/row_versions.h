@@ -1,6 +1,8 @@
 // Which cluster version the stored rows of durable actors, topics and state pools need. durable/actors/actor_rows.h has
 // their keys. This links no part of a node, because backups use it.
 //
+// The rows of topics and state pools hold:
+//
 //   troupe.topic  state      TopicInfo, with the consumers' cursors
 //                 journal    a StoredMessage for each message, and a DeleteTopicRequest for each deletion. Up to 50 of
 //                            one append share a row, `0x00 EventList` (durable/actors/journal_rows.h).

@@ -1,5 +1,6 @@
 // System rows hold the cluster's own data. Each is in the shard of its key's tag, shares that shard's revisions, counts
-// towards its bucket's hash, and has no TTL. Listings and exports omit them.
+// towards its bucket's hash, and has no TTL. Listings and exports omit them. A reserved prefix could not serve, because
+// every byte string is a legal user key.
 #ifndef TROUPE_KVSTORE_KEYSPACE_SYSTEM_KIND_H_
 #define TROUPE_KVSTORE_KEYSPACE_SYSTEM_KIND_H_
 

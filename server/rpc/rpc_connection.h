@@ -5,8 +5,6 @@
 //   Memory:  no more of a request is kept than the caller's budget allows: what is too large or too much is refused by
 //            its first bytes, and the rest is dropped as it comes. A compressed message is inflated only when its
 //            handler is about to get it.
-//
-// Watches and waiting lock calls raise its HTTP/2 stream limit, or a client would queue its keepalives behind them.
 #ifndef TROUPE_SERVER_RPC_RPC_CONNECTION_H_
 #define TROUPE_SERVER_RPC_RPC_CONNECTION_H_
 

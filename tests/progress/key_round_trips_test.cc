@@ -1,4 +1,4 @@
-// The round trips of the calls for keys, as the manual gives them.
+// The round trips of the calls for keys.
 #include <functional>
 #include <optional>
 #include <string>

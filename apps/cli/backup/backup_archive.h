@@ -1,7 +1,7 @@
 // A backup as one tar archive: the files of a backup directory, with MANIFEST last. An archive that was cut off has no
 // manifest or no end marker, so it is never taken for a backup.
 //
-// It is ustar, with a pax header for a file of 8 GiB or more. A reader accepts the files in any order and any one
+// It is ustar, with a pax header for a file of 8 GiB or more. A reader accepts the files in any order and in any one
 // directory, and skips directories and an empty LOCK. It refuses other or repeated names, links, special files, padding
 // that is not zero, and a file that exceeds its limit or fails its checksum. That detects damage, but not forgery.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_ARCHIVE_H_

@@ -3,7 +3,7 @@
 // To add a command, write its function in a file of this folder, and beside it a function that returns its Command, as
 // run_verify.cc does. Then list the latter in commands.cc.
 //
-// A library such as CLI11 would not cover the interactive prompt.
+// The table is our own, because a library such as CLI11 would not cover the interactive prompt.
 #ifndef TROUPE_APPS_CLI_COMMANDS_COMMANDS_H_
 #define TROUPE_APPS_CLI_COMMANDS_COMMANDS_H_
 

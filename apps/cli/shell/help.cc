@@ -42,16 +42,17 @@ If one command of a line cannot be parsed, none runs, except with --keep-going.
   plain  tab-separated columns without headings; the default elsewhere. Bytes that are not
          printable UTF-8 are escaped as \n \t \r \xHH, and a backslash as \\
   json   one object per line, with 64-bit integers as strings. Bytes that are not UTF-8 are in
-         "key_base64" and "value_base64" instead of "key" and "value"
+         "key_base64" and "value_base64" instead of "key" and "value". A missing key's value is null
   raw    for get, only the bytes of the value; for other commands, the same as plain
 Results go to stdout. Errors, warnings and progress go to stderr.
 )"},
     {"columns", "the columns of the plain format",
      R"(Columns of -o plain
   watch               type, key, value, version
-  txn                 after a line with OK or no:, operation, key, value or deleted keys, version
+  txn                 after a line with "OK" or "no:": operation, key, value or number of deleted
+                      keys, version
   lease list, show    ID in 16 hex digits, TTL, remaining time, owner; show adds a line per key
-  lock                token, key, lease
+  lock                without a command: token, key, lease
   elect               value, token, key, lease
   actor list          type, durable, active, hosts, messages, workers, backlog, dead letters,
                       suspended, blocked

@@ -58,6 +58,7 @@ export const durableMembers = {
 export const topicMembers = { maxMessages: 1n, first: 1n, last: 1n, consumers: [{ name: "c", next: 1n }] };
 
 // Release 0.4 added required members to these types. The assertions are the remedy in CHANGELOG.md.
+// The old types cannot return, because programs of 0.4 rely on the new ones.
 export const actorContext = actorMembers as troupe.ActorContext<State>;
 export const durableContext = durableMembers as troupe.DurableContext<State>;
 export const topicInfo = topicMembers as troupe.TopicInfo;

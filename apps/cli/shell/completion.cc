@@ -226,9 +226,10 @@ Command DefineCompletion() {
           .run = RunCompletion,
           .arguments = {{.name = "SHELL", .kind = Argument::Kind::kShell}},
           .summary = "print a completion script for bash, zsh or fish",
-          .details = "The script completes commands, flags, keys, and the names of nodes and actors.\n"
-"It looks up names with the TROUPE_* variables, and offers none if that takes over 300ms.\n"
-"For zsh, add this to ~/.zshrc, after compinit: source <(troupe completion zsh)",
+          .details =
+              "The script completes commands, flags, keys, and the names of nodes and actors.\n"
+              "It looks up names with the TROUPE_* variables, and offers none if that takes over 300ms.\n"
+              "For zsh, add this to ~/.zshrc, after compinit: source <(troupe completion zsh)",
           .examples =
               "completion bash >~/.local/share/bash-completion/completions/troupe\n"
               "completion fish >~/.config/fish/completions/troupe.fish",

@@ -76,8 +76,11 @@ std::string ManPage() {
     if (std::exchange(group, command.group) != command.group) absl::StrAppend(&page, ".SS ", Absl(group), "\n");
     page += RoffCommand(command);
   }
-  for (const auto& [heading, topic] :
-       {std::pair{"VALUES", "values"}, {"OUTPUT", "output"}, {"COLUMNS", "columns"}, {"PROMPT", "prompt"}, {"\"EXIT STATUS\"", "exit-codes"}}) {
+  for (const auto& [heading, topic] : {std::pair{"VALUES", "values"},
+                                       {"OUTPUT", "output"},
+                                       {"COLUMNS", "columns"},
+                                       {"PROMPT", "prompt"},
+                                       {"\"EXIT STATUS\"", "exit-codes"}}) {
     absl::StrAppend(&page, ".SH ", heading, "\n", RoffVerbatim(*HelpTopic(topic, NodeControl::kNone)));
   }
   page += ".SH ENVIRONMENT\n";

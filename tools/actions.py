@@ -1,5 +1,6 @@
 """The steps of steps.py that take more than one call of Bazel."""
 
+import dataclasses
 import glob
 import json
 import math
@@ -20,8 +21,10 @@ SDK_RELEASES = ("0.3", "0.4")
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
-CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
-                             flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
+# Most of their time is spent waiting for TTLs, heartbeats and slow links.
+SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test", per_core=4)
+CONNECTION_SCENARIOS = dataclasses.replace(
+    SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 
 
@@ -147,7 +150,7 @@ def sdk(job: Job, language: str, directory: Path) -> bool:
     for kind in ("", "-sync", "-browser"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
+            SCENARIOS(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
             print("  not tested, because this SDK does not offer them:", *lacks)
     if (directory / "driver-portable").exists():

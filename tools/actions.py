@@ -23,6 +23,7 @@ GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
 # Most of their time is spent waiting for TTLs, heartbeats and slow links.
 SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test", per_core=4)
+RELEASED_SCENARIOS = dataclasses.replace(SCENARIOS, targets="//tests/process:released_sdk_test")
 CONNECTION_SCENARIOS = dataclasses.replace(
     SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
@@ -159,7 +160,7 @@ def sdk(job: Job, language: str, directory: Path) -> bool:
         process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
     for release in SDK_RELEASES:
         if path := job.install(f"{language}-{release}-sdk", "tools/install_released_sdk.sh", cache, language, release):
-            process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
+            RELEASED_SCENARIOS(job, f"{language}-{release}", RELEASED_SDK=path)
     return True
 
 

@@ -58,7 +58,7 @@ export function pageOf(place, ...listings) {
   };
 }
 
-// Reads pages until they have `limit` items. Pages may be empty, so their number is limited too.
+// Reads up to `limit` items. Pages may be larger than that, or empty, so their number is limited too.
 export async function readPages(route, field, limit, parameters = {}) {
   const items = [];
   let token = '';
@@ -67,5 +67,5 @@ export async function readPages(route, field, limit, parameters = {}) {
     items.push(...page[field]);
     token = page.next_page_token;
   }
-  return {items, more: token !== ''};
+  return {items: items.slice(0, limit), more: token !== '' || items.length > limit};
 }

@@ -22,8 +22,8 @@ export const locks = (place) => pageOf(place, listing('held', 'Locks and electio
 
 export const leases = (place) => pageOf(place, listing('granted-leases', 'Leases', STORED_PACE, async (limit) => {
   const {items, more} = await readPages('leases', 'leases', limit);
-  const rows = items.slice(0, limit).map((info) => [leaseLink(info.lease), info.owner || '–', period(info.ttl_ms), remaining(info)]);
-  return {more: more || items.length > limit, content: rows.length > 0 ? table(['Lease', 'Owner', '#TTL', '#Remaining'], rows) : quiet('No leases.')};
+  const rows = items.map((info) => [leaseLink(info.lease), info.owner || '–', period(info.ttl_ms), remaining(info)]);
+  return {more, content: rows.length > 0 ? table(['Lease', 'Owner', '#TTL', '#Remaining'], rows) : quiet('No leases.')};
 }));
 
 export function lease(place, user, id) {

@@ -72,7 +72,7 @@ export function virtualType(place, user, name) {
   const letters = listing('dead-letters', 'Dead letters', STORED_PACE, async (limit) => {
     const rows = (limit / ROWS) * DEAD_LETTERS;
     const {items, more} = await readPages('virtual/dead_letters', 'dead_letters', rows, {type: name, page_size: rows});
-    return {more: more || items.length > rows, content: items.length > 0 ? deadLetterTable(items.slice(0, rows), manages, true)
+    return {more, content: items.length > 0 ? deadLetterTable(items, manages, true)
       : quiet(more ? 'None found so far.' : 'No dead letters.')};
   }, replayed);
   place.append(h('section', {id: 'summary'}, heading(h('a', {href: '#virtual'}, 'Actors'), name), top, forgotten),

@@ -1,6 +1,5 @@
 """The steps of steps.py that take more than one call of Bazel."""
 
-import dataclasses
 import glob
 import json
 import math
@@ -21,11 +20,8 @@ SDK_RELEASES = ("0.3", "0.4")
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
-# Most of their time is spent waiting for TTLs, heartbeats and slow links.
-SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test", per_core=4)
-RELEASED_SCENARIOS = dataclasses.replace(SCENARIOS, targets="//tests/process:released_sdk_test")
-CONNECTION_SCENARIOS = dataclasses.replace(
-    SCENARIOS, flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
+CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
+                             flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 
 
@@ -151,7 +147,7 @@ def sdk(job: Job, language: str, directory: Path) -> bool:
     for kind in ("", "-sync", "-browser"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            SCENARIOS(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
+            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
             print("  not tested, because this SDK does not offer them:", *lacks)
     if (directory / "driver-portable").exists():
@@ -160,7 +156,7 @@ def sdk(job: Job, language: str, directory: Path) -> bool:
         process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
     for release in SDK_RELEASES:
         if path := job.install(f"{language}-{release}-sdk", "tools/install_released_sdk.sh", cache, language, release):
-            RELEASED_SCENARIOS(job, f"{language}-{release}", RELEASED_SDK=path)
+            process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
     return True
 
 

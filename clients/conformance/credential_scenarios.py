@@ -32,10 +32,11 @@ class CredentialScenario(HostingScenario, RenewalTest):
 class CredentialTest(CredentialScenario):
     def assert_renewal_is_picked_up(self, install: Callable[[str, int], dict[str, str]]) -> None:
         """`install` writes the files of a name with a lifetime, and returns the arguments of `connect` for them."""
-        driver, neglected = self.launch(), self.launch()
+        endpoints, ca = [SDK.endpoint(self.secure)], self.cert_file("ca.crt")
+        # A driver may take seconds to start, so both must be running before a lifetime begins.
+        driver, neglected = self.start_driver(endpoints, ca=ca), self.start_driver(endpoints, ca=ca)
         for each, name in ((driver, "renewed"), (neglected, "neglected")):
-            each.call("connect", endpoints=[SDK.endpoint(self.secure)], ca=self.cert_file("ca.crt"),
-                      **install(name, LIFETIME_SECONDS))
+            each.call("connect", endpoints=endpoints, ca=ca, **install(name, LIFETIME_SECONDS))
         expiring = self.subscribe(neglected, self.name)
         driver.call("state_create", pool=self.name, initial={"n": 0}, quota_bytes=0)
         state = self.open(driver, "state_watch", pool=self.name, path=["n"])

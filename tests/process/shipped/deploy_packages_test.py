@@ -78,6 +78,7 @@ class PackagesTest(sandbox.SandboxTest):
             config = sample.replace("/etc/troupe/", "").replace("/var/lib/troupe", name)
             config = config.replace('advertise = "db1:7101"', f'advertise = "{address}"')
             config = config.replace("0.0.0.0:7101", address).replace(":7401", f":740{number}")
+            config = config.replace(":2379", f":{2378 + number}")
             config = re.sub(r"(db\d):7101", lambda host: ADDRESSES[host[1]], config).replace("db1", name)
             (root / directory / f"{name}.toml").write_text(config)
             command = root.command(f"{prefix}/bin/troupe-node", f"--config={name}.toml", **options)

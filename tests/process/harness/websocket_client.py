@@ -1,4 +1,4 @@
-"""A blocking client of json_frames.h. The handshake and the framing are those of the websockets package."""
+"""A blocking client of the subprotocol troupe.v1. The handshake and the framing are those of the websockets package."""
 
 import base64
 import collections

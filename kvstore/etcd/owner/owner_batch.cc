@@ -136,7 +136,8 @@ class BatchEvaluation {
   absl::Status StartTtl(int64_t lease, const absl::StatusOr<int64_t>& ttl, EtcdWriteResult& answer) {
     answer.set_lease(lease);
     answer.set_ttl(ttl.value_or(0));
-    if (answer.ttl() > 0) result_.leases.emplace_back(lease, UntilExpiry({.ttl_seconds = *ttl}));
+    if (answer.ttl() > 0)
+      result_.leases.emplace_back(lease, UntilExpiry({.ttl_seconds = *ttl, .renewed_ms = env_.clock}));
     return ttl.status();
   }
 

@@ -156,7 +156,8 @@ TEST_F(SchedulingTest, TwoFullWorkersAnswerEachOthersAsks) {
   const auto first = BeginNested("job:0", "model:a");
   cluster_.RunFor(Seconds(1));
   EXPECT_FALSE(first->has_value());
-  EXPECT_LT(TimeOf(BeginNested("model:0", "job:a"), "1") + TimeOf(first, "1"), Milliseconds(200));
+  const Duration second = TimeOf(BeginNested("model:0", "job:a"), "1");
+  EXPECT_LT(second + TimeOf(first, "1"), Milliseconds(200));
 }
 
 TEST_F(SchedulingTest, AnInstanceIsPassivatedWhenItsActorMoves) {

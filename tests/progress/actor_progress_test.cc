@@ -16,5 +16,11 @@ TEST(ActorProgressTest, EveryProgramFinishesInEveryEnvironment) {
   }
 }
 
+TEST(ActorProgressTest, ANestedAskOvertakesABatchWithAReservedPlace) {
+  for (const uint64_t seed : {22, 239}) {
+    EXPECT_EQ(CheckActorProgress(seed, ActorEnvironment::Draw(Random(seed).Split("environment"))), absl::OkStatus());
+  }
+}
+
 }  // namespace
 }  // namespace troupe::sim

@@ -45,12 +45,12 @@ HostRequest::Type DeclarationOf(char name, int inbox_capacity) {
 
 // One invocation.
 struct SimulatedWorker::Run {
-  enum class Phase { kQueued, kWorking, kAsking, kEnded };
+  enum class Phase { kWorking, kAsking, kEnded };
 
   Invocation invocation;
   int stream_number = 0;
   Instant received;
-  Phase phase = Phase::kQueued;
+  Phase phase = Phase::kWorking;
   bool cancelled = false;
   bool slice_is_over = false;
   TurnNumber state = 0;
@@ -156,8 +156,8 @@ void SimulatedWorker::Receive(const actor::v1::HostResponse& response) {
     run.stream_number = stream_number_;
     run.received = env_.cluster.Now();
     run.state = NumberAfter("", invocation.state_json());
+    Start(runs_.back());
   }
-  StartWaitingRuns();
 }
 
 void SimulatedWorker::CheckConcurrency(const Invocation& invocation) {
@@ -168,24 +168,19 @@ void SimulatedWorker::CheckConcurrency(const Invocation& invocation) {
     one_waits |= env_.client.HasWaitedSince(run->invocation.actor(), env_.cluster.Now());
     never_waited += !env_.client.HasWaitedSince(run->invocation.actor(), run->received);
   }
-  if (one_waits && never_waited < shape_.concurrency) return;
+  // An SDK would queue an invocation without callers, where the node cannot lend it a place.
+  if (HasCallers(invocation) && one_waits && never_waited < shape_.concurrency) return;
   env_.findings.Fail("concurrency", invocation.actor(), " is invoked ", HasCallers(invocation) ? "with" : "without",
                      " callers, but no place is free or lent: ", ToString());
 }
 
-void SimulatedWorker::StartWaitingRuns() {
-  auto started = std::ranges::count_if(runs_, [](const RunPtr& run) { return run->phase != Run::Phase::kQueued; });
-  for (const RunPtr& run : runs_) {
-    if (run->phase != Run::Phase::kQueued) continue;
-    if (started >= shape_.concurrency && !HasCallers(run->invocation)) continue;
-    ++started;
-    BeginTurn(run);
-    if (run->invocation.turns_size() == 1) continue;
-    env_.cluster.After(kBatchSlice, [this, run] {
-      run->slice_is_over = true;
-      if (run->phase != Run::Phase::kEnded && !run->cancelled) Report(*run, /*more=*/true);
-    });
-  }
+void SimulatedWorker::Start(const RunPtr& run) {
+  BeginTurn(run);
+  if (run->invocation.turns_size() == 1) return;
+  env_.cluster.After(kBatchSlice, [this, run] {
+    run->slice_is_over = true;
+    if (run->phase != Run::Phase::kEnded && !run->cancelled) Report(*run, /*more=*/true);
+  });
 }
 
 void SimulatedWorker::BeginTurn(const RunPtr& run) {
@@ -244,10 +239,8 @@ void SimulatedWorker::EndTurn(const RunPtr& run) {
 
 void SimulatedWorker::Work(const RunPtr& run, std::function<void()> then) {
   run->phase = Run::Phase::kWorking;
-  env_.cluster.After(run->message->time / 2, [this, run, then = std::move(then)] {
-    run->cancelled ? End(run) : then();
-    StartWaitingRuns();
-  });
+  env_.cluster.After(run->message->time / 2,
+                     [this, run, then = std::move(then)] { run->cancelled ? End(run) : then(); });
 }
 
 void SimulatedWorker::Cancel(const RunPtr& run) {
@@ -287,7 +280,7 @@ std::string SimulatedWorker::ToString() const {
                                   opened_ ? "" : ", not opened", ") runs", runs_.empty() ? " nothing" : "");
   for (const RunPtr& run : runs_) {
     absl::StrAppend(&text, " ", run->invocation.actor(), HasCallers(run->invocation) ? "(nested)" : "",
-                    run->cancelled ? "(cancelled)" : "", run->phase == Run::Phase::kQueued ? "(queued)" : "");
+                    run->cancelled ? "(cancelled)" : "");
     if (run->phase == Run::Phase::kAsking) absl::StrAppend(&text, "(asks ", run->asked->actor, ")");
   }
   return text;

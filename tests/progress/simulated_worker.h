@@ -59,7 +59,7 @@ class SimulatedWorker {
   void Receive(const actor::v1::HostResponse& response);
   void OnFinished(const absl::Status& status);
   void CheckConcurrency(const actor::v1::Invocation& invocation);
-  void StartWaitingRuns();
+  void Start(const RunPtr& run);
   void BeginTurn(const RunPtr& run);
   void ContinueTurn(const RunPtr& run, size_t next_ask);
   void EndTurn(const RunPtr& run);

@@ -15,7 +15,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
-// A place is claimed within a round trip and a commit. A batch that comes later waits like any other.
+// A place is claimed within a round trip and a commit. A batch that comes later waits for the next one.
 constexpr Duration kLongestReservation = absl::Seconds(2);
 // What a waiting batch needs besides its bytes.
 constexpr size_t kQueuedBatchOverhead = 1024;
@@ -85,7 +85,9 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   HostPlace place = work.place().node() == node_ ? Claim(work.place().id(), hosts) : HostPlace();
   if (place.host == 0) place = queue_.Take(needs, hosts, preferred, work.actor(), now);
   const bool waits = place.host == 0 && !hosts.empty() && !queue_.full(needs);
-  if (waits) queue_.Push(needs, hosts, {progress, preferred, work.ByteSizeLong() + kQueuedBatchOverhead}, {}, now);
+  // A batch that has lost its place has waited for that already, so it goes first.
+  const Duration waited = work.has_place() ? kMaxTurnTimeout : Duration();
+  if (waits) queue_.Push(needs, hosts, {progress, preferred, work.ByteSizeLong() + kQueuedBatchOverhead}, waited, now);
   if (place.host != 0) Deliver(progress, place);
   Dispatch();
   lock.Unlock();

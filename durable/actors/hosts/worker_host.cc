@@ -88,6 +88,14 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   const auto found = types_.find(TypeOfActor(actor));
   if (found == types_.end()) return progress.Refuse(NotHostedError(actor));
   if (draining_ && PriorityOf(batch) <= kAskPriority) return (void)progress.Withdraw();
+  // A nested ask may have overtaken the batch since that got its place. The worker would then queue it behind handlers
+  // that may ask its actor, which is a deadlock. In the node's queue, such an ask lends it a place.
+  const bool full = concurrency_ != 0 && running_.size() + abandoned_.size() + leftover_ >= concurrency_;
+  if (full && !batch.turns().empty() && PriorityOf(batch) <= kAskPriority) {
+    pb::BatchHandle next_place;
+    next_place.set_node(env_.node);
+    return (void)progress.Withdraw(std::move(next_place));
+  }
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
     behind_ = true;

@@ -92,7 +92,7 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   // that may ask its actor, which is a deadlock. In the node's queue, such an ask lends it a place.
   const bool full = concurrency_ != 0 && running_.size() + abandoned_.size() + leftover_ >= concurrency_;
   if (full && !batch.turns().empty() && PriorityOf(batch) <= kAskPriority) {
-    pb::BatchHandle next_place;
+    pb::BatchHandle next_place;  // without an ID, it reserves nothing
     next_place.set_node(env_.node);
     return (void)progress.Withdraw(std::move(next_place));
   }

@@ -8,6 +8,7 @@ def more_seeds(name, test, environment = [], args = [], size = "large", **kwargs
     native.sh_test(
         name = name,
         size = size,
+        timeout = "eternal",  # on a shared core, the longest take nearly the 15 minutes of a large test
         srcs = ["//tools:with_environment.sh"],
         args = environment + ["$(location %s)" % test] + args,
         data = [test],

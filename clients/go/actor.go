@@ -30,6 +30,10 @@ func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, 
 	if target := reflect.ValueOf(reply); reply != nil && (target.Kind() != reflect.Pointer || target.IsNil()) {
 		return Errorf(codes.InvalidArgument, "reply is a %T that cannot be filled; pass a variable's address, or nil", reply)
 	}
+	if scope := scopeOf(ctx); scope != nil {
+		scope.run.asks.Add(1)
+		defer scope.run.asks.Add(-1)
+	}
 	var answer *actorv1.Reply
 	err := c.callActor(ctx, actor, method, arg, options,
 		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {

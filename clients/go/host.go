@@ -53,7 +53,7 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
 		types:  map[string]hostedType{},
 		client: c,
-		slots:  make(chan struct{}, concurrency),
+		places: newPlaces(concurrency),
 		hooks:  newPassivator(c.logger),
 		tap:    tap.From(ctx),
 	}
@@ -89,8 +89,8 @@ type actorHost struct {
 	client *Client
 	hooks  *passivator
 	tap    tap.Func
-	// Nodes of release 0.3 ignore the declared concurrency.
-	slots chan struct{}
+	// Nodes of release 0.3 ignore the declared concurrency, and two links may send for the same place.
+	places *places
 	// A link has been established. A later node that has yet to learn the cluster's version must not end the worker.
 	started atomic.Bool
 
@@ -249,11 +249,14 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 		if isNew {
 			h.hooks.awaitActor(ctx, invocation.Actor)
 		}
-		release := h.takeSlot(ctx, invocation)
+		// Its callers may hold the place that it would wait for.
+		if !slices.ContainsFunc(invocation.Turns, hasCallers) {
+			h.places.acquire(ctx, run)
+		}
 		defer func() {
 			// The node may answer the result with another invocation at once.
 			cancel()
-			release()
+			h.places.release(run)
 			h.leave(target)
 			h.count(l, -1)
 			l.sendResult(run.finalResult())
@@ -269,18 +272,7 @@ func (l *hostLink) sendResult(result *actorv1.InvocationResult) {
 	l.stream.send(&actorv1.HostRequest{Results: []*actorv1.InvocationResult{result}})
 }
 
-// takeSlot waits until the invocation may run, or ctx ends. One with callers never waits, since they may hold the slot.
-func (h *actorHost) takeSlot(ctx context.Context, invocation *actorv1.Invocation) (release func()) {
-	if slices.ContainsFunc(invocation.Turns, func(t *actorv1.Invocation_Turn) bool { return len(t.Callers) > 0 }) {
-		return func() {}
-	}
-	select {
-	case h.slots <- struct{}{}:
-		return func() { <-h.slots }
-	case <-ctx.Done():
-		return func() {}
-	}
-}
+func hasCallers(turn *actorv1.Invocation_Turn) bool { return len(turn.Callers) > 0 }
 
 // count notes that an invocation of l has begun or returned. For the other links, it is leftover.
 func (h *actorHost) count(l *hostLink, change int) {

@@ -162,6 +162,25 @@ func TestAbandonedHandlerIsCancelledAndKeepsItsSlot(t *testing.T) {
 	}
 }
 
+func TestQueuedInvocationStartsWhileAllHandlersWaitInAsks(t *testing.T) {
+	silent := clientOf(t, fakeService(t, actorv1.ActorService_Ask_FullMethodName,
+		func(_ *actorv1.Call, stream grpc.ServerStream) error {
+			<-stream.Context().Done()
+			return nil
+		}))
+	c, streams := fakeHost(t, true)
+	s := newStepper(t)
+	must(c.HostWith(t.Context(), HostOptions{Concurrency: 1}, s))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("block"))
+	ctx := next(t, s.blocked)
+	h.invoke(2, 2, turnOf("quick"))
+	go silent.Ask(ctx, "a:2", "quick", nil, nil)
+	if got := next(t, h.results); got.Id != 2 || got.Turns[0].ReplyJson != "1" {
+		t.Fatal(got)
+	}
+}
+
 func TestHandlersOfALostStreamAreReportedAsLeftover(t *testing.T) {
 	c, streams := fakeHost(t, true)
 	log, s := captureLog(c), newStepper(t)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -44,6 +45,8 @@ type invocationRun struct {
 	started    time.Time
 	bytes      int
 	stateError string
+	// Its handler's asks in progress.
+	asks atomic.Int32
 
 	mutex  sync.Mutex
 	unsent []*turnResult

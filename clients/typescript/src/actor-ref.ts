@@ -53,8 +53,14 @@ export class ActorRef {
 
   /** Waits for the reply, which is undefined if there is none. Its type is not checked. */
   async ask<Reply = unknown>(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<Reply> {
-    const { payload } = await this.call(ActorService.method.ask, method, argument, options, this.caller.callers);
-    return (payload.case === "json" ? fromJson(payload.value) : undefined) as Reply;
+    const chain = this.caller.currentChain;
+    chain.asks++;
+    try {
+      const { payload } = await this.call(ActorService.method.ask, method, argument, options, chain.actors);
+      return (payload.case === "json" ? fromJson(payload.value) : undefined) as Reply;
+    } finally {
+      chain.asks--;
+    }
   }
 
   /** Waits until the message is in the actor's mailbox. */

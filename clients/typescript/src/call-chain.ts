@@ -3,6 +3,8 @@
 /** The actors that wait for a running handler, outermost first and ending with its own. Empty after its turn. */
 export interface CallChain {
   actors: string[];
+  /** The handler's asks in progress. */
+  asks: number;
 }
 
 /** The part of Node's AsyncLocalStorage that is needed. */
@@ -23,7 +25,7 @@ export function withChain<T>(chain: CallChain | undefined, action: () => T): T {
   return storage && storage.getStore() !== chain ? storage.run(chain, action) : action();
 }
 
-export function callersOf(bound: CallChain | undefined): string[] {
-  const current = storage?.getStore()?.actors ?? [];
-  return current.length > 0 ? current : (bound?.actors ?? []);
+export function currentChain(bound: CallChain | undefined): CallChain {
+  const current = storage?.getStore();
+  return current?.actors.length ? current : (bound ?? { actors: [], asks: 0 });
 }

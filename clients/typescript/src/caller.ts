@@ -1,6 +1,6 @@
 import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 
-import { type CallChain, callersOf } from "./call-chain.js";
+import { type CallChain, currentChain } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
 import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
 import { VirtualActorService } from "./gen/troupe/actor/v1/virtual_pb.js";
@@ -78,9 +78,9 @@ export class Caller {
     return spare;
   }
 
-  /** The actors that wait for an ask which is made now. */
-  get callers(): string[] {
-    return callersOf(this.chain);
+  /** The chain of an ask which is made now. */
+  get currentChain(): CallChain {
+    return currentChain(this.chain);
   }
 
   traceparentOf({ traceparent = this.defaultTraceparent }: CallOptions): string | undefined {

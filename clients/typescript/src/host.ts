@@ -48,12 +48,15 @@ interface Session {
 
 const DEFAULT_CONCURRENCY = 1024;
 const MAX_CONCURRENCY = 16_384;
+const QUEUE_CHECK_INTERVAL_MS = 250;
 
 /** Runs invocations. A handler counts against the concurrency until it returns, even if it was abandoned. */
 class Dispatcher {
-  private running = 0;
-  // A node of release 0.3 ignores the concurrency, and sends up to 16,384 invocations.
+  private readonly running = new Set<Run>();
+  // A node of release 0.3 ignores the concurrency, and sends up to 16,384 invocations. Two streams may also send for
+  // the same place.
   private readonly waiting = new Map<Run, () => void>();
+  private checking = false;
   private readonly sessions = new Map<Session["link"], Session>();
 
   constructor(
@@ -66,7 +69,7 @@ class Dispatcher {
 
   /** The invocations that run or wait, of all streams, including those that have ended. */
   get unfinished(): number {
-    return this.running + this.waiting.size;
+    return this.running.size + this.waiting.size;
   }
 
   receive(link: Session["link"], response: HostResponse): void {
@@ -136,27 +139,43 @@ class Dispatcher {
     const send = (result: Result) => link.send({ results: [result] });
     const start = () => {
       this.waiting.delete(run);
-      this.running++;
+      this.running.add(run);
       run
         .run(session.acceptsPartialResults ? send : undefined)
         .finally(() => {
           instance.run = undefined;
           if (instance.controller.signal.aborted) this.hooks.start(type, actor, instance);
-          this.finish(session);
+          this.finish(session, run);
         })
         .then(send)
         .catch(this.onError);
     };
     // An actor that waits for this one may hold the very place that it would wait for.
-    if (this.running < this.concurrency || invocation.turns.some(({ callers }) => callers.length > 0)) start();
+    if (this.running.size < this.concurrency || invocation.turns.some(({ callers }) => callers.length > 0)) start();
     else this.waiting.set(run, start);
+    this.checkLater();
   }
 
-  private finish(session: Session): void {
-    this.running--;
+  private finish(session: Session, run: Run): void {
+    this.running.delete(run);
     session.unfinished--;
     this.reportLeftover();
-    if (this.running < this.concurrency) this.waiting.values().next().value?.();
+    if (this.running.size < this.concurrency) this.startNext();
+  }
+
+  private startNext(): void {
+    this.waiting.values().next().value?.();
+  }
+
+  /** If all handlers wait in asks, they may wait for a turn that is queued here, where the node cannot lend a place. */
+  private checkLater(): void {
+    if (this.waiting.size === 0 || this.checking) return;
+    this.checking = true;
+    after(QUEUE_CHECK_INTERVAL_MS, () => {
+      this.checking = false;
+      if ([...this.running].every(({ asking }) => asking)) this.startNext();
+      this.checkLater();
+    });
   }
 
   private reportLeftover(): void {

@@ -101,6 +101,10 @@ export class Run {
     this.turn?.abandon();
   }
 
+  get asking(): boolean {
+    return this.turn?.asking ?? false;
+  }
+
   /**
    * Runs the first turns. Whatever a handler throws becomes the result of its turn. `sendEarly` gets the results that
    * would otherwise wait for a slow turn.

@@ -26,7 +26,7 @@ export class PassivationHooks {
     const run = async () => {
       const { stateJson } = instance;
       const state = stateJson ? fromJson(stateJson, "state") : "state" in instance ? instance.state : type.state();
-      const client = this.host.clientFor(undefined, { actors: [] });
+      const client = this.host.clientFor(undefined, { actors: [], asks: 0 });
       await type.onPassivate?.({
         actor,
         id: idOf(actor),

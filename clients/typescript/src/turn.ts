@@ -93,7 +93,7 @@ export class Turn implements JobContext<unknown> {
     readonly signal: AbortSignal,
     private readonly host: Host,
   ) {
-    this.chain = { actors: [...message.callers, invocation.actor] };
+    this.chain = { actors: [...message.callers, invocation.actor], asks: 0 };
     this.traceparent = message.traceparent || undefined;
     this.tracestate = message.tracestate || undefined;
     this.actor = invocation.actor;
@@ -108,6 +108,10 @@ export class Turn implements JobContext<unknown> {
 
   get client(): Client {
     return this.host.clientFor(this.traceparent, this.chain);
+  }
+
+  get asking(): boolean {
+    return this.chain.asks > 0;
   }
 
   abandon(): void {

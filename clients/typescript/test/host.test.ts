@@ -11,12 +11,14 @@ interface Sent {
   open?: { concurrency: number; client: string; types: object[] };
   leftover?: number;
   results?: { id: string; more?: boolean; turns?: { reply_json?: string; code?: number }[] }[];
+  message?: string;
   callers?: string[];
 }
 
 /** Hosts actors whose method `hold` runs until the test lets it return. */
 async function start(t: TestContext, options: HostOptions = {}, accepts_partial_results = true) {
-  const node = accepting(({ id, method }, socket) => {
+  const node = accepting(({ id, method, message }, socket) => {
+    if ((message as Sent | undefined)?.message === "hold") return;
     if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true, accepts_partial_results } });
     else if (method) socket.reply({ id, message: {}, status: {} });
   });
@@ -89,6 +91,18 @@ test("a node of release 0.3 gets one result, soon after a slow turn", async (t) 
   await until(() => performance.now() > since + 50);
   await finish(0);
   assert.deepEqual(results(), [[1, [""], false]]);
+});
+
+test("a queued invocation starts while all handlers wait in asks", async (t) => {
+  const { invoke, held, results, finish } = await start(t, { concurrency: 1 });
+  await invoke(1, ["hold"]);
+  await invoke(2, ["add"]);
+  assert.deepEqual(results(), []);
+  const queued = held[0]?.context.client.actor("a:2");
+  queued?.ask("hold").catch(() => undefined);
+  await until(() => results().length > 0);
+  assert.deepEqual(results(), [[2, ["1"], false]]);
+  await finish(0);
 });
 
 test("an abandoned handler is cancelled, loses its object, and counts until it returns", async (t) => {

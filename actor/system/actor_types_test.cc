@@ -161,8 +161,9 @@ TEST(LocalTypesRaceTest, NoMessageIsLostToAStoppingActor) {
       }
       if (random.PerMille(100)) diary.Stop();
       // The next message comes after any number of steps, which include those of an idle timeout.
-      uint64_t steps = random.Below(16);
-      test.RunUntil([&] { return steps == 0 || --steps == 0; }, absl::Minutes(5));
+      const uint64_t steps = random.Below(16);
+      uint64_t taken = 0;
+      test.RunUntil([&] { return ++taken >= steps; }, absl::Minutes(5));
     }
     test.RunFor(absl::Minutes(5));
     EXPECT_EQ(history.entries, sent);

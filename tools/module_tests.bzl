@@ -30,10 +30,15 @@ def test_unit(name, srcs):
         visibility = ["//visibility:private"],
     )
 
+# With a symbolic link in place of this script, Bazel would hash the program once for each test.
+_LAUNCHER = """#!/bin/bash
+exec -a "$0" "${0%/*}/all_tests" "$@"
+"""
+
 def _gtest_test_impl(ctx):
-    link = ctx.actions.declare_file(ctx.label.name)
-    ctx.actions.symlink(output = link, target_file = ctx.executable.program, is_executable = True)
-    return DefaultInfo(executable = link, runfiles = ctx.attr.program[DefaultInfo].default_runfiles)
+    launcher = ctx.actions.declare_file(ctx.label.name)
+    ctx.actions.write(launcher, _LAUNCHER, is_executable = True)
+    return DefaultInfo(executable = launcher, runfiles = ctx.attr.program[DefaultInfo].default_runfiles)
 
 _gtest_test = rule(
     doc = "Runs `program` under the name of this target, from which test_main.cc knows the cases to run.",
@@ -44,7 +49,6 @@ _gtest_test = rule(
 
 def module_tests(
         deps,
-        name = "all_tests",
         exclude = [],
         srcs = [],
         data = [],
@@ -52,11 +56,10 @@ def module_tests(
         tags = {},
         size = "small",
         optimize = False):
-    """The program `name`, made of each NAME_test.cc of the package, and the test NAME_test, which runs that file's cases.
+    """The program all_tests, made of each NAME_test.cc of the package, and the test NAME_test for that file's cases.
 
     Args:
       deps: the libraries that the tests use, other than GoogleTest.
-      name: the name of the program.
       exclude: test sources that need a program of their own.
       srcs: the tests' helpers.
       data: files that the tests read.
@@ -75,12 +78,12 @@ def module_tests(
     count = (len(sources) + _SOURCES_PER_UNIT - 1) // _SOURCES_PER_UNIT
 
     # .bazelrc chooses the flags by these names.
-    units = ["%s_%d.%s_test.cc" % (name, i, "optimized" if optimize else "O0") for i in range(count)]
+    units = ["all_tests_%d.%s_test.cc" % (i, "optimized" if optimize else "O0") for i in range(count)]
     for i, unit in enumerate(units):
         test_unit(unit, sources[i * len(sources) // count:(i + 1) * len(sources) // count])
     binary = program if optimize else cc_binary
     binary(
-        name = name,
+        name = "all_tests",
         testonly = True,
         srcs = units + srcs,
         # After #line, GCC takes each source for a header, whose classes should not use anonymous types.
@@ -94,6 +97,6 @@ def module_tests(
             name = test,
             size = size,
             args = args.get(test, []),
-            program = name,
+            program = "all_tests",
             tags = tags.get("*", []) + tags.get(test, []),
         )

@@ -107,6 +107,7 @@ class ClusterCliTest(node.NodeTest):
         self.n3.stop()
         node.wait_until("n1 sees that n3 is gone", lambda: self.states(self.n1)["n3"] == "dead")
 
+    @claims.timed
     def test_without_a_majority_keys_cannot_be_reached_and_the_missing_are_named(self):
         self.await_health()
         self.assertEqual(self.run_cli("set", "a", "1")[0], DONE)

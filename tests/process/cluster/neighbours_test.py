@@ -216,6 +216,7 @@ class ForgetTest(node.NodeTest):
 
 
 class LogTest(node.NodeTest):
+    @claims.timed
     def test_a_log_that_nobody_reads_holds_up_neither_the_node_nor_its_end(self):
         n1 = self.start_node(stderr=self.log_that_nobody_reads())
         n2 = self.start_node("--join=" + n1.address, name="n2")
@@ -238,12 +239,14 @@ class LogTest(node.NodeTest):
         self.assertEqual(code, 0)
         self.assertLess(took, node.STOPS_WITHIN)
 
+    @claims.timed
     def test_a_log_whose_reader_has_gone_is_no_reason_to_end(self):
         reader, writer = os.pipe()
         os.close(reader)
         with os.fdopen(writer, "wb") as log:
             self.assert_does_not_need(log)
 
+    @claims.timed
     def test_a_log_on_a_full_disk_is_no_reason_to_end(self):
         with open("/dev/full", "wb") as log:
             self.assert_does_not_need(log)

@@ -10,10 +10,12 @@ By hand: ./run long failover --minutes=10
 import argparse
 import bisect
 import collections
+import os
 import random
 import sys
 import threading
 import time
+import unittest.mock
 import unittest
 
 import claims
@@ -133,6 +135,8 @@ class UnderLoadTest(node.NodeTest):
 
     def setUp(self):
         super().setUp()
+        # Failover is measured on the real disk, also in timed_test.
+        self.enterContext(unittest.mock.patch.dict(os.environ)).pop("SIMULATED_SYNC_MS", None)
         self.cluster = self.start_cluster()
         self.await_copies(self.cluster[0])
         self.chance = random.Random(options.seed)

@@ -77,7 +77,7 @@ class Result(unittest.TestResult):
 def timed(case):
     """Marks a case that other tests could starve: it allows only a few seconds, or moves gigabytes within a deadline.
 
-    With `timed = True`, process_test runs the marked cases of its file alone, as the target NAME_timed."""
+    The marked cases of all process tests run alone, in the target timed_test."""
     case.timed = True
     return case
 
@@ -160,12 +160,12 @@ def shard_of(cases):
     return cases[index::total]
 
 
-def main():
-    """Runs the cases of the main module that match --test_filter, and ends the process with 0 or 1."""
+def main(modules=("__main__",)):
+    """Runs the cases of the modules that match --test_filter, and ends the process with 0 or 1."""
     sys.stdout.reconfigure(errors="backslashreplace", line_buffering=True)
     check_names(sys.modules["__main__"].__file__)
     patterns = os.environ.get("TESTBRIDGE_TEST_ONLY", "*").split(":")
-    every = filter(belongs_to_target, cases_of(unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])))
+    every = filter(belongs_to_target, cases_of(unittest.defaultTestLoader.loadTestsFromNames(modules)))
     matching = [test for test in every if any(fnmatch.fnmatchcase(name_of(test), pattern) for pattern in patterns)]
     chosen = shard_of(matching)
     result = Result()

@@ -330,6 +330,7 @@ class AbuseTest(ProcessTest):
                                      grpc.StatusCode.NOT_FOUND})
         self.assert_serves(n1)
 
+    @claims.timed
     def test_callers_who_say_nothing_keep_nobody_out_and_do_not_hold_the_stop(self):
         n1 = self.start_node()
         silent = [self.connect(n1) for _ in range(200)]
@@ -378,6 +379,7 @@ class StopTest(ProcessTest):
         self.assertEqual(code, 0)
         self.assertLess(took, node.STOPS_WITHIN)
 
+    @claims.timed
     def test_sigterm_and_ctrl_c_end_a_node_with_0_and_no_error(self):
         n1 = self.start_node()
         for number in (signal.SIGTERM, signal.SIGINT):
@@ -514,6 +516,7 @@ class StopTest(ProcessTest):
         call.result()
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"a")).value, UNDER_WAY)
 
+    @claims.timed
     def test_the_same_start_and_stop_ten_times_leaves_nothing_behind(self):
         n1 = self.node()
         for _ in range(10):

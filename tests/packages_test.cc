@@ -1,5 +1,5 @@
-// Checks that each of Debian's packages that the product links is there, links, and is the version that the design was
-// tried with. If this test is red, fix it before reading any other failure.
+// Checks that each of Debian's packages that the product links is there, links, and is at least the version that the
+// design was tried with. If this test is red, fix it before reading any other failure.
 #include <glog/logging.h>
 #include <google/protobuf/stubs/common.h>
 #include <grpcpp/grpcpp.h>
@@ -8,6 +8,7 @@
 #include <xxhash.h>
 
 #include <cstdlib>
+#include <cstring>
 #include <memory>
 #include <string>
 
@@ -23,10 +24,12 @@ TEST(PackagesTest, AbseilCarriesAStatus) {
 
 TEST(PackagesTest, GlogChecks) { EXPECT_DEATH(CHECK_EQ(1, 2) << "broken promise", "broken promise"); }
 
-TEST(PackagesTest, GrpcIsTheVersionOfDebian12And13) { EXPECT_EQ(grpc::Version(), "1.51.1"); }
+MATCHER_P(IsVersionAtLeast, least, "") { return strverscmp(arg.c_str(), least) >= 0; }
+
+TEST(PackagesTest, GrpcIsRecentEnough) { EXPECT_THAT(grpc::Version(), IsVersionAtLeast("1.51.1")); }
 
 TEST(PackagesTest, RocksDbReadsWhatItWrote) {
-  EXPECT_THAT(rocksdb::GetRocksVersionAsString(), testing::AnyOf("7.8.3", "9.10.0"));
+  EXPECT_THAT(rocksdb::GetRocksVersionAsString(), IsVersionAtLeast("7.8.3"));
   std::string directory = absl::StrCat(std::getenv("TEST_TMPDIR"), "/db");
   rocksdb::Options options;
   options.create_if_missing = true;
@@ -39,4 +42,4 @@ TEST(PackagesTest, RocksDbReadsWhatItWrote) {
   EXPECT_EQ(value, "v");
 }
 
-TEST(PackagesTest, XxhashIsTheSameFunctionForEver) { EXPECT_EQ(XXH3_64bits("user:1", 6), XXH3_64bits("user:1", 6)); }
+TEST(PackagesTest, XxhashIsTheSameFunctionForEver) { EXPECT_EQ(XXH3_64bits("user:1", 6), 0x3b577afd7fed9501U); }

@@ -1,13 +1,11 @@
 """The steps of steps.py that take more than one call of Bazel."""
 
 import glob
-import json
 import math
 import os
 import random
 import re
 import shutil
-import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -15,13 +13,9 @@ from pathlib import Path
 from bazel_tests import BAZEL, ORDINARY, Tests, build, process_tests
 from job import CORES, Job, log_of
 
-SDK_LANGUAGES = ("python", "typescript", "go", "dart")
-SDK_RELEASES = ("0.3", "0.4")
 GENERATED_HEADERS = "kind(genrule, //proto/...) + kind(_protoc, //...)"
 # This also builds every other target, for links.py.
 BENCHMARK_TESTS = Tests("opt", tags="bench", flags=("--nobuild_tests_only",))
-CONNECTION_SCENARIOS = Tests("opt", "//tests/process:sdk_conformance_test",
-                             flags=("--test_filter=Slow*:BalancedConnection*:BalancedNodeFault*:Security*",))
 RUN_PROGRESS = r"^\[\d+/\d+\] (?!.*FAILED)(.*) \(.*\)$"  # in the log of a nested ./run
 
 
@@ -121,43 +115,6 @@ def kubernetes_storage(job: Job) -> None:
 def proxies(job: Job) -> None:
     if root := job.install("unpack", "tools/unpack_proxies.sh", f"{job.cache}/proxies", needs="current package lists"):
         process_tests("proxies")(job, PROXIES=root)
-
-
-def sdks(job: Job) -> None:
-    if not build(job, "opt", "//apps:troupe-node"):
-        return
-    root = Path(tempfile.mkdtemp(prefix="troupe-sdk."))
-    installed = {language for language in SDK_LANGUAGES if sdk(job, language, root / language)}
-    if installed >= {"python", "typescript", "go"}:
-        process_tests("orders", "jobs", "sdk_workers")(job, "workers", SDK_ROOT=str(root))
-    else:
-        with job.line("workers"):
-            job.skip("not tested: it needs the SDKs for Python, TypeScript and Go")
-    # The command that repeats a failure names this directory.
-    if not job.failed:
-        shutil.rmtree(root)
-
-
-def sdk(job: Job, language: str, directory: Path) -> bool:
-    """Checks an SDK, installs it outside the checkout, and runs the scenarios with it and with its releases."""
-    node, cache = f"TROUPE_NODE={os.getcwd()}/bazel-bin/apps/troupe-node", f"{job.cache}/sdks"
-    if job.install(f"{language}-sdk", node, "tools/install_sdk.sh", cache, language, str(directory)) is None:
-        return False
-    job.passed += 1
-    for kind in ("", "-sync", "-browser"):
-        driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
-        if not kind or driver.exists():
-            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
-        if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
-            print("  not tested, because this SDK does not offer them:", *lacks)
-    if (directory / "driver-portable").exists():
-        CONNECTION_SCENARIOS(job, f"{language}-portable", SDK_DIRECTORY=str(directory), SDK_DRIVER="driver-portable")
-    if language == "typescript":
-        process_tests("room")(job, "room", ROOM_BUNDLE=f"{directory}/site/troupe.js")
-    for release in SDK_RELEASES:
-        if path := job.install(f"{language}-{release}-sdk", "tools/install_released_sdk.sh", cache, language, release):
-            process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
-    return True
 
 
 def deploy_tool(job: Job, name: str) -> str | None:

@@ -15,7 +15,7 @@ TESTS_PER_CORE = 2
 BYTES_PER_TEST = 1_024_000_000
 BAZEL = os.environ.get("TROUPE_BAZEL") or "/usr/bin/bazel"
 PROGRESS = r"^\[[\d,]+ / [\d,]+\](?: \d+ / \d+ tests)?"
-ORDINARY = "-gate,-bench,-mutants,-manual"  # the tag filter of ./run test
+ORDINARY = "-gate,-bench,-mutants,-manual"  # the tag filter of ./run test --all
 
 
 def query(expression: str) -> list[str] | None:
@@ -30,10 +30,10 @@ def build(job: Job, config: str, *targets: str) -> bool:
         return job.check("build", *command, progress=PROGRESS, cases=0)
 
 
-def build_tests(job: Job) -> None:
+def build_tests(job: Job, tags: str) -> None:
     """Builds all before any test runs. Beside gigabytes of new programs, a test can wait tens of seconds for a disk."""
     with job.line("build", "the programs and their tests"):
-        targets = (f"--build_tag_filters={ORDINARY}", "--", "//...", "-//bench/...")
+        targets = (f"--build_tag_filters={tags}", "--", "//...", "-//bench/...")
         job.check("build", "tools/run_bazel.sh", "build", "--config=quick", *targets, progress=PROGRESS, cases=0)
         job.call("sync", "sync", "--file-system", "bazel-quick-bin/")
 

@@ -6,6 +6,9 @@ import shutil
 import subprocess
 import tempfile
 
+# A clone of the main branch cannot tell how many of its commits were pushed together.
+RECENT_COMMITS = 40
+
 
 def git(*arguments: str, **environment: str) -> str | None:
     """Returns Git's output, or None if it fails or this is no checkout."""
@@ -14,6 +17,15 @@ def git(*arguments: str, **environment: str) -> str | None:
         return None
     done = subprocess.run(["git", *arguments], env=os.environ | environment, capture_output=True)
     return None if done.returncode else os.fsdecode(done.stdout).strip()
+
+
+def base_commit() -> str | None:
+    """Where the branch left origin/main, or RECENT_COMMITS back if that is HEAD or unknown. None without history."""
+    base = git("merge-base", "HEAD", "origin/main")
+    if base and base != git("rev-parse", "HEAD"):
+        return base
+    earlier = git("rev-list", "--first-parent", "--skip=1", f"--max-count={RECENT_COMMITS}", "HEAD")
+    return earlier.split()[-1] if earlier else None
 
 
 def changed_since(commit: str, *paths: str) -> set[str] | None:

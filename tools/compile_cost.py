@@ -77,7 +77,8 @@ def main() -> int:
     results = [len(exclusive) <= EXCLUSIVE_TARGETS_LIMIT]
     system = platform.freedesktop_os_release().get("VERSION_CODENAME"), platform.machine()
     if system == ("bookworm", "x86_64") and Path("bazel-quick-bin/tools/clang").exists():
-        results += [within_limit("demo", DEMO, DEMO_LIMIT_SECONDS), within_limit("test", TESTS, TESTS_LIMIT_SECONDS)]
+        results.append(within_limit("demo", DEMO, DEMO_LIMIT_SECONDS))
+        results.append(within_limit("test --all", TESTS, TESTS_LIMIT_SECONDS))
     else:
         print("compile cost: not measured; it needs the Clang build of ./run test, on Debian 12 for amd64")
     return 0 if all(results) else 1

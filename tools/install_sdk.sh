@@ -24,7 +24,8 @@ use_conda_package() {
   if [[ ! -e $prefix.complete ]]; then
     command -v micromamba >/dev/null || { echo "it needs $2, or micromamba to get it from conda-forge"; exit 3; }
     rm -rf "$prefix"
-    micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$1" >&2
+    micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$1" >&2 ||
+      { echo "it needs $2, and micromamba could not get $1 from conda-forge"; exit 3; }
     # The package omits this file of the Dart SDK, without which the analyzer does not start.
     [[ $1 != dart-sdk=* || -e $prefix/version ]] || echo "${1#*=}" >"$prefix/version"
     touch "$prefix.complete"

@@ -104,8 +104,8 @@ class Job:
         say("", end="")
         print("\n    ".join([f"FAILED  {name}", *lines]) + f"\n  run it again: {again}", flush=True)
 
-    def skip(self, reason: str) -> None:
-        if "no-skips" in self.flags:
+    def skip(self, reason: str, required: bool = False) -> None:
+        if required or "no-skips" in self.flags:
             self.failed += 1
         else:
             self.skipped += 1
@@ -120,13 +120,15 @@ class Job:
             self.passed += cases
         return status == 0
 
-    def install(self, name: str, *command: str, needs: str = "the network") -> str | None:
-        """Returns the path that an installing script prints. Otherwise counts a skip or a failure, and returns None."""
+    def install(self, name: str, *command: str, needs: str = "the network", required: bool = False) -> str | None:
+        """Returns the path that an installing script prints. Otherwise counts a skip or a failure, and returns None.
+
+        What is `required` is never skipped."""
         with self.line(name):
             status, output = self.call(f"{name}.install", *command, capture=True)
             self.summary = output or "checked and installed"
             if status == UNAVAILABLE:
-                self.skip(f"not tested: {output}")
+                self.skip(f"not tested: {output}", required)
             elif status:
                 self.fail(f"{name}.install", shlex.join(command))
                 self.summary = f"see above; installing it needs {needs}"

@@ -14,15 +14,13 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from checkout import changed_since, git
+from checkout import base_commit, changed_since, git
 from clang_tidy import ClangTidy, translation_units
 
 EXEMPT_LIST = Path("tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
-# A clone of the main branch cannot tell how many of its commits were pushed together.
-RECENT_COMMITS = 40
 
 
 def is_source_directory(directory: Path) -> bool:
@@ -52,12 +50,8 @@ def is_test(file: Path) -> bool:
 
 def changed_files() -> set[Path] | None:
     """The files that differ from the base commit, or were exempt there. None if all files must be checked."""
-    base = git("merge-base", "HEAD", "origin/main")
-    if not base or base == git("rev-parse", "HEAD"):
-        earlier = git("rev-list", "--first-parent", "--skip=1", f"--max-count={RECENT_COMMITS}", "HEAD")
-        if not earlier:
-            return None
-        base = earlier.split()[-1]
+    if not (base := base_commit()):
+        return None
     changed = changed_since(base)
     if changed is None or ".clang-tidy" in changed:
         return None

@@ -54,6 +54,7 @@ def module_tests(
         data = [],
         args = {},
         tags = {},
+        slow = [],
         size = "small",
         optimize = False):
     """The program all_tests, made of each NAME_test.cc of the package, and the test NAME_test for that file's cases.
@@ -64,14 +65,16 @@ def module_tests(
       srcs: the tests' helpers.
       data: files that the tests read.
       args: the arguments of each test, by its name.
-      tags: the tags of each test, by its name. Those under "*" are for all.
+      tags: the tags of each test, by its name. Those under "*" are for all. A test also gets the tag "quick", and so
+        runs in ./run test, unless it is "exclusive" or in `slow`.
+      slow: the tests that take over five CPU seconds, or ["*"] if the program is too costly to build for ./run test.
       size: Bazel's size of each test, which sets its timeout.
       optimize: for tests that would lose more time running unoptimized than they gain compiling. They are also
         linked like the node, with jemalloc.
     """
     sources = native.glob(["**/*_test.cc"], exclude = exclude, allow_empty = False)
     tests = [source.split("/")[-1][:-len(".cc")] for source in sources]
-    for test in args.keys() + tags.keys():
+    for test in args.keys() + tags.keys() + slow:
         if test != "*" and test not in tests:
             fail("there is no %s.cc" % test)
 
@@ -93,10 +96,12 @@ def module_tests(
         deps = deps + ["//tools:test_main"] + precompiled_for_package(tests = True),
     )
     for test in tests:
+        own_tags = tags.get("*", []) + tags.get(test, [])
+        quick = "exclusive" not in own_tags and test not in slow and "*" not in slow
         _gtest_test(
             name = test,
             size = size,
             args = args.get(test, []),
             program = "all_tests",
-            tags = tags.get("*", []) + tags.get(test, []),
+            tags = own_tags + (["quick"] if quick else []),
         )

@@ -13,7 +13,7 @@ from job import UsageError
 from steps import Step
 
 FLAGS = {
-    "test": "--no-skips",
+    "test": "--all --slow --no-skips",
     "lint": "--all --no-skips",
     "gate": "--all --fresh --no-skips --quick --only=STEP --since=COMMIT --minutes=N",
 }
@@ -24,6 +24,7 @@ class Plan:
     steps: list[Step]
     flags: dict[str, str]
     if_no_case: str = ""  # if set, it is a failure with this message that no case ran
+    note: str = ""  # printed before the times and counts
 
 
 def require(word: str, known: Collection[str], complaint: str) -> None:
@@ -63,8 +64,12 @@ def only_named(table: list[Step], flags: dict[str, str]) -> Plan:
 def plan_test(selection: str, flags: dict[str, str]) -> Plan:
     suite, _, pattern = selection.partition(":")
     scripts = {"checks": dataclasses.replace(steps.CHECKS, background=False), "lint": steps.LINT}
+    if "slow" in flags and (selection or "all" in flags):
+        raise UsageError("--slow: runs what ./run test leaves out, so it takes neither a suite nor --all")
     if not suite and not pattern:
-        return Plan(steps.TEST, flags)
+        if "all" in flags:
+            return Plan(steps.ALL_TESTS, flags)
+        return Plan(steps.SLOW_TESTS, flags) if "slow" in flags else Plan(steps.QUICK_TESTS, flags, note=steps.LEFT_OUT)
     if suite:
         require(suite, [*steps.SUITES, *scripts], f"{suite}: no such suite")
     if suite in scripts:
@@ -112,4 +117,4 @@ def make_plan(verb: str, arguments: list[str]) -> Plan:
         return Plan([steps.LINT if verb == "lint" else steps.SETUP], flags)
     if "quick" in flags and len(flags) > 1:
         raise UsageError("--quick: a fixed slice, which takes no other flag")
-    return Plan([steps.QUICK_GATE], flags) if "quick" in flags else only_named(steps.GATE, flags)
+    return Plan(steps.QUICK_GATE, flags) if "quick" in flags else only_named(steps.GATE, flags)

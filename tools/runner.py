@@ -58,6 +58,8 @@ def run(assume_yes: str, verb: str, *arguments: str) -> int:
     elif verb != "setup":
         if any(job.name == "tests" for job in jobs):
             print_times(Path(".troupe/tests.events.json"))
+        if plan.note:
+            print(f"\n{plan.note}")
         times += [*(row for job in jobs for row in job.times), ("total", "", took)]
         print("", *(f"{name:18} {verdict:6} {span(seconds):>12}" for name, verdict, seconds in times), counts, sep="\n")
     return 1 if failed else 0

@@ -21,6 +21,7 @@ import bazel_tests
 import gate
 import job
 import runner
+import sdks
 import steps
 from checkout import git
 
@@ -107,6 +108,8 @@ class UsageTest(RunnerCase):
             "test kvstor:X": "kvstor: no such suite; nearest: kvstore",
             "test checks:X": "a filter selects C++ tests",
             "test actor apps": './run test takes no "apps"',
+            "test actor --slow": "takes neither a suite nor --all",
+            "test --all --slow": "takes neither a suite nor --all",
             "lint --al": "--al: no such flag of ./run lint; nearest: --all",
             "gate --only": "--only: its value is missing",
             "gate --only=": "its value is missing",
@@ -130,7 +133,7 @@ class UsageTest(RunnerCase):
 
     def test_each_group_of_packages_exists(self):
         groups = set(re.findall(r"(?m)^for_(\w+)=", (ROOT / "tools/packages.sh").read_text()))
-        for step in (*steps.TEST, *steps.GATE, *steps.LONG, *steps.DEBIAN13, steps.SETUP):
+        for step in (*steps.ALL_TESTS, *steps.QUICK_GATE, *steps.GATE, *steps.LONG, *steps.DEBIAN13, steps.SETUP):
             self.assertLessEqual(set(step.packages.split()), groups)
 
 
@@ -139,11 +142,25 @@ class TestAndLintTest(RunnerCase):
         both = threading.Barrier(2, timeout=60)
         self.replies["layering_test"] = lambda _: (1, f"wrong layer {both.wait()}")
         self.replies["run_bazel.sh test"] = lambda _: (0, str(both.wait()))
-        self.call("test", 1, "run it again: tests/layering_test.sh", r"\d+ passed, 1 failed")
+        self.call("test --all", 1, "run it again: tests/layering_test.sh", r"\d+ passed, 1 failed")
         self.assert_called("run_bazel.sh build --config=quick .* -- //... -//bench/...$")
         self.assert_called("run_bazel.sh test --config=quick .* -- //... -//bench/...$")
         self.assert_called("console_test|--cache_test_results", 0)
         self.assert_called("thread_safety.sh")
+
+    def test_the_two_tiers_add_up_to_all_tests(self):
+        def tags_and_scripts(arguments):
+            self.call(arguments)
+            built, tested = re.findall(r"_tag_filters=(\S+)", " ".join(self.calls))
+            self.assertEqual(built, tested)
+            self.assertEqual("It left out" in self.output, arguments == "test")
+            return tested, {call for call in self.calls if "run_bazel.sh" not in call}
+
+        quick, slow, (tags, scripts) = map(tags_and_scripts, ("test", "test --slow", "test --all"))
+        self.assertEqual((quick[0], slow[0]), (f"{tags},quick", f"{tags},-quick"))
+        self.assertEqual(quick[1] | slow[1], scripts)
+        self.call("test kvstore")
+        self.assert_called(f"--test_tag_filters={tags} ")
 
     def test_without_clang_its_checks_are_skipped(self):
         self.patch("shutil.which", lambda name: None)
@@ -247,7 +264,8 @@ class LongTest(RunnerCase):
         self.assertTrue(Path(root, "root/troupe/uncommitted").exists())
         self.replies["./run test"] = (0, "7 passed, 0 failed")
         self.call("long debian13")
-        self.assertEqual(self.calls[1:], [f"tools/in_root.sh {root} /root/troupe sh -c ./run test --yes --no-skips"])
+        self.assertEqual(self.calls[1:],
+                         [f"tools/in_root.sh {root} /root/troupe sh -c ./run test --all --yes --no-skips"])
         self.call("long debian13 --only=test", ends="7 passed, 0 failed, after .*")
 
     def test_two_checks_do_not_share_the_debian13_root(self):
@@ -274,12 +292,44 @@ class GateStepsTest(RunnerCase):
             "install_sdk.sh /cache/sdks dart": lambda c: write(f"{c[-1]}/driver.json", '{"lacks": ["txn", "locks"]}'),
             "install_released_sdk.sh": lambda command: (0, "/".join(command[-2:])),
         }
-        self.call("gate --only=sdks", says="does not offer them: txn locks", ends=".* 0 failed, 2 skipped")
-        self.assertRegex(self.output, "(?s)go-sdk +skip not tested: it needs Go.*workers +skip not tested: it needs")
+        self.call("gate --only=sdks", 1, "does not offer them: txn locks", ".* 1 failed, 1 skipped")
+        self.assertRegex(self.output, "(?s)go-sdk +FAILED not tested: it needs Go.*workers +skip not tested: it needs")
         self.assert_called(f"=SDK_DIRECTORY={tempfile.tempdir}/.*:sdk_conformance_test", 4)
-        for part in ("=SDK_DRIVER=driver-browser ", "=RELEASED_SDK=dart/0.3 ", "=RELEASED_SDK=dart/0.4 ",
+        for part in ("=SDK_DRIVER=driver-browser ", f"=RELEASED_SDK=dart/{sdks.RELEASES[-1]} ",
                      f"=ROOM_BUNDLE={tempfile.tempdir}/.*/troupe.js .*:room_test"):
             self.assert_called(part)
+        self.assert_called("=RELEASED_SDK=dart/")
+
+    def test_the_older_releases_are_a_long_check(self):
+        self.replies["install_released_sdk.sh"] = lambda command: (0, "/".join(command[-2:]))
+        self.call("long sdks")
+        for release in sdks.RELEASES:
+            self.assert_called(rf"=RELEASED_SDK=\w+/{release} ", 0 if release == sdks.RELEASES[-1] else 4)
+        self.replies["sdks dart 0.3"] = (3, "it needs Dart")
+        self.call("long sdks", 1, "it needs Dart")
+
+    def test_ci_checks_an_sdk_if_it_or_a_proto_has_changed(self):
+        def checked():
+            self.call("gate --quick")
+            return re.findall(r"quick-bin/apps/troupe-node tools/install_sdk.sh /cache/sdks (\w+)", str(self.calls))
+
+        self.assertEqual(checked(), every := ["go", "typescript", "dart"])
+        for path, languages in {
+            "proto/troupe/kv/v1/kv.proto": every,
+            "clients/go/kv.go": ["go"],
+            "tests/compat/mocks/release.ts": ["typescript"],
+            "proto/BUILD.bazel": [],
+        }.items():
+            self.commit(path)
+            git("update-ref", "refs/remotes/origin/main", "HEAD")
+            self.commit(path, "changed")
+            self.assertEqual(checked(), languages, path)
+
+    def test_ci_names_a_missing_toolchain_and_fails_on_a_broken_sdk(self):
+        self.replies["sdks dart"] = (3, "it needs Dart")
+        self.call("gate --quick", 0, "dart-sdk  skip not tested: it needs Dart", "3 passed, 0 failed, 1 skipped")
+        self.replies["sdks go"] = (1, "kv.go:1: undefined")
+        self.call("gate --quick", 1, "kv.go:1: undefined", "2 passed, 1 failed, 1 skipped")
 
     def test_the_sdks_get_a_node_and_their_checks_count(self):
         self.cases = ""

@@ -6,6 +6,7 @@ from functools import partial
 
 import actions
 import platforms
+import sdks
 from actions import checks, with_go_program
 from bazel_tests import ORDINARY, Tests, build_tests, process_tests
 from job import Job
@@ -48,16 +49,26 @@ CHECKS = Step("checks", packages="test quick", background=True, run=checks("laye
     "locks": "tools/thread_safety.sh",
 }, needs={"locks": "clang++-22"}))
 
-TEST = [
-    CHECKS,
-    Step("build", build_tests, essential=True),
-    Step("tests", Tests("quick", "//... -//bench/...", ORDINARY)),
-    Step("reference", checks("the reference pages; each library links alone", {
-        "reference": "tests/reference_docs_test.py",
-        "tables": "tools/reference_tables.py --check",
-        "linking": "tools/links.py",
-    })),
-]
+REFERENCE = Step("reference", checks("the reference pages; each library links alone", {
+    "reference": "tests/reference_docs_test.py",
+    "tables": "tools/reference_tables.py --check",
+    "linking": "tools/links.py",
+}))
+
+
+def build_and_test(tags: str) -> list[Step]:
+    return [
+        Step("build", partial(build_tests, tags=tags), "test quick", essential=True),
+        Step("tests", Tests("quick", "//... -//bench/...", tags)),
+    ]
+
+
+# ./run test, ./run test --slow, and ./run test --all, which is both.
+QUICK_TESTS = build_and_test(f"{ORDINARY},quick")
+SLOW_TESTS = [CHECKS, *build_and_test(f"{ORDINARY},-quick"), REFERENCE]
+ALL_TESTS = [CHECKS, *build_and_test(ORDINARY), REFERENCE]
+LEFT_OUT = """This was the quick tier. It left out the slow and the timed tests, most process tests, the examples, the
+SDK scenarios, and the checks of the scripts and the manual. ./run test --slow runs those, and --all both tiers."""
 SUITES = {"actor": "//actor/... //tests/actor/..."} | {
     name: f"//{name}/..." for name in "cluster kvstore durable server clients apps support proto tests".split()}
 SETUP = Step("linters", actions.install_linters, "test lint quick")
@@ -68,10 +79,14 @@ DOCS = [
     Step("typescript", actions.typescript_reference, "docs"),
 ]
 
-# CI's sanitizer slice: the actor runtime's lock-free code, which compiles without protobuf or RocksDB.
-QUICK_GATE = Step("tsan", Tests("tsan", (
-    "//actor/base:block_allocator_test //actor/mailbox:mailbox_test //actor/timers:timer_service_test "
-    "//actor/executor:thread_executor_test //actor/executor:workers_test //actor/cell:backpressure_test")))
+# CI's slice of the gate.
+QUICK_GATE = [
+    # The actor runtime's lock-free code, which compiles without protobuf or RocksDB.
+    Step("tsan", Tests("tsan", (
+        "//actor/base:block_allocator_test //actor/mailbox:mailbox_test //actor/timers:timer_service_test "
+        "//actor/executor:thread_executor_test //actor/executor:workers_test //actor/cell:backpressure_test"))),
+    *(Step(language, sdks.check_if_changed, "test quick") for language in sdks.CHECKED_IN_CI),
+]
 
 ACTOR_RUNTIME = "actor tests/actor third_party tools .bazelrc WORKSPACE"
 # Tests that read docs are kept out of the long steps, so that an edited page does not repeat those. They are these two,
@@ -92,7 +107,7 @@ GATE = [
     Step("etcd", actions.etcd, "test go partitions patroni", minutes=10,
          reads="tests/etcd/* tests/porcupine/* tests/process/etcd/requirements.txt",
          tests=process_tests("etcd_differential", "etcdctl", "etcd_porcupine", "etcd_kubernetes", "python_clients")),
-    Step("sdks", actions.sdks, "test sdks partitions", minutes=50,
+    Step("sdks", sdks.test_current, "test sdks partitions", minutes=50,
          reads="clients/* bench/messaging/* tests/compat/mocks/*",
          tests=process_tests("sdk_conformance", "room", "released_sdk", "orders", "jobs", "sdk_workers")),
     Step("proxies", actions.proxies, "test partitions", minutes=1, tests=process_tests("proxies")),
@@ -115,7 +130,7 @@ DEBIAN13 = [
     Step("demo", partial(platforms.on_debian13, command="./run demo --yes && tests/readme_test.py README.md"),
          minutes=15, reads="*"),
     Step("data", platforms.debian13_data, minutes=3, reads="*"),
-    Step("test", partial(platforms.on_debian13, command="./run test --yes --no-skips"), minutes=45, reads="*"),
+    Step("test", partial(platforms.on_debian13, command="./run test --all --yes --no-skips"), minutes=45, reads="*"),
     Step("package", partial(platforms.on_debian13, command="tests/built_packages_test.sh --quick"),
          minutes=15, reads="*"),
     Step("release", partial(platforms.on_debian13, command="tests/built_packages_test.sh"), minutes=25, reads="*"),
@@ -157,6 +172,8 @@ LONG = [
          about="libFuzzer on the gRPC server and the peer protocols, one target after the other"),
     Step("kubernetes", actions.kubernetes_storage, "test go",
          about="the storage tests of k8s.io/apiserver, against the etcd endpoint of three nodes"),
+    Step("sdks", sdks.test_older_releases, "test sdks partitions",
+         about="the SDKs of the releases before the latest, with their own scenarios, against today's nodes"),
     Step("debian13", platforms.debian13_root, flags="--only=demo,data,test,package,release or --fresh",
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
     Step("arm64", platforms.arm64, "test arm64",

@@ -15,8 +15,8 @@ import random
 import sys
 import threading
 import time
-import unittest.mock
 import unittest
+import unittest.mock
 
 import claims
 import node

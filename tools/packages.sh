@@ -13,7 +13,7 @@
 #   nlohmann-json    strict JSON; protobuf's parser accepts invalid escapes
 #   jemalloc         glibc's malloc is slow when one thread frees what another allocated
 for_build=(
-  bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++
+  bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++ pkgconf
   libgrpc++-dev protobuf-compiler protobuf-compiler-grpc libprotobuf-dev libabsl-dev libgoogle-glog-dev
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
@@ -95,7 +95,7 @@ select_compiler() {
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
   if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
     # With these versions in the flags, an upgrade of Clang or of a library precompiles the headers again.
-    echo "build:quick --config=clang --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)/${build_cache##*/}"
+    echo "build:quick --config=clang --action_env=TROUPE_CLANG=clang-22 --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)/${build_cache##*/}"
   else
     echo 'build:quick --config=opt'
   fi

@@ -89,9 +89,6 @@ packages() {
 }
 
 select_compiler() {
-  local gcc_version
-  gcc_version=$("${CC:-gcc}" -dumpversion 2>/dev/null) || gcc_version=0
-  [[ $HOSTTYPE != x86_64 ]] || ((${gcc_version%%.*} < 13)) || echo 'build --config=gcc13_x86'
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
   if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
     # With these versions in the flags, an upgrade of Clang or of a library precompiles the headers again.

@@ -157,14 +157,6 @@ expect 'memory limits the compilers of a large machine' \
   says bazel.calls "--local_cpu_resources=$(awk '/^MemTotal:/ { print int($2 / 2500000) }' /proc/meminfo) "
 mv bin/nproc.saved bin/nproc
 
-if [[ $HOSTTYPE == x86_64 ]]; then
-  for version_and_lines in 12/0 13.3.0/1; do
-    stand_in bin/gcc <<<"echo ${version_and_lines%/*}"
-    call ./run build </dev/null
-    expect "GCC's version selects its flags" test "$(grep -c gcc13_x86 .troupe/compiler.bazelrc)" = "${version_and_lines#*/}"
-  done
-  rm bin/gcc
-fi
 expect 'the quick build uses Clang if it is there' says .troupe/compiler.bazelrc 'build:quick --config=clang'
 REMOVED_PACKAGE=lld-22 call ./run build </dev/null
 expect 'otherwise it uses GCC' says .troupe/compiler.bazelrc 'build:quick --config=opt'

@@ -11,7 +11,7 @@ checks that.
 clang.bazelrc says which code is optimized, and BUILD.bazel has the toolchain.
 """
 
-load("//third_party:precompiled.bzl", "precompile")
+load("@bazel_tools//tools/cpp:toolchain_utils.bzl", "find_cpp_toolchain")
 
 def _header(name, base = None, srcs = [], libraries = [], users = [], tests = []):
     """The headers `srcs` and those of `libraries`, on top of `base`.
@@ -86,6 +86,34 @@ def precompiled_for_package(tests = False):
     ]
     return precompiled(max(matches)[1] + ("_tests" if tests else ""))
 
+def _precompile(ctx, src, out, copts, inputs):
+    """Compiles the header `src`, which may include `inputs`, with the flags of the build and `copts`."""
+    toolchain = find_cpp_toolchain(ctx)
+    features = cc_common.configure_features(
+        ctx = ctx,
+        cc_toolchain = toolchain,
+        requested_features = ctx.features,
+        unsupported_features = ctx.disabled_features,
+    )
+    action = "c++-compile"
+    flags = cc_common.get_memory_inefficient_command_line(
+        feature_configuration = features,
+        action_name = action,
+        variables = cc_common.create_compile_variables(
+            feature_configuration = features,
+            cc_toolchain = toolchain,
+            user_compile_flags = ctx.fragments.cpp.copts + ctx.fragments.cpp.cxxopts + copts,
+        ),
+    )
+    ctx.actions.run(
+        executable = cc_common.get_tool_for_action(feature_configuration = features, action_name = action),
+        arguments = flags + ["-x", "c++-header", src.path, "-o", out.path],
+        use_default_shell_env = True,
+        inputs = depset([src], transitive = [inputs, toolchain.all_files]),
+        outputs = [out],
+        mnemonic = "CppPrecompile",
+    )
+
 def _clang_header_impl(ctx):
     libraries = [library[CcInfo] for library in ctx.attr.libraries]
     base = [ctx.attr.base[CcInfo]] if ctx.attr.base else []
@@ -101,7 +129,7 @@ def _clang_header_impl(ctx):
     flags.append("-Xclang=-fmodules-embed-all-files")
     flags += ["-isystem" + directory for directory in context.system_includes.to_list()]
     flags += ["-D" + define for each in base for define in each.compilation_context.defines.to_list()]
-    precompile(ctx, src, out, flags, inputs = depset(ctx.files.srcs, transitive = [context.headers]))
+    _precompile(ctx, src, out, flags, inputs = depset(ctx.files.srcs, transitive = [context.headers]))
 
     # A define is the only kind of flag that Bazel passes on to dependents. Ranks have two digits, to compare as text.
     offer = depset(["TROUPE_PCH=%d:%s" % (10 + ctx.attr.rank, out.path)])

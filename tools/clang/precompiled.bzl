@@ -46,7 +46,7 @@ _HEADERS = [
         "kvstore",
         base = "cluster",
         libraries = ["//cluster/app", "//kvstore/service:services", "//kvstore/store:task_runner", "//proto:coordination"],
-        users = ["durable", "kvstore/admin", "kvstore/leases", "kvstore/locks", "kvstore/txn", "server"],
+        users = ["durable", "server"] + ["kvstore/" + name for name in ["admin", "etcd", "leases", "locks", "recovery", "txn", "watch"]],
         tests = ["durable", "kvstore", "server"],
     ),
     _header(
@@ -60,7 +60,7 @@ _HEADERS = [
         "node",
         base = "kvstore",
         libraries = ["//durable/actors", "//durable/actors:api", "//durable/messaging", "//server/node", "//server/rpc"],
-        users = ["server/api", "server/grpc", "server/http", "server/runtime", "server/testing"],
+        users = ["server/api", "server/etcd", "server/grpc", "server/http", "server/runtime", "server/testing"],
         tests = ["tests"],
     ),
 ]

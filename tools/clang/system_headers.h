@@ -48,3 +48,7 @@
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
+
+// strings.cc has these functions, so that no other unit needs to compile them.
+extern template class std::basic_string<char>;       // NOLINT(bugprone-std-namespace-modification)
+extern template class std::basic_string_view<char>;  // NOLINT(bugprone-std-namespace-modification)

@@ -3,7 +3,7 @@
 
 A static library may refer to a function that only a library above it defines. Every program links both, so nobody
 notices, and the dependency that no BUILD file names ties the two together.
-  tools/links.py               the libraries that ./run test builds in bazel-quick-bin; others may be out of date
+  tools/links.py               the libraries that ./run test --all builds in bazel-quick-bin; others may be out of date
   tools/links.py --all         all libraries in bazel-bin, which `bazel build --config=opt //...` makes
   tools/links.py --self-check  shows that the check can fail
 """

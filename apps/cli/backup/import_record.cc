@@ -18,7 +18,7 @@
 namespace troupe {
 namespace {
 
-constexpr size_t kMaxShownBytes = 60;
+constexpr size_t kMaxQuotedBytes = 60;
 
 // The fields of a line by what they give: "key", "value", "ttl" or "lease".
 using FieldsByRole = std::map<std::string_view, JsonField>;
@@ -93,7 +93,7 @@ absl::Status TakeTtl(const FieldsByRole& fields, uint64_t& ttl_ms) {
   if (!numeric || !absl::SimpleAtod(text, &number) || number < 0 || number != std::floor(number)) {
     const bool has_text = type == JsonType::kNumber || type == JsonType::kString;
     return Malformed(Quoted(name), " must be a whole number of milliseconds from 0, not ",
-                     has_text ? Quoted(text, kMaxShownBytes) : JsonTypeName(type));
+                     has_text ? Quoted(text, kMaxQuotedBytes) : JsonTypeName(type));
   }
   // A number that would overflow stays just too large, for ValidateWrite to refuse.
   ttl_ms = static_cast<uint64_t>(std::min(number, static_cast<double>(kMaxTtlMs + 1)));
@@ -111,7 +111,7 @@ absl::Status FillRecord(FieldsByRole fields, ImportRecord& record) {
     return valid.ok() ? valid : absl::OutOfRangeError(valid.message());
   }
   if (record.unknown_fields.empty()) return status;
-  return Malformed(status.message(), " (the field ", Quoted(record.unknown_fields[0], kMaxShownBytes), " is unknown)");
+  return Malformed(status.message(), " (the field ", Quoted(record.unknown_fields[0], kMaxQuotedBytes), " is unknown)");
 }
 
 }  // namespace
@@ -134,7 +134,7 @@ absl::StatusOr<ImportRecord> ParseImportRecord(std::string_view line) {
   absl::Status status = FillRecord(std::move(known), record);
   if (status.ok()) return record;
   if (!CheckKey(record.key).ok()) return status;
-  return absl::Status(status.code(), absl::StrCat("key ", Quoted(record.key, kMaxShownBytes), ": ", status.message()));
+  return absl::Status(status.code(), absl::StrCat("key ", Quoted(record.key, kMaxQuotedBytes), ": ", status.message()));
 }
 
 absl::StatusOr<std::vector<JsonField>> ReadImportArray(std::istream& in, const ImportArray& array,

@@ -97,19 +97,34 @@ class FormatsTest(node.NodeTest):
         self.assert_resolves_transactions(*self.unpack(12))
 
     def test_a_directory_of_release_0_4_keeps_all_through_an_upgrade(self):
-        n1, root = self.unpack("release-0.4")
-        self.assert_lists_keys_of("release-0.4", n1.start())
-        self.troupe(n1, "upgrade", "finalize")
-        n1.stop()
-        self.assert_lists_keys_of("release-0.4", n1.start())
-        self.assert_keeps_coordination(n1, root)
-        self.assert_has_counters(n1)
+        self.assert_upgrades("release-0.4")
 
     def test_the_unfinished_transactions_of_release_0_4_are_resolved(self):
         self.assert_resolves_transactions(*self.unpack("release-0.4"))
 
     def test_a_backup_of_release_0_4_is_restored_with_users_and_actors(self):
-        n1, root = self.unpack("release-0.4")
+        self.assert_restores_users_and_actors("release-0.4")
+
+    def test_a_directory_of_release_0_5_keeps_all_through_an_upgrade(self):
+        self.assert_upgrades("release-0.5")
+
+    def test_the_unfinished_transactions_of_release_0_5_are_resolved(self):
+        self.assert_resolves_transactions(*self.unpack("release-0.5"))
+
+    def test_a_backup_of_release_0_5_is_restored_with_users_and_actors(self):
+        self.assert_restores_users_and_actors("release-0.5")
+
+    def assert_upgrades(self, release):
+        n1, root = self.unpack(release)
+        self.assert_lists_keys_of(release, n1.start())
+        self.troupe(n1, "upgrade", "finalize")
+        n1.stop()
+        self.assert_lists_keys_of(release, n1.start())
+        self.assert_keeps_coordination(n1, root)
+        self.assert_has_counters(n1)
+
+    def assert_restores_users_and_actors(self, release):
+        n1, root = self.unpack(release)
         n1.data_dir = os.path.join(root, "empty")
         self.troupe(n1.start(), "restore", os.path.join(root, "backup"))
         self.assert_has_users_of(root, n1)
@@ -275,6 +290,12 @@ class FormatsTest(node.NodeTest):
 
     def test_an_export_of_release_0_4_is_imported(self):
         self.assert_loads("0.4", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
+
+    def test_a_backup_of_release_0_5_is_restored_with_versions_and_ttls(self):
+        self.assert_loads("0.5", "restore", "backup", ignored={"revision", "ttl_ms"})
+
+    def test_an_export_of_release_0_5_is_imported(self):
+        self.assert_loads("0.5", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
 
     def assert_loads(self, release, command, name, ignored):
         """Loads the file into a new node, which must then list what the release listed."""

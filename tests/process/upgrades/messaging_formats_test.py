@@ -147,6 +147,10 @@ class Release04Test(DataRowsTest):
     FORMAT = "release-0.4"
 
 
+class Release05Test(DataRowsTest):
+    FORMAT = "release-0.5"
+
+
 class DamagedPoolTest(cli_jobs.CliJobsTest):
     """Release 0.4 stored the member `n` of these pools with an empty name. See formats/make_damaged_pool.py."""
 

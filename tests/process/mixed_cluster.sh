@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Runs the mixed_*_test.py against the real releases 0.2 to 0.4, which it builds from the Git history the first time.
+# Runs the mixed_*_test.py against the real releases 0.2 to 0.5, which it builds from the Git history the first time.
 # OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another binary of it. The arguments go to `bazel test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-declare -rA commits=([0.2]=a67f64d [0.3]=97409523 [0.4]=79449540)
+declare -rA commits=([0.2]=a67f64d [0.3]=97409523 [0.4]=79449540 [0.5]=63d6b6c7)
 # Debian's Bazel. The first one in PATH may be Bazelisk.
 readonly bazel=/usr/bin/bazel
 

@@ -12,6 +12,7 @@ import unittest
 from unittest import mock
 
 import claims
+import etcd_api
 import node
 import tls_peers
 from backlogs import Backlog
@@ -21,9 +22,16 @@ from coordination_workloads import WorkloadTest
 from lanes import await_connections, connections, write_through_each
 
 import grpc
-from troupe.actor.v1 import actor_pb2
+from troupe.actor.v1 import actor_pb2, virtual_pb2, virtual_pb2_grpc
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
-from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
+from troupe.messaging.v1 import (
+    durable_topics_pb2,
+    durable_topics_pb2_grpc,
+    pubsub_pb2,
+    pubsub_pb2_grpc,
+    state_pools_pb2,
+    state_pools_pb2_grpc,
+)
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
 # The binary cannot tell, because release 0.3 reports its version as 0.2.0.
@@ -448,7 +456,54 @@ class Release04Test(SinceRelease03Test):
             self.assert_features_work(members, 2)
 
 
+class Release05Test(Release04Test):
+    OLD_VERSION = 12
+
+    def start(self, member, program, *flags):
+        return super().start(member, program, etcd_api.LISTEN, *flags)
+
+    def assert_features_work(self, members: list[node.Node], rounds: int) -> None:
+        super().assert_features_work(members, rounds)
+        for count, member in enumerate(members, start=rounds * len(members) + 1):
+            self.assert_keyspace_counts(member, count)
+            self.assert_appends_once(member, count)
+            self.assert_actors_become_idle(member, count)
+
+    def assert_keyspace_counts(self, member: node.Node, count: int) -> None:
+        """Overwrites a leased etcd key. Its history must have each earlier call's write."""
+        client = etcd_api.connect(self, member)
+        if count == 1:
+            client.LeaseGrant(ID=7, TTL=3600)
+        watch, events = client.watch(key=b"count", start_revision=2), []
+        self.assertEqual(client.Put(key=b"count", value=b"%d" % count, lease=7).header.revision, count + 1)
+        while len(events) < count:
+            events += next(watch).events
+        watch.call.cancel()
+        self.assertEqual([int(each.kv.value) for each in events], list(range(1, count + 1)))
+        self.assertEqual(client.Range(key=b"count", revision=2).kvs[0].value, b"1")
+        self.assertEqual(list(client.LeaseTimeToLive(ID=7, keys=True).keys), [b"count"])
+
+    def assert_appends_once(self, member: node.Node, count: int) -> None:
+        """Retries the previous call's append, and makes the next."""
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(member.channel)
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic="t"), timeout=node.DEADLINE)
+        for number in (max(count - 1, 1), count):
+            request = durable_topics_pb2.AppendRequest(topic="t", messages=[{}], idempotency_key=str(number))
+            self.assertEqual(topics.AppendOnce(request, timeout=node.DEADLINE).sequence, number)
+
+    def assert_actors_become_idle(self, member: node.Node, count: int) -> None:
+        actors = virtual_pb2_grpc.VirtualActorServiceStub(member.channel)
+        for actor in (f"counter:told{number}" for number in range(6)):
+            member.actors.Tell(actor_pb2.Call(actor=actor, message="Add", json='{"n": 1}'), timeout=node.DEADLINE)
+            request = virtual_pb2.GetActorStatusRequest(actor=actor, wait_ms=20_000)
+            status = actors.GetActorStatus(request, timeout=node.DEADLINE)
+            self.assertTrue(status.idle, status)
+            self.assertEqual(json.loads(status.state.json), {"value": str(count)})
+
+
 class TransfersOfRelease04Test(WorkloadTest):
+    OLD_VERSION = Release04Test.OLD_VERSION
+
     def kill_during_transactions(self, member: node.Node, keys: list[bytes]) -> None:
         """Kills a coordinator of transfers between `keys`. The other nodes must resolve what it leaves."""
         def resolved() -> float:
@@ -484,13 +539,17 @@ class TransfersOfRelease04Test(WorkloadTest):
         for member in members:
             crash_and_start_new(member)
         bank.await_progress()
-        self.assertEqual(self.status().cluster_version, Release04Test.OLD_VERSION)
+        self.assertEqual(self.status().cluster_version, self.OLD_VERSION)
         self.troupe("upgrade", "finalize")
         self.await_condition("the version is raised", lambda: self.status().cluster_version == node.NEWEST_VERSION)
         crash_and_start_new(members[0])
         bank.await_progress()
         bank.close()
         self.troupe("verify", "--full")
+
+
+class TransfersOfRelease05Test(TransfersOfRelease04Test):
+    OLD_VERSION = Release05Test.OLD_VERSION
 
 
 class TransitionalTlsTest(tls_peers.OpenSslTest):
@@ -510,7 +569,12 @@ class TransitionalTlsTest(tls_peers.OpenSslTest):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Selects the cases for OLD_RELEASE. unittest calls this function by its name."""
-    tests = {"0.2": [Release02Test], "0.3": [Release03Test], "0.4": [Release04Test, TransfersOfRelease04Test]}
+    tests = {
+        "0.2": [Release02Test],
+        "0.3": [Release03Test],
+        "0.4": [Release04Test, TransfersOfRelease04Test],
+        "0.5": [Release05Test, TransfersOfRelease05Test],
+    }
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, (*tests[OLD_RELEASE], TransitionalTlsTest)))
 
 

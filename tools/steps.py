@@ -100,6 +100,11 @@ GATE = [
          tests=process_tests("deploy_packages", "deploy_containers", "deploy_glibc", "deploy_manifests"),
          reads="CHANGELOG.md docs/operating/deployment.md deploy/* clients/python/* clients/typescript/* "
                "docs/operating/backup.md apps/examples/* tests/sdk_packages_test.sh"),
+    Step("cmake", checks("the actor library through FetchContent", {
+        "cmake-debian": "tests/cmake_test.py DebianTest SubprojectTest",
+        "cmake-conda-forge": "tests/cmake_test.py CondaForgeTest",
+    }, needs={"cmake-conda-forge": "micromamba"}), "cmake", minutes=3,
+         reads="docs/guides/actors.md apps/examples/* tests/cmake_test.py"),
     Step("fuzz", actions.fuzz, "fuzz", minutes=3, reads="tests/fuzz/*"),
     Step("bench", actions.benchmarks, "test quick", minutes=4, tests=actions.BENCHMARK_TESTS, reads="*.cc *.h"),
     Step("mutants", Tests("opt", tags="mutants"), minutes=4),

@@ -214,9 +214,10 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
 
 void AddDiskSpace(const DiskUse& use, MetricsText& page) {
   if (use.total == 0) return;
-  page.Gauge("troupe_disk_free_bytes", "Space that the node may still use on its data directory's file system.", {},
-             static_cast<double>(use.free));
-  page.Gauge("troupe_disk_size_bytes", "Size of the data directory's file system.", {}, static_cast<double>(use.total));
+  page.Gauge("troupe_disk_free_bytes", "Space that the node may still use on the fullest volume of its data directory.",
+             {}, static_cast<double>(use.free));
+  page.Gauge("troupe_disk_size_bytes", "Size of the fullest volume of the data directory.", {},
+             static_cast<double>(use.total));
 }
 
 }  // namespace
@@ -232,7 +233,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddRocksDb(parts.disk.states.counts(), "state", page);
   page.Gauge("troupe_replicas_unconverted", "Replicas here that are not yet converted to the ordered row layout.", {},
              static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
-  AddDiskSpace(UseOfDisk(parts.data_dir), page);
+  AddDiskSpace(parts.fullest_volume(), page);
 }
 
 }  // namespace troupe

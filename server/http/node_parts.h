@@ -2,11 +2,12 @@
 #ifndef TROUPE_SERVER_HTTP_NODE_PARTS_H_
 #define TROUPE_SERVER_HTTP_NODE_PARTS_H_
 
-#include <string>
+#include <functional>
 
 #include "actor/executor/thread_executor.h"
 #include "cluster/transport/tcp_transport.h"
 #include "kvstore/storage/disk.h"
+#include "kvstore/storage/disk_space.h"
 #include "server/node/node.h"
 
 namespace troupe {
@@ -22,7 +23,7 @@ struct NodeParts {
   const TcpTransport& transport;
   const ThreadExecutor& executor;
   Disk disk;
-  std::string data_dir;
+  std::function<DiskUse()> fullest_volume;
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
   WebSocketServer& websocket;

@@ -310,7 +310,8 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), files_.directory->path(),
+  const auto fullest_volume = [disk = files_.disk.get()] { return disk->last_use(); };
+  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), fullest_volume,
                         tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);

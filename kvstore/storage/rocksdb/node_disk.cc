@@ -7,6 +7,7 @@
 
 #include "actor/base/log_limit.h"
 #include "kvstore/storage/rocksdb/space_reclaimer.h"
+#include "kvstore/storage/rocksdb/volumes.h"
 
 namespace troupe {
 
@@ -42,20 +43,26 @@ WorkThread::~WorkThread() {
 absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& options, Executor& executor,
                                                          LogWriter::Exit exit) {
   StoresOptions adjusted = options;
-  adjusted.pause_compaction = !AutoCompactionFits(UseOfDisk(options.directory), /*stored_bytes=*/UINT64_MAX);
+  adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [](const DiskUse& use) {
+    return !AutoCompactionFits(use, /*stored_bytes=*/UINT64_MAX);
+  });
   absl::StatusOr<Stores> stores = OpenStores(adjusted);
   if (!stores.ok()) return stores.status();
   return std::unique_ptr<NodeDisk>(new NodeDisk(options.directory, *std::move(stores), executor, std::move(exit)));
 }
 
 DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
-  DiskUse use = UseOfDisk(directory_);
-  free_bytes_ = std::min(use.free, use.total);
-  total_bytes_ = use.total;
-  use.pending = stores_.logs->pending_bytes() + stores_.states->pending_bytes();
-  room_ = RoomOf(use, reserve, room_);
+  const std::vector<DiskUse> volumes =
+      MeasureVolumes(directory_, stores_.logs->pending_bytes(), stores_.states->pending_bytes());
+  {
+    MutexLock lock(mutex_);
+    fullest_ = FullestVolume(volumes);
+  }
+  rooms_.resize(volumes.size(), DiskRoom::kEnough);
+  for (size_t i = 0; i < volumes.size(); ++i) rooms_[i] = RoomOf(volumes[i], reserve, rooms_[i]);
+  const DiskRoom room = std::ranges::max(rooms_);
   if (!reclaiming_.exchange(true)) {
-    reclaim_thread_.Run([this, room = room_, reserve] {
+    reclaim_thread_.Run([this, room, reserve] {
       const absl::Status status = reclaimer_->Tick(room, reserve);
       static LogLimit limit;
       LOG_IF(WARNING, !status.ok() && limit.NextWithoutTimer() != 0)
@@ -63,14 +70,20 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
       reclaiming_ = false;
     });
   }
-  return room_;
+  return room;
+}
+
+DiskUse NodeDisk::last_use() const {
+  MutexLock lock(mutex_);
+  return fullest_;
 }
 
 NodeDisk::NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit)
     : directory_(std::move(directory)),
       stores_(std::move(stores)),
+      fullest_(FullestVolume(MeasureVolumes(directory_))),
       thread_(std::make_unique<WorkThread>()),
-      reclaimer_(std::make_unique<SpaceReclaimer>(stores_, [this] { return UseOfDisk(directory_); })) {
+      reclaimer_(std::make_unique<SpaceReclaimer>(stores_, UseOfDisk)) {
   auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };
   writer_ = std::make_unique<LogWriter>(*stores_.logs, executor, std::move(run), std::move(exit));
 }

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
@@ -47,11 +48,11 @@ class NodeDisk {
   // The copies must have ended. Finishes what the writer was given, and flushes the states.
   ~NodeDisk();
 
-  // How much room the disk has now. May block; one thread at a time. To be called about once a second, since it also
+  // The least room on any volume. May block; one thread at a time. To be called about once a second, since it also
   // drives compaction on a nearly full disk (space_reclaimer.h).
   DiskRoom Look(const DiskReserve& reserve);
-  // What the last Look has found. It never blocks.
-  DiskUse last_use() const { return {.free = free_bytes_, .total = total_bytes_}; }
+  // The fullest volume at the last Look. It never waits for the disk.
+  DiskUse last_use() const;
 
   Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit()}; }
 
@@ -60,9 +61,9 @@ class NodeDisk {
 
   const std::string directory_;
   const Stores stores_;
-  DiskRoom room_ = DiskRoom::kEnough;
-  std::atomic<uint64_t> free_bytes_ = 0;
-  std::atomic<uint64_t> total_bytes_ = 0;
+  std::vector<DiskRoom> rooms_;  // by volume
+  mutable Mutex mutex_;
+  DiskUse fullest_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;
   std::unique_ptr<LogWriter> writer_;
   const std::unique_ptr<SpaceReclaimer> reclaimer_;

@@ -15,7 +15,7 @@ TEST_F(RocksDbStopTest, CancellingTheReclaimerFinishesARunningFlush) {
   rocksdb::FlushOptions background;
   background.wait = false;
   ASSERT_TRUE(stores_.state_db->Flush(background).ok());
-  SpaceReclaimer(stores_, [] { return DiskUse(); }).Cancel();
+  SpaceReclaimer(stores_, [](const std::string&) { return DiskUse(); }).Cancel();
   ASSERT_TRUE(Reopen().ok());
   EXPECT_EQ(stores_.states->Applied(kState).value(), At(1));
 }

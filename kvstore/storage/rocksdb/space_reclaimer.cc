@@ -15,33 +15,38 @@ constexpr uint64_t kMinLogTableBytes = 8 << 20;
 constexpr int kPausePerCompactionTime = 9;
 constexpr std::chrono::seconds kMaxSlowRangesTime(2);
 
-}  // namespace
-
-SpaceReclaimer::SpaceReclaimer(const Stores& stores, std::function<DiskUse()> measure)
-    : measure_(std::move(measure)),
-      erased_logs_(*stores.erased_logs),
-      dropped_states_(*stores.dropped_states),
-      slow_ranges_(*stores.slow_ranges),
-      // A flush of the log store preallocates a new write-ahead log while the old one still exists.
-      logs_(*stores.log_db, [this, &logs = *stores.log_db] { return Budget(logs.GetOptions().write_buffer_size); }),
-      states_(*stores.state_db, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
-
-uint64_t SpaceReclaimer::Budget(uint64_t pending) const {
-  DiskUse use = measure_();
+uint64_t BudgetBeside(uint64_t pending, DiskUse use) {
   use.pending = pending;
   return CompactionBudget(use);
 }
 
+}  // namespace
+
+SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse(const std::string&)>& measure)
+    : measure_logs_(std::bind_front(measure, stores.log_db->GetName())),
+      measure_states_(std::bind_front(measure, stores.state_db->GetName())),
+      erased_logs_(*stores.erased_logs),
+      dropped_states_(*stores.dropped_states),
+      slow_ranges_(*stores.slow_ranges),
+      // A flush of the log store preallocates a new write-ahead log while the old one still exists.
+      logs_(*stores.log_db,
+            [this, &logs = *stores.log_db] {
+              return BudgetBeside(logs.GetOptions().write_buffer_size, measure_logs_());
+            }),
+      states_(*stores.state_db, [this] {
+        return BudgetBeside(2 * logs_.memtable_bytes() + states_.memtable_bytes(), measure_states_());
+      }) {}
+
 absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
-  const DiskUse use = measure_();
-  if (!policy_.has_value()) policy_.emplace(use, reserve);
+  const DiskUse log_use = measure_logs_(), state_use = measure_states_();
+  if (!policy_.has_value()) policy_.emplace(log_use.free < state_use.free ? log_use : state_use, reserve);
   bool reclaim = policy_->Tick(room);
-  const bool automatic =
-      room == DiskRoom::kEnough && AutoCompactionFits(use, logs_.table_bytes() + states_.table_bytes());
-  const uint64_t table_bytes = TargetTableBytes(use, reserve);
+  // The states' volume may hold the logs too.
+  const bool automatic = room == DiskRoom::kEnough && AutoCompactionFits(log_use, logs_.table_bytes()) &&
+                         AutoCompactionFits(state_use, logs_.table_bytes() + states_.table_bytes());
   // A failure of one stage must not keep the others from freeing space.
-  absl::Status status = states_.SetTargetTableBytes(table_bytes);
-  status.Update(logs_.SetTargetTableBytes(std::max(table_bytes, kMinLogTableBytes)));
+  absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
+  status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));
   status.Update(logs_.SetAutoCompaction(automatic));
   status.Update(states_.SetAutoCompaction(automatic));
   if (erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
@@ -55,7 +60,7 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
   if (reclaim || (!automatic && logs_.has_backlog())) status.Update(logs_.CompactIfMostlyDeleted());
   if (reclaim) {
     status.Update(states_.CompactIfMostlyDeleted());
-    if (states_.memtable_bytes() < measure_().free) status.Update(states_.Flush());
+    if (states_.memtable_bytes() < measure_states_().free) status.Update(states_.Flush());
   }
   if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
@@ -71,7 +76,7 @@ absl::Status SpaceReclaimer::CompactSlowRanges(bool has_space) {
     for (const DeletedRange& range : ranges) {
       if (elapsed() < kMaxSlowRangesTime) status.Update(states_.CompactIfSlow(range));
     }
-  } else if (states_.memtable_bytes() < measure_().free) {
+  } else if (states_.memtable_bytes() < measure_states_().free) {
     status.Update(states_.Flush());
     status.Update(states_.CompactInSteps());
   }

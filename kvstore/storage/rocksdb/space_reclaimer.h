@@ -15,6 +15,7 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "kvstore/storage/disk_space.h"
@@ -26,8 +27,8 @@ namespace troupe {
 
 class SpaceReclaimer {
  public:
-  // `measure` returns the free and total bytes of the disk. The stores must outlive this object.
-  SpaceReclaimer(const Stores& stores, std::function<DiskUse()> measure);
+  // `measure` returns the free and total bytes of a directory's volume. The stores must outlive this object.
+  SpaceReclaimer(const Stores& stores, const std::function<DiskUse(const std::string& directory)>& measure);
   SpaceReclaimer(const SpaceReclaimer&) = delete;
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
@@ -39,11 +40,11 @@ class SpaceReclaimer {
   void Cancel();
 
  private:
-  uint64_t Budget(uint64_t pending) const;
   absl::Status CompactErasedReplicas();
   absl::Status CompactSlowRanges(bool has_space);
 
-  std::function<DiskUse()> measure_;
+  const std::function<DiskUse()> measure_logs_;
+  const std::function<DiskUse()> measure_states_;
   std::optional<ReclaimPolicy> policy_;  // set by the first tick
   ErasurePolicy erasures_;
   DeletedRanges& erased_logs_;

@@ -73,7 +73,7 @@ class SpaceReclaimerTest : public StoresFixture {
 
   void Restart() {
     CHECK(Reopen().ok());
-    reclaimer_.emplace(stores_, [this] {
+    reclaimer_.emplace(stores_, [this](const std::string&) {
       return DiskUse{.free = capacity_ - std::min(capacity_.load(), Used()), .total = capacity_};
     });
   }

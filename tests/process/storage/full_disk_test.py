@@ -148,7 +148,37 @@ class DeleteOnFullDiskTest(node.NodeTest):
 
     def test_deleting_all_keys_frees_log_and_state_and_writes_resume(self):
         n1 = self.node()
-        disk = SmallDisk(self, n1.data_dir, size=256 << 20)
+        self.fill_and_delete(n1, n1.data_dir)
+
+    def test_the_state_on_its_own_volume_is_protected_and_reclaimed(self):
+        n1 = self.node()
+        os.mkdir(n1.data_dir)
+        self.fill_and_delete(n1, os.path.join(n1.data_dir, "state"))
+
+    def test_the_log_on_its_own_volume_counts_for_the_reserve_status_and_metrics(self):
+        n1 = self.node()
+        os.mkdir(n1.data_dir)
+        disk = SmallDisk(self, os.path.join(n1.data_dir, "log"))
+        n1.start("--disk-reserve=64MiB", tracer=disk.enter)
+
+        def problems():
+            status = n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+            return [problem.summary for problem in status.problems]
+
+        def refusal():
+            error = n1.kv.Set.future(kv_pb2.SetRequest(key=b"k", value=b"v"), timeout=node.DEADLINE).exception()
+            return error.details() if error else ""
+
+        disk.fill(leave=24 << 20)
+        node.wait_until("status reports it", lambda: "the disk of node n1 is nearly full" in problems())
+        node.wait_until("writes are rejected", lambda: FULL in refusal())
+        gauges = dict(re.findall(r"(?m)^troupe_disk_(\w+)_bytes (.*)", n1.http("/metrics")[2].decode()))
+        self.assertLess(float(gauges["free"]) / float(gauges["size"]), 0.16)
+        disk.make_room()
+        node.wait_until("writes resume", lambda: not refusal())
+
+    def fill_and_delete(self, n1, volume):
+        disk = SmallDisk(self, volume, size=256 << 20)
         n1.start("--disk-reserve=128MiB", tracer=disk.enter)
 
         def is_written(key):

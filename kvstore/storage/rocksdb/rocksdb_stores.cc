@@ -10,6 +10,7 @@
 #include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/storage/rocksdb/rocksdb_log_store.h"
+#include "kvstore/storage/rocksdb/rocksdb_private_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 
@@ -68,7 +69,7 @@ absl::Status ProtectSoleReplicas(LogStore& logs, rocksdb::Env& env, const std::s
 }  // namespace
 
 absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
-  rocksdb::Env& env = options.env == nullptr ? *rocksdb::Env::Default() : *options.env;
+  rocksdb::Env& env = options.env == nullptr ? PrivateFilesEnv() : *options.env;
   const std::string state = options.directory + "/state", aside = state + ".damaged";
   // Files cannot be renamed out of a state/ that is on its own volume.
   const std::string aside_on_volume = state + "/state.damaged";

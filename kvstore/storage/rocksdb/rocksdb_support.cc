@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/rocksdb/log_framing.h"
+#include "kvstore/storage/rocksdb/rocksdb_private_files.h"
 
 namespace troupe {
 namespace {
@@ -100,6 +101,7 @@ rocksdb::BlockBasedTableOptions PortableTableOptions() {
 
 rocksdb::Options StrictOptions() {
   rocksdb::Options options;
+  options.env = &PrivateFilesEnv();
   options.create_if_missing = true;
   // Recycled log files would leave old records at the end of a new log, where damage could not be told from the end.
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;

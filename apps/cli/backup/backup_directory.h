@@ -37,6 +37,7 @@ class BackupDirectory final : public BackupWriter {
   absl::StatusOr<LocalFile> CreateScratch() override;
   // Also removes the files that are not listed any more.
   absl::Status Commit(const BackupManifest& manifest) override;
+  bool replaces_backup() const override { return !previous_.cluster_id().empty(); }
 
  private:
   explicit BackupDirectory(std::string path) : path_(std::move(path)) {}

@@ -23,6 +23,8 @@ class BackupWriter {
   virtual absl::StatusOr<LocalFile> CreateScratch() = 0;
   // Completes the backup, after all other calls.
   virtual absl::Status Commit(const BackupManifest& manifest) = 0;
+  // Whether Commit would replace an earlier backup.
+  virtual bool replaces_backup() const { return false; }
 
   // `bytes` is a serialized RestoreSystemRowsRequest with that many rows.
   absl::StatusOr<BackupFile> WriteSystemRows(const std::string& bytes, uint64_t rows) {

@@ -43,6 +43,14 @@ absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
   return AddUsersTo(manifest);
 }
 
+std::vector<std::string> ClusterBackup::SkippedKeyspaces() const {
+  std::vector<std::string> names;
+  for (const CopiedShard& shard : shards_) {
+    names.insert(names.end(), shard.loading_keyspaces.begin(), shard.loading_keyspaces.end());
+  }
+  return names;
+}
+
 absl::StatusOr<ClusterBackup::Views> ClusterBackup::OpenSnapshot(absl::Duration timeout) {
   absl::StatusOr<Views> views = call_.api.backup().OpenSnapshot(timeout);
   // A node died with the call, which writes nothing.
@@ -207,9 +215,6 @@ void ClusterBackup::AddKeyspacesTo(BackupManifest& manifest) const {
     keyspaces.set_count(keyspaces.count() + shard.open_keyspaces);
     for (const auto& [stage, entry] : shard.actors.files) {
       if (stage == ActorRestoreStage::kKeyspaces) *keyspaces.add_files() = entry;
-    }
-    for (const std::string& name : shard.loading_keyspaces) {
-      call_.print.Note("warning: skipped keyspace " + Escaped(name) + ", whose restore or import is unfinished");
     }
   }
   if (keyspaces.count() != 0) *manifest.mutable_keyspaces() = std::move(keyspaces);

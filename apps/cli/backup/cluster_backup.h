@@ -39,6 +39,8 @@ class ClusterBackup {
   // Writes the files, and lists them in the manifest. The caller commits it.
   absl::Status AddTo(BackupManifest& manifest);
 
+  // Those whose restore or import was unfinished.
+  std::vector<std::string> SkippedKeyspaces() const;
   bool point_in_time() const { return point_in_time_; }
   // The shard that an error of AddTo is about, as in "shard 3"; empty if there is none.
   const std::string& failed_shard() const { return failed_shard_; }

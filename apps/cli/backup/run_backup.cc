@@ -14,6 +14,7 @@
 #include "apps/cli/backup/backup_actor_restore.h"
 #include "apps/cli/backup/backup_archive.h"
 #include "apps/cli/backup/backup_directory.h"
+#include "apps/cli/backup/backup_gaps.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/backup/backup_system_rows.h"
 #include "apps/cli/backup/cluster_backup.h"
@@ -86,6 +87,7 @@ std::string KeyspacesText(const BackupManifest& manifest) {
 // What a summary says besides the contents of the manifest.
 struct BackupOutcome {
   std::optional<bool> point_in_time = std::nullopt;
+  bool incomplete = false;
   uint64_t raised_revision = 0;
   std::optional<BackupApi::RestoredKeys> restored_keys = std::nullopt;
   bool kept_actors = false;
@@ -126,6 +128,7 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
     if (outcome.raised_revision != 0) json.Id("revisions_above", outcome.raised_revision);
     if (outcome.point_in_time.has_value()) json.Bool("point_in_time", *outcome.point_in_time);
+    if (outcome.incomplete) json.Bool("incomplete", true);
     print.Line(json.ToString());
     return ExitCode::kDone;
   }
@@ -249,13 +252,8 @@ BucketFiles FindReusableBuckets(CommandCall call, const BackupDirectory& directo
 ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, BackupWriter& writer, BucketFiles reusable,
                      Printer& summary) {
   if (call.print.interrupted()) return call.print.Interrupted();
-  if (cluster.cluster_version >= kProgressVersion && !cluster.warnings.empty()) {
-    const auto restore = call.api.backup().RecordRestore({}, 0, call.invocation.settings.timeout);
-    if (restore.ok() && restore->id != 0 && !restore->finished) {
-      call.print.Note(
-          "warning: the cluster has an unfinished restore, so this backup may lack data; see troupe status");
-    }
-  }
+  BackupGaps gaps(call, cluster.cluster_version, writer.replaces_backup());
+  if (const ExitCode code = gaps.Check(); code != ExitCode::kDone) return code;
   BackupManifest manifest;
   manifest.set_cluster_id(cluster.cluster_id);
   manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));
@@ -263,9 +261,11 @@ ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, Back
   const absl::Status copied = backup.AddTo(manifest);
   if (call.print.interrupted()) return call.print.Interrupted();
   if (!copied.ok()) return call.print.Failed(copied, Printer::Effect::kReads, backup.failed_shard());
+  if (const ExitCode code = gaps.Check(backup.SkippedKeyspaces()); code != ExitCode::kDone) return code;
   if (absl::Status committed = writer.Commit(manifest); !committed.ok()) return FilesFailed(call, committed);
   call.print.console().ClearProgress();
-  return Summary(summary, "backed up", manifest, {.point_in_time = backup.point_in_time()});
+  return Summary(summary, "backed up", manifest,
+                 {.point_in_time = backup.point_in_time(), .incomplete = !gaps.empty()});
 }
 
 ExitCode BackUpToDirectory(CommandCall call, const std::string& path) {
@@ -418,6 +418,7 @@ Command DefineBackup() {
           .run = RunBackup,
           .usage = "DIR, or: backup verify DIR",
           .arguments = {{.name = "DIR"}},
+          .flags = {{"--allow-incomplete", "", "back up although a restore or import is unfinished; DIR must be new"}},
           .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
           .summary = "back up keys and actors; backup verify DIR checks a backup",
           .details =
@@ -428,7 +429,7 @@ Command DefineBackup() {
               "with TTLs are copied, and an interrupted backup leaves the previous one intact.\n"
               "With - as DIR, backup writes a tar archive to standard output, and backup verify reads one.\n"
               "The command fails after --timeout (default 30s) without progress; a pipe may stall for 10m.\n"
-              "backup verify exits with 6 if the backup is corrupt.",
+              "backup exits with 6 if it would be incomplete, and backup verify if the backup is corrupt.",
           .examples = "backup /srv/backup\nbackup verify /srv/backup"};
 }
 

@@ -94,13 +94,25 @@ class BackupTest(KeyspaceCase):
         self.assert_closed(client)
         self.assertIn("--again", self.troupe(target, "restore", self.backup, code=REFUSED))
         self.kill_after("OpenKeyspace", 1, target, "restore", self.backup, "--again")
-        said = self.troupe(target, "backup", self.backup.with_name("partial"))
+        said = self.troupe(target, "backup", self.backup.with_name("partial"), "--allow-incomplete")
         self.assertRegex(said, "(?s)1 etcd keyspace;.*skipped keyspace default")
         self.assertIn("1 etcd keyspace; kept 1 keyspace", self.troupe(target, "restore", self.backup, "--again"))
         self.assertEqual(contents(client), contents(self.client))
         client.DeleteRange(key=b"a")
         self.assertEqual(self.summary(target, "restore", self.backup, "--again")["kept_keyspaces"], 2)
         self.assertNotIn(b"a", client.items())
+
+    def test_a_backup_during_a_restore_keeps_the_only_copy_of_the_keyspace(self):
+        saved, restore = contents(self.client), (self.source, "restore", self.backup, "--keyspace=default")
+        self.troupe(self.source, "keyspace", "delete", "default")
+        self.kill_after("LoadKeyspace", 1, *restore)
+        for flags in ((), ("--allow-incomplete",)):
+            said = self.troupe(self.source, "backup", self.backup, *flags, code=6)
+            self.assertRegex(said, "(?s)skipped keyspace default.*the previous one was kept")
+        self.assertIn("--again", self.troupe(self.source, "status"))
+        self.troupe(*restore, "--again")
+        self.assertEqual(contents(self.client), saved)
+        self.troupe(self.source, "backup", self.backup)
 
     def test_an_existing_keyspace_is_never_replaced_but_a_deleted_one_comes_back_alone(self):
         saved, restore = contents(self.client), (self.source, "restore", self.backup)

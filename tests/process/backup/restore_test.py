@@ -86,11 +86,24 @@ class RestoreTest(actor_backups.ActorBackupCase):
         [warning] = self.warnings()
         made = json.loads((self.backup / "MANIFEST").read_text().splitlines()[0])["made"]
         self.assertIn(f"from {made} is unfinished", warning["summary"])
-        self.assertIn("may lack data", self.troupe(self.target, "backup", self.backup.with_name("partial")))
+        partial = self.backup.with_name("partial")
+        self.assertIn("none was made", self.troupe(self.target, "backup", partial, code=6))
+        said = self.troupe(self.target, "backup", partial, "--allow-incomplete", "-o", "json")
+        self.assertRegex(said, '(?s)"incomplete":true.*may lack data')
         remedy = warning["remedy"].partition(": troupe ")[2].split()
         said = self.troupe(self.target, *(self.backup if word == "DIR" else word for word in remedy))
         self.assertEqual(said, "OK  restored 500 keys; kept 1,000 existing keys\n")
         self.assertEqual(self.warnings(), [])
+
+    def test_a_restore_that_begins_during_a_backup_makes_it_fail(self):
+        self.back_up_twice()
+
+        def restore(method):
+            if method.endswith("OpenSnapshot"):
+                self.troupe(self.target, "restore", self.backup)
+
+        said = self.troupe(Relay(self, self.target, restore), "backup", self.backup.with_name("partial"), code=6)
+        self.assertIn("a restore ran during this backup", said)
 
     def test_two_backups_are_mixed_only_on_request(self):
         self.back_up_twice()

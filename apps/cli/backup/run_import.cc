@@ -333,7 +333,8 @@ Command DefineImport() {
           "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
           "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
           "--format=consul reads the output of: consul kv export PREFIX\n"
-          "Both name and skip the keys with a lease, and those beyond a limit, which gives exit code 5.\n"
+          "Both name and skip the keys beyond a limit, which gives exit code 5. etcd's leased keys are\n"
+          "skipped too. Consul's export has no sessions, so their keys become permanent.\n"
           "Without --keyspace, they become native keys, which etcd's clients do not see. With it, the\n"
           "keyspace must not exist yet, and opens when the import is complete.",
       .examples =

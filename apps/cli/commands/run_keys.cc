@@ -136,6 +136,7 @@ static ExitCode RunGet(CommandCall call) {
   const bool several = keys.size() > 1;
   const Format format = call.print.format();
   ExitCode code = ExitCode::kDone;
+  bool escaped = false;
   Table table({{"KEY"}, {"VALUE"}, {"VERSION", true}});
   const bool together = call.invocation.Has("--together");
   if (together && call.invocation.Has("--max-age")) {
@@ -165,6 +166,7 @@ static ExitCode RunGet(CommandCall call) {
       call.print.Bytes(entry->value);
     } else if (format == Format::kPlain) {
       call.print.Line(several ? absl::StrCat(Escaped(entry->key), "\t", Escaped(entry->value)) : Escaped(entry->value));
+      escaped |= Escaped(entry->value) != entry->value;
     } else if (several) {
       table.Add({Escaped(entry->key), Quoted(entry->value), absl::StrCat(entry->version)});
     } else {
@@ -172,6 +174,7 @@ static ExitCode RunGet(CommandCall call) {
     }
   }
   table.Print(call.print);
+  if (escaped) call.print.Note("note: a value was printed with escapes; -o raw prints its exact bytes");
   return code;
 }
 
@@ -229,7 +232,8 @@ Command DefineSet() {
       .summary = "write a key",
       .details =
           "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
-          "written and the exit code is 1. VALUE may be @FILE, or - for stdin; see help values.",
+          "written and the exit code is 1. VALUE may be @FILE, or - for stdin; see help values.\n"
+          "The key loses its previous TTL or lease; to have one, give --ttl or --lease again.",
       .examples = "set user:1 \"Ada Lovelace\"\nset lock:a me --if-absent\nset logo @logo.png"};
 }
 
@@ -301,7 +305,9 @@ Command DefineCas() {
                         {.name = "OLD", .kind = Argument::Kind::kValue},
                         {.name = "NEW", .kind = Argument::Kind::kValue}},
           .summary = "compare and swap: write NEW if the value is OLD",
-          .details = "If the value is not OLD, prints the current value, writes nothing and exits with 1.",
+          .details =
+              "If the value is not OLD, prints the current value, writes nothing and exits with 1.\n"
+              "The key loses its TTL or lease; to have one, use set --if-value=OLD with --ttl or --lease.",
           .examples = "cas color blue green"};
 }
 

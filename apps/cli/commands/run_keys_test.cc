@@ -41,6 +41,30 @@ TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
   EXPECT_EQ(Do("ttl session:7"), "it stays\n||0");
 }
 
+TEST_F(KeyCommandsTest, AnEscapedValueComesWithANote) {
+  api_.Put("lines", "a\nb");
+  api_.Put("word", "ab");
+  EXPECT_EQ(Do("get lines -o plain"),
+            "a\\nb\n|note: a value was printed with escapes; -o raw prints its exact bytes\n|0");
+  EXPECT_EQ(Do("get lines -o raw"), "a\nb||0");
+  EXPECT_EQ(Do("get word -o plain"), "ab\n||0");
+}
+
+TEST_F(KeyCommandsTest, AStarInAPrefixThatMatchesNothingComesWithANote) {
+  api_.Put("user:1", "Ada");
+  api_.Put("star*", "1");
+  for (const std::string command : {"export", "list", "scan", "count"}) {
+    EXPECT_THAT(Do(command + " user:*"),
+                testing::EndsWith("|note: no key starts with \"user:*\"; the * is not a wildcard\n|0"));
+    EXPECT_THAT(Do(command + " star*"), testing::EndsWith("||0"));
+  }
+}
+
+TEST_F(KeyCommandsTest, OutsideThePromptARedirectionStaysTextAndComesWithANote) {
+  EXPECT_THAT(Do("set rule >5"), testing::HasSubstr("|note: there is no redirection with > here"));
+  EXPECT_EQ(api_.entries.at("rule").value, ">5");
+}
+
 TEST_F(KeyCommandsTest, AMissingKeyHasNoEnd) {
   EXPECT_EQ(Do("ttl k"), Do("get k"));
   EXPECT_EQ(Do("ttl k 5s"), Do("get k"));

@@ -217,7 +217,7 @@ void RunRepl(Session& session, LineEditor& editor) {
     const bool has_token = RedactTokens(text) != text;
     if (!has_token && text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
     console.interrupted = false;
-    if (session.ExecuteText(text) == ExitCode::kInterrupted || console.interrupted) editor.DiscardPaste();
+    if (session.ExecuteTyped(text) == ExitCode::kInterrupted || console.interrupted) editor.DiscardPaste();
   }
 }
 

@@ -86,6 +86,14 @@ TEST_F(ReplTest, GoesOnAfterAnErrorAndLeavesOnQuit) {
   EXPECT_NE(err_.str().find("error: no such command: gte; nearest: get\n"), std::string::npos);
 }
 
+TEST_F(ReplTest, ARedirectionIsAnErrorUnlessItIsQuoted) {
+  FakeEditor editor({{kLine, "set a 1; export >keys.jsonl"}, {kLine, "set b '>1'"}});
+  Type(editor);
+  EXPECT_NE(err_.str().find("error: there is no redirection with > here"), std::string::npos) << err_.str();
+  EXPECT_FALSE(api_.entries.contains("a"));
+  EXPECT_EQ(api_.entries["b"].value, ">1");
+}
+
 TEST_F(ReplTest, AnOpenQuoteGoesOnWithTheLineEndInTheValue) {
   FakeEditor editor({{kLine, "set a \"one"}, {kLine, "two\""}});
   Type(editor);

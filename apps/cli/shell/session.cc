@@ -9,6 +9,7 @@
 #include "apps/cli/shell/etcd_hints.h"
 #include "apps/cli/shell/help.h"
 #include "apps/cli/shell/line_reader.h"
+#include "apps/cli/shell/shell_habits.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -35,6 +36,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command, invocation.arguments));
   } else if (invocation.command != nullptr) {
     const CommandCall call{clients_, invocation, print};
+    NoteWildcard(call);
     code = invocation.settings.trace ? RunWithTrace(call, RunOrWatch) : RunOrWatch(call);
     quit_ = invocation.command->name == "quit" || console_.terminated;
   }
@@ -44,6 +46,11 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
 }
 
 ExitCode Session::ExecuteText(std::string_view text) { return ExecuteStatements(text, Semicolon::kSeparates, ""); }
+
+ExitCode Session::ExecuteTyped(std::string_view text) {
+  const auto redirection = ExplainRedirection(Tokenize(text, Semicolon::kSeparates).value_or(std::vector<Statement>()));
+  return redirection ? Printer(console_, settings_, "").Error(*redirection, ExitCode::kUsage) : ExecuteText(text);
+}
 
 ExitCode Session::ExecuteScript(std::istream& lines) {
   ExitCode first = ExitCode::kDone;
@@ -70,6 +77,10 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   const absl::StatusOr<std::vector<Statement>> statements = Tokenize(text, semicolon);
   if (!statements.ok()) {
     return Printer(console_, settings_, place).Error(MessageOf(statements.status()), ExitCode::kUsage);
+  }
+  if (const auto redirection = ExplainRedirection(*statements);
+      redirection && !std::exchange(noted_redirection_, true)) {
+    Printer(console_, settings_, place).Note("note: " + *redirection);
   }
   // What follows a ; and is no command may be the rest of a value, so the command before it must not run either.
   for (size_t i = 1; i < statements->size() && !settings_.keep_going; ++i) {

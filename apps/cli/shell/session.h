@@ -24,6 +24,8 @@ class Session {
   // its code; with keep_going the others are executed as well, and the code stays the same. Without it, none is
   // executed unless all can be parsed.
   ExitCode ExecuteText(std::string_view text);
+  // The same for the prompt, where a redirection is an error. Scripts may rely on it being text, and get one note.
+  ExitCode ExecuteTyped(std::string_view text);
 
   // Executes one command a line, to the end of the input, in the same way. Errors are told with the line's number.
   ExitCode ExecuteScript(std::istream& lines);
@@ -43,6 +45,7 @@ class Session {
   Console& console_;
   const Settings settings_;
   bool quit_ = false;
+  bool noted_redirection_ = false;
 };
 
 }  // namespace troupe

@@ -6,6 +6,12 @@ const CHANGES = {PUT: 'was changed', DELETE: 'was deleted', EXPIRE: 'expired'};
 
 const versionIn = (tag) => tag.replaceAll('"', '');
 
+// The parameter with which a key keeps its lease or its TTL.
+function lifetime(lease, end) {
+  if (lease) return `&lease=${lease}`;
+  return end ? `&ttl=${Math.max(1, end - Date.now())}ms` : '';
+}
+
 // The value as text, or with escapes. `bytes` throws a sentence if it cannot be read, and `fail` gets such a sentence.
 function valueField(initial, fail) {
   const text = asText(initial);
@@ -39,7 +45,7 @@ export function keyEditor(says, changed) {
       if (!response.ok) throw new Error((await response.text()).trim());
       const ttl = response.headers.get('Troupe-Ttl-Ms');
       edit(key, {value: new Uint8Array(await response.arrayBuffer()), tag: response.headers.get('ETag'),
-        end: ttl ? Date.now() + Number(ttl) : null}, said);
+        end: ttl ? Date.now() + Number(ttl) : null, lease: response.headers.get('Troupe-Lease')}, said);
       tell(says, '');
     } catch (error) {
       tell(says, error.message, 'bad');
@@ -47,7 +53,7 @@ export function keyEditor(says, changed) {
   }
 
   // A key without a tag is a new one, and `key` is then only the beginning of its name.
-  function edit(key, {value: initial, tag, end}, said = '') {
+  function edit(key, {value: initial, tag, end, lease}, said = '') {
     const name = h('input', {id: 'key', required: true, spellcheck: 'false', value: escaped(key), readonly: tag !== null});
     const result = statusLine('result');
     const fail = (words) => tell(result, words, 'bad');
@@ -55,9 +61,8 @@ export function keyEditor(says, changed) {
     // Sends a write that relies on the version that is shown.
     async function send(method, body) {
       const target = tag ? key : unescaped(name.value);
-      // A key with a TTL keeps it.
-      const ttl = method === 'PUT' && end ? `&ttl=${Math.max(1, end - Date.now())}ms` : '';
-      const response = await fetch(keyPath(target) + ttl, {method, headers: tag ? {'If-Match': tag} : {'If-None-Match': '*'}, body});
+      const path = keyPath(target) + (method === 'PUT' ? lifetime(lease, end) : '');
+      const response = await fetch(path, {method, headers: tag ? {'If-Match': tag} : {'If-None-Match': '*'}, body});
       const words = (await response.text()).trim();
       if (response.ok) return {target, tag: response.headers.get('ETag')};
       if (response.status !== 412 && response.status !== 404) throw new Error(words);
@@ -98,7 +103,7 @@ export function keyEditor(says, changed) {
         h('button', {type: 'submit', class: 'main', id: 'save'}, 'Save'),
         tag && button('Delete…', {class: 'danger', id: 'delete', onclick: handler(remove)})),
       h('p', {class: 'quiet'}, tag ? `Version ${versionIn(tag)}` : 'The key is created only if it does not exist.',
-        end && `, expires in ${span((end - Date.now()) / 1000)}`),
+        end && `, expires in ${span((end - Date.now()) / 1000)}`, lease && ', attached to a lease'),
       outdated, result);
     tell(result, said, 'good');
     element.hidden = false;
@@ -109,7 +114,7 @@ export function keyEditor(says, changed) {
   return {
     element,
     open,
-    create: (prefix) => edit(prefix, {value: new Uint8Array(), tag: null, end: null}),
+    create: (prefix) => edit(prefix, {value: new Uint8Array(), tag: null, end: null, lease: null}),
     // Takes a watch event, with its key as inUrl writes it.
     noteChange: (key, event) => noteChange(key, event),
   };

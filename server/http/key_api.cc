@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "clients/cpp/internal/calls/error_text.h"
@@ -61,6 +62,7 @@ HttpAnswer ValueAnswer(const kv::v1::GetResponse& response, const Preconditions&
                     response.value(),
                     {{"Content-Type", "application/octet-stream"}, {"ETag", EntityTag(version)}}};
   if (response.ttl_ms() > 0) answer.headers["Troupe-Ttl-Ms"] = absl::StrCat(response.ttl_ms());
+  if (response.lease() != 0) answer.headers["Troupe-Lease"] = absl::StrCat(response.lease());
   return answer;
 }
 
@@ -91,6 +93,10 @@ template <typename Response>
 Done<Response> Written(const std::optional<Condition>& condition, HttpServer::Respond respond) {
   return [condition, respond = std::move(respond)](absl::StatusOr<Response> response) {
     respond([condition, response = std::move(response)] {
+      // All that a PUT can fail to find is its lease.
+      if (std::is_same_v<Response, kv::v1::SetResponse> && absl::IsNotFound(response.status())) {
+        return TextAnswer(404, std::string(response.status().message()));
+      }
       if (!response.ok()) return FailureAnswer(response.status(), condition, Effect::kWrites);
       HttpAnswer answer = JsonAnswer(ToJson(*response));
       if constexpr (std::is_same_v<Response, kv::v1::SetResponse>) {
@@ -124,6 +130,13 @@ void Put(KvService& service, const std::string& key, const HttpRequest& request,
     if (!ttl.ok()) return Refuse(absl::InvalidArgumentError(absl::StrCat("ttl: ", ttl.status().message())), respond);
     set.set_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(*ttl)));
   }
+  if (request.query.contains("lease")) {
+    uint64_t lease = 0;
+    if (!absl::SimpleAtoi(request.Query("lease"), &lease) || lease == 0) {
+      return Refuse(Wrong("lease: " + Quoted(request.Query("lease"), 64), "not a lease ID in decimal"), respond);
+    }
+    set.set_lease(lease);
+  }
   Write<kv::v1::SetResponse>(service, std::move(set), PreconditionsIn(request), timeout, std::move(respond));
 }
 
@@ -138,7 +151,7 @@ void Delete(KvService& service, const std::string& key, const HttpRequest& reque
 absl::Status CheckParameters(const HttpRequest& request) {
   std::set<std::string> known = {"key", "timeout"};
   if (request.Reads()) known.insert("max_age");
-  if (request.method == "PUT") known.insert("ttl");
+  if (request.method == "PUT") known.insert({"lease", "ttl"});
   for (const auto& [name, value] : request.query) {
     if (!known.contains(name))
       return Wrong(Quoted(name, 64), absl::StrCat("no parameter here; there are: ", absl::StrJoin(known, ", ")));

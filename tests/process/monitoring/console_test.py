@@ -5,6 +5,7 @@ console_orders_test.py looks at every page of a cluster that runs an application
 
 import base64
 import hashlib
+import json
 import subprocess
 import time
 
@@ -121,6 +122,16 @@ class ConsoleTest(BrowserCase):
         self.find("#save").click()
         self.find("#result", "Saved as version")
         self.assertEqual(self.cli("get", ".."), "dots\n")
+
+    def test_the_editor_keeps_a_lease(self):
+        lease = json.loads(self.cli("lease", "grant", "1h", "-o", "json"))["lease"]
+        self.cli("set", "service", "old", "--lease=" + lease)
+        self.open("keys")
+        self.find("#found button", "service").click()
+        self.write("new")
+        self.find("#result", "Saved as version")
+        saved = json.loads(self.cli("get", "service", "-o", "json"))
+        self.assertEqual((saved["value"], saved.get("lease")), ("new", lease))
 
     def test_the_keys_follow_changes_only_on_request_and_while_in_sight(self):
         def await_keys(*keys):

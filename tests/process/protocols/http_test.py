@@ -84,8 +84,21 @@ class OneNodeTest(node.NodeTest):
         code, _, text = self.n1.http("/v1/kv/short?ttl=soon", "PUT", b"v")
         self.assertEqual((code, text),
                          (400, b'ttl: "soon" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n'))
-        self.assert_answer((400, b'"tll" is no parameter here; there are: key, timeout, ttl\n'), "/v1/kv/a?tll=1d", "PUT",
-                           b"v")
+        self.assert_answer((400, b'"tll" is no parameter here; there are: key, lease, timeout, ttl\n'),
+                           "/v1/kv/a?tll=1d", "PUT", b"v")
+
+    def test_a_key_is_rewritten_under_its_lease(self):
+        lease = json.loads(self.cli("lease", "grant", "1h", "-o", "json"))["lease"]
+        self.cli("set", "a", "old", "--lease=" + lease)
+        path = "/v1/kv/a?lease=" + self.assert_answer((200, b"old"), "/v1/kv/a")["Troupe-Lease"]
+        for wrong in (path + "&ttl=1h", "/v1/kv/a?lease=", "/v1/kv/a?lease=0", "/v1/kv/a?lease=-1"):
+            self.assertEqual(self.n1.http(wrong, "PUT", b"wrong")[0], 400, wrong)
+        self.assertEqual(self.n1.http(path, "PUT", b"new")[0], 200)
+        self.assertEqual(int(self.assert_answer((200, b"new"), "/v1/kv/a")["Troupe-Lease"]), int(lease, 16))
+        self.cli("lease", "revoke", lease)
+        code, _, text = self.n1.http(path, "PUT", b"late")
+        self.assertEqual((code, lease in text.decode()), (404, True), text)
+        self.assert_answer((404, b"(not found)\n"), "/v1/kv/a")
 
     def test_http_and_the_cli_accept_the_same_ttls(self):
         self.cli("set", "a", "old")

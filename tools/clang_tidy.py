@@ -13,8 +13,10 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
+import llvm
+
 # Version 19 also runs each check on the system headers, which more than doubles the time.
-CLANG_TIDY = "clang-tidy-22"
+CLANG_TIDY = llvm.newest("clang-tidy")
 # Editors read this file too.
 COMPILER_FLAGS = Path("compile_flags.txt").read_text().splitlines()
 INCLUDE_PATH = [Path(flag.removeprefix("-I")) for flag in COMPILER_FLAGS if flag.startswith("-I")]

@@ -18,6 +18,8 @@ for_build=(
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )
+# The lists name the first of these versions of LLVM. Where apt lacks it, as on Ubuntu, the next one takes its place.
+llvm_versions=(22 21 20 19)
 # The toolchain of --config=quick. It is no part of the cache key.
 for_quick=(clang-22 lld-22)
 for_test=(git strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
@@ -45,7 +47,8 @@ unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.
-optional_packages=(clang-22 lld-22 clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
+optional_packages=(clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
+optional_packages+=("${llvm_versions[@]/#/clang-}" "${llvm_versions[@]/#/lld-}")
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {
@@ -65,6 +68,22 @@ available_packages() {
     awk -F: '/^[^ ]/ { name = $1 } /^  Candidate:/ && !/[(]none[)]/ { print name }' || true
 }
 
+# Prints the packages "$@", with those of LLVM in the newest version that is installed or that apt can install.
+with_newest_llvm() {
+  local name version
+  for name in "$@"; do
+    if among "${name%-*}" clang lld clang-tidy && among "${name##*-}" "${llvm_versions[@]}"; then
+      for version in "${llvm_versions[@]}"; do
+        if [[ -z $(missing_packages "${name%-*}-$version") || -n $(available_packages "${name%-*}-$version") ]]; then
+          name=${name%-*}-$version
+          break
+        fi
+      done
+    fi
+    echo "$name"
+  done
+}
+
 all_optional() {
   local name
   for name in "$@"; do among "$name" "${optional_packages[@]}" || return 1; done
@@ -77,25 +96,39 @@ packages() {
   local name wanted=() missing
   for name in "$@"; do among "$name" "${wanted[@]}" || wanted+=("$name"); done
   [[ -x /usr/bin/ld.gold ]] || wanted+=(binutils-gold)
+  mapfile -t wanted < <(with_newest_llvm "${wanted[@]}")
   mapfile -t missing < <(missing_packages "${wanted[@]}")
   if ((${#missing[@]} > 0)) && { ! all_optional "${missing[@]}" || [[ -n $(available_packages "${missing[@]}") ]]; }; then
     install_packages "${missing[@]}"
+    mapfile -t missing < <(with_newest_llvm "${missing[@]}")
     mapfile -t missing < <(missing_packages "${missing[@]}")
   fi
   finish ok "$((${#wanted[@]} - ${#missing[@]})) present"
-  ! among clang-22 "${missing[@]}" || say "note: building with GCC; with ${for_quick[*]}, it takes half the time"
+  if among "${for_quick[0]}" "$@" && [[ -z $(installed_clang) ]]; then
+    say "note: building with GCC; with Clang and lld ${llvm_versions[-1]} to ${llvm_versions[0]}, it takes half the time"
+  fi
   select_cache
   select_compiler >.troupe/compiler.bazelrc
 }
 
+# Prints the newest Clang that is installed together with its linker, if any.
+installed_clang() {
+  local version
+  for version in "${llvm_versions[@]}"; do
+    [[ -n $(missing_packages "clang-$version" "lld-$version") ]] || { echo "clang-$version"; return; }
+  done
+}
+
 select_compiler() {
-  local gcc_version
+  local gcc_version clang
+  clang=$(installed_clang)
   gcc_version=$("${CC:-gcc}" -dumpversion 2>/dev/null) || gcc_version=0
   [[ $HOSTTYPE != x86_64 ]] || ((${gcc_version%%.*} < 13)) || echo 'build --config=gcc13_x86'
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
-  if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
+  if [[ -n $clang ]]; then
     # With these versions in the flags, an upgrade of Clang or of a library precompiles the headers again.
-    echo "build:quick --config=clang --action_env=TROUPE_CLANG=clang-22 --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)/${build_cache##*/}"
+    echo "build:quick --config=clang --action_env=TROUPE_CLANG=$clang" \
+      "--copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' "$clang")/${build_cache##*/}"
   else
     echo 'build:quick --config=opt'
   fi
@@ -130,6 +163,9 @@ install_packages() {
   say "${clear}[$step/$steps] $step_name  $# missing; reading the package lists (${root[*]:+sudo }apt-get update)"
   # A failed update is not the end: the lists and archives that are here already may do.
   "${root[@]}" apt-get update </dev/null >.troupe/apt.log 2>&1 || say 'apt-get update failed (no network?); going on with the lists at hand'
+  # The new lists may have another version of LLVM.
+  mapfile -t available < <(with_newest_llvm "$@")
+  set -- "${available[@]}"
   mapfile -t available < <(available_packages "$@")
   for name in "$@"; do
     if among "$name" "${available[@]}"; then chosen+=("$name"); else all_optional "$name" || lacking+=("$name"); fi

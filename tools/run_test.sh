@@ -36,14 +36,14 @@ stand_in bin/system-bazel <<<'cat >/dev/null; echo "$*" >>bazel.calls'
 stand_in bin/bazel <<<'echo "this is Bazelisk"; exit 1'
 stand_in bin/apt-cache <<'APT'
 for name in "${@:2}"; do
-  [[ $name == "${APT_LACKS:-}" ]] && version='(none)' || version=1:2.3
+  [[ $name =~ ^(${APT_LACKS:-})$ ]] && version='(none)' || version=1:2.3
   printf '%s:\n  Installed: (none)\n  Candidate: %s\n' "$name" "$version"
 done
 APT
 stand_in bin/dpkg-query <<'DPKG'
 shift 2
 echo "$*" >>dpkg.calls
-printf '%s installed\n' "$@" | sed "/^${REMOVED_PACKAGE:-} /s/installed/config-files/"
+printf '%s installed\n' "$@" | sed -E "/^(${REMOVED_PACKAGE:-}) /s/installed/config-files/"
 DPKG
 stand_in bin/apt-get <<<'echo "$*" >>apt.calls; [[ $* != *--print-uris* ]] || echo "'"'http://x/a.deb'"' a.deb 2500000 SHA256:0"'
 stand_in bazel-quick-bin/apps/troupe <<'CLI'
@@ -166,7 +166,9 @@ if [[ $HOSTTYPE == x86_64 ]]; then
   rm bin/gcc
 fi
 expect 'the quick build uses Clang if it is there' says .troupe/compiler.bazelrc 'build:quick --config=clang'
-REMOVED_PACKAGE=lld-22 call ./run build </dev/null
+REMOVED_PACKAGE='lld-22|clang-21' call ./run build </dev/null
+expect 'it uses the newest Clang that has its linker' says .troupe/compiler.bazelrc '--action_env=TROUPE_CLANG=clang-20 '
+REMOVED_PACKAGE='lld-..' call ./run build </dev/null
 expect 'otherwise it uses GCC' says .troupe/compiler.bazelrc 'build:quick --config=opt'
 
 stand_in tools/lint_venv.sh <<<'exit 1'
@@ -430,7 +432,7 @@ call "${beside[@]}"
 expect 'the old commit is built once' test "$status/$(grep -c '' builds)" = 0/3
 
 stand_in bin/sudo <<<'exec "$@"'
-REMOVED_PACKAGE=clang-22 APT_LACKS=clang-22 call ./run test actor </dev/null
+REMOVED_PACKAGE='clang-..' APT_LACKS='clang-..' call ./run test actor </dev/null
 expect 'an optional package that apt lacks is left out, without the network' test "$status" = 0 -a ! -e apt.calls
 for package in clang-22 python3; do
   REMOVED_PACKAGE=$package call ./run test actor </dev/null
@@ -442,8 +444,10 @@ rm apt.calls
 APT_LACKS=libwslay-dev call ./run build </dev/null
 expect 'a required package that apt lacks is named' says err 'error: apt has no package libwslay-dev.'
 expect 'it has a remedy, and nothing is installed' test "$status/$(grep -c debian:12 err)/$(cat apt.calls)" = 2/1/update
-APT_LACKS=clang-22 call ./run demo </dev/null
+APT_LACKS='clang-..' call ./run demo </dev/null
 expect 'the others are installed without an optional package' test "$status/$(grep -c clang apt.calls)" = 0/0
+APT_LACKS='.*-2[12]' call tools/prepare.sh 1 yes quick lint </dev/null
+expect 'the newest LLVM that apt has is installed' says apt.calls ' clang-20 lld-20 clang-tidy-20 clang-format-14 '
 rm -f apt.calls
 call ./run build </dev/null
 expect 'missing packages are installed' test "$status" = 0

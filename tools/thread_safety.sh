@@ -4,7 +4,8 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 readonly folders=(actor cluster kvstore durable server clients/cpp support apps bench)
-readonly compiler=(clang++-22 -std=c++20 -fsyntax-only -I. -Wno-everything -Wthread-safety -Werror -ferror-limit=0)
+clang=$(PYTHONPATH=tools python3 -c 'import llvm; print(llvm.newest("clang++"))')
+readonly compiler=("$clang" -std=c++20 -fsyntax-only -I. -Wno-everything -Wthread-safety -Werror -ferror-limit=0)
 
 # Fails for a lock that clang cannot follow.
 check_bare() {

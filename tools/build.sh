@@ -55,13 +55,16 @@ pack_sdks() {
   finish ok 'the wheel and the npm package'
 }
 
-# Writes the packages to dist/ and prints their names. This takes six steps, or three with --quick. The library stays an
-# ordinary build, which any compiler can link.
+# Writes the packages to dist/ and prints their names. This takes six steps, of which --quick saves three and --no-sdks
+# one. The library stays an ordinary build, which any compiler can link.
 package() {
-  local node=bazel-bin/apps/troupe-node
+  local node=bazel-bin/apps/troupe-node sdks=()
   local targets=(//apps:troupe-node //apps:troupe //third_party:archives //deploy:library)
   # This needs the network, so it should not fail after the long build.
-  pack_sdks .troupe/packed
+  if [[ $package_sdks == yes ]]; then
+    pack_sdks .troupe/packed
+    sdks=(.troupe/packed/*)
+  fi
   if [[ $package_quick == yes ]]; then
     build "${targets[@]}"
   else
@@ -70,7 +73,7 @@ package() {
     node=bazel-release-bin/apps/troupe-node
   fi
   begin dist
-  deploy/packaging/package.py "$node" .troupe/packed/* </dev/null ||
+  deploy/packaging/package.py "$node" "${sdks[@]}" </dev/null ||
     { finish FAILED 'see above'; fail 'the packages could not be made'; }
   finish ok 'checksums in dist/SHA256SUMS'
 }

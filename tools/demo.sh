@@ -7,7 +7,10 @@ demo() {
   begin nodes
   # shellcheck source=tools/demo_nodes.sh
   source tools/demo_nodes.sh
-  demo_directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-demo.XXXXXX")
+  local parent=${TMPDIR:-/tmp}
+  # Unlike its /tmp, the home of a container outlasts it.
+  [[ -z ${TROUPE_IN_CONTAINER:-} ]] || parent=${TMPDIR:-$HOME}
+  demo_directory=$(mktemp -d "$parent/troupe-demo.XXXXXX")
   nodes_directory=$demo_directory
   trap end_demo EXIT
   ln -s "$PWD/tools/demo_nodes.sh" "$demo_directory/nodes"
@@ -38,7 +41,8 @@ demo() {
   fi
   # Ctrl-C is for the CLI while it runs; this script goes on when it ends.
   trap : INT
-  bazel-quick-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" || status=$?
+  bazel-quick-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" \
+    ${TROUPE_DEMO_OUTPUT:+"--output=$TROUPE_DEMO_OUTPUT"} || status=$?
   trap - INT
   for name in $(nodes_names); do
     [[ -e $demo_directory/$name.killed ]] || nodes_pid "$name" >/dev/null ||

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
-# Installs Debian's packages, and selects the build cache.
+# Installs Debian's packages, and selects the build cache. The bash 3.2 of macOS must be able to source this file.
 
 # Debian's packages by use; see docs/internals/building.md. All that is compiled against is in for_build, even
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
@@ -33,14 +33,16 @@ command -v go >/dev/null || for_go=(golang-go)
 for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
 for_patroni=(postgresql python3-venv)
 for_partitions=(iproute2)
-for_package=(ca-certificates dpkg-dev libstdc++-12-pic patchelf python3 python3-venv)
+for_debs=(dpkg-dev libstdc++-12-pic patchelf python3)
+for_package=("${for_debs[@]}" ca-certificates python3-venv)
 for_docs=(ca-certificates doxygen python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
 command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
-for_image=(buildah debootstrap iproute2)
+for_image=(aardvark-dns debootstrap iproute2 iptables netavark podman runc)
+for_container=(debootstrap)
 for_old_commits=(grpc-proto)
 # These are never installed, since that starts services; see unpack_proxies.sh. Pebble is an ACME server.
 unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble)
@@ -99,10 +101,12 @@ packages() {
   mapfile -t wanted < <(with_newest_llvm "${wanted[@]}")
   mapfile -t missing < <(missing_packages "${wanted[@]}")
   if ((${#missing[@]} > 0)) && { ! all_optional "${missing[@]}" || [[ -n $(available_packages "${missing[@]}") ]]; }; then
+    [[ -z ${TROUPE_IN_CONTAINER:-} ]] || request_packages "${missing[@]}"
     install_packages "${missing[@]}"
     mapfile -t missing < <(with_newest_llvm "${missing[@]}")
     mapfile -t missing < <(missing_packages "${missing[@]}")
   fi
+  end_if_probe
   finish ok "$((${#wanted[@]} - ${#missing[@]})) present"
   if among "${for_quick[0]}" "$@" && [[ -z $(installed_clang) ]]; then
     say "note: building with GCC; with Clang and lld ${llvm_versions[-1]} to ${llvm_versions[0]}, it takes half the time"
@@ -152,6 +156,17 @@ select_cache() {
   cache_root=$PWD/.troupe build_cache=$PWD/.troupe
 }
 
+# A container of ./run is discarded, so nothing is installed in it. container.sh first runs each command as a probe,
+# which ends with this exit code, and then adds the packages in this file to the image.
+probe_done=75 requested_packages=.troupe/container-packages
+end_if_probe() { [[ ${TROUPE_IN_CONTAINER:-} != probe ]] || exit "$probe_done"; }
+
+request_packages() {
+  printf '%s\n' "$@" >>"$requested_packages"
+  end_if_probe
+  fail "the container lacks $*. The next ./run on the host adds that, so start again from there." 2
+}
+
 install_packages() {
   local root=() name available lacking=() chosen=()
   if ((EUID != 0)); then
@@ -172,8 +187,7 @@ install_packages() {
   done
   ((${#lacking[@]} == 0)) || fail "apt has no package ${lacking[*]}.
 Debian 12 has all that ./run needs, if its main and security sources are enabled and reachable; see .troupe/apt.log.
-Elsewhere, run this command in a debian:12 container, or start three nodes with:
-  docker compose -f deploy/compose.yaml up --build --wait" 2
+Elsewhere, install Podman or Docker, and ./run builds in a debian:12 container." 2
   set -- "${chosen[@]}"
   (($# > 0)) || return 0
   local install=(apt-get install -y --no-install-recommends "$@") bytes=0 size
@@ -184,7 +198,7 @@ Elsewhere, run this command in a debian:12 container, or start three nodes with:
   if [[ $assume_yes == no && -t 0 ]]; then
     local answer=''
     read -r -p 'go on? [Y/n] ' answer || answer=n
-    [[ $answer =~ ^([Yy]|[Yy]es)?$ ]] || { refuse_to_install 'nothing was installed' "$@"; return; }
+    among "$answer" '' y Y yes Yes || { refuse_to_install 'nothing was installed' "$@"; return; }
   fi
   watch .troupe/apt.log 's/^\(Unpacking\|Setting up\) \([^ ]*\).*/\1 \2/p'
   if ! "${root[@]}" env DEBIAN_FRONTEND=noninteractive "${install[@]}" </dev/null >>.troupe/apt.log 2>&1; then
@@ -207,5 +221,6 @@ refuse_to_install() {
   fi
   say "error: $1. Run this as root, then start again:"
   say "  $remedy"
+  say 'With Podman or Docker, ./run --container needs none of them.'
   exit 2
 }

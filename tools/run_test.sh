@@ -16,7 +16,8 @@ cp "$tools/../run" "$house/run"
 cp -r "$tools"/../bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache TROUPE_BAZEL=$house/bin/system-bazel
-unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
+export TROUPE_CONTAINER_ENGINE=none  # container_test.sh has the cases with an engine
+unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB TROUPE_IN_CONTAINER
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
 for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 rm sed \
@@ -229,10 +230,9 @@ expect 'package packs that node, and prints what it wrote' test "$status/$(cat o
 expect 'it also packs the SDKs' says sdk.packages '.troupe/packed/sdk.tgz .troupe/packed/sdk.whl'
 call ./run package --quick </dev/null
 expect 'package --quick packs the ordinary node' test "$status/$(cat out)" = 0/bazel-bin/apps/troupe-node.deb
-mv bin/apt-get bin/apt-get.saved
-call ./run build
-expect 'without apt, the error points to Docker' test "$status/$(grep -c deploy/compose.yaml err)" = 2/1
-mv bin/apt-get.saved bin/apt-get
+stand_in clients/python/pack.sh <<<'exit 1'
+call ./run package --quick --no-sdks </dev/null
+expect 'package --no-sdks builds no SDK, and packs none from an earlier run' test "$status/$(cat sdk.packages)" = 0/
 
 call ./run demo --yes < <(printf 'set a 1\nget a\n')
 expect 'stdout carries what the CLI printed, and the CLI gets all of the input' test "$(cat out)" = $'set a 1\nget a'

@@ -3,15 +3,22 @@
 #   docker build -f deploy/Dockerfile --target=packages --output=dist .     all packages
 # Nothing here names an architecture, so the result is for the builder's own, or for --platform.
 
-FROM debian:12 AS build
+FROM debian:12 AS source
 WORKDIR /src
 COPY . .
+
+FROM source AS build-with-sdks
 # With --quick, the node is compiled once instead of three times, and needs more CPU time.
 ARG PACKAGE_FLAGS=
 RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes $PACKAGE_FLAGS
 
 FROM scratch AS packages
-COPY --from=build /src/dist /
+COPY --from=build-with-sdks /src/dist /
+
+# The image has no SDK, so it needs neither PyPI nor npm's registry.
+FROM source AS build
+ARG PACKAGE_FLAGS=
+RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes --no-sdks $PACKAGE_FLAGS
 
 FROM debian:12-slim
 # A fixed ID, because volumes outlive images. A new named volume takes the owner of the directory that it covers.

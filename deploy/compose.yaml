@@ -26,12 +26,10 @@ x-node: &node
   # With on-failure, the nodes would stay down after a reboot. Remove the service of a decommissioned node.
   restart: unless-stopped
   healthcheck:
-    # The image has no HTTP client.
+    # The image has no HTTP client. With CMD, Podman 4.3 would split the script at its spaces, and it would always pass.
     test:
-      - CMD
-      - bash
-      - -c
-      - exec 3<>/dev/tcp/127.0.0.1/7401 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.. 200' <&3
+      - CMD-SHELL
+      - bash -c "exec 3<>/dev/tcp/127.0.0.1/7401 && printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3 && grep -q '^HTTP/1.. 200' <&3"
     interval: 5s
     timeout: 3s
     start_period: 2m

@@ -325,9 +325,9 @@ class ComposeTest(NetworkTest):
         return container
 
     def healthy(self, container):
-        kind, *check = self.services[container.hostname]["healthcheck"]["test"]
-        self.assertEqual(kind, "CMD")
-        return sandbox.attempt(*container.command(*check)).returncode == 0
+        kind, check = self.services[container.hostname]["healthcheck"]["test"]
+        self.assertEqual(kind, "CMD-SHELL")
+        return sandbox.attempt(*container.command("sh", "-c", check)).returncode == 0
 
     def up(self):
         run(*self.container("certs").start)

@@ -3,6 +3,8 @@
 # time. Exits with 3, and prints why, if this machine cannot have it.
 #   deploy_tools.sh DIR root         a minimal Debian 12 root file system
 #   deploy_tools.sh DIR debian13     a Debian 13 root file system with Git, in which ./run long debian13 builds
+#   deploy_tools.sh DIR podman       a Debian 12 root file system with Git and Podman, but no compiler and no sudo
+#   deploy_tools.sh DIR compose      the program docker-compose
 #   deploy_tools.sh DIR kubernetes   the directory with kube-apiserver, kubectl, etcd and docker-compose
 #   deploy_tools.sh DIR glibc        a conda prefix with AlmaLinux 9's glibc 2.34, GCC 11's libgcc_s and time zones
 #   deploy_tools.sh DIR actionlint   the linter for GitHub's workflows
@@ -14,10 +16,14 @@ cache=$(cd "$1" && pwd)
 exec 9>"$cache/lock"
 flock 9
 
-# Prints the path of a minimal root file system of the Debian release $1. "$2"... are flags of debootstrap.
-debian_root() {
+require_namespaces() {
   ((EUID == 0)) || unavailable 'it needs root'
   unshare --mount --net --pid --fork true || unavailable 'it needs mount, network and PID namespaces'
+}
+
+# Prints the path of a minimal root file system of the Debian release $1. "$2"... are flags of debootstrap.
+debian_root() {
+  require_namespaces
   local path=$cache/$1
   if [[ ! -e $path.complete ]]; then
     rm -rf --one-file-system "$path"
@@ -44,6 +50,23 @@ from_conda() {
 case $2 in
   root) debian_root bookworm ;;
   debian13) debian_root trixie --include=ca-certificates,git ;;
+  podman)
+    require_namespaces
+    debian_root bookworm >/dev/null
+    path=$cache/podman
+    if [[ ! -e $path.complete ]]; then
+      rm -rf --one-file-system "$path"
+      cp --archive "$cache/bookworm" "$path"
+      "$(dirname "${BASH_SOURCE[0]}")/in_root.sh" "$path" / DEBIAN_FRONTEND=noninteractive sh -ec \
+        'apt-get update; apt-get install -y --no-install-recommends ca-certificates git netavark podman runc uidmap; apt-get clean' >&2
+      touch "$path.complete"
+    fi
+    echo "$path"
+    ;;
+  compose)
+    from_conda compose docker-compose
+    echo "$path/bin/docker-compose"
+    ;;
   kubernetes)
     from_conda kubernetes-1.34 kubernetes-server=1.34 kubernetes-client=1.34 etcd docker-compose
     echo "$path/bin"

@@ -1,99 +1,151 @@
 #!/usr/bin/env bash
-# Builds deploy/Dockerfile with Buildah, and runs three nodes from the image. Use it as: ./run long image
-#   image_test.sh CACHE_ROOT
-# The base images come from debootstrap, so it needs no daemon and no image registry. The build reuses the objects in
-# CACHE_ROOT if this machine is an up-to-date Debian 12, and otherwise compiles everything once.
-# Needs root, buildah, debootstrap and iproute2, and 5 GB in TMPDIR. Exits with 3, and prints why, without privileges.
+# Builds deploy/Dockerfile with Podman, and runs deploy/compose.yaml with Docker Compose on Podman's socket.
+#   image_test.sh CACHE_ROOT    Use it as: ./run long image
+# The base images come from debootstrap, so it needs no image registry. The build reuses the objects in CACHE_ROOT if
+# this machine is an up-to-date Debian 12, and otherwise compiles everything once.
+# Needs root, micromamba, the packages for_image, and 5 GB in TMPDIR. Exits with 3, and prints why, without the first two.
 set -euo pipefail
 
-readonly image=localhost/troupe endpoints=127.0.0.1:7101,127.0.0.1:7102,127.0.0.1:7103
+readonly image=docker.io/library/troupe:latest
 script=$(realpath "${BASH_SOURCE[0]}")
 checkout=${script%/tools/*}
 
 fail() { echo "error: $1" >&2; exit "${2:-1}"; }
 
-buildah() { command buildah --root="$TMPDIR/storage" --runroot="$TMPDIR/state" --storage-driver=vfs "$@"; }
+podman() {
+  command podman --root="$TMPDIR/storage" --runroot="$TMPDIR/run" --tmpdir="$TMPDIR/libpod" --storage-driver=overlay \
+    --network-config-dir="$TMPDIR/networks" "$@"
+}
 
-# Makes the Dockerfile's two base images from the root file system $1.
-make_base_images() {
-  local root name settings=(--env=TROUPE_CACHE_DIR=/mnt)
-  buildah from --name=base scratch >/dev/null
-  root=$(buildah mount base)
-  cp --archive "$1/." "$root"
-  # Like the official images, these have the update suites and no package lists, and start no services.
-  printf 'deb http://deb.debian.org/%s main\n' 'debian bookworm'{,-updates} 'debian-security bookworm-security' \
-    >"$root/etc/apt/sources.list"
-  rm -rf "$root"/var/lib/apt/lists/*
-  printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
-  chmod +x "$root/usr/sbin/policy-rc.d"
-  buildah config --env=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin base
-  buildah commit --quiet base docker.io/library/debian:12-slim >/dev/null
-
-  # Only the build stage gets this machine's registries and CAs. Buildah itself passes on the resolver and proxies.
-  for name in PIP_INDEX_URL NPM_CONFIG_REGISTRY npm_config_registry TROUPE_CACHE_MIB; do
-    [[ -z ${!name:-} ]] || settings+=("--env=$name=${!name}")
-  done
-  local authorities=${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}
-  if [[ -f $authorities ]]; then
-    cp "$authorities" "$root/etc/host-ca.crt"
-    settings+=("--env="{SSL_CERT_FILE,PIP_CERT,NODE_EXTRA_CA_CERTS}"=/etc/host-ca.crt")
-  fi
-  buildah config "${settings[@]}" base
-  buildah commit --quiet --rm base docker.io/library/debian:12 >/dev/null
+# Makes the image debian:$2 from the root file system $1. "$3"... are flags of podman import.
+import_base() {
+  "$checkout/tools/base_image.sh" "$1" | podman import --quiet "${@:3}" \
+    --change=ENV=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin - "docker.io/library/debian:$2"
 }
 
 # Builds the image on the root file system $1, with the cache $2.
 build_image() {
-  make_base_images "$1"
+  import_base "$1" 12-slim
+  # The build fails if it uses PyPI or npm's registry.
+  import_base "$1" 12 --change=ENV={PIP_NO_INDEX=1,npm_config_offline=true,TROUPE_CACHE_DIR=/mnt} \
+    ${TROUPE_CACHE_MIB:+"--change=ENV=TROUPE_CACHE_MIB=$TROUPE_CACHE_MIB"}
   mkdir -p "$2/build"
-  # Buildah may default to 1024 open files, which is few for Bazel.
-  buildah build --isolation=chroot --pull-never --layers=false --volume="$2/build:/mnt/build" \
+  # Podman may default to 1024 open files, which is few for Bazel.
+  podman build --network=host --pull-never --layers=false --volume="$2/build:/mnt/build" \
     --ulimit="nofile=$(ulimit -Hn):$(ulimit -Hn)" \
     --build-arg=PACKAGE_FLAGS=--quick --file="$checkout/deploy/Dockerfile" --tag="$image" "$checkout"
 }
 
-# Runs a command in the container $1, with the image's user, directory and environment.
-in_container() { buildah run --isolation=chroot --cap-drop=all "$1" -- "${@:2}"; }
+compose() {
+  env -u DOCKER_CONTEXT COMPOSE_IGNORE_ORPHANS=1 DOCKER_CONFIG="$TMPDIR/docker" DOCKER_HOST="unix://$TMPDIR/socket" \
+    timeout --foreground 300 "$compose_program" --progress=quiet --file="$checkout/deploy/compose.yaml" "$@"
+}
 
-# Runs the CLI against the node with the number $1.
-cli() { in_container cli troupe --endpoint="127.0.0.1:710$1" --timeout=60s "${@:2}"; }
+# With --rm, Podman 4.3 would lose the exit code.
+cli() { compose run cli --timeout=120s "$@"; }
 
-check_cluster() {
-  local entrypoint i
+# Repeats the command "$2"... until it succeeds. Fails with the message $1 after a minute.
+await() {
+  local deadline=$((SECONDS + 60))
+  until "${@:2}"; do
+    ((SECONDS < deadline)) || fail "$1"
+    sleep 0.5
+  done
+}
+
+start_engine() {
   ip link set lo up
-  # `buildah run` ignores the entry point.
-  read -ra entrypoint <<<"$(buildah inspect --format='{{range .OCIv1.Config.Entrypoint}}{{.}} {{end}}' "$image")"
-  buildah from --pull-never --name=cli "$image" >/dev/null
-  [[ $(in_container cli id -u) == 10001 ]] || fail 'the image does not run as user 10001'
-  for i in 1 2 3; do
-    buildah from --pull-never --name="n$i" "$image" >/dev/null
-    in_container "n$i" "${entrypoint[@]}" --name="n$i" --listen="127.0.0.1:710$i" --join="$endpoints" \
-      --bootstrap-expect=3 &>"$TMPDIR/n$i.log" &
+  # Network namespaces and locks go here, and systemd must not be found.
+  mount -t tmpfs tmpfs /run
+  podman system service --time=0 "unix://$TMPDIR/socket" 2>&1 | grep --line-buffered -v 'systemd connection\|syslog' &
+  await 'Podman has not opened its socket' test -S "$TMPDIR/socket"
+  # Podman leaves it to systemd's timers to start the health checks.
+  while sleep 5; do
+    for node in n1 n2 n3; do podman healthcheck run "troupe-$node-1" || true; done
+  done &>/dev/null &
+}
+
+# Without --no-recreate, Compose on Podman also replaces the nodes that are running.
+up() { compose up --no-build --no-recreate --wait; }
+
+# Fails unless the cluster becomes healthy, and each node returns the value $1.
+expect_everywhere() {
+  local node
+  cli status --wait=healthy
+  for node in n1 n2 n3; do
+    [[ $(cli --endpoint="$node:7101" get user:1) == "$1" ]] || fail "$node does not return the acknowledged value $1"
   done
-  trap 'tail -n 15 "$TMPDIR"/n?.log >&2' EXIT
-  for i in 1 2 3; do cli "$i" status --wait=healthy; done
-  cli 1 set user:1 Ada
-  for i in 1 2 3; do
-    [[ $(cli "$i" get user:1) == Ada ]] || fail "n$i does not return the value that was written"
-    [[ -f $(buildah mount "n$i")/var/lib/troupe/NODE ]] || fail "n$i has no data in /var/lib/troupe"
+}
+
+serves_host() {
+  [[ $(curl --silent --show-error --max-time 20 --noproxy '*' --cacert "$TMPDIR/ca.crt" --oauth2-bearer "$2" \
+    "https://127.0.0.1:$1/v1/kv/user:1") == Ada ]]
+}
+
+was_restarted() { [[ $(podman inspect --format='{{.RestartCount}} {{.State.Running}}' "troupe-$1-1") == '1 true' ]]; }
+
+# $1 is the program docker-compose.
+check_compose() {
+  local port token
+  compose_program=$1
+  start_engine
+  trap '(($? == 0)) || compose logs --tail=15 >&2 || true; compose --profile=cli down --remove-orphans --volumes' EXIT
+
+  echo 'starting three nodes'
+  compose up --no-build --detach n1
+  ! podman healthcheck run troupe-n1-1 || fail 'n1 passes its health check before there is a cluster'
+  up
+  [[ $(compose exec n1 id -u) == 10001 ]] || fail 'the image does not run as user 10001'
+  ! cli get user:1 || fail 'reading a missing key succeeded, so exit codes are lost'
+  cli set user:1 Ada
+  expect_everywhere Ada
+  compose cp n1:/etc/troupe/tls/ca.crt "$TMPDIR"
+  cli auth user add alice --role=admin
+  token=$(cli auth token create alice --ttl=1d)
+  for port in 7301 7302 7303; do
+    await "the host cannot read the key on port $port" serves_host "$port" "$token"
   done
-  trap - EXIT
+
+  echo 'killing n2, and writing without it'
+  compose kill n2
+  cli set user:1 Grace
+  up
+  expect_everywhere Grace
+
+  echo 'crashing n3, which the engine must restart'
+  kill -KILL "$(podman inspect --format='{{.State.Pid}}' troupe-n3-1)"
+  await 'n3 was not restarted' was_restarted n3
+  expect_everywhere Grace
+
+  echo 'replacing all containers'
+  compose --profile=cli down --remove-orphans
+  up
+  expect_everywhere Grace
+  cli verify
+}
+
+# Sets the variable $1 to the path that deploy_tools.sh prints for that name, with the cache $2.
+get_tool() {
+  local output status=0
+  output=$("$checkout/tools/deploy_tools.sh" "$2/deploy" "$1") || status=$?
+  ((status == 0)) || { echo "$output"; exit "$status"; }
+  printf -v "$1" %s "$output"
 }
 
 main() {
   (($# == 1)) || fail 'usage: image_test.sh CACHE_ROOT' 2
-  local cache root status=0 isolated=(unshare --mount-proc --pid --kill-child)
+  local cache root='' compose='' isolated=(unshare --mount-proc --pid --kill-child)
   cache=$(realpath -m "$1")
-  root=$("$checkout/tools/deploy_tools.sh" "$cache/deploy" root) || status=$?
-  ((status == 0)) || { echo "$root"; exit "$status"; }
-  # Buildah keeps its cache mounts in TMPDIR too. /tmp may be in memory.
+  get_tool root "$cache"
+  get_tool compose "$cache"
+  # Podman keeps its cache mounts in TMPDIR too. /tmp may be in memory.
   TMPDIR=$(mktemp -d "$(realpath "${TMPDIR:-/var/tmp}")/troupe-image.XXXXXX")
-  export TMPDIR
   trap 'rm -rf --one-file-system "$TMPDIR"' EXIT
-  # Each part has its own namespaces, so no mount and no process outlives it, and the nodes' ports are free.
+  export TMPDIR CONTAINERS_CONF=$checkout/tools/podman_test.conf
+  # Each part has its own namespaces, so no mount, process or firewall rule outlives it, and the nodes' ports are free.
   "${isolated[@]}" "$script" --part build_image "$root" "$cache" </dev/null
-  "${isolated[@]}" --net "$script" --part check_cluster </dev/null
-  echo 'three nodes from the image are healthy, and serve writes and reads'
+  "${isolated[@]}" --net "$script" --part check_compose "$compose" </dev/null
+  echo 'three nodes from the image keep their data through a kill, a crash and a restart of all'
 }
 
 umask 022

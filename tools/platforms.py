@@ -1,4 +1,4 @@
-"""The steps of ./run long arm64 and ./run long debian13."""
+"""The steps of ./run long arm64, debian13 and container."""
 
 import fcntl
 import os
@@ -16,6 +16,14 @@ ARM64_TESTS = ("//actor/... //tests/actor/... //cluster/swim/... //kvstore/raft/
                "//tests/raft/...")
 ROOT_LINK = Path(".troupe/debian13-root")
 CLONE = "/root/troupe"  # inside that root
+CONTAINER_PARTS = {
+    "image": "./run shell, which builds the image if it must",
+    "demo": "the first ./run demo",
+    "session": "prompt, console, Ctrl-C and exit codes",
+    "test": "the first ./run test",
+    "retest": "the second ./run test",
+    "files": "all belong to the user",
+}
 
 
 def write_launchers(name: str, loader: list[str], programs: str) -> str:
@@ -48,26 +56,53 @@ build:arm64-programs --config=opt --test_env=PROGRAMS_UNDER_TEST={programs}
         Tests("arm64", ARM64_TESTS, ORDINARY, ("--test_lang_filters=cc,_gtest",))(job, "units")
 
 
+def lock_root(root: str, slice_name: str) -> None:
+    """Other checkouts share the root. The lock lasts until this process ends."""
+    try:
+        fcntl.lockf(os.open(f"{root}.lock", os.O_WRONLY | os.O_CREAT, 0o644), fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError:
+        raise SystemExit(f"error: another ./run long {slice_name} is using {root}; wait until it ends") from None
+
+
+def commit_of_work_tree() -> str:
+    """HEAD, or a commit on top of it with the uncommitted changes."""
+    commit, tree = git("rev-parse", "HEAD"), write_tree()
+    if tree != git("rev-parse", "HEAD^{tree}"):
+        author = ("-c", "user.name=run", "-c", "user.email=run@troupe.invalid")
+        commit = git(*author, "commit-tree", "-p", "HEAD", "-m", "Add the work tree", str(tree))
+    return str(commit)
+
+
+def container(job: Job) -> None:
+    """Runs the README's commands as a user who has only Git and Podman."""
+    if not git("rev-parse", "HEAD"):
+        raise UsageError("./run long container needs a Git checkout")
+    if not (root := deploy_tool(job, "podman")):
+        return
+    lock_root(root, "container")
+    cache = "cold" if "cold" in job.flags else job.build_cache
+    with job.line("clone", f"for the user ada in {root}"):
+        if not job.check("clone", "tools/podman_host.sh", root, "reset", commit_of_work_tree(), cache, cases=0):
+            return
+    for part, summary in CONTAINER_PARTS.items():
+        with job.line(part, summary):
+            if not job.check(f"container.{part}", "tools/podman_test.py", root, part, progress=RUN_PROGRESS):
+                return
+            job.summary = "; ".join([summary, *re.findall(r"(?m)^result: (.*)", log_of(f"container.{part}"))])
+
+
 def debian13_root(job: Job) -> None:
     """Clones the work tree into a Debian 13 root, which keeps its packages and its build cache between runs."""
     if not (root := deploy_tool(job, "debian13")):
         if job.skipped:
             raise UsageError("./run long debian13 cannot run here")
         return
-    try:
-        # Other checkouts share the root. The lock lasts until this process ends.
-        fcntl.lockf(os.open(f"{root}.lock", os.O_WRONLY | os.O_CREAT, 0o644), fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
-        raise SystemExit(f"error: another ./run long debian13 is using {root}; wait until it ends") from None
+    lock_root(root, "debian13")
     ROOT_LINK.unlink(missing_ok=True)
     ROOT_LINK.symlink_to(root)
-    commit, tree = git("rev-parse", "HEAD"), write_tree()
-    if tree != git("rev-parse", "HEAD^{tree}"):
-        author = ("-c", "user.name=run", "-c", "user.email=run@troupe.invalid")
-        commit = git(*author, "commit-tree", "-p", "HEAD", "-m", "Add the work tree", str(tree))
     script = 'git init "$0"; cd "$0"; git fetch --update-shallow "$1" "$2"; git checkout -f "$2"; git clean -fd'
     with job.line("clone", root + CLONE):
-        job.check("clone", "sh", "-ec", script, root + CLONE, os.getcwd(), str(commit), cases=0)
+        job.check("clone", "sh", "-ec", script, root + CLONE, os.getcwd(), commit_of_work_tree(), cases=0)
 
 
 def on_debian13(job: Job, command: str) -> None:

@@ -214,7 +214,7 @@ class LongTest(RunnerCase):
             self.assert_called("--cache_test_results", 0)
 
     def test_each_slice_has_defaults(self):
-        for name in {step.name for step in steps.LONG} - {"debian13", "arm64"}:
+        for name in {step.name for step in steps.LONG} - {"debian13", "arm64", "container"}:
             self.call(f"long {name}")
 
     def test_a_slice_without_a_test_fails(self):

@@ -42,6 +42,7 @@ CHECKS = Step("checks", packages="test quick", background=True, run=checks("laye
     "mutants": "tools/mutants.py",
     "mutants-tool": "tools/mutants_test.py",
     "run": "tools/run_test.sh",
+    "container": "tools/container_test.sh",
     "runner": "tools/runner_test.py",
     "cache": "tools/build_cache_test.sh",
     "linking-tool": "tools/links.py --self-check",
@@ -161,7 +162,9 @@ LONG = [
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
     Step("arm64", platforms.arm64, "test arm64",
          about="cross-compiles, and runs the actor, Raft and storage tests and clusters under QEMU"),
-    Step("image", actions.image, "test image", about="builds deploy/Dockerfile and runs three nodes from it, as root"),
+    Step("image", actions.image, "test image", about="builds deploy/Dockerfile and runs compose.yaml, as root"),
+    Step("container", platforms.container, "test container", flags="--cold for a new image and an empty cache",
+         about="as root, lets a user without sudo run the demo and the tests through Podman"),
     Step("release", partial(actions.deploy, package="./run package"), "test package deploy",
          about="the gate's deploy step on the profile-guided packages, as root"),
 ]

@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
-# Installs Debian's packages, and selects the build cache.
+# Installs Debian's packages, and selects the build cache. The bash 3.2 of macOS must be able to source this file.
 
 # Debian's packages by use; see docs/internals/building.md. All that is compiled against is in for_build, even
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
@@ -18,6 +18,8 @@ for_build=(
   librocksdb-dev libxxhash-dev libtomlplusplus-dev libedit-dev libjemalloc-dev libnghttp2-dev libhwloc-dev
   libmicrohttpd-dev libwslay-dev prometheus-cpp-dev nlohmann-json3-dev zlib1g-dev libarchive-dev libgtest-dev libgmock-dev
 )
+# The lists name the first of these versions of LLVM. Where apt lacks it, as on Ubuntu, the next one takes its place.
+llvm_versions=(22 21 20 19)
 # The toolchain of --config=quick. It is no part of the cache key.
 for_quick=(clang-22 lld-22)
 for_test=(git strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
@@ -32,21 +34,24 @@ for_sdks=(python3-venv chromium chromium-driver python3-selenium libnss3-tools)
 for_patroni=(postgresql python3-venv)
 for_cmake=(cmake git make)
 for_partitions=(iproute2)
-for_package=(ca-certificates dpkg-dev libstdc++-12-pic patchelf python3 python3-venv)
+for_debs=(dpkg-dev libstdc++-12-pic patchelf python3)
+for_package=("${for_debs[@]}" ca-certificates python3-venv)
 for_docs=(ca-certificates doxygen python3-venv)
 # Debian's npm conflicts with a Node.js from elsewhere.
 command -v npm >/dev/null || for_package+=(npm) for_docs+=(npm)
 for_arm64=(g++-aarch64-linux-gnu qemu-user)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 for_debian13=(debootstrap git)
-for_image=(buildah debootstrap iproute2)
+for_image=(aardvark-dns debootstrap iproute2 iptables netavark podman runc)
+for_container=(debootstrap)
 for_old_commits=(grpc-proto)
 # These are never installed, since that starts services; see unpack_proxies.sh. Pebble is an ACME server.
 unpacked_proxies=(haproxy nginx libnginx-mod-stream caddy pebble)
 
 # These are installed only where apt has them. Without Clang, GCC compiles. Other versions of clang-format format
 # differently. gold is a part of binutils in Debian 12, and only that release's tarball needs libstdc++-12-pic.
-optional_packages=(clang-22 lld-22 clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
+optional_packages=(clang-format-14 binutils-gold libstdc++-12-pic grpc-proto)
+optional_packages+=("${llvm_versions[@]/#/clang-}" "${llvm_versions[@]/#/lld-}")
 
 # Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
 missing_packages() {
@@ -66,6 +71,22 @@ available_packages() {
     awk -F: '/^[^ ]/ { name = $1 } /^  Candidate:/ && !/[(]none[)]/ { print name }' || true
 }
 
+# Prints the packages "$@", with those of LLVM in the newest version that is installed or that apt can install.
+with_newest_llvm() {
+  local name version
+  for name in "$@"; do
+    if among "${name%-*}" clang lld clang-tidy && among "${name##*-}" "${llvm_versions[@]}"; then
+      for version in "${llvm_versions[@]}"; do
+        if [[ -z $(missing_packages "${name%-*}-$version") || -n $(available_packages "${name%-*}-$version") ]]; then
+          name=${name%-*}-$version
+          break
+        fi
+      done
+    fi
+    echo "$name"
+  done
+}
+
 all_optional() {
   local name
   for name in "$@"; do among "$name" "${optional_packages[@]}" || return 1; done
@@ -78,22 +99,39 @@ packages() {
   local name wanted=() missing
   for name in "$@"; do among "$name" "${wanted[@]}" || wanted+=("$name"); done
   [[ -x /usr/bin/ld.gold ]] || wanted+=(binutils-gold)
+  mapfile -t wanted < <(with_newest_llvm "${wanted[@]}")
   mapfile -t missing < <(missing_packages "${wanted[@]}")
   if ((${#missing[@]} > 0)) && { ! all_optional "${missing[@]}" || [[ -n $(available_packages "${missing[@]}") ]]; }; then
+    [[ -z ${TROUPE_IN_CONTAINER:-} ]] || request_packages "${missing[@]}"
     install_packages "${missing[@]}"
+    mapfile -t missing < <(with_newest_llvm "${missing[@]}")
     mapfile -t missing < <(missing_packages "${missing[@]}")
   fi
+  end_if_probe
   finish ok "$((${#wanted[@]} - ${#missing[@]})) present"
-  ! among clang-22 "${missing[@]}" || say "note: building with GCC; with ${for_quick[*]}, it takes half the time"
+  if among "${for_quick[0]}" "$@" && [[ -z $(installed_clang) ]]; then
+    say "note: building with GCC; with Clang and lld ${llvm_versions[-1]} to ${llvm_versions[0]}, it takes half the time"
+  fi
   select_cache
   select_compiler >.troupe/compiler.bazelrc
 }
 
+# Prints the newest Clang that is installed together with its linker, if any.
+installed_clang() {
+  local version
+  for version in "${llvm_versions[@]}"; do
+    [[ -n $(missing_packages "clang-$version" "lld-$version") ]] || { echo "clang-$version"; return; }
+  done
+}
+
 select_compiler() {
+  local clang
+  clang=$(installed_clang)
   [[ $HOSTTYPE != aarch64 ]] || echo 'build --config=gnu_ld'
-  if [[ -z $(missing_packages "${for_quick[@]}") ]]; then
+  if [[ -n $clang ]]; then
     # With these versions in the flags, an upgrade of Clang or of a library precompiles the headers again.
-    echo "build:quick --config=clang --action_env=TROUPE_CLANG=clang-22 --copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' clang-22)/${build_cache##*/}"
+    echo "build:quick --config=clang --action_env=TROUPE_CLANG=$clang" \
+      "--copt=-DTROUPE_CLANG=$(dpkg-query -W -f='${Version}' "$clang")/${build_cache##*/}"
   else
     echo 'build:quick --config=opt'
   fi
@@ -117,6 +155,17 @@ select_cache() {
   cache_root=$PWD/.troupe build_cache=$PWD/.troupe
 }
 
+# A container of ./run is discarded, so nothing is installed in it. container.sh first runs each command as a probe,
+# which ends with this exit code, and then adds the packages in this file to the image.
+probe_done=75 requested_packages=.troupe/container-packages
+end_if_probe() { [[ ${TROUPE_IN_CONTAINER:-} != probe ]] || exit "$probe_done"; }
+
+request_packages() {
+  printf '%s\n' "$@" >>"$requested_packages"
+  end_if_probe
+  fail "the container lacks $*. The next ./run on the host adds that, so start again from there." 2
+}
+
 install_packages() {
   local root=() name available lacking=() chosen=()
   if ((EUID != 0)); then
@@ -128,14 +177,16 @@ install_packages() {
   say "${clear}[$step/$steps] $step_name  $# missing; reading the package lists (${root[*]:+sudo }apt-get update)"
   # A failed update is not the end: the lists and archives that are here already may do.
   "${root[@]}" apt-get update </dev/null >.troupe/apt.log 2>&1 || say 'apt-get update failed (no network?); going on with the lists at hand'
+  # The new lists may have another version of LLVM.
+  mapfile -t available < <(with_newest_llvm "$@")
+  set -- "${available[@]}"
   mapfile -t available < <(available_packages "$@")
   for name in "$@"; do
     if among "$name" "${available[@]}"; then chosen+=("$name"); else all_optional "$name" || lacking+=("$name"); fi
   done
   ((${#lacking[@]} == 0)) || fail "apt has no package ${lacking[*]}.
 Debian 12 has all that ./run needs, if its main and security sources are enabled and reachable; see .troupe/apt.log.
-Elsewhere, run this command in a debian:12 container, or start three nodes with:
-  docker compose -f deploy/compose.yaml up --build --wait" 2
+Elsewhere, install Podman or Docker, and ./run builds in a debian:12 container." 2
   set -- "${chosen[@]}"
   (($# > 0)) || return 0
   local install=(apt-get install -y --no-install-recommends "$@") bytes=0 size
@@ -146,7 +197,7 @@ Elsewhere, run this command in a debian:12 container, or start three nodes with:
   if [[ $assume_yes == no && -t 0 ]]; then
     local answer=''
     read -r -p 'go on? [Y/n] ' answer || answer=n
-    [[ $answer =~ ^([Yy]|[Yy]es)?$ ]] || { refuse_to_install 'nothing was installed' "$@"; return; }
+    among "$answer" '' y Y yes Yes || { refuse_to_install 'nothing was installed' "$@"; return; }
   fi
   watch .troupe/apt.log 's/^\(Unpacking\|Setting up\) \([^ ]*\).*/\1 \2/p'
   if ! "${root[@]}" env DEBIAN_FRONTEND=noninteractive "${install[@]}" </dev/null >>.troupe/apt.log 2>&1; then
@@ -169,5 +220,6 @@ refuse_to_install() {
   fi
   say "error: $1. Run this as root, then start again:"
   say "  $remedy"
+  say 'With Podman or Docker, ./run --container needs none of them.'
   exit 2
 }

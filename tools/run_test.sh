@@ -16,7 +16,8 @@ cp "$tools/../run" "$house/run"
 cp -r "$tools"/../bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache TROUPE_BAZEL=$house/bin/system-bazel
-unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
+export TROUPE_CONTAINER_ENGINE=none  # container_test.sh has the cases with an engine
+unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB TROUPE_IN_CONTAINER
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
 for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 rm sed \
@@ -36,14 +37,14 @@ stand_in bin/system-bazel <<<'cat >/dev/null; echo "$*" >>bazel.calls'
 stand_in bin/bazel <<<'echo "this is Bazelisk"; exit 1'
 stand_in bin/apt-cache <<'APT'
 for name in "${@:2}"; do
-  [[ $name == "${APT_LACKS:-}" ]] && version='(none)' || version=1:2.3
+  [[ $name =~ ^(${APT_LACKS:-})$ ]] && version='(none)' || version=1:2.3
   printf '%s:\n  Installed: (none)\n  Candidate: %s\n' "$name" "$version"
 done
 APT
 stand_in bin/dpkg-query <<'DPKG'
 shift 2
 echo "$*" >>dpkg.calls
-printf '%s installed\n' "$@" | sed "/^${REMOVED_PACKAGE:-} /s/installed/config-files/"
+printf '%s installed\n' "$@" | sed -E "/^(${REMOVED_PACKAGE:-}) /s/installed/config-files/"
 DPKG
 stand_in bin/apt-get <<<'echo "$*" >>apt.calls; [[ $* != *--print-uris* ]] || echo "'"'http://x/a.deb'"' a.deb 2500000 SHA256:0"'
 stand_in bazel-quick-bin/apps/troupe <<'CLI'
@@ -158,7 +159,9 @@ expect 'memory limits the compilers of a large machine' \
 mv bin/nproc.saved bin/nproc
 
 expect 'the quick build uses Clang if it is there' says .troupe/compiler.bazelrc 'build:quick --config=clang'
-REMOVED_PACKAGE=lld-22 call ./run build </dev/null
+REMOVED_PACKAGE='lld-22|clang-21' call ./run build </dev/null
+expect 'it uses the newest Clang that has its linker' says .troupe/compiler.bazelrc '--action_env=TROUPE_CLANG=clang-20 '
+REMOVED_PACKAGE='lld-..' call ./run build </dev/null
 expect 'otherwise it uses GCC' says .troupe/compiler.bazelrc 'build:quick --config=opt'
 
 stand_in tools/lint_venv.sh <<<'exit 1'
@@ -219,10 +222,9 @@ expect 'package packs that node, and prints what it wrote' test "$status/$(cat o
 expect 'it also packs the SDKs' says sdk.packages '.troupe/packed/sdk.tgz .troupe/packed/sdk.whl'
 call ./run package --quick </dev/null
 expect 'package --quick packs the ordinary node' test "$status/$(cat out)" = 0/bazel-bin/apps/troupe-node.deb
-mv bin/apt-get bin/apt-get.saved
-call ./run build
-expect 'without apt, the error points to Docker' test "$status/$(grep -c deploy/compose.yaml err)" = 2/1
-mv bin/apt-get.saved bin/apt-get
+stand_in clients/python/pack.sh <<<'exit 1'
+call ./run package --quick --no-sdks </dev/null
+expect 'package --no-sdks builds no SDK, and packs none from an earlier run' test "$status/$(cat sdk.packages)" = 0/
 
 call ./run demo --yes < <(printf 'set a 1\nget a\n')
 expect 'stdout carries what the CLI printed, and the CLI gets all of the input' test "$(cat out)" = $'set a 1\nget a'
@@ -422,7 +424,7 @@ call "${beside[@]}"
 expect 'the old commit is built once' test "$status/$(grep -c '' builds)" = 0/3
 
 stand_in bin/sudo <<<'exec "$@"'
-REMOVED_PACKAGE=clang-22 APT_LACKS=clang-22 call ./run test actor </dev/null
+REMOVED_PACKAGE='clang-..' APT_LACKS='clang-..' call ./run test actor </dev/null
 expect 'an optional package that apt lacks is left out, without the network' test "$status" = 0 -a ! -e apt.calls
 for package in clang-22 python3; do
   REMOVED_PACKAGE=$package call ./run test actor </dev/null
@@ -434,8 +436,10 @@ rm apt.calls
 APT_LACKS=libwslay-dev call ./run build </dev/null
 expect 'a required package that apt lacks is named' says err 'error: apt has no package libwslay-dev.'
 expect 'it has a remedy, and nothing is installed' test "$status/$(grep -c debian:12 err)/$(cat apt.calls)" = 2/1/update
-APT_LACKS=clang-22 call ./run demo </dev/null
+APT_LACKS='clang-..' call ./run demo </dev/null
 expect 'the others are installed without an optional package' test "$status/$(grep -c clang apt.calls)" = 0/0
+APT_LACKS='.*-2[12]' call tools/prepare.sh 1 yes quick lint </dev/null
+expect 'the newest LLVM that apt has is installed' says apt.calls ' clang-20 lld-20 clang-tidy-20 clang-format-14 '
 rm -f apt.calls
 call ./run build </dev/null
 expect 'missing packages are installed' test "$status" = 0

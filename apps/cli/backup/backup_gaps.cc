@@ -27,14 +27,15 @@ ExitCode BackupGaps::Check(const std::vector<std::string>& skipped_keyspaces) {
 absl::Status BackupGaps::CheckRestore() {
   if (cluster_version_ < kProgressVersion) return absl::OkStatus();
   ProgressLine progress(call_.print.console(), "backed up");
-  Patience patience(call_, progress);
-  absl::StatusOr<BackupApi::RestoreRecord> restore;
-  absl::Status read = patience.Try([&] {
-    restore = call_.api.backup().RecordRestore({}, 0, patience.left());
-    // A node died with the call, which writes nothing.
-    return absl::IsUnknown(restore.status()) ? absl::UnavailableError(restore.status().message()) : restore.status();
+  const auto restore = Patience(call_, progress).Repeat([this](absl::Duration timeout) {
+    return call_.api.backup().RecordRestore({}, 0, timeout);
   });
-  if (!read.ok()) return read;
+  if (absl::IsUnimplemented(restore.status())) return absl::OkStatus();
+  if (absl::IsDataLoss(restore.status())) {
+    Add("the record of the cluster's latest restore is damaged, so this backup may lack data");
+    return absl::OkStatus();
+  }
+  if (!restore.ok()) return restore.status();
   if (restore->id != 0 && !restore->finished) {
     Add("the cluster has an unfinished restore, so this backup may lack data; see troupe status");
   } else if (restore_id_.value_or(restore->id) != restore->id) {

@@ -416,7 +416,7 @@ static ExitCode RunBackup(CommandCall call) {
 Command DefineBackup() {
   return {.name = "backup",
           .run = RunBackup,
-          .usage = "DIR, or: backup verify DIR",
+          .usage = "DIR [--allow-incomplete], or: backup verify DIR",
           .arguments = {{.name = "DIR"}},
           .flags = {{"--allow-incomplete", "", "back up although a restore or import is unfinished; DIR must be new"}},
           .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},

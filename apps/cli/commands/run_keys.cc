@@ -165,8 +165,9 @@ static ExitCode RunGet(CommandCall call) {
     } else if (format == Format::kRaw) {
       call.print.Bytes(entry->value);
     } else if (format == Format::kPlain) {
-      call.print.Line(several ? absl::StrCat(Escaped(entry->key), "\t", Escaped(entry->value)) : Escaped(entry->value));
-      escaped |= Escaped(entry->value) != entry->value;
+      const std::string value = Escaped(entry->value);
+      call.print.Line(several ? absl::StrCat(Escaped(entry->key), "\t", value) : value);
+      escaped |= value != entry->value;
     } else if (several) {
       table.Add({Escaped(entry->key), Quoted(entry->value), absl::StrCat(entry->version)});
     } else {
@@ -174,7 +175,7 @@ static ExitCode RunGet(CommandCall call) {
     }
   }
   table.Print(call.print);
-  if (escaped) call.print.Note("note: a value was printed with escapes; -o raw prints its exact bytes");
+  if (escaped) call.print.NoteOnce("note: a value was printed with escapes; -o raw prints its exact bytes");
   return code;
 }
 

@@ -44,8 +44,8 @@ TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
 TEST_F(KeyCommandsTest, AnEscapedValueComesWithANote) {
   api_.Put("lines", "a\nb");
   api_.Put("word", "ab");
-  EXPECT_EQ(Do("get lines -o plain"),
-            "a\\nb\n|note: a value was printed with escapes; -o raw prints its exact bytes\n|0");
+  EXPECT_EQ(Do("get lines -o plain; get lines -o plain"),
+            "a\\nb\na\\nb\n|note: a value was printed with escapes; -o raw prints its exact bytes\n|0");
   EXPECT_EQ(Do("get lines -o raw"), "a\nb||0");
   EXPECT_EQ(Do("get word -o plain"), "ab\n||0");
 }

@@ -87,6 +87,10 @@ void Printer::Diagnostic(std::string_view label, std::string_view text) {
 
 void Printer::Note(std::string_view text) { Diagnostic("", text); }
 
+void Printer::NoteOnce(const std::string& text) {
+  if (console_.printed_notes.insert(text).second) Note(text);
+}
+
 ExitCode Printer::Error(std::string_view text, ExitCode code) {
   Diagnostic(Painted(color_err_, kRed, "error:") + " ", text);
   return code;

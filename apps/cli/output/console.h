@@ -6,6 +6,7 @@
 #include <functional>
 #include <istream>
 #include <ostream>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -40,6 +41,7 @@ struct Console {
   bool terminated = false;
   // The environment that the program was started with, for the commands that it runs.
   std::vector<std::string> environment = {};
+  std::set<std::string> printed_notes = {};  // those of NoteOnce
 
   // Takes the line that shows progress away.
   void ClearProgress() {
@@ -78,6 +80,8 @@ class Printer {
 
   // Notes and errors escape all control characters but line breaks, which callers must escape in users' text.
   void Note(std::string_view text);
+  // For fixed advice, which a script would otherwise repeat for each of its lines.
+  void NoteOnce(const std::string& text);
   // Prints "error: ..." and returns `code`.
   ExitCode Error(std::string_view text, ExitCode code);
 

@@ -78,9 +78,8 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   if (!statements.ok()) {
     return Printer(console_, settings_, place).Error(MessageOf(statements.status()), ExitCode::kUsage);
   }
-  if (const auto redirection = ExplainRedirection(*statements);
-      redirection && !std::exchange(noted_redirection_, true)) {
-    Printer(console_, settings_, place).Note("note: " + *redirection);
+  if (const auto redirection = ExplainRedirection(*statements)) {
+    Printer(console_, settings_, place).NoteOnce("note: " + *redirection);
   }
   // What follows a ; and is no command may be the rest of a value, so the command before it must not run either.
   for (size_t i = 1; i < statements->size() && !settings_.keep_going; ++i) {

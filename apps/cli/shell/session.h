@@ -45,7 +45,6 @@ class Session {
   Console& console_;
   const Settings settings_;
   bool quit_ = false;
-  bool noted_redirection_ = false;
 };
 
 }  // namespace troupe

@@ -63,7 +63,8 @@ class SessionTest : public testing::Test {
 TEST_F(SessionTest, GetPrintsOneValueInEveryFormat) {
   api_.Put("k", "Ada \"L\"\n\xff");
   EXPECT_EQ(Do("get k"), (Seen{"\"Ada \\\"L\\\"\\n\\xff\"\n", "", 0}));
-  EXPECT_EQ(Do("get k -o plain"), (Seen{"Ada \"L\"\\n\\xff\n", "", 0}));
+  EXPECT_EQ(Do("get k -o plain"), (Seen{"Ada \"L\"\\n\\xff\n",
+                                        "note: a value was printed with escapes; -o raw prints its exact bytes\n", 0}));
   EXPECT_EQ(Do("get k -o raw"), (Seen{"Ada \"L\"\n\xff", "", 0}));
   EXPECT_EQ(
       Do("get k -o json"),

@@ -50,6 +50,9 @@ class CliTest(node.NodeTest):
         """Expects exactly these bytes on standard output and standard error."""
         self.assertEqual(self.run_cli(*words, **options), (code, out, err))
 
+    def assert_prints_escaped(self, out, *words):
+        self.assert_prints(out, *words, err=b"note: a value was printed with escapes; -o raw prints its exact bytes\n")
+
     def assert_ends(self, code, *words, says=b"", out=b"", **options):
         """Expects an error on standard error, and only `out` on standard output."""
         ended, printed, err = self.run_cli(*words, **options)
@@ -193,7 +196,7 @@ class OutputTest(CliTest):
     def test_every_format_of_get(self):
         self.assert_ok("set", "a", 'say "hi"\n')
         self.assert_prints(b'"say \\"hi\\"\\n"\n', "get", "a", "-o", "table")
-        self.assert_prints(b'say "hi"\\n\n', "get", "a", "-o", "plain")
+        self.assert_prints_escaped(b'say "hi"\\n\n', "get", "a", "-o", "plain")
         self.assert_prints(b'say "hi"\n', "get", "a", "-o", "raw")
         [entry] = self.json("get", "a")
         self.assertEqual((entry["key"], entry["value"], entry["version"]), ("a", 'say "hi"\n', "1"))
@@ -246,7 +249,7 @@ class BytesTest(CliTest):
     def test_bytes_that_are_not_utf8_are_kept_and_shown_escaped(self):
         self.assert_ok("set", b"k" + self.ODD, self.ODD)
         self.assert_prints(self.ODD, "get", b"k" + self.ODD, "-o", "raw")
-        self.assert_prints(b"\\xff\\x01\\xc3(\n", "get", b"k" + self.ODD)
+        self.assert_prints_escaped(b"\\xff\\x01\\xc3(\n", "get", b"k" + self.ODD)
         self.assert_prints(b"k\\xff\\x01\\xc3(\t\\xff\\x01\\xc3(\t1\n", "list")
         [entry] = self.json("get", b"k" + self.ODD)
         self.assertEqual((entry["key_base64"], entry["value_base64"]), ("a/8Bwyg=", "/wHDKA=="))
@@ -508,7 +511,7 @@ class InputTest(CliTest):
     def test_a_carriage_return_ends_a_line_outside_quotes(self):
         self.assert_ok(stdin=b"# seed\rset a 1\r")
         self.assert_ok(stdin=b"set b 'x\ry'\n# mixed\rset c 3\n")
-        self.assert_prints(b"a\t1\nb\tx\\ry\nc\t3\n", "get", "a", "b", "c")
+        self.assert_prints_escaped(b"a\t1\nb\tx\\ry\nc\t3\n", "get", "a", "b", "c")
         self.assert_ends(USAGE, stdin=b"# one\r\rget\r", says=b"line 3: ")
 
     def test_utf16_is_named(self):

@@ -66,7 +66,7 @@ def needs(feature):
 
 
 def slow(scenario: Callable[..., None]) -> Callable[..., None]:
-    """Marks a scenario, or a class of them, that ./run test leaves to the gate."""
+    """Marks a scenario, or a class of them, that ./run test --all leaves to the gate."""
     scenario.slow = True
     return scenario
 

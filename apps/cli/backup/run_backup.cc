@@ -144,6 +144,7 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     text += *outcome.point_in_time ? "; one point in time"
                                    : "; shards were read at different times, since the cluster version is below 11";
   }
+  if (outcome.incomplete) text += "; incomplete";
   print.Ok(text);
   return ExitCode::kDone;
 }
@@ -418,7 +419,7 @@ Command DefineBackup() {
           .run = RunBackup,
           .usage = "DIR [--allow-incomplete], or: backup verify DIR",
           .arguments = {{.name = "DIR"}},
-          .flags = {{"--allow-incomplete", "", "back up although a restore or import is unfinished; DIR must be new"}},
+          .flags = {{"--allow-incomplete", "", "back up during an unfinished restore or import, to a new DIR or -"}},
           .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
           .summary = "back up keys and actors; backup verify DIR checks a backup",
           .details =

@@ -61,7 +61,7 @@ TEST_F(KeyCommandsTest, AStarInAPrefixThatMatchesNothingComesWithANote) {
 }
 
 TEST_F(KeyCommandsTest, OutsideThePromptARedirectionStaysTextAndComesWithANote) {
-  EXPECT_THAT(Do("set rule >5"), testing::HasSubstr("|note: there is no redirection with > here"));
+  EXPECT_THAT(Do("set rule >5"), testing::HasSubstr("|note: > and | do not redirect here"));
   EXPECT_EQ(api_.entries.at("rule").value, ">5");
 }
 

@@ -34,6 +34,7 @@ Where a VALUE, OLD, NEW, JSON or the MESSAGE of publish is expected:
 A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
 Quotes may also enclose a flag's value or a file's name: @"my file"
 Unknown escapes are errors. So is del old #not used, because the extra words could be keys.
+Nothing redirects. The prompt rejects an unquoted >FILE or |, and scripts take it as an argument.
 If one command of a line cannot be parsed, none runs, except with --keep-going.
 )"},
     {"output", "the output formats",

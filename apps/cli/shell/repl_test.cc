@@ -87,11 +87,12 @@ TEST_F(ReplTest, GoesOnAfterAnErrorAndLeavesOnQuit) {
 }
 
 TEST_F(ReplTest, ARedirectionIsAnErrorUnlessItIsQuoted) {
-  FakeEditor editor({{kLine, "set a 1; export >keys.jsonl"}, {kLine, "set b '>1'"}});
+  FakeEditor editor({{kLine, "set a 1; export >keys.jsonl"}, {kLine, "set b '>1'; set c -- >2"}});
   Type(editor);
-  EXPECT_NE(err_.str().find("error: there is no redirection with > here"), std::string::npos) << err_.str();
+  EXPECT_NE(err_.str().find("error: the prompt has no redirection"), std::string::npos) << err_.str();
   EXPECT_FALSE(api_.entries.contains("a"));
   EXPECT_EQ(api_.entries["b"].value, ">1");
+  EXPECT_EQ(api_.entries["c"].value, ">2");
 }
 
 TEST_F(ReplTest, AnOpenQuoteGoesOnWithTheLineEndInTheValue) {

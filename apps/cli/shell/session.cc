@@ -48,8 +48,11 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
 ExitCode Session::ExecuteText(std::string_view text) { return ExecuteStatements(text, Semicolon::kSeparates, ""); }
 
 ExitCode Session::ExecuteTyped(std::string_view text) {
-  const auto redirection = ExplainRedirection(Tokenize(text, Semicolon::kSeparates).value_or(std::vector<Statement>()));
-  return redirection ? Printer(console_, settings_, "").Error(*redirection, ExitCode::kUsage) : ExecuteText(text);
+  const absl::StatusOr<std::vector<Statement>> statements = Tokenize(text, Semicolon::kSeparates);
+  if (!statements.ok() || !HasRedirection(*statements)) return ExecuteText(text);
+  return Printer(console_, settings_, "")
+      .Error("the prompt has no redirection with > or |; run the command from your shell, or quote the word",
+             ExitCode::kUsage);
 }
 
 ExitCode Session::ExecuteScript(std::istream& lines) {
@@ -78,8 +81,8 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   if (!statements.ok()) {
     return Printer(console_, settings_, place).Error(MessageOf(statements.status()), ExitCode::kUsage);
   }
-  if (const auto redirection = ExplainRedirection(*statements)) {
-    Printer(console_, settings_, place).NoteOnce("note: " + *redirection);
+  if (HasRedirection(*statements)) {
+    Printer(console_, settings_, place).NoteOnce("note: > and | do not redirect here, and are taken as arguments");
   }
   // What follows a ; and is no command may be the rest of a value, so the command before it must not run either.
   for (size_t i = 1; i < statements->size() && !settings_.keep_going; ++i) {

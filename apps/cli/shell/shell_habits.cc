@@ -14,15 +14,15 @@ bool BeginsWithKeyPrefix(const Invocation& invocation) {
 
 }  // namespace
 
-std::optional<std::string> ExplainRedirection(const std::vector<Statement>& statements) {
+bool HasRedirection(const std::vector<Statement>& statements) {
   for (const Statement& words : statements) {
     for (const Word& word : words) {
-      if (word.literal || (!word.text.starts_with('>') && word.text != "|")) continue;
-      return absl::StrCat("there is no redirection with ", word.text.substr(0, 1),
-                          " here; run the command from your shell, or quote the word if you mean it as text");
+      if (word.literal) continue;
+      if (word.text == "--") break;
+      if (word.text.starts_with('>') || word.text.starts_with("2>") || word.text == "|") return true;
     }
   }
-  return std::nullopt;
+  return false;
 }
 
 void NoteWildcard(CommandCall call) {

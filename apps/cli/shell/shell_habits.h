@@ -2,8 +2,6 @@
 #ifndef TROUPE_APPS_CLI_SHELL_SHELL_HABITS_H_
 #define TROUPE_APPS_CLI_SHELL_SHELL_HABITS_H_
 
-#include <optional>
-#include <string>
 #include <vector>
 
 #include "apps/cli/commands/command_call.h"
@@ -11,8 +9,8 @@
 
 namespace troupe {
 
-// Explains the first unquoted word that looks like a redirection of the output or like a pipe, if there is one.
-std::optional<std::string> ExplainRedirection(const std::vector<Statement>& statements);
+// Whether a word that is not literal looks like a redirection of the output, or like a pipe.
+bool HasRedirection(const std::vector<Statement>& statements);
 
 // Prints a note if the command's prefix has a * and matches no key. Only such a prefix costs a request.
 void NoteWildcard(CommandCall call);

@@ -109,7 +109,7 @@ class BackupTest(KeyspaceCase):
         for flags in ((), ("--allow-incomplete",)):
             said = self.troupe(self.source, "backup", self.backup, *flags, code=6)
             self.assertRegex(said, "(?s)skipped keyspace default.*the previous one was kept")
-        self.assertIn("--again", self.troupe(self.source, "status"))
+        self.assertRegex(self.troupe(self.source, "status"), "(?s)keyspace default is closed.*repeat it")
         self.troupe(*restore, "--again")
         self.assertEqual(contents(self.client), saved)
         self.troupe(self.source, "backup", self.backup)

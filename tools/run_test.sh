@@ -106,9 +106,10 @@ call ./run test kvstor:X
 expect 'a usage error of the runner is that of ./run' test "$status/$(cat err)" = '2/error: kvstor: no such suite; nearest: kvstore'
 
 call ./run gate --quick </dev/null
-expect 'the quick gate is one TSan run' test "$status/$(sed 's/ .*\( --config=[a-z]*\).*/\1/' bazel.calls)" = '0/test --config=tsan'
+expect "the quick gate is one TSan run, and the demo's node for the SDKs" \
+  test "$status/$(sed 's/ .*\( --config=[a-z]*\).*/\1/' bazel.calls | uniq -c | xargs)" = '0/1 test --config=tsan 3 build --config=quick'
 call ./run test actor </dev/null
-expect 'no test result comes from a cache' test "$(grep -c -- --nocache_test_results bazel.calls)" = 2
+expect 'no test result comes from a cache' test "$(grep -c -- --nocache_test_results bazel.calls)" = 5
 expect 'no flag follows the targets' grep -q -- '--curses=yes .* -- //actor/... //tests/actor/...$' bazel.calls
 expect 'the last lines say how long each step took' \
   test "$(tail -n 4 out | tr -s ' ' | sed 's/ [0-9]* s$//')" = $'packages ok\ntests ok\ntotal\n0 passed, 0 failed'

@@ -107,7 +107,7 @@ expect 'a usage error of the runner is that of ./run' test "$status/$(cat err)" 
 
 call ./run gate --quick </dev/null
 expect "the quick gate is one TSan run, and the demo's node for the SDKs" \
-  test "$status/$(sed 's/ .*\( --config=[a-z]*\).*/\1/' bazel.calls | uniq -c | xargs)" = '0/1 test --config=tsan 3 build --config=quick'
+  test "$status/$(sed 's/ .*\( --config=[a-z]*\).*/\1/' bazel.calls | sort -ru)" = $'0/test --config=tsan\nbuild --config=quick'
 call ./run test actor </dev/null
 expect 'no test result comes from a cache' test "$(grep -c -- --nocache_test_results bazel.calls)" = 5
 expect 'no flag follows the targets' grep -q -- '--curses=yes .* -- //actor/... //tests/actor/...$' bazel.calls

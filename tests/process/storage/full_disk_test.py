@@ -163,7 +163,7 @@ class DeleteOnFullDiskTest(node.NodeTest):
 
         def problems():
             status = n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
-            return [problem.summary for problem in status.problems]
+            return "\n".join(problem.summary for problem in status.problems)
 
         def refusal():
             error = n1.kv.Set.future(kv_pb2.SetRequest(key=b"k", value=b"v"), timeout=node.DEADLINE).exception()

@@ -119,6 +119,29 @@ groups:
         annotations:
           summary: "The disk of {{ $labels.instance }} has only {{ $value | humanizePercentage }} free."
           description: "Enlarge the disk, delete keys or add nodes. At --disk-reserve, the node rejects writes that add data."
+      - alert: TroupeVolumeNearReserve
+        expr: troupe_disk_volume_free_bytes < 2 * troupe_disk_volume_reserve_bytes
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} has less than twice its reserve free."
+          description: "Enlarge the volume, or delete data. At --disk-reserve, the node rejects writes that add data."
+      - alert: TroupeDataFilesLost
+        expr: troupe_problem_active{subject="data files"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} lacks files that it needs at its next start."
+          description: "Run troupe backup DIR, and troupe status for the cause. Do not restart the node before that."
+      - alert: TroupeDataFilesRewritten
+        expr: increase(troupe_disk_repairs_total[1h]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Another program deleted, replaced or truncated data files of {{ $labels.instance }}."
+          description: "Run troupe status for the file, and keep that program out of the data directory."
       - alert: TroupeCertificateExpiring
         expr: troupe_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         for: 5m

@@ -18,6 +18,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "kvstore/directory/data_dir_io.h"
+#include "kvstore/directory/file_guard.h"
 #include "kvstore/directory/node_file.h"
 
 namespace troupe {
@@ -200,11 +201,22 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
                    "as it was; or keep it, name them with --join and give this node another, empty --data-dir"));
 }
 
+void DataDir::GuardWith(std::shared_ptr<FileGuard> guard) {
+  guard_ = std::move(guard);
+  // Those that are missing are guarded once they are saved.
+  for (const char* name : {"/NODE", "/STORE", "/PEERS", "/LINEAGE"}) {
+    guard_->Open(path_ + name, HeldFile::Access::kSealed).IgnoreError();
+  }
+}
+
+absl::Status DataDir::Save(const std::string& path, const std::string& text) const {
+  return guard_ == nullptr ? WriteFileAtomically(path, text) : FileError(guard_->Replace(path, text), "write " + path);
+}
+
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }
 
 absl::Status DataDir::MarkStoreMade() const {
-  return WriteFileAtomically(path_ + "/STORE",
-                             "A store was made in log/ and state/. Without them, it has been lost.\n");
+  return Save(path_ + "/STORE", "A store was made in log/ and state/. Without them, it has been lost.\n");
 }
 
 absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()>& make_id) {
@@ -221,7 +233,7 @@ absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()
            .generation = 1,
            .pid = node_.pid,
            .started = node_.started};
-  absl::Status moved = WriteFileAtomically(node_path(), FormatNodeFile(node_));
+  absl::Status moved = Save(node_path(), FormatNodeFile(node_));
   for (const char* name : {"STORE", "log", "log.mark", "state", "state.damaged"}) {
     const std::string from = absl::StrCat(path_, "/", name);
     if (!moved.ok() || !Exists(from)) continue;
@@ -340,7 +352,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string&
 absl::Status DataDir::BeginRecovery(const std::string& plan) {
   // Release 0.2 would ignore the plan, but refuses this format.
   const absl::Status raised = RaiseFormat(kScaleOutVersion);
-  return raised.ok() ? WriteFileAtomically(recovery_path(), plan) : raised;
+  return raised.ok() ? Save(recovery_path(), plan) : raised;
 }
 
 absl::Status DataDir::FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers) {
@@ -356,7 +368,7 @@ bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }
 absl::Status DataDir::SaveAsCurrentFormat() {
   MutexLock lock(saving_);
   node_.format = std::max<uint64_t>(node_.format, kOldestClusterVersion);
-  return WriteFileAtomically(node_path(), FormatNodeFile(node_));
+  return Save(node_path(), FormatNodeFile(node_));
 }
 
 uint32_t DataDir::format() const {
@@ -370,7 +382,7 @@ absl::Status DataDir::RaiseFormat(uint32_t format) {
   if (format <= node_.format) return absl::OkStatus();
   NodeFile raised = node_;
   raised.format = format;
-  absl::Status saved = WriteFileAtomically(node_path(), FormatNodeFile(raised));
+  absl::Status saved = Save(node_path(), FormatNodeFile(raised));
   if (saved.ok()) node_.format = format;
   return saved;
 }
@@ -382,7 +394,7 @@ std::vector<std::string> DataDir::ReadPromise() const {
 }
 
 absl::Status DataDir::SavePromise(const std::vector<std::string>& node_ids) const {
-  return WriteFileAtomically(path_ + "/PROMISE", absl::StrJoin(node_ids, "\n") + "\n");
+  return Save(path_ + "/PROMISE", absl::StrJoin(node_ids, "\n") + "\n");
 }
 
 bool DataDir::IsNodeId(const std::string& text) { return IsId(text); }
@@ -392,7 +404,7 @@ absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t gener
   CHECK(!needs_migration()) << "NODE would claim a format that the data does not have";
   node_.cluster_id = cluster_id;
   node_.generation = generation;
-  return WriteFileAtomically(node_path(), FormatNodeFile(node_));
+  return Save(node_path(), FormatNodeFile(node_));
 }
 
 absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
@@ -402,11 +414,11 @@ absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
     if (text.size() + address.size() < kMaxFileBytes) absl::StrAppend(&text, address, "\n");
   }
   MutexLock lock(saving_);
-  return WriteFileAtomically(path_ + "/PEERS", text);
+  return Save(path_ + "/PEERS", text);
 }
 
 absl::Status DataDir::SaveLineage(const std::string& lineage) {
-  return WriteFileAtomically(path_ + "/LINEAGE", absl::StrCat(ChecksumText(lineage), "\n", lineage));
+  return Save(path_ + "/LINEAGE", absl::StrCat(ChecksumText(lineage), "\n", lineage));
 }
 
 DataDir::~DataDir() {

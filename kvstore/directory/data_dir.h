@@ -14,11 +14,12 @@
 //   state.damaged/  a damaged state, until a start finds all replicas intact; inside state/ if that is another volume
 //   migration.tmp/  the new stores during a migration from release 0.1
 //   replaced-N/     what --reinitialize has moved aside
+//   *.replaced      a file that a running node found in the place of its own (file_guard.h)
 //
 // Each error says what happened, with the path. If the user can do something about it, a second, indented line says
 // what.
 //
-// Read next: data_dir_io.h, docs/internals/storage-formats.md.
+// Read next: data_dir_io.h, file_guard.h, docs/internals/storage-formats.md.
 #ifndef TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
 #define TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
 
@@ -36,6 +37,8 @@
 #include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
+
+class FileGuard;
 
 // Whether a node that has lost its own copies may get them from others: from those that it knows from before, or if it
 // knows none, from those that it is told to join. Clusters of two nodes have one copy of each shard.
@@ -131,6 +134,9 @@ class DataDir final : public NodeMemory {
   absl::Status FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers);
   std::string recovery_path() const { return path_ + "/RECOVERY"; }
 
+  // Keeps the files through `guard` from now on. Only for the end of the start, before other threads use this object.
+  void GuardWith(std::shared_ptr<FileGuard> guard);
+
   absl::Status SaveIdentity(const std::string& cluster_id, uint64_t generation) override;
   absl::Status SavePeers(const std::vector<std::string>& addresses) override;
   std::optional<std::string> SavedLineage() const override { return opened_lineage_; }
@@ -151,6 +157,7 @@ class DataDir final : public NodeMemory {
  private:
   DataDir() = default;
   std::string node_path() const { return path_ + "/NODE"; }
+  absl::Status Save(const std::string& path, const std::string& text) const;
 
   // Open sets these, and nothing changes them later.
   std::string path_;
@@ -160,6 +167,7 @@ class DataDir final : public NodeMemory {
   std::string opened_lineage_;
   bool founded_ = false;
   int lock_ = -1;
+  std::shared_ptr<FileGuard> guard_;  // null until GuardWith
 
   mutable Mutex saving_;
   // saving_ guards the cluster id, the generation and the format. The rest never changes after Open and is read without

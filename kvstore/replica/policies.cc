@@ -109,6 +109,11 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
   if (HasAction(request, TxnStep::Action::kRead) && (!IsReadOnly(request) || request.part != nullptr))
     needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
+  if (space.leader_lost_files || (space.with_lost_files > 0 && able < raft::Majority(space.voters))) {
+    return absl::ResourceExhaustedError(
+        absl::StrCat(space.with_lost_files, " of ", space.voters, " replicas of ", ShardName(shard),
+                     " have lost data files, so it takes no writes (see troupe status); nothing was done"));
+  }
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
   absl::Status full = absl::ResourceExhaustedError(
       absl::StrCat("the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,

@@ -65,6 +65,8 @@ struct VoterSpace {
   size_t voters = 0;
   size_t with_space = 0;    // above the reserve
   size_t with_reserve = 0;  // above it or within it
+  size_t with_lost_files = 0;
+  bool leader_lost_files = false;
 };
 // Rejects a write that a quorum has no space for. Deletes may use the reserve, and so may the cluster map, or a full
 // cluster could not be expanded.

@@ -7,9 +7,25 @@
 
 namespace troupe {
 
+DiskUse DiskReport::FullestUse() const {
+  const auto free_share = [](const DiskUse& use) {
+    return static_cast<double>(use.free) / static_cast<double>(use.total);
+  };
+  DiskUse fullest;
+  for (const Volume& volume : volumes) {
+    if (volume.use.total > 0 && (fullest.total == 0 || free_share(volume.use) < free_share(fullest)))
+      fullest = volume.use;
+  }
+  return fullest;
+}
+
+uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve) {
+  return std::max(reserve.bytes, use.total / 100 * reserve.percent);
+}
+
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before) {
   const uint64_t left = use.free - std::min(use.free, use.pending);
-  const uint64_t wanted = std::max(reserve.bytes, use.total / 100 * reserve.percent);
+  const uint64_t wanted = ReservedBytes(use, reserve);
   if (left < wanted / 4) return DiskRoom::kNone;
   return left < (before == DiskRoom::kEnough ? wanted : wanted + wanted / 4) ? DiskRoom::kLow : DiskRoom::kEnough;
 }

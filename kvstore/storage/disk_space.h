@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 namespace troupe {
 
@@ -11,6 +12,7 @@ enum class DiskRoom : uint8_t {
   kEnough,
   kLow,   // less than the reserve is left: only what needs no more room is written
   kNone,  // the reserve is nearly used up, too: nothing is written
+  kLost,  // what is written would be missing at the next start. Releases up to 0.5 take this for kNone.
 };
 
 // What a node leaves free, for removals and for RocksDB, which needs room to make room.
@@ -24,6 +26,22 @@ struct DiskUse {
   uint64_t total = 0;
   uint64_t pending = 0;  // what is in memory, and will be written
 };
+
+struct Volume {
+  std::string directory;  // the first of the node's directories on it
+  DiskUse use;
+  uint64_t reserved_bytes = 0;
+};
+
+struct DiskReport {
+  // That of the volume with the smallest share of free space. All zeros if none could be measured.
+  DiskUse FullestUse() const;
+
+  std::vector<Volume> volumes;
+  uint64_t repairs = 0;  // how often the node has rewritten files
+};
+
+uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
 
 // A disk that was low is so until it has a quarter more than the reserve: otherwise a file that comes and goes would
 // change the leaders all the time.

@@ -56,7 +56,7 @@ bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes) {
 }
 
 uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve) {
-  const uint64_t reserved = std::max(reserve.bytes, use.total / 100 * reserve.percent);
+  const uint64_t reserved = ReservedBytes(use, reserve);
   const uint64_t bytes = std::max(reserved / kTablesInReserve, use.total / kTablesOnDisk);
   return std::clamp(bytes, kMinTableBytes, kMaxTableBytes);
 }

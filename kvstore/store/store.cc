@@ -71,6 +71,16 @@ size_t BytesBetweenFlushes(size_t max_log_bytes) {
   return max_log_bytes / 3 >= kMinBytes ? max_log_bytes / 3 : max_log_bytes;
 }
 
+// Whether the shard has a quorum without the node `self`, and without the others that have lost files.
+bool QuorumHasFiles(const ClusterMap& map, ShardId shard, uint32_t self, const Beats& beats, Instant now) {
+  const auto group = map.groups.find(shard);
+  if (group == map.groups.end()) return true;
+  const auto intact = std::ranges::count_if(group->second.members, [&](raft::ReplicaId voter) {
+    return NodeOf(voter) != self && beats.DiskOf(NodeOf(voter), now).room != DiskRoom::kLost;
+  });
+  return std::cmp_greater_equal(intact, raft::Majority(group->second.members.size()));
+}
+
 }  // namespace
 
 std::string StoreName(std::string_view node) { return std::string("store@").append(node); }
@@ -239,6 +249,7 @@ void Store::CutLogsIfLong(Context& context) {
   flushed_bytes_ = std::min(flushed_bytes_, bytes);
   const bool keep_in_memory = bytes < kept_bytes_ + around_.max_log_bytes;
   if (flushing_ || (keep_in_memory && bytes < flushed_bytes_ + BytesBetweenFlushes(around_.max_log_bytes))) return;
+  if (around_.beats->own_disk().room == DiskRoom::kLost) return;  // a failed flush would end the process
   flushing_ = true;
   flushed_bytes_ = bytes;
   if (!keep_in_memory) kept_bytes_ = bytes;
@@ -307,12 +318,17 @@ void Store::Handle(RaftFrameIn in, Context& context) {
     return;
   }
   around_.clock->AtLeast(content->clock, context.Now());
-  const bool too_much = around_.disk.writer.queued_bytes() > around_.budget.queued_log_bytes ||
-                        around_.beats->own_disk().room == DiskRoom::kNone;
+  const DiskRoom room = around_.beats->own_disk().room;
+  const bool too_much = around_.disk.writer.queued_bytes() > around_.budget.queued_log_bytes || room == DiskRoom::kNone;
   for (auto& [shard, of_shard] : content->messages) {
     // There may be no copy here (yet). Whoever wrote learns nothing from that, and tries again.
     const auto replica = replicas_.find(shard);
-    if (too_much) std::erase_if(of_shard.messages, [](const auto& message) { return !message.entries.empty(); });
+    // Where a quorum has lost files, the leader rejects all writes. But a new leader must commit an entry before it
+    // serves reads, which a backup needs.
+    if (too_much ||
+        (room == DiskRoom::kLost && QuorumHasFiles(wanted_, shard, number_, *around_.beats, context.Now()))) {
+      std::erase_if(of_shard.messages, [](const auto& message) { return !message.entries.empty(); });
+    }
     of_shard.place = in.place;
     if (replica != replicas_.end()) replica->second.Tell(std::move(of_shard));
   }

@@ -25,6 +25,7 @@ constexpr int kPatientLooks = 3;
 // A disk looks slow as well when the others were last measured at a quieter time. All nodes then probe theirs once a
 // second, and their medians are current when half of the samples are new.
 constexpr int kLooksUntilDisksCompare = SyncLatency::kWindow / 2 + 4;
+constexpr int kLooksUntilDiskHangs = 5;
 constexpr size_t kMaxNamedShards = 8;
 
 constexpr char kStalledSubject[] = "stalled shards";
@@ -79,8 +80,26 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
   const bool replicas_serve = LookAtReplicas(shards, stalled);
   health.SetStoreServes(shards.empty() ? LookAtRemoteLeaders(leaders.size()) : replicas_serve);
   LookAtNodes();
+  LookAtDirectories();
   LookAtWorkers();
+  LookAtLogWriter();
+}
+
+void StoreHealth::LookAtLogWriter() {
+  const Instant now = Now();
+  Health& health = cluster_.health();
   const size_t waiting = disk_.writer.queued_bytes();
+  const uint64_t rounds = disk_.writer.rounds().micros.count();
+  const bool stuck = std::exchange(log_rounds_, rounds) == rounds && waiting > 0;
+  looks_at_stuck_log_ = stuck ? looks_at_stuck_log_ + 1 : 0;
+  if (looks_at_stuck_log_ >= kLooksUntilDiskHangs) {
+    health.Report(now, "hung disk",
+                  {.summary = absl::StrCat("the disk of node ", cluster_.self().name, " hangs"),
+                   .remedy = "check the disk; if the node exits, start it again once the disk works",
+                   .details = absl::StrCat("no sync has finished for ", looks_at_stuck_log_, " s"),
+                   .own = true},
+                  kUntilNextLook);
+  }
   if (waiting > max_queued_log_bytes_) {
     health.Report(
         now, "log disk",
@@ -137,6 +156,24 @@ void StoreHealth::LookAtNodes() {
   }
 }
 
+// Without a quorum, a node on a new directory cannot enter the map, and so cannot report this itself.
+void StoreHealth::LookAtDirectories() {
+  const std::shared_ptr<const ClusterMap> map = routes_.shared_map();
+  if (routes_.MissingForQuorum(kMapShard).empty()) return;
+  for (const swim::Member& member : cluster_.Members()) {
+    if (member.state != swim::State::kAlive || map->Find(member.node.id) != nullptr) continue;
+    const std::string& name = member.node.name;
+    const auto had_replicas = [&](const ClusterMap::Node& node) { return node.name == name && map->HasReplicas(node); };
+    if (std::ranges::none_of(map->nodes, had_replicas)) continue;
+    cluster_.health().Report(
+        Now(), "directory of " + name,
+        {.summary = absl::StrCat("node ", name,
+                                 " has changed its data directory, and there is no quorum without the previous one"),
+         .remedy = absl::StrCat("restart ", name, " on its previous data directory (is the volume mounted?)")},
+        kUntilNextLook);
+  }
+}
+
 // BeatSender reports it when no shared worker is left to run this.
 void StoreHealth::LookAtWorkers() {
   Health& health = cluster_.health();
@@ -161,7 +198,7 @@ void StoreHealth::LookAtWorkers() {
 
 void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
   const std::string node = cluster_.self().name;
-  if (disk.room != DiskRoom::kEnough) {
+  if (disk.room == DiskRoom::kLow || disk.room == DiskRoom::kNone) {
     cluster_.health().Report(Now(), "disk room",
                              {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
                               .remedy = disk.room == DiskRoom::kNone
@@ -191,7 +228,8 @@ void StoreHealth::LookAtLinks(const std::set<uint32_t>& unreachable) {
     cluster_.health().Report(
         Now(), absl::StrCat("link to ", peer),
         {.summary = absl::StrCat("node ", self, " and node ", peer, " are both up, but cannot reach each other"),
-         .remedy = "check the network and firewalls between them, in both directions; other nodes lead their shards",
+         .remedy = "check their --advertise, and the network and firewalls between them, in both directions; other "
+                   "nodes lead their shards",
          .own = true},
         absl::Seconds(1));
   }

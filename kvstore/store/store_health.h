@@ -52,7 +52,9 @@ class StoreHealth {
   bool LookAtReplicas(const std::vector<ShardId>& shards, const StalledShards& stalled);
   bool LookAtRemoteLeaders(size_t working_leaders);
   void LookAtNodes();
+  void LookAtDirectories();
   void LookAtWorkers();
+  void LookAtLogWriter();
 
   Cluster& cluster_;
   const Routes& routes_;
@@ -64,6 +66,8 @@ class StoreHealth {
   int looks_ = 0;
   int looks_without_leaders_ = 0;
   int looks_at_slow_disk_ = 0;
+  int looks_at_stuck_log_ = 0;
+  uint64_t log_rounds_ = 0;  // at the last look
 };
 
 // The subject of the problem that shards do not serve.

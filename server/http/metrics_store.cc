@@ -18,6 +18,7 @@
 #include "kvstore/watch/watch_service.h"
 #include "server/http/metrics.h"
 #include "server/http/metrics_text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
@@ -212,7 +213,18 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
   }
 }
 
-void AddDiskSpace(const DiskUse& use, MetricsText& page) {
+void AddDisk(const DiskReport& disk, MetricsText& page) {
+  page.Counter("troupe_disk_repairs_total",
+               "Times that the node rewrote data files that were deleted, replaced or truncated.", {},
+               static_cast<double>(disk.repairs));
+  for (const Volume& volume : disk.volumes) {
+    const std::string directory = IsUtf8(volume.directory) ? volume.directory : Escaped(volume.directory);
+    page.Gauge("troupe_disk_volume_free_bytes", "Space that the node may still use on each of its volumes.",
+               {{"directory", directory}}, static_cast<double>(volume.use.free));
+    page.Gauge("troupe_disk_volume_reserve_bytes", "Free space below which a volume counts as full.",
+               {{"directory", directory}}, static_cast<double>(volume.reserved_bytes));
+  }
+  const DiskUse use = disk.FullestUse();
   if (use.total == 0) return;
   page.Gauge("troupe_disk_free_bytes", "Space that the node may still use on the fullest volume of its data directory.",
              {}, static_cast<double>(use.free));
@@ -233,7 +245,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddRocksDb(parts.disk.states.counts(), "state", page);
   page.Gauge("troupe_replicas_unconverted", "Replicas here that are not yet converted to the ordered row layout.", {},
              static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
-  AddDiskSpace(parts.fullest_volume(), page);
+  AddDisk(parts.disk_report(), page);
 }
 
 }  // namespace troupe

@@ -23,7 +23,7 @@ struct NodeParts {
   const TcpTransport& transport;
   const ThreadExecutor& executor;
   Disk disk;
-  std::function<DiskUse()> fullest_volume;
+  std::function<DiskReport()> disk_report;
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
   WebSocketServer& websocket;

@@ -88,6 +88,7 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   }
   if (!disk.ok()) return disk.status();
   files.disk = *std::move(disk);
+  files.directory->GuardWith(files.disk->guard());
   return files;
 }
 

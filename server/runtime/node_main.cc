@@ -166,7 +166,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   const absl::Status stopped = runtime.StopActors();
   LOG_IF(WARNING, !stopped.ok()) << stopped.message();
   LOG(INFO) << "stopped";
-  Exit(0);
+  Exit(absl::IsDataLoss(stopped) ? kExitFailed : 0);
 }
 
 // The node's help, under the name of the program if that has actors or flags of its own.

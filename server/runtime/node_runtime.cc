@@ -183,6 +183,7 @@ absl::Status NodeRuntime::OpenFiles() {
       OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
+  disk_monitor_ = std::make_unique<DiskMonitor>(*files_.disk, ReserveOf(config));
   first_join_ = files_.directory->cluster_id().empty();
   return absl::OkStatus();
 }
@@ -238,7 +239,9 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
                     {"threads", absl::StrCat(resources_.processors)},
                     {"memory", absl::StrCat(resources_.memory_bytes >> 20, "MiB")}},
                    directory, executor_.Now());
-  facts_.resources = [this, disk = files_.disk.get()] { return MeasureResources(resources_, disk->last_use()); };
+  facts_.resources = [this, disk = files_.disk.get()] {
+    return MeasureResources(resources_, disk->last_report().FullestUse());
+  };
   waiting_since_ = facts_.started;
   const NodeRun run{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()};
   std::random_device entropy;
@@ -253,7 +256,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .shards = LegacyShards(options_),
           .max_log_bytes = budgets_.max_log_bytes,
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
-          .look_at_disk = [disk = files_.disk.get(), reserve = ReserveOf(config)] { return disk->Look(reserve); },
+          .look_at_disk = [this] { return disk_monitor_->Check(); },
           .app = &app,
           .placement = PlacementOf(config),
           .format = directory.format(),
@@ -268,6 +271,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   api_.emplace(ApiBackend{*node_, tracing_.service(), access_, *grpc_->client_methods().reconnect_rounds,
                           std::make_shared<SessionBudget>(budgets_.sessions)});
   access_.SetPolicySource(node_->auth().policy());
+  disk_monitor_->ReportTo(*node_);
   tls_monitor_->ReportTo(node_->health());
 }
 
@@ -310,8 +314,8 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  const auto fullest_volume = [disk = files_.disk.get()] { return disk->last_use(); };
-  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), fullest_volume,
+  const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
+  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), disk_report,
                         tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
@@ -378,6 +382,7 @@ void NodeRuntime::LeaveIfDispensable(Duration timeout) {
 }
 
 void NodeRuntime::OnDecommissioned() {
+  disk_monitor_->StopRepairing();
   LOG(INFO) << "node " << options_.config.name
             << " was decommissioned and has left the cluster; its data directory can be deleted";
   MutexLock lock(mutex_);
@@ -414,6 +419,7 @@ absl::Status NodeRuntime::StopActors() {
   LOG_IF(WARNING, !drained) << "the application's actors did not empty their mailboxes within the stop timeout";
   absl::Status stopped = node_->system().Shutdown(kActorsShare * timeout);
   executor_.Stop();
+  if (absl::Status whole = disk_monitor_->CheckAtStop(); !whole.ok()) stopped = whole;
   files_.disk.reset();
   files_.directory.reset();
   // The last spans get only time that is left over, with a margin for the exit.

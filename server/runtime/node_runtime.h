@@ -21,6 +21,7 @@
 #include "server/node/node.h"
 #include "server/runtime/bootstrap.h"
 #include "server/runtime/budgets.h"
+#include "server/runtime/disk_monitor.h"
 #include "server/runtime/node_files.h"
 #include "server/runtime/node_options.h"
 #include "server/runtime/node_tracing.h"
@@ -51,7 +52,7 @@ class NodeRuntime {
 
   // The two steps of a graceful stop, which share config.stop_timeout and may follow any step after Open. The first
   // hands work over and finishes calls. The second ends the actors and their threads, and closes the data directory.
-  // Both fail with kDeadlineExceeded.
+  // Both fail with kDeadlineExceeded, and the second with kDataLoss if the directory is incomplete.
   absl::Status StopServing(const char* cause = "stopping");
   absl::Status StopActors();
 
@@ -122,6 +123,7 @@ class NodeRuntime {
   std::unique_ptr<etcd::EtcdServer> etcd_;  // null if etcd's API is off
   ThreadExecutor executor_;
   NodeFiles files_;
+  std::unique_ptr<DiskMonitor> disk_monitor_;
   std::unique_ptr<TroupeNode> node_;
   NodeTracing tracing_;
   std::optional<ApiBackend> api_;

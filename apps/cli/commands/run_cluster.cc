@@ -20,6 +20,7 @@ namespace troupe {
 namespace {
 
 constexpr absl::Duration kLookAgain = absl::Milliseconds(100);
+constexpr absl::Duration kMinPollTimeout = absl::Seconds(1);
 
 std::string Slots(const KvApi::ShardView& shard) {
   return absl::StrFormat("%04x-%04x", shard.first_slot, shard.last_slot);
@@ -164,7 +165,9 @@ absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_bala
   while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
     if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status));
     absl::SleepFor(kLookAgain);
-    auto latest = call.api.GetStatus(deadline - absl::Now());
+    // A node that is short of time would report its peers as silent.
+    auto latest =
+        call.api.GetStatus(std::max(deadline - absl::Now(), status.ok() ? kMinPollTimeout : absl::ZeroDuration()));
     // The last attempt may have had too little time, which says less than the answer before it.
     const bool answered = (for_balance && status.ok()) || StatusOfWaitingNode(status.status());
     if (latest.ok() || absl::Now() + kLookAgain < deadline || !answered) status = std::move(latest);

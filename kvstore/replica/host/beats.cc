@@ -94,7 +94,7 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
     node.beat = bytes;
     node.map_epoch = beat.map_epoch();
     node.workers_hung = beat.workers_hung();
-    node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kNone))),
+    node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kLost))),
                  beat.disk_slow(), beat.round_micros(), beat.partitioned()};
     node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
     node.hearing.unheard.assign(beat.unheard_nodes().begin(), beat.unheard_nodes().end());

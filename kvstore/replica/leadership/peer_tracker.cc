@@ -91,7 +91,9 @@ VoterSpace PeerTracker::Space(const raft::Raft& raft, Instant now) const {
     const DiskRoom room = NodeNews(raft, voter, now).room;
     ++space.voters;
     if (room == DiskRoom::kEnough) ++space.with_space;
-    if (room != DiskRoom::kNone) ++space.with_reserve;
+    if (room < DiskRoom::kNone) ++space.with_reserve;
+    if (room == DiskRoom::kLost) ++space.with_lost_files;
+    if (room == DiskRoom::kLost && voter == raft.options().id) space.leader_lost_files = true;
   }
   return space;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actor/base/log_limit.h"
+#include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/space_reclaimer.h"
 #include "kvstore/storage/rocksdb/volumes.h"
 
@@ -42,25 +43,34 @@ WorkThread::~WorkThread() {
 
 absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& options, Executor& executor,
                                                          LogWriter::Exit exit) {
+  const auto guard = std::make_shared<FileGuard>(options.directory);
+  for (const char* store : {"/log", "/state"}) GuardExistingTables(*guard, options.directory + store);
+  std::unique_ptr<rocksdb::Env> env = NewGuardedEnv(guard);
   StoresOptions adjusted = options;
-  adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [](const DiskUse& use) {
-    return !AutoCompactionFits(use, /*stored_bytes=*/UINT64_MAX);
+  adjusted.env = env.get();
+  adjusted.pause_compaction = std::ranges::any_of(MeasureVolumes(options.directory), [](const Volume& volume) {
+    return !AutoCompactionFits(volume.use, /*stored_bytes=*/UINT64_MAX);
   });
   absl::StatusOr<Stores> stores = OpenStores(adjusted);
   if (!stores.ok()) return stores.status();
-  return std::unique_ptr<NodeDisk>(new NodeDisk(options.directory, *std::move(stores), executor, std::move(exit)));
+  return std::unique_ptr<NodeDisk>(
+      new NodeDisk(options.directory, guard, std::move(env), *std::move(stores), executor, std::move(exit)));
 }
 
 DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
-  const std::vector<DiskUse> volumes =
+  std::vector<Volume> volumes =
       MeasureVolumes(directory_, stores_.logs->pending_bytes(), stores_.states->pending_bytes());
+  DiskRoom room = DiskRoom::kEnough;
+  rooms_.resize(volumes.size(), DiskRoom::kEnough);
+  for (size_t i = 0; i < volumes.size(); ++i) {
+    volumes[i].reserved_bytes = ReservedBytes(volumes[i].use, reserve);
+    rooms_[i] = RoomOf(volumes[i].use, reserve, rooms_[i]);
+    room = std::max(room, rooms_[i]);
+  }
   {
     MutexLock lock(mutex_);
-    fullest_ = FullestVolume(volumes);
+    report_.volumes = std::move(volumes);
   }
-  rooms_.resize(volumes.size(), DiskRoom::kEnough);
-  for (size_t i = 0; i < volumes.size(); ++i) rooms_[i] = RoomOf(volumes[i], reserve, rooms_[i]);
-  const DiskRoom room = std::ranges::max(rooms_);
   if (!reclaiming_.exchange(true)) {
     reclaim_thread_.Run([this, room, reserve] {
       const absl::Status status = reclaimer_->Tick(room, reserve);
@@ -73,15 +83,33 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   return room;
 }
 
-DiskUse NodeDisk::last_use() const {
+absl::Status NodeDisk::RepairFiles(FileGuard::OnDamage on_damage) {
+  bool damaged = false;
+  const auto note = [&](const std::string& damage) {
+    damaged = true;
+    on_damage(damage);
+  };
+  absl::Status status = guard_->Repair(note);
+  if (absl::IsDataLoss(status)) RetireDamagedWriteAheadLogs(*guard_, *stores_.log_db);
+  // A repair also fails if it meets a deletion that is still going on.
+  if (!status.ok()) status = guard_->Repair(note);
   MutexLock lock(mutex_);
-  return fullest_;
+  if (damaged && status.ok()) ++report_.repairs;
+  return status;
 }
 
-NodeDisk::NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit)
+DiskReport NodeDisk::last_report() const {
+  MutexLock lock(mutex_);
+  return report_;
+}
+
+NodeDisk::NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env,
+                   Stores stores, Executor& executor, LogWriter::Exit exit)
     : directory_(std::move(directory)),
+      guard_(std::move(guard)),
+      env_(std::move(env)),
       stores_(std::move(stores)),
-      fullest_(FullestVolume(MeasureVolumes(directory_))),
+      report_{.volumes = MeasureVolumes(directory_)},
       thread_(std::make_unique<WorkThread>()),
       reclaimer_(std::make_unique<SpaceReclaimer>(stores_, UseOfDisk)) {
   auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };

@@ -12,6 +12,7 @@
 #include "absl/functional/any_invocable.h"
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
+#include "kvstore/directory/file_guard.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/rocksdb/rocksdb_stores.h"
@@ -41,7 +42,8 @@ class WorkThread {
 
 class NodeDisk {
  public:
-  // `executor` and `exit` are those of LogWriter. The errors are those of OpenStores.
+  // `executor` and `exit` are those of LogWriter. The errors are those of OpenStores. The files are guarded, so
+  // `options.env` is not used.
   static absl::StatusOr<std::unique_ptr<NodeDisk>> Open(const StoresOptions& options, Executor& executor,
                                                         LogWriter::Exit exit);
 
@@ -51,19 +53,26 @@ class NodeDisk {
   // The least room on any volume. May block; one thread at a time. To be called about once a second, since it also
   // drives compaction on a nearly full disk (space_reclaimer.h).
   DiskRoom Look(const DiskReserve& reserve);
-  // The fullest volume at the last Look. It never waits for the disk.
-  DiskUse last_use() const;
+  // As FileGuard::Repair, but it also replaces a truncated write-ahead log. Look must not be called during it, nor
+  // after it has failed: a flush or compaction that fails would end the process.
+  absl::Status RepairFiles(FileGuard::OnDamage on_damage);
+  // As of the last Look. It never waits for the disk.
+  DiskReport last_report() const;
 
+  const std::shared_ptr<FileGuard>& guard() const { return guard_; }
   Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit()}; }
 
  private:
-  NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit);
+  NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env, Stores stores,
+           Executor& executor, LogWriter::Exit exit);
 
   const std::string directory_;
+  const std::shared_ptr<FileGuard> guard_;
+  const std::unique_ptr<rocksdb::Env> env_;
   const Stores stores_;
   std::vector<DiskRoom> rooms_;  // by volume
   mutable Mutex mutex_;
-  DiskUse fullest_ TROUPE_GUARDED_BY(mutex_);
+  DiskReport report_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;
   std::unique_ptr<LogWriter> writer_;
   const std::unique_ptr<SpaceReclaimer> reclaimer_;

@@ -275,6 +275,8 @@ absl::Status Compactor::CompactDeleted(const std::vector<DeletedRange>& ranges) 
   return status;
 }
 
+absl::Status Compactor::Compact(const DeletedRange& range) { return CompactRange(db_, range); }
+
 absl::Status Compactor::CompactIfSlow(const DeletedRange& range) {
   DeletedRanges still_slow;
   CheckedScanOptions options = kEstimate;

@@ -44,6 +44,8 @@ class Compactor {
   std::vector<DeletedRange> TakeUnread(DeletedRanges& ranges) const;
   // Rewrites the tables that still hold rows of these ranges, regardless of the budget.
   absl::Status CompactDeleted(const std::vector<DeletedRange>& ranges);
+  // Regardless of the budget.
+  absl::Status Compact(const DeletedRange& range);
   // Compacts the range if its tombstones still slow down a scan, regardless of the budget.
   absl::Status CompactIfSlow(const DeletedRange& range);
 

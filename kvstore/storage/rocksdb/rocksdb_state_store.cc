@@ -313,7 +313,7 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
     type.write(state, *layout, change, writer);
     const ImportWriter::Rows& rows = writer.Sorted();
     if (rows.empty()) continue;
-    paths.push_back(absl::StrCat(directory_, kImport, state.value(), "-", std::string(1, type.kind)));
+    paths.push_back(absl::StrCat(directory_, kImport, state.value(), "-", std::string(1, type.kind), ".sst"));
     if (status.ok()) status = WriteTable(paths.back(), rows);
   }
   if (paths.empty()) return absl::OkStatus();

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/directory/held_file.h"
 #include "kvstore/storage/rocksdb/log_framing.h"
 #include "kvstore/storage/rocksdb/rocksdb_private_files.h"
 
@@ -108,6 +109,7 @@ rocksdb::Options StrictOptions() {
   options.track_and_verify_wals_in_manifest = true;
   options.recycle_log_file_num = 0;
   options.paranoid_checks = true;
+  options.max_manifest_file_size = HeldFile::kMaxMirrorBytes / 2;
 
   // These are the defaults of RocksDB 7.8, which later versions have changed.
   rocksdb::BlockBasedTableOptions table = PortableTableOptions();

@@ -28,6 +28,7 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
       erased_logs_(*stores.erased_logs),
       dropped_states_(*stores.dropped_states),
       slow_ranges_(*stores.slow_ranges),
+      dead_ranges_(*stores.state_db),
       // A flush of the log store preallocates a new write-ahead log while the old one still exists.
       logs_(*stores.log_db,
             [this, &logs = *stores.log_db] {
@@ -56,6 +57,10 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
       // The compaction of a range has no budget, so a full pass does the work.
       reclaim |= logs_.TakeUnread(erased_logs_).size() + states_.TakeUnread(dropped_states_).size() > 0;
     }
+  }
+  for (const DeletedRange& dead : dead_ranges_.Tick()) {
+    if (automatic) status.Update(states_.Compact(dead));
+    reclaim |= !automatic;
   }
   if (reclaim || (!automatic && logs_.has_backlog())) status.Update(logs_.CompactIfMostlyDeleted());
   if (reclaim) {

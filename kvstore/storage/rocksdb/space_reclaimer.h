@@ -5,8 +5,8 @@
 // logs up to what was flushed (Store::LookAtDisk). The next pass compacts the log store, which also replaces its
 // write-ahead log.
 //
-// On a disk with enough space, only the key ranges of erased replicas are compacted, and those in which scans have
-// stepped over many deleted rows.
+// On a disk with enough space, only the key ranges of erased replicas are compacted, those in which scans have
+// stepped over many deleted rows, and those that are mostly dead (dead_range_finder.h).
 //
 // An erased replica's space returns about 3 s after the last erasure, or every 20 s during a rebalance. An earlier
 // snapshot transfer or listing delays that until it ends.
@@ -20,6 +20,7 @@
 #include "absl/status/status.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/reclaim_policy.h"
+#include "kvstore/storage/rocksdb/dead_range_finder.h"
 #include "kvstore/storage/rocksdb/rocksdb_compactor.h"
 #include "kvstore/storage/rocksdb/rocksdb_stores.h"
 
@@ -50,6 +51,7 @@ class SpaceReclaimer {
   DeletedRanges& erased_logs_;
   DeletedRanges& dropped_states_;
   DeletedRanges& slow_ranges_;
+  DeadRangeFinder dead_ranges_;
   int64_t ticks_before_slow_ranges_ = 0;
   Compactor logs_;
   Compactor states_;

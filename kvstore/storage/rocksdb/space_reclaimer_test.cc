@@ -109,6 +109,20 @@ class SpaceReclaimerTest : public StoresFixture {
   std::optional<SpaceReclaimer> reclaimer_;
 };
 
+TEST_F(SpaceReclaimerTest, OnALargeDiskOnlyMostlyDeadTablesAreRewritten) {
+  capacity_ = 100'000 * kMiB;
+  Tick(1, DiskRoom::kEnough);
+  for (int i = 0; i < kKeys; ++i) Put(i);
+  ASSERT_TRUE(stores_.states->Flush().ok());
+  DeleteEvery(3);
+  const uint64_t before = Used();
+  Tick(1000, DiskRoom::kEnough);
+  EXPECT_EQ(Used(), before);
+  for (int i = 0; i < kKeys; ++i) Apply({.writes = {{Key(i), "small", 3}}, .applied = At(3)});
+  Tick(DeadRangeFinder::kMinPauseTicks, DiskRoom::kEnough);
+  EXPECT_LT(Used(), kMiB);
+}
+
 TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
   const auto slow_scans = [this] {
     const ScanRequest scan{.prefix = "{q}", .max_entries = 10, .max_bytes = kMiB};

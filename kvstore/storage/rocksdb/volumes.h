@@ -10,13 +10,9 @@
 
 namespace troupe {
 
-// Measures the volume of each of the three directories. What a store has yet to write is pending on its own volume
-// only. May block.
-std::vector<DiskUse> MeasureVolumes(const std::string& directory, uint64_t pending_log_bytes = 0,
-                                    uint64_t pending_state_bytes = 0);
-
-// The volume with the smallest share of free space. All zeros if none could be measured.
-DiskUse FullestVolume(const std::vector<DiskUse>& volumes);
+// Measures each volume once. What a store has yet to write is pending on its own volume only. May block.
+std::vector<Volume> MeasureVolumes(const std::string& directory, uint64_t pending_log_bytes = 0,
+                                   uint64_t pending_state_bytes = 0);
 
 }  // namespace troupe
 

@@ -97,7 +97,7 @@ class PrometheusTest(tls_cluster.TlsTest):
                     if alert["state"] == "firing"}
 
         node.wait_until("all three are scraped", lambda: value("sum(up)") == 3 and value("sum(troupe_raft_leaders)") == 64)
-        node.wait_until("all is quiet", lambda: firing() <= {"TroupeDiskLow"})  # that one depends on this machine
+        node.wait_until("all is quiet", lambda: firing() <= {"TroupeDiskLow", "TroupeVolumeNearReserve"})  # this machine's
         with open(self.cert_file("n2.crt"), "w") as certificate:
             certificate.write("not a certificate")
         node.wait_until("the failed reload is noticed", lambda: "TroupeTlsReloadFailed" in firing())

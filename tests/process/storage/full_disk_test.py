@@ -169,6 +169,15 @@ class DeleteOnFullDiskTest(node.NodeTest):
             error = n1.kv.Set.future(kv_pb2.SetRequest(key=b"k", value=b"v"), timeout=node.DEADLINE).exception()
             return error.details() if error else ""
 
+        def warnings():
+            return str(n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).warnings)
+
+        disk.fill(leave=100 << 20)
+        node.wait_until("status warns", lambda: re.search(r"running out of space \(\S+/log has \d+ MiB free", warnings()))
+        self.assertEqual((problems(), refusal()), ("", ""))
+        reserve = 'troupe_disk_volume_reserve_bytes{directory="%s/log"}' % n1.data_dir
+        self.assertEqual(n1.metric(re.escape(reserve)), 64 << 20)
+        disk.make_room()
         disk.fill(leave=24 << 20)
         node.wait_until("status reports it", lambda: "the disk of node n1 is nearly full" in problems())
         node.wait_until("writes are rejected", lambda: FULL in refusal())

@@ -75,6 +75,20 @@ class ReclaimTest(node.NodeTest):
         self.delete(self.keys)
         self.assert_recovers(free=220 * MIB, keys=0)
 
+    def test_deleted_values_free_their_space_though_the_disk_is_not_full(self):
+        self.start(size=2048 * MIB)
+        for i in range(200):
+            self.keys += self.write([{"key": b"%d" % i, "value": os.urandom(1_000_000)}])
+
+        def state_bytes():
+            usage = subprocess.run(["du", "-sb", self.disks[0].seen_at + "/data/state"], capture_output=True)
+            return int(usage.stdout.split()[0])
+
+        self.assertGreater(state_bytes(), 100 * MIB)
+        self.delete(self.keys[5:])
+        node.wait_until("the state has shrunk", lambda: state_bytes() < 15 * MIB, 120)
+        self.assertEqual(self.count(), 5)
+
     def test_a_slow_reader_keeps_its_snapshot_on_a_full_disk(self):
         self.start()
         for batch in range(40):

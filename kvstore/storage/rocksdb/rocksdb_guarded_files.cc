@@ -1,0 +1,236 @@
+#include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
+
+#include <fcntl.h>
+#include <rocksdb/file_system.h>
+
+#include <cerrno>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb/rocksdb_private_files.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
+
+namespace troupe {
+namespace {
+
+using rocksdb::FileOptions;
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+using rocksdb::Slice;
+
+IOStatus ToIoStatus(const absl::Status& status, const std::string& path) {
+  if (status.ok()) return IOStatus::OK();
+  const std::string cause(status.message());
+  if (absl::IsNotFound(status)) return IOStatus::PathNotFound(path, cause);
+  if (absl::IsDataLoss(status)) return IOStatus::Corruption(path, cause);
+  if (status != file::ErrnoStatus(ENOSPC)) return IOStatus::IOError(path, cause);
+  IOStatus full = IOStatus::NoSpace(path, cause);
+  full.SetRetryable(true);  // RocksDB then resumes by itself
+  return full;
+}
+
+// A held file, with RocksDB's types.
+struct FileHandle {
+  IOStatus StatusOfCall(int result) const {
+    return result == 0 ? IOStatus::OK() : ToIoStatus(file::ErrnoStatus(errno), path);
+  }
+  IOStatus Read(uint64_t offset, size_t length, Slice* result, char* scratch) const {
+    const absl::StatusOr<size_t> count = file->Read(offset, {scratch, length});
+    *result = Slice(scratch, count.value_or(0));
+    return ToIoStatus(count.status(), path);
+  }
+  IOStatus Write(uint64_t offset, const Slice& bytes) const {
+    return ToIoStatus(file->Write(offset, View(bytes)), path);
+  }
+  IOStatus Sync() const { return StatusOfCall(fdatasync(file->descriptor())); }
+
+  std::string path;
+  std::shared_ptr<HeldFile> file;
+};
+
+class GuardedWritableFile final : public rocksdb::FSWritableFile {
+ public:
+  GuardedWritableFile(FileHandle handle, const FileOptions& options)
+      : FSWritableFile(options), handle_(std::move(handle)), may_preallocate_(options.allow_fallocate) {}
+  ~GuardedWritableFile() override { Seal(); }
+
+  using FSWritableFile::Append;
+  IOStatus Append(const Slice& bytes, const IOOptions&, IODebugContext*) override {
+    return handle_.Write(handle_.file->size(), bytes);
+  }
+  uint64_t GetFileSize(const IOOptions&, IODebugContext*) override { return handle_.file->size(); }
+  IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
+  IOStatus Sync(const IOOptions&, IODebugContext*) override { return handle_.Sync(); }
+  bool IsSyncThreadSafe() const override { return true; }
+  // Only a hint. The next Sync reports a failed write.
+  IOStatus RangeSync(uint64_t offset, uint64_t length, const IOOptions&, IODebugContext*) override {
+    sync_file_range(descriptor(), static_cast<off_t>(offset), static_cast<off_t>(length), SYNC_FILE_RANGE_WRITE);
+    return IOStatus::OK();
+  }
+  IOStatus Allocate(uint64_t offset, uint64_t length, const IOOptions&, IODebugContext*) override {
+    if (!may_preallocate_) return IOStatus::OK();
+    preallocated_ = true;
+    return handle_.StatusOfCall(
+        fallocate(descriptor(), FALLOC_FL_KEEP_SIZE, static_cast<off_t>(offset), static_cast<off_t>(length)));
+  }
+  IOStatus Close(const IOOptions&, IODebugContext*) override {
+    Seal();
+    return IOStatus::OK();
+  }
+
+ private:
+  int descriptor() const { return handle_.file->descriptor(); }
+  void Seal() {
+    if (std::exchange(preallocated_, false)) handle_.file->FreePreallocatedSpace();
+    handle_.file->Seal();
+  }
+
+  const FileHandle handle_;
+  const bool may_preallocate_;
+  bool preallocated_ = false;
+};
+
+class GuardedRandomRWFile final : public rocksdb::FSRandomRWFile {
+ public:
+  explicit GuardedRandomRWFile(FileHandle handle) : handle_(std::move(handle)) {}
+
+  IOStatus Write(uint64_t offset, const Slice& bytes, const IOOptions&, IODebugContext*) override {
+    return handle_.Write(offset, bytes);
+  }
+  IOStatus Read(uint64_t offset, size_t length, const IOOptions&, Slice* result, char* scratch,
+                IODebugContext*) const override {
+    return handle_.Read(offset, length, result, scratch);
+  }
+  IOStatus Flush(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
+  IOStatus Sync(const IOOptions&, IODebugContext*) override { return handle_.Sync(); }
+  IOStatus Close(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
+
+ private:
+  const FileHandle handle_;
+};
+
+// Reads a table that is not at its path.
+class DisplacedTable final : public rocksdb::FSRandomAccessFile {
+ public:
+  explicit DisplacedTable(FileHandle handle) : handle_(std::move(handle)) {}
+
+  IOStatus Read(uint64_t offset, size_t length, const IOOptions&, Slice* result, char* scratch,
+                IODebugContext*) const override {
+    return handle_.Read(offset, length, result, scratch);
+  }
+
+ private:
+  const FileHandle handle_;
+};
+
+class GuardedDirectory final : public rocksdb::FSDirectory {
+ public:
+  GuardedDirectory(HeldDirectories& directories, std::string path)
+      : directories_(directories), path_(std::move(path)) {}
+
+  IOStatus Fsync(const IOOptions&, IODebugContext*) override { return ToIoStatus(directories_.Sync(path_), path_); }
+  IOStatus Close(const IOOptions&, IODebugContext*) override { return IOStatus::OK(); }
+
+ private:
+  HeldDirectories& directories_;
+  const std::string path_;
+};
+
+class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit GuardedFileSystem(std::shared_ptr<FileGuard> guard)
+      : FileSystemWrapper(PrivateFilesEnv().GetFileSystem()), guard_(std::move(guard)) {}
+
+  const char* Name() const override { return "GuardedFileSystem"; }
+
+  IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
+                           std::unique_ptr<rocksdb::FSWritableFile>* result, IODebugContext*) override {
+    const auto file = guard_->Open(path, HeldFile::Access::kAppend);
+    if (file.ok()) *result = std::make_unique<GuardedWritableFile>(FileHandle{path, *file}, options);
+    return ToIoStatus(file.status(), path);
+  }
+  IOStatus NewRandomRWFile(const std::string& path, const FileOptions&,
+                           std::unique_ptr<rocksdb::FSRandomRWFile>* result, IODebugContext*) override {
+    const auto file = guard_->Open(path, HeldFile::Access::kUpdate);
+    if (file.ok()) *result = std::make_unique<GuardedRandomRWFile>(FileHandle{path, *file});
+    return ToIoStatus(file.status(), path);
+  }
+  // RocksDB reopens a file only to sync it, or to free preallocated space.
+  IOStatus ReopenWritableFile(const std::string& path, const FileOptions& options,
+                              std::unique_ptr<rocksdb::FSWritableFile>* result, IODebugContext* debug) override {
+    return target()->ReopenWritableFile(guard_->Resolve(path), options, result, debug);
+  }
+  IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile>* result, IODebugContext* debug) override {
+    const std::shared_ptr<HeldFile> file = guard_->Find(path);
+    if (file == nullptr) return target()->NewRandomAccessFile(path, options, result, debug);
+    if (file->FindDamage(path).has_value() || !target()->NewRandomAccessFile(path, options, result, debug).ok()) {
+      *result = std::make_unique<DisplacedTable>(FileHandle{path, file});
+    }
+    return IOStatus::OK();
+  }
+  IOStatus NewDirectory(const std::string& path, const IOOptions&, std::unique_ptr<rocksdb::FSDirectory>* result,
+                        IODebugContext*) override {
+    *result = std::make_unique<GuardedDirectory>(guard_->directories(), path);
+    return IOStatus::OK();
+  }
+  IOStatus GetChildren(const std::string& path, const IOOptions& options, std::vector<std::string>* names,
+                       IODebugContext* debug) override {
+    return target()->GetChildren(guard_->directories().Resolve(path), options, names, debug);
+  }
+  IOStatus GetFileSize(const std::string& path, const IOOptions& options, uint64_t* size,
+                       IODebugContext* debug) override {
+    const std::shared_ptr<HeldFile> file = guard_->Find(path);
+    if (file == nullptr) return target()->GetFileSize(path, options, size, debug);
+    *size = file->size();
+    return IOStatus::OK();
+  }
+  IOStatus DeleteFile(const std::string& path, const IOOptions&, IODebugContext*) override {
+    return ToIoStatus(guard_->Delete(path), path);
+  }
+  IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions&, IODebugContext*) override {
+    return ToIoStatus(guard_->Rename(from, to), from);
+  }
+  IOStatus LinkFile(const std::string& from, const std::string& to, const IOOptions&, IODebugContext*) override {
+    // RocksDB then copies the file, and meets any other error again.
+    return guard_->Link(from, to).ok() ? IOStatus::OK() : IOStatus::NotSupported("link", from);
+  }
+
+ private:
+  const std::shared_ptr<FileGuard> guard_;
+};
+
+}  // namespace
+
+std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard) {
+  return rocksdb::NewCompositeEnv(std::make_shared<GuardedFileSystem>(std::move(guard)));
+}
+
+// RocksDB reports what cannot be read, and creates a missing directory.
+void GuardExistingTables(FileGuard& guard, const std::string& directory) {
+  std::vector<std::string> names;
+  std::ignore = PrivateFilesEnv().GetChildren(directory, &names);
+  for (const std::string& name : names) {
+    if (IsNumbered(name, ".sst"))
+      guard.Open(absl::StrCat(directory, "/", name), HeldFile::Access::kSealed).IgnoreError();
+  }
+}
+
+void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db) {
+  rocksdb::FlushOptions options;
+  options.allow_write_stall = true;  // otherwise it may wait for a compaction
+  for (const auto& [path, file] : guard.List()) {
+    if (!path.starts_with(db.GetName() + "/") || !path.ends_with(".log") || !file->FindDamage(path).has_value())
+      continue;
+    if (!db.Flush(options).ok()) return;
+    // RocksDB deletes it only a moment later.
+    uint64_t oldest_needed = 0;
+    std::ignore = db.GetIntProperty(rocksdb::DB::Properties::kMinLogNumberToKeep, &oldest_needed);
+    if (std::stoull(path.substr(path.rfind('/') + 1)) < oldest_needed) file->Release(absl::OkStatus).IgnoreError();
+  }
+}
+
+}  // namespace troupe

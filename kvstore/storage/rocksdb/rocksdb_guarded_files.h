@@ -1,0 +1,27 @@
+// Lets RocksDB keep its files through a FileGuard (kvstore/directory/file_guard.h). It then goes on reading and writing
+// a file that was deleted or replaced, both before and after the guard has rewritten it.
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_GUARDED_FILES_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_GUARDED_FILES_H_
+
+#include <rocksdb/db.h>
+#include <rocksdb/env.h>
+
+#include <memory>
+#include <string>
+
+#include "kvstore/directory/file_guard.h"
+
+namespace troupe {
+
+std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard);
+
+// Call it before the store in `directory` is opened, which writes all its other files anew.
+void GuardExistingTables(FileGuard& guard, const std::string& directory);
+
+// A truncated write-ahead log cannot be rewritten, but the memtables have its rows. This flushes them, after which the
+// store no longer needs the file.
+void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_GUARDED_FILES_H_

@@ -8,10 +8,15 @@ import node
 import scale_cluster
 
 # A command stands between backticks, or between a colon and the end of its clause.
-COMMAND = re.compile(r"(?:`|: )(troupe(?:-node)? [^`;]+)")
+COMMAND = re.compile(r"(?:`|: )(troupe(?:-node)? [^`;\n]+)")
 # Replicas are compared once a minute, and some reports expire 30 s after their cause.
 BEGINS_WITHIN = 60 + node.DEADLINE
 ENDS_WITHIN = 30 + node.DEADLINE
+
+
+def words_of(command, placeholders):
+    """The words of a printed command, with values for placeholders such as NODE."""
+    return [re.sub(r"([A-Z_]{2,})(\.\.\.)?", lambda match: placeholders[match[1]], word) for word in command.split()]
 
 
 class RemedyTest(scale_cluster.ScaleTest):
@@ -31,6 +36,7 @@ class RemedyTest(scale_cluster.ScaleTest):
             stdin=subprocess.DEVNULL,
             capture_output=True,
             text=True,
+            cwd=self.directory,
             env=node.clean_environment(),
             timeout=scale_cluster.MOVES_DEADLINE,
         )
@@ -54,9 +60,8 @@ class RemedyTest(scale_cluster.ScaleTest):
         node.wait_until(f"status no longer prints: {line}", lambda: not printed(), ENDS_WITHIN)
 
     def take_command(self, index=0, **placeholders):
-        """The words of the remedy's next command, with values for placeholders such as NODE."""
-        words = self._commands.pop(index).split()
-        return [re.sub(r"([A-Z_]{2,})(\.\.\.)?", lambda match: placeholders[match[1]], word) for word in words]
+        """The words of the remedy's next command."""
+        return words_of(self._commands.pop(index), placeholders)
 
     def follow(self, index=0, via=None, codes=(0,), **placeholders):
         return self.execute(self.take_command(index, **placeholders), via, codes)

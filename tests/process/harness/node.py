@@ -182,10 +182,11 @@ class Node:
             self._await_ready()
         return self
 
-    def hold_syncs(self):
+    def hold_syncs(self, flush=True):
         """Holds the node's syncs until they are released: nothing reaches the disk, so no write is answered."""
         # What was written before is synced first. Otherwise it would be held, too, and hold up all that comes later.
-        self.kv.Delete(kv_pb2.DeleteRequest(key=b"no such key"), timeout=DEADLINE)
+        if flush:
+            self.kv.Delete(kv_pb2.DeleteRequest(key=b"no such key"), timeout=DEADLINE)
         open(self._hold, "w").close()
 
     def release_syncs(self):

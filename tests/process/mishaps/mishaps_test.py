@@ -1,0 +1,157 @@
+"""Operators' mistakes and failures of the environment. After each, one of two things must hold:
+
+1. Keys, a lock, a watch, a job and a topic work, and everything acknowledged survives a restart of all nodes.
+2. Within a minute, `status` names the cause, and a metric behind a shipped alert shows it. Following the printed remedy
+   leads to 1, or states what was lost.
+
+Of a node that cannot start, `status` knows only that it is down. The node's own error must then say why.
+outcomes.py explains a row's fields. A link leads to a report of the same mishap in etcd or Consul.
+"""
+
+import os
+
+import claims
+import node
+import outcomes
+from outcomes import Row
+from steps import (
+    add_node_in_place_of, change_address, fill_volume, follow, free_volume, freeze, hang_disks, kill, kill_worker,
+    leak_connections, loses_locks, loses_recent_writes, mount_volume, refuses_writes, release_disks, restart, rewrites,
+    run, serves_no_data, sh, start, start_fails, start_worker, status_says, stop, stranger_fails, swap_addresses, told,
+)
+
+ALL = "n1 n2 n3"
+N3_IS_DOWN = r"n3\b.* (is dead|has left|is missing)"
+JUMPING_CLOCK = node.clean_environment(LD_PRELOAD=os.path.join(node.RUNFILES, "tests/process/libjumping_clock.so"))
+
+REINITIALIZE_N3 = [start_fails("n3", "--reinitialize"), start("n3", "--reinitialize")]
+RESTORE_INTO_A_NEW_CLUSTER = [
+    told("restore"), kill(ALL), sh("mkdir old; mv n? old"), start("n1", join=False), start("n2 n3"),
+    run("troupe restore saved"), loses_locks("(?i)lease"),
+]
+
+TABLE = [
+    # Files change under a running node.
+    Row("cleanup_job_deletes_logs", [sh("find n? -name '*.log' -delete"), rewrites(ALL)], quick=True),
+    Row("logrotate_truncates_logs", [sh("truncate -s0 n?/log/*.log"), rewrites(ALL)]),
+    Row("logrotate_renames_log", [sh("for f in n3/log/*.log; do mv $f $f.1; touch $f; done"), rewrites("n3")]),
+    Row("files_replaced_by_copies", [sh("cp -a n3 copy; rm -r n3; mv copy n3"), rewrites("n3")]),
+    Row("manifests_deleted", [sh("rm n?/*/MANIFEST-*"), rewrites(ALL)]),
+    Row("manifest_truncated", [sh("truncate -s10 n3/*/MANIFEST-*"), rewrites("n3")]),
+    Row("current_files_deleted", [sh("rm n?/*/CURRENT"), rewrites(ALL)]),
+    Row("identity_files_deleted", [sh("rm n?/{NODE,STORE,log.mark}"), rewrites(ALL)]),
+    Row("node_file_overwritten", [sh("cp n1/NODE n3/NODE"), rewrites("n3")]),
+    Row("one_directory_deleted", [sh("rm -r n3"), rewrites("n3")]),
+    Row("text_logs_deleted", [sh("rm n?/*/LOG")]),
+    # https://github.com/etcd-io/etcd/issues/13521
+    Row("all_directories_deleted", [sh("rm -r n?"), rewrites(ALL)], given=[restart(ALL)]),
+    Row("tables_deleted", [sh("rm n?/state/*.sst"), rewrites(ALL)], given=[restart(ALL)]),
+    Row("table_truncated", [sh("truncate -s100 n3/state/*.sst")], given=[restart("n3")],
+        cause=r"n3\b.*\.sst",
+        remedy=[follow("troupe backup", DIR="saved"), told("--reinitialize"), restart("n3", "--reinitialize")]),
+    Row("directories_become_files", [sh("rm -r n?; touch n1 n2 n3")],
+        cause=r"(?s)(cannot rewrite.*){3}",
+        remedy=[refuses_writes(ALL), follow("troupe backup", DIR="saved"), *RESTORE_INTO_A_NEW_CLUSTER]),
+
+    # Files change while a node is down.
+    Row("state_deleted", [kill("n3"), sh("rm -r n3/state"), start("n3")]),
+    # https://github.com/etcd-io/etcd/issues/10254
+    Row("disk_replaced", [kill("n3"), sh("rm -r n3"), start("n3")]),
+    # https://github.com/etcd-io/etcd/issues/4012
+    Row("log_ends_in_zeros", [kill("n3"), sh("truncate -s+4M n3/log/*.log"), start("n3")]),
+    # https://github.com/etcd-io/etcd/issues/11220
+    Row("log_corrupted", [kill("n3"), sh("echo junk | dd of=$(ls n3/log/*.log) bs=1 seek=999 conv=notrunc")],
+        cause=N3_IS_DOWN, remedy=REINITIALIZE_N3),
+    # https://github.com/etcd-io/etcd/issues/15699
+    Row("log_deleted_after_a_crash", [kill("n3"), sh("rm n3/log/*.log")], cause=N3_IS_DOWN, remedy=REINITIALIZE_N3),
+    # https://github.com/hashicorp/consul/issues/3489
+    Row("node_file_empty", [kill("n3"), sh("truncate -s0 n3/NODE")], cause=N3_IS_DOWN, remedy=REINITIALIZE_N3),
+    Row("log_volume_not_mounted", [kill("n3"), sh("mv n3/log volume; mkdir n3/log")],
+        cause=N3_IS_DOWN, remedy=[start_fails("n3", "mount"), sh("mv -T volume n3/log"), start("n3")]),
+    # https://github.com/etcd-io/etcd/issues/13509
+    Row("directory_rolled_back", [kill("n3"), sh("rm -r n3; mv old n3")], given=[sh("cp -a n3 old"), restart("n3")],
+        cause=N3_IS_DOWN,
+        remedy=[start_fails("n3", "rolled back"), told("empty --data-dir"), sh("mv n3 old"), start("n3")]),
+    Row("all_logs_deleted_after_a_stop", [stop(ALL), sh("rm n?/log/*.log")],
+        cause="no node answers", alert="TroupeNodeDown",
+        remedy=[start_fails(ALL, "troupe-node recover"), run("troupe-node recover --allow-data-loss --yes n1 n2 n3"),
+                loses_recent_writes("at risk"), loses_locks("leases are revoked"), start(ALL)]),
+
+    # A node starts with the wrong settings.
+    Row("first_node_bootstraps_again", [kill("n1"), sh("mv n1 volume"), start("n1", join=False),
+                                        status_says("another cluster", via="n1"), serves_no_data("n1")],
+        cause=r"another cluster.*\bn1\b", remedy=[told("--join"), stop("n1"), sh("mv n1 wrong"), start("n1")]),
+    Row("two_volumes_not_mounted", [kill("n1 n3"), sh("mkdir volumes; mv n1 n3 volumes"),
+                                    start("n1 n3", await_ready=False)],
+        cause="has no shard map yet|has changed its data directory",
+        remedy=[told("previous.* directory"), stop("n1 n3"), sh("rm -r n1 n3; mv volumes/* ."), start("n1 n3")]),
+    Row("join_forgotten", [restart(ALL, join=False)]),
+    Row("started_twice", [stranger_fails("n3", "n3", "is in use by")]),
+    # https://github.com/hashicorp/consul/issues/13037
+    Row("machine_cloned", [sh("cp -a n3 clone"), stranger_fails("n3", "clone", "was copied|is a copy")]),
+    # https://github.com/hashicorp/consul/issues/841
+    Row("host_renamed", [stop("n3"), stranger_fails("renamed", "n3", "belongs to node n3")],
+        cause=N3_IS_DOWN, remedy=[told("--name"), start("n3")]),
+    # https://github.com/hashicorp/consul/issues/1580
+    Row("all_addresses_change", [kill(ALL), change_address(ALL), start(ALL)]),
+    Row("addresses_swapped", [kill("n1 n3"), swap_addresses("n1", "n3"), start("n1 n3")]),
+    # https://github.com/hashicorp/consul/issues/2142
+    Row("wrong_address_advertised", [restart("n3", "--advertise=" + node.lasting_address())]),
+    Row("two_wrong_addresses_advertised", [restart(n, "--advertise=" + node.lasting_address()) for n in ("n1", "n3")],
+        cause="advertise|cannot reach each other", remedy=[told("advertise|network"), restart("n1 n3")]),
+
+    # Nodes fail.
+    # https://github.com/hashicorp/consul/issues/1958
+    Row("shut_down_for_the_night", [stop(ALL), start("n3 n2 n1")]),
+    Row("node_crashes", [kill("n3")], quick=True,
+        cause=N3_IS_DOWN, alert="TroupeMembersMissing", remedy=[told("start"), start("n3")]),
+    Row("node_left_stopped", [stop("n3")],
+        cause=N3_IS_DOWN, alert="TroupeNodeDown", remedy=[told("start"), start("n3")]),
+    Row("node_hangs", [freeze("n3")],
+        cause=N3_IS_DOWN, alert="TroupeMembersMissing", remedy=[told("kill|restart"), kill("n3"), start("n3")]),
+    Row("host_lost", [kill("n3")],
+        cause=N3_IS_DOWN, alert="TroupeUnderReplicated",
+        remedy=[told("add a node"), add_node_in_place_of("n3"), follow("troupe decommission n3")]),
+    Row("quorum_lost", [kill("n1 n3"), sh("rm -r n1 n3")],
+        cause="map group",
+        remedy=[stop("n2"), follow("troupe-node recover", "--yes", DIR="n2"),
+                loses_recent_writes("at risk"), loses_locks("leases are revoked"), start("n2 n1 n3")]),
+
+    # The host fails a node.
+    Row("log_volume_fills", [fill_volume("n3")], given=[mount_volume("n3", "log")],
+        cause="n3 is nearly full", remedy=[told("free space"), free_volume("n3")]),
+    # https://github.com/etcd-io/etcd/issues/3068
+    Row("one_disk_fills", [fill_volume("n3", leave=1 << 20)], given=[mount_volume("n3")],
+        cause="n3 is nearly full", remedy=[told("remove other files"), free_volume("n3")]),
+    Row("all_disks_fill", [fill_volume(ALL)], given=[mount_volume(ALL)],
+        cause="is nearly full", alert="TroupeDiskLow", remedy=[told("free space"), free_volume(ALL)]),
+    # https://github.com/etcd-io/etcd/issues/15247
+    Row("one_disk_hangs", [hang_disks("n1")], given=[restart("n1", slow_disk=True)],
+        cause="disk of node n1|on n1 cannot commit", remedy=[told("disk"), release_disks("n1")]),
+    Row("all_disks_hang", [hang_disks(ALL)], given=[restart(ALL, slow_disk=True)],
+        cause="complete no writes", alert="TroupeShardStalled", remedy=[told("disks"), release_disks(ALL)]),
+    # https://github.com/etcd-io/etcd/issues/12291
+    Row("clocks_jump", [restart(ALL, env=JUMPING_CLOCK)]),
+    # https://github.com/hashicorp/consul/issues/907
+    Row("client_leaks_connections", [leak_connections("n3", 600)], given=[restart("n3", descriptors=512)]),
+
+    # A deployment of workers goes wrong.
+    Row("no_worker_left", [kill_worker(), run("troupe tell mail:a send")], given=[start_worker("pass")],
+        cause="has no worker", alert="TroupeBacklogWithoutWorker", remedy=[told("start"), start_worker("pass")]),
+    Row("handler_fails", [start_worker("1 / 0"), run("troupe tell mail:a send")],
+        cause="dead letter", alert="TroupeDeadLettersStored",
+        remedy=[follow("troupe actor dead-letters"), kill_worker(), start_worker("pass"),
+                follow("troupe actor replay")]),
+    Row("actor_type_misspelled", [start_worker("ctx.send('mial:b', 'send')"), run("troupe tell mail:a send")],
+        cause="blocked inbox", alert="TroupeInboxesBlocked", remedy=[follow("troupe actor skip", ID="a")]),
+]
+
+
+class MishapTest(outcomes.OutcomeTest):
+    pass
+
+
+MishapTest.add_cases(TABLE)
+
+if __name__ == "__main__":
+    claims.main()

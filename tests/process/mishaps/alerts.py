@@ -29,6 +29,9 @@ def evaluate(expression, series):
     if match := re.fullmatch(r"(.+) (>|<|==) ([\d.]+)", expression):
         compare, limit = COMPARISONS[match[2]], float(match[3])
         return {labels: value for labels, value in evaluate(match[1], series).items() if compare(value, limit)}
+    if match := re.fullmatch(r"(\w+) < (\d+) \* (\w+)", expression):
+        left, right = evaluate(match[1], series), evaluate(match[3], series)
+        return {labels: value for labels, value in left.items() if value < int(match[2]) * right[labels]}
     if match := re.fullmatch(r"(\w+) / (\w+)", expression):
         left, right = evaluate(match[1], series), evaluate(match[2], series)
         return {labels: left[labels] / right[labels] for labels in left}

@@ -25,17 +25,14 @@ N3_IS_DOWN = r"n3\b.* (is dead|has left|is missing)"
 JUMPING_CLOCK = node.clean_environment(LD_PRELOAD=os.path.join(node.RUNFILES, "tests/process/libjumping_clock.so"))
 
 REINITIALIZE_N3 = [start_fails("n3", "--reinitialize"), start("n3", "--reinitialize")]
-RESTORE_INTO_A_NEW_CLUSTER = [
-    told("restore"), kill(ALL), sh("mkdir old; mv n? old"), start("n1", join=False), start("n2 n3"),
-    run("troupe restore saved"), loses_locks("(?i)lease"),
-]
+BACK_UP = follow("troupe backup", DIR="saved")
 
 TABLE = [
     # Files change under a running node.
     Row("cleanup_job_deletes_logs", [sh("find n? -name '*.log' -delete"), rewrites(ALL)], quick=True),
     Row("logrotate_truncates_logs", [sh("truncate -s0 n?/log/*.log"), rewrites(ALL)]),
     Row("logrotate_renames_log", [sh("for f in n3/log/*.log; do mv $f $f.1; touch $f; done"), rewrites("n3")]),
-    Row("files_replaced_by_copies", [sh("cp -a n3 copy; rm -r n3; mv copy n3"), rewrites("n3")]),
+    Row("files_replaced_by_copies", [sh("for f in n3/*/*; do cp $f copy; mv copy $f; done"), rewrites("n3")]),
     Row("manifests_deleted", [sh("rm n?/*/MANIFEST-*"), rewrites(ALL)]),
     Row("manifest_truncated", [sh("truncate -s10 n3/*/MANIFEST-*"), rewrites("n3")]),
     Row("current_files_deleted", [sh("rm n?/*/CURRENT"), rewrites(ALL)]),
@@ -47,11 +44,20 @@ TABLE = [
     Row("all_directories_deleted", [sh("rm -r n?"), rewrites(ALL)], given=[restart(ALL)]),
     Row("tables_deleted", [sh("rm n?/state/*.sst"), rewrites(ALL)], given=[restart(ALL)]),
     Row("table_truncated", [sh("truncate -s100 n3/state/*.sst")], given=[restart("n3")],
-        cause=r"n3\b.*\.sst",
-        remedy=[follow("troupe backup", DIR="saved"), told("--reinitialize"), restart("n3", "--reinitialize")]),
+        cause=r"n3 has lost data files.*\.sst was truncated", alert="TroupeDataFilesLost",
+        remedy=[BACK_UP, told("--reinitialize"), restart("n3", "--reinitialize")]),
+    Row("directory_moved", [sh("mv n3 elsewhere")],
+        cause="n3 was moved", alert="TroupeDataFilesLost", remedy=[BACK_UP, told("undo"), sh("mv -T elsewhere n3")]),
+    Row("directory_replaced_by_a_copy", [sh("cp -a n3 copy; rm -r n3; mv copy n3")],
+        cause="another directory is in its place", alert="TroupeDataFilesLost",
+        remedy=[BACK_UP, told("undo"), sh("mv n3 copy"), rewrites("n3")]),
     Row("directories_become_files", [sh("rm -r n?; touch n1 n2 n3")],
-        cause=r"(?s)(cannot rewrite.*){3}",
-        remedy=[refuses_writes(ALL), follow("troupe backup", DIR="saved"), *RESTORE_INTO_A_NEW_CLUSTER]),
+        cause="(?s)(is not a directory.*){3}", alert="TroupeDataFilesLost",
+        remedy=[refuses_writes(ALL), BACK_UP, told("undo"), sh("rm n?"), rewrites(ALL)]),
+    Row("only_the_backup_survives", [sh("rm -r n?; touch n1 n2 n3")],
+        cause="(?s)(is not a directory.*){3}", alert="TroupeDataFilesLost",
+        remedy=[BACK_UP, loses_locks("(?i)lease"), kill(ALL), sh("rm n?"), start("n1", join=False), start("n2 n3"),
+                run("troupe restore saved")]),
 
     # Files change while a node is down.
     Row("state_deleted", [kill("n3"), sh("rm -r n3/state"), start("n3")]),
@@ -83,8 +89,8 @@ TABLE = [
         cause=r"another cluster.*\bn1\b", remedy=[told("--join"), stop("n1"), sh("mv n1 wrong"), start("n1")]),
     Row("two_volumes_not_mounted", [kill("n1 n3"), sh("mkdir volumes; mv n1 n3 volumes"),
                                     start("n1 n3", await_ready=False)],
-        cause="has no shard map yet|has changed its data directory",
-        remedy=[told("previous.* directory"), stop("n1 n3"), sh("rm -r n1 n3; mv volumes/* ."), start("n1 n3")]),
+        cause="has changed its data directory",
+        remedy=[told("previous data directory"), stop("n1 n3"), sh("rm -r n1 n3; mv volumes/* ."), start("n1 n3")]),
     Row("join_forgotten", [restart(ALL, join=False)]),
     Row("started_twice", [stranger_fails("n3", "n3", "is in use by")]),
     # https://github.com/hashicorp/consul/issues/13037
@@ -118,6 +124,8 @@ TABLE = [
                 loses_recent_writes("at risk"), loses_locks("leases are revoked"), start("n2 n1 n3")]),
 
     # The host fails a node.
+    Row("log_volume_runs_low", [fill_volume("n3", leave=24 << 20)], given=[mount_volume("n3", "log")],
+        cause="running out of space", alert="TroupeVolumeNearReserve", remedy=[told("enlarge"), free_volume("n3")]),
     Row("log_volume_fills", [fill_volume("n3")], given=[mount_volume("n3", "log")],
         cause="n3 is nearly full", remedy=[told("free space"), free_volume("n3")]),
     # https://github.com/etcd-io/etcd/issues/3068
@@ -127,7 +135,7 @@ TABLE = [
         cause="is nearly full", alert="TroupeDiskLow", remedy=[told("free space"), free_volume(ALL)]),
     # https://github.com/etcd-io/etcd/issues/15247
     Row("one_disk_hangs", [hang_disks("n1")], given=[restart("n1", slow_disk=True)],
-        cause="disk of node n1|on n1 cannot commit", remedy=[told("disk"), release_disks("n1")]),
+        cause="disk of node n1 hangs", remedy=[told("disk"), release_disks("n1")]),
     Row("all_disks_hang", [hang_disks(ALL)], given=[restart(ALL, slow_disk=True)],
         cause="complete no writes", alert="TroupeShardStalled", remedy=[told("disks"), release_disks(ALL)]),
     # https://github.com/etcd-io/etcd/issues/12291

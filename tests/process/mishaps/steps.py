@@ -198,7 +198,7 @@ def status_says(test, pattern, via="n2"):
 
 @node_step
 def rewrites(test, member):
-    test.await_status(rf"\b{member.name}\b.*rewrote")
+    test.await_status(rf"rewrote.*/{member.name}\b", member.name)
 
 
 @node_step

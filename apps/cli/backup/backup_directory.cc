@@ -22,6 +22,13 @@ absl::Status Failed(const char* doing, const std::string& path, const absl::Stat
   return cause.ok() ? cause : absl::InternalError(absl::StrCat("cannot ", doing, " ", path, ": ", cause.message()));
 }
 
+// Some file systems have no modes, and a backup on them is better than none.
+void MakePrivate(const std::string& path) {
+  namespace fs = std::filesystem;
+  std::error_code ignored;
+  fs::permissions(path, fs::perms::group_all | fs::perms::others_all, fs::perm_options::remove, ignored);
+}
+
 // A BackupReader::Loader.
 absl::Status LoadFromDirectory(const std::string& path, uint64_t max_bytes, const ByteSink& sink) {
   std::error_code error;
@@ -53,7 +60,7 @@ absl::StatusOr<BackupReader> BackupDirectory::OpenToRead(const std::string& path
 absl::StatusOr<std::unique_ptr<BackupDirectory>> BackupDirectory::OpenToWrite(const std::string& path,
                                                                               const std::string& cluster_id) {
   std::error_code error;
-  std::filesystem::create_directories(path, error);
+  if (std::filesystem::create_directories(path, error)) MakePrivate(path);
   if (error) return absl::NotFoundError(absl::StrCat("cannot use ", path, ": ", error.message()));
   std::unique_ptr<BackupDirectory> directory(new BackupDirectory(path));
   // A directory that is not ours is left as it is, without even a LOCK.
@@ -128,13 +135,17 @@ absl::Status BackupDirectory::Commit(const BackupManifest& manifest) {
   const std::string path = PathOf(kBackupManifestName);
   const absl::Status written = file::Replace(path, PathOf(kNewManifest), *text);
   if (!written.ok()) return Failed("write", path, written);
+  RemoveFilesNotIn(manifest);
+  return absl::OkStatus();
+}
+
+void BackupDirectory::RemoveFilesNotIn(const BackupManifest& manifest) {
   const std::set<std::string> listed = ListedFileNames(manifest);
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {
     const std::string name = entry.path().filename();
     if (ChecksumInFileName(name).has_value() && !listed.contains(name)) std::filesystem::remove(entry.path(), error);
   }
-  return absl::OkStatus();
 }
 
 }  // namespace troupe

@@ -37,6 +37,7 @@ class BackupDirectory final : public BackupWriter {
   absl::StatusOr<LocalFile> CreateScratch() override;
   // Also removes the files that are not listed any more.
   absl::Status Commit(const BackupManifest& manifest) override;
+  void Discard() override { RemoveFilesNotIn(previous_); }
   bool replaces_backup() const override { return !previous_.cluster_id().empty(); }
 
  private:
@@ -46,6 +47,7 @@ class BackupDirectory final : public BackupWriter {
   absl::Status Lock();
   // Looks whether the directory holds anything but what a first backup leaves that was cut off.
   absl::Status CheckUnused() const;
+  void RemoveFilesNotIn(const BackupManifest& manifest);
 
   const std::string path_;
   file::Descriptor lock_;

@@ -1,7 +1,7 @@
 // Finds out whether a backup lacks data because a restore or an import was unfinished, and whether it may be kept.
 //
 // The backup that is being restored may be the only one with that data. So an incomplete backup needs
-// --allow-incomplete, and even then never replaces an earlier one.
+// --allow-incomplete, and even then never replaces an earlier one. Its manifest marks it as incomplete.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_GAPS_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_GAPS_H_
 

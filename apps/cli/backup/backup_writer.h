@@ -23,6 +23,8 @@ class BackupWriter {
   virtual absl::StatusOr<LocalFile> CreateScratch() = 0;
   // Completes the backup, after all other calls.
   virtual absl::Status Commit(const BackupManifest& manifest) = 0;
+  // In place of Commit: removes what was written, if that is possible.
+  virtual void Discard() {}
   // Whether Commit would replace an earlier backup.
   virtual bool replaces_backup() const { return false; }
 

@@ -67,9 +67,20 @@ absl::Status CheckBackupSource(CommandCall call, const std::string& source) {
 }
 
 absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source) {
-  if (source != "-") return BackupDirectory::OpenToRead(source);
-  call.print.console().values = nullptr;
-  return ReadBackupArchive(StandardStream(call, STDIN_FILENO));
+  const bool piped = source == "-";
+  if (piped) call.print.console().values = nullptr;
+  absl::StatusOr<BackupReader> backup =
+      piped ? ReadBackupArchive(StandardStream(call, STDIN_FILENO)) : BackupDirectory::OpenToRead(source);
+  if (backup.ok() && backup->manifest().incomplete()) {
+    call.print.Note("warning: this backup is incomplete: it was made during an unfinished restore or import");
+  }
+  return backup;
+}
+
+uint64_t BytesOfFiles(const google::protobuf::RepeatedPtrField<BackupFile>& files) {
+  uint64_t bytes = 0;
+  for (const BackupFile& file : files) bytes += file.bytes();
+  return bytes;
 }
 
 std::string ActorsText(const BackupManifest& manifest) {
@@ -87,7 +98,6 @@ std::string KeyspacesText(const BackupManifest& manifest) {
 // What a summary says besides the contents of the manifest.
 struct BackupOutcome {
   std::optional<bool> point_in_time = std::nullopt;
-  bool incomplete = false;
   uint64_t raised_revision = 0;
   std::optional<BackupApi::RestoredKeys> restored_keys = std::nullopt;
   bool kept_actors = false;
@@ -106,11 +116,14 @@ std::string KeptText(const BackupManifest& manifest, const BackupOutcome& outcom
 }
 
 ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& manifest, BackupOutcome outcome = {}) {
-  uint64_t keys = 0, bytes = 0;
-  for (const BackupFile& bucket : manifest.buckets()) keys += bucket.keys(), bytes += bucket.bytes();
+  uint64_t keys = 0;
+  for (const BackupFile& bucket : manifest.buckets()) keys += bucket.keys();
+  const uint64_t key_bytes = BytesOfFiles(manifest.buckets());
+  const uint64_t actor_bytes = BytesOfFiles(manifest.actors().files());
+  const uint64_t keyspace_bytes = manifest.keyspaces().count() == 0 ? 0 : BytesOfFiles(manifest.keyspaces().files());
   if (print.format() == Format::kJson) {
     JsonObject json;
-    json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
+    json.Bool("ok", true).Number("keys", keys).Number("bytes", key_bytes);
     if (const auto& counts = outcome.restored_keys; counts.has_value()) {
       json.Number("written_keys", counts->written).Number("kept_keys", counts->kept);
       json.Number("differing_keys", counts->differing);
@@ -118,21 +131,22 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     if (outcome.kept_actors) json.Number("kept_actors", manifest.actors().count());
     if (manifest.has_system_rows()) json.Number("system_rows", manifest.system_rows().keys());
     if (manifest.has_actors()) {
-      uint64_t actor_bytes = 0;
-      for (const BackupFile& file : manifest.actors().files()) actor_bytes += file.bytes();
       json.Number("actors", manifest.actors().count()).Number("actor_bytes", actor_bytes);
       json.Number("queued_messages", manifest.actors().queued_messages());
     }
-    if (manifest.keyspaces().count() != 0) json.Number("keyspaces", manifest.keyspaces().count());
+    if (manifest.keyspaces().count() != 0) {
+      json.Number("keyspaces", manifest.keyspaces().count()).Number("keyspace_bytes", keyspace_bytes);
+    }
     if (outcome.kept_keyspaces != 0) json.Number("kept_keyspaces", outcome.kept_keyspaces);
     if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
     if (outcome.raised_revision != 0) json.Id("revisions_above", outcome.raised_revision);
     if (outcome.point_in_time.has_value()) json.Bool("point_in_time", *outcome.point_in_time);
-    if (outcome.incomplete) json.Bool("incomplete", true);
+    if (manifest.incomplete()) json.Bool("incomplete", true);
     print.Line(json.ToString());
     return ExitCode::kDone;
   }
   const uint64_t written = outcome.restored_keys.has_value() ? outcome.restored_keys->written : keys;
+  const uint64_t bytes = key_bytes + (outcome.kept_actors ? 0 : actor_bytes) + keyspace_bytes;
   std::string text =
       absl::StrCat(Absl(done), " ",
                    manifest.keyspaces().count() == 0 ? Counted(written, "key", "keys")
@@ -144,7 +158,7 @@ ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& ma
     text += *outcome.point_in_time ? "; one point in time"
                                    : "; shards were read at different times, since the cluster version is below 11";
   }
-  if (outcome.incomplete) text += "; incomplete";
+  if (manifest.incomplete()) text += "; incomplete";
   print.Ok(text);
   return ExitCode::kDone;
 }
@@ -262,11 +276,14 @@ ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, Back
   const absl::Status copied = backup.AddTo(manifest);
   if (call.print.interrupted()) return call.print.Interrupted();
   if (!copied.ok()) return call.print.Failed(copied, Printer::Effect::kReads, backup.failed_shard());
-  if (const ExitCode code = gaps.Check(backup.SkippedKeyspaces()); code != ExitCode::kDone) return code;
+  if (const ExitCode code = gaps.Check(backup.SkippedKeyspaces()); code != ExitCode::kDone) {
+    writer.Discard();
+    return code;
+  }
+  manifest.set_incomplete(!gaps.empty());
   if (absl::Status committed = writer.Commit(manifest); !committed.ok()) return FilesFailed(call, committed);
   call.print.console().ClearProgress();
-  return Summary(summary, "backed up", manifest,
-                 {.point_in_time = backup.point_in_time(), .incomplete = !gaps.empty()});
+  return Summary(summary, "backed up", manifest, {.point_in_time = backup.point_in_time()});
 }
 
 ExitCode BackUpToDirectory(CommandCall call, const std::string& path) {
@@ -399,6 +416,7 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
   if (call.print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true).Number("keyspaces", keyspaces.written()).Number("kept_keyspaces", keyspaces.kept());
+    if (backup->manifest().incomplete()) json.Bool("incomplete", true);
     call.print.Line(json.ToString());
   } else {
     call.print.Ok("restored " + Counted(keyspaces.written(), "keyspace", "keyspaces") +
@@ -479,7 +497,7 @@ Command DefineRestore() {
           "An etcd keyspace must not exist yet. It opens when complete, and its watchers must list again.\n"
           "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
-          "actors, actor_bytes, queued_messages, keyspaces and kept_keyspaces.",
+          "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
       .examples = "restore /srv/backup"};
 }
 

@@ -85,7 +85,8 @@ Other control characters need a terminal with bracketed paste. A line must be UT
     3  no endpoint is reachable, or the TLS handshake failed
     4  the request timed out, or the key's shard or the actor's node is unavailable
     5  the server rejected the request: access denied, a limit, overload, a refused change, an error
-    6  the cluster is unhealthy or not balanced, a drain is stuck, or a verification failed
+    6  the cluster is unhealthy or not balanced, a drain is stuck, a verification failed,
+       or a backup would be incomplete
   124  lock or elect did not get the lock within --wait
   125  lock, elect or lease keepalive lost its lock or lease
   126  the command of lock or elect cannot be run; 127 if it was not found

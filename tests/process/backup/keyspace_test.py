@@ -114,6 +114,36 @@ class BackupTest(KeyspaceCase):
         self.assertEqual(contents(self.client), saved)
         self.troupe(self.source, "backup", self.backup)
 
+    def test_a_refused_backup_leaves_no_files_and_an_incomplete_one_stays_marked(self):
+        self.assertNotIn("incomplete", self.troupe(self.source, "backup", "verify", self.backup))
+        stub = keyspace_pb2_grpc.KeyspaceServiceStub(self.source.channel)
+        stub.CreateKeyspace(keyspace_pb2.CreateKeyspaceRequest(name="a", creation_id=1, loading=True), node.DEADLINE)
+        self.troupe(self.source, "set", "new", "1")
+        before, partial = set(self.backup.iterdir()), self.backup.with_name("partial")
+        for directory, files in ((self.backup, before), (partial, {partial / "LOCK"})):
+            self.troupe(self.source, "backup", directory, code=6)
+            self.assertEqual(set(directory.iterdir()), files)
+        self.assertRegex(self.troupe(self.source, "help", "exit-codes"), r" 6 \D*backup would be incomplete")
+
+        self.troupe(self.source, "backup", partial, "--allow-incomplete")
+        target, _ = self.serve("target")
+        for words in ("backup verify", "restore", "restore --again --keyspace=blue"):
+            said = self.troupe(target, *words.split(), partial, "-o", "json")
+            self.assertRegex(said, '(?s)"incomplete":true.*this backup is incomplete')
+
+    def test_the_size_includes_the_keyspaces(self):
+        self.client.Put(key=b"large", value=bytes(400_000))
+        self.assertRegex(self.troupe(self.source, "backup", self.backup), r"0 native keys, 40\d(\.\d)? kB, 2 etcd")
+        result = self.summary(self.source, "backup", "verify", self.backup)
+        self.assertEqual((result["bytes"], result["keyspace_bytes"] // 10_000), (0, 40))
+
+    def test_only_a_new_directory_is_made_private(self):
+        new = self.backup.with_name("new")
+        self.backup.chmod(0o750)
+        for directory, mode in ((new, 0o700), (self.backup, 0o750)):
+            self.troupe(self.source, "backup", f"{directory}/")
+            self.assertEqual(directory.stat().st_mode & 0o777, mode)
+
     def test_an_existing_keyspace_is_never_replaced_but_a_deleted_one_comes_back_alone(self):
         saved, restore = contents(self.client), (self.source, "restore", self.backup)
         for flag in ("--again", "--mix", "--keyspace=default"):

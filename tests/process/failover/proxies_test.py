@@ -10,9 +10,12 @@ import json
 import os
 import pathlib
 import socket
+import socketserver
 import ssl
+import struct
 import subprocess
 import sys
+import threading
 from typing import Any
 
 import claims
@@ -53,6 +56,19 @@ http {
     }
 }
 """
+
+
+class DnsHandler(socketserver.BaseRequestHandler):
+    """Knows only the IPv4 address of db1, which is the server's attribute of that name."""
+
+    def handle(self) -> None:
+        query, port = self.request
+        question = query[12:query.index(0, 12) + 5]
+        flags, answer = 0x8183, b""  # no such name
+        if self.server.db1 and question == b"\3db1\7example\3com\0\0\1\0\1":
+            flags, answer = 0x8180, struct.pack("!3HIH", 0xC00C, 1, 1, 1, 4) + socket.inet_aton(self.server.db1)
+        header = query[:2] + struct.pack("!5H", flags, 1, bool(answer), 0, 0)
+        port.sendto(header + question + answer, self.client_address)
 
 
 class ProxyTest(tls_cluster.TlsTest):
@@ -129,8 +145,26 @@ class ProxyTest(tls_cluster.TlsTest):
             self.admin(each, "status", "--wait=healthy", "--timeout=25s")
         self.assertTrue(client.call("held", name="job", wait=False)["held"])
 
-    def start_haproxy(self) -> None:
-        self.start_program(7101, "/usr/sbin/haproxy", "-f", self.shipped("haproxy.cfg", {"0.0.0.0:7101": BALANCER}))
+    def start_haproxy(self, domain: str = "") -> None:
+        # This namespace has no other user.
+        changes = {"0.0.0.0:7101": BALANCER, "user haproxy": "", "group haproxy": "",
+                   "chroot /var/lib/haproxy": "chroot " + self.directory, ".example.com": domain}
+        self.start_program(7101, "/usr/sbin/haproxy", "-f", self.shipped("haproxy.cfg", changes))
+
+    def test_haproxy_starts_without_the_names_and_follows_a_changed_address(self) -> None:
+        dns = self.enterContext(socketserver.UDPServer(("127.0.0.1", 53), DnsHandler))
+        dns.db1 = None
+        threading.Thread(target=dns.serve_forever).start()
+        self.addCleanup(dns.shutdown)
+        self.start_haproxy(".example.com")
+        status = [node.CLI, "--endpoint=" + BALANCER, "--endpoints-only", *self.tls_flags("admin"), "status"]
+
+        def reaches_the_address() -> bool:
+            return dns.db1 in subprocess.run(status, capture_output=True, text=True, timeout=node.DEADLINE).stdout
+
+        for address in (HOSTS["db1"], HOSTS["db2"]):
+            dns.db1 = address
+            node.wait_until(f"HAProxy connects to {address}", reaches_the_address)
 
     def test_haproxy_hides_a_rolling_restart(self) -> None:
         self.start_haproxy()

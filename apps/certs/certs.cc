@@ -14,6 +14,7 @@ namespace {
 
 constexpr mode_t kKeyMode = 0600;
 constexpr mode_t kCertificateMode = 0644;
+constexpr absl::Duration kDueWithin = absl::Hours(30 * 24);
 
 template <typename... Parts>
 absl::Status Refusal(const Parts&... parts) {
@@ -51,7 +52,7 @@ class IssuePlan {
   absl::Status Add(const std::string& name, CertKind kind, std::vector<std::string> hosts, bool renew) {
     absl::StatusOr<KeyPair> pair = Load(name);
     if (!pair.ok()) return pair.status();
-    Profile profile = {kind, name, std::move(hosts), now_, std::min(now_ + absl::Hours(24 * days_), ExpiryOf(ca_))};
+    Profile profile = {kind, name, std::move(hosts), now_, NewExpiry()};
     if (pair->certificate == nullptr) return Create(profile, *pair, CertAction::kCreated);
 
     const std::string path = directory_.PathOf(name + ".crt");
@@ -75,6 +76,13 @@ class IssuePlan {
     return absl::OkStatus();
   }
 
+  // Whether the certificate expires soon, and a renewal would extend it without changing its key.
+  bool IsDue(const std::string& name) const {
+    const absl::StatusOr<KeyPair> pair = Load(name);
+    if (!pair.ok() || pair->certificate == nullptr || pair->key == nullptr) return false;
+    return IsFromThisCa(*pair) && KeyMatches(*pair) && ExpiryOf(*pair) < std::min(now_ + kDueWithin, NewExpiry());
+  }
+
   absl::StatusOr<std::vector<Entry>> Commit() {
     for (const File& file : files_) {
       if (absl::Status written = directory_.Write(file.name, file.text, file.mode); !written.ok()) return written;
@@ -87,6 +95,8 @@ class IssuePlan {
     std::string name, text;
     mode_t mode;
   };
+
+  absl::Time NewExpiry() const { return std::min(now_ + absl::Hours(24 * days_), ExpiryOf(ca_)); }
 
   // A member is null if its file does not exist.
   absl::StatusOr<KeyPair> Load(const std::string& name) const {
@@ -165,8 +175,11 @@ absl::StatusOr<std::vector<Entry>> Issue(const Request& request, absl::Time now)
   for (const std::string& node : request.nodes) {
     if (status.ok()) status = plan.Add(node, CertKind::kNode, *HostsFor(node, request.hosts), request.renew);
   }
-  const bool renew_admin = std::ranges::find(request.users, kAdminName) != request.users.end();
-  if (status.ok()) status = plan.Add(kAdminName, CertKind::kUser, {}, renew_admin);
+  if (!status.ok()) return status;
+  // It was created with the nodes' certificates without being named, so it is easily forgotten.
+  const bool renew_admin = std::ranges::count(request.users, kAdminName) > 0 ||
+                           (request.renew && !request.nodes.empty() && plan.IsDue(kAdminName));
+  status = plan.Add(kAdminName, CertKind::kUser, {}, renew_admin);
   for (const std::string& user : request.users) {
     if (status.ok() && user != kAdminName) status = plan.Add(user, CertKind::kUser, {}, request.renew);
   }

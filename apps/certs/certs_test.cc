@@ -126,6 +126,17 @@ TEST_F(CertsTest, RenewalKeepsKeysAndHostsAndEndsWithTheCa) {
     EXPECT_EQ(text != before[name], name == "n1.crt" || name == "admin.crt") << name;
 }
 
+TEST_F(CertsTest, RenewingANodeRenewsTheAdministratorWhenThatIsDue) {
+  Do({.nodes = {"n1"}});
+  const Request renew = {.nodes = {"n1"}, .renew = true};
+  EXPECT_EQ(Do(renew, kStart + 100 * kDay), "=ca ~n1 =admin");
+  EXPECT_EQ(Do({.nodes = {"n1"}, .days = 1, .renew = true}, kStart + 350 * kDay), "=ca ~n1 =admin");
+  EXPECT_EQ(Do(renew, kStart + 350 * kDay), "=ca ~n1 ~admin");
+  EXPECT_EQ(entries_["admin"].expires, entries_["n1"].expires);
+  fs::remove(directory_ / "admin.key");
+  EXPECT_EQ(Do(renew, kStart + 700 * kDay), "=ca ~n1 =admin");
+}
+
 TEST_F(CertsTest, RenewalUnderANewCaReplacesTheKeysEvenAfterAKilledRun) {
   Do({.nodes = {"n1"}, .hosts = {"old"}});
   const Files before = Read();

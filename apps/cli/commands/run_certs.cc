@@ -108,6 +108,7 @@ Command DefineCerts() {
               "It writes nothing if a named certificate, or admin's, has expired or lacks a --host. --renew\n"
               "keeps a certificate's hosts and adds new ones. To drop a host or change a key, delete both files\n"
               "and run the command again; the old certificate stays valid until it expires.\n"
+              "Renewing a node's certificate also renews admin's, if that has less than 30 days left.\n"
               "The command needs no cluster, and can be repeated if it is interrupted. All errors exit with 2.",
           .examples =
               "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"

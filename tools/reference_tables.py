@@ -36,6 +36,7 @@ RARE_METRICS = {
     "troupe_problem_active": {"subject"},
     "troupe_shard_stalled": {"shard"},
     "troupe_swim_round_trip_seconds": {"member"},
+    "troupe_warning_active": {"subject"},
 }
 
 

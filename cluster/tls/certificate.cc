@@ -4,8 +4,6 @@
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
-#include <algorithm>
-
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
 #include "support/openssl.h"
@@ -34,6 +32,7 @@ CertificateIdentity IdentityOf(X509* certificate) {
   identity.common_name = CommonNameOf(certificate);
   identity.server_auth = HasExtendedUsage(certificate, XKU_SSL_SERVER);
   identity.expires = NotAfter(certificate);
+  identity.lifetime = identity.expires - NotBefore(certificate);
   const OpenSslPtr<GENERAL_NAMES> names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
   for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
@@ -50,7 +49,10 @@ CertificateIdentity IdentityOf(X509* certificate) {
 CertificateIdentity IdentityOfChain(const stack_st_X509* chain) {
   CertificateIdentity identity = IdentityOf(sk_X509_value(chain, 0));
   for (int i = 1; i < sk_X509_num(chain); ++i) {
-    identity.expires = std::min(identity.expires, NotAfter(sk_X509_value(chain, i)));
+    const X509* issuer = sk_X509_value(chain, i);
+    if (NotAfter(issuer) >= identity.expires) continue;
+    identity.expires = NotAfter(issuer);
+    identity.lifetime = identity.expires - NotBefore(issuer);
   }
   return identity;
 }

@@ -18,8 +18,9 @@ struct CertificateIdentity {
   std::vector<std::string> dns_names;
   // Whether its extended key usage lists serverAuth. Only such a certificate can be a node's.
   bool server_auth = false;
-  // The earliest expiry in its chain.
+  // The earliest expiry in its chain, and the lifetime of that certificate.
   absl::Time expires = absl::InfiniteFuture();
+  absl::Duration lifetime = absl::InfiniteDuration();
 
   // DNS names count only without a common name, since the certificates of several nodes may share them.
   bool IsForNode(std::string_view name) const {

@@ -135,6 +135,15 @@ groups:
         annotations:
           summary: "The CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
           description: "Add a new CA to the bundle of every node and client, and then reissue the certificates from it."
+      - alert: TroupeClientCredentialsExpiring
+        expr: max by (job, subject) (troupe_warning_active{subject=~"client certificates|tokens"}) > 0
+        # Credentials that are issued for less than two days never warn for this long.
+        for: 12h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Some {{ $labels.subject }} in use expire soon."
+          description: "Run troupe status for their users, addresses and dates, and give those clients new ones."
       - alert: TroupeTlsReloadFailed
         expr: troupe_tls_last_reload_successful == 0
         for: 5m
@@ -143,6 +152,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot load its changed TLS files, and still uses the old ones."
           description: "Run troupe status for the cause. Repair the files before the node restarts, or it will not start."
+      - alert: TroupeNearLimit
+        expr: troupe_warning_active{subject=~".* limit"} > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} is near its {{ $labels.subject }}."
+          description: "Run troupe status for the numbers and the remedy."
       - alert: TroupeActorsCrash
         expr: sum by (job, instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:

@@ -116,7 +116,10 @@ AuthPolicy AuthRows::ToPolicy() const {
   }
   std::vector<HashedToken> all_tokens;
   all_tokens.reserve(tokens.size());
-  for (const auto& [id, token] : tokens) all_tokens.push_back({id, token.sha256(), token.user(), ExpiryOf(token)});
+  for (const auto& [id, token] : tokens) {
+    const absl::Duration lifetime = ExpiryOf(token) - absl::FromUnixMillis(token.create_unix_ms());
+    all_tokens.push_back({id, token.sha256(), token.user(), ExpiryOf(token), lifetime});
+  }
   return AuthPolicy(std::move(all_users), all_tokens);
 }
 

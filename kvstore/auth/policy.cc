@@ -48,7 +48,7 @@ AuthPolicy::AuthPolicy(std::vector<AuthUser> users, const std::vector<HashedToke
   for (const HashedToken& token : tokens) {
     std::shared_ptr<const AuthUser> user = FindUser(token.user);
     if (user == nullptr || token.user == kAdminUser) continue;
-    tokens_[token.id] = {token.hash, {std::move(user), token.id, token.expires}};
+    tokens_[token.id] = {token.hash, {std::move(user), token.id, token.expires, token.lifetime}};
   }
 }
 

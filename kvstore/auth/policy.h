@@ -56,6 +56,7 @@ struct TokenGrant {
   std::shared_ptr<const AuthUser> user;
   std::string token_id;
   absl::Time expires = absl::InfiniteFuture();
+  absl::Duration lifetime = absl::InfiniteDuration();
 };
 
 // What is kept of a token.
@@ -64,6 +65,7 @@ struct HashedToken {
   std::string hash;  // see HashToken
   std::string user;
   absl::Time expires = absl::InfiniteFuture();
+  absl::Duration lifetime = absl::InfiniteDuration();
 };
 
 class AuthPolicy {

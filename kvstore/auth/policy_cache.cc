@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/health/health.h"
+#include "kvstore/auth/auth_changes.h"
 #include "kvstore/auth/auth_rows.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
@@ -21,14 +22,15 @@ constexpr Duration kReportStaleAfter = absl::Seconds(10);
 
 constexpr char kStaleSubject[] = "access policy";
 constexpr char kUnreadableSubject[] = "access policy rows";
+constexpr char kPolicyLimitSubject[] = "access policy limit";
 
 std::string RemedyForUnreadable(const std::string& key) {
   const std::string name = key.substr(key.find('/') + 1);
   if (IsAuthName(name)) {
-    if (key.starts_with(kUserKeyPrefix)) return "add the user again, or run: troupe auth user remove " + name;
+    if (key.starts_with(kUserKeyPrefix)) return "run `troupe auth user remove " + name + "`, or add the user again";
     if (key.starts_with(kRoleKeyPrefix))
-      return "add the role again, or revoke it from its users and run: troupe auth role remove " + name;
-    if (key.starts_with(kTokenKeyPrefix)) return "revoke the token: troupe auth token revoke " + name;
+      return "run `troupe auth role remove " + name + "` once no user has it, or add the role again";
+    if (key.starts_with(kTokenKeyPrefix)) return "run `troupe auth token revoke " + name + "`";
   }
   return "this release does not know the row; check that all nodes run the same one";
 }
@@ -42,6 +44,19 @@ void ReportUnreadable(const AuthRows& rows, Health& health) {
                                    .remedy = RemedyForUnreadable(rows.unreadable.begin()->first),
                                    .details = absl::StrCat(rows.unreadable.size(), " in all, such as ",
                                                            KeyForPeople(rows.unreadable.begin()->first))});
+}
+
+void ReportPolicySize(const std::vector<KeyRecord>& stored, Health& health) {
+  size_t bytes = 0;
+  for (const KeyRecord& row : stored) bytes += row.key.size() + row.record.value.size();
+  const size_t percent = std::max(100 * stored.size() / auth::kMaxRows, 100 * bytes / auth::kMaxRowBytes);
+  if (percent < 80) {
+    health.EndWarning(kPolicyLimitSubject, "the users, roles and tokens are well below their limit again");
+    return;
+  }
+  health.Warn(kPolicyLimitSubject, {.summary = "the users, roles and tokens are near their limit",
+                                    .remedy = "run `troupe auth token list`, and remove unused tokens, users and roles",
+                                    .details = absl::StrCat(percent, "% used")});
 }
 
 }  // namespace
@@ -145,6 +160,7 @@ void PolicyCache::Load() {
 void PolicyCache::Install(const std::vector<KeyRecord>& stored, Sent sent) {
   const AuthRows rows = AuthRows::Decode(stored);
   ReportUnreadable(rows, health_);
+  ReportPolicySize(stored, health_);
   // After the swap this holds the old policy, which is then freed outside the lock.
   std::shared_ptr<const AuthPolicy> policy = std::make_shared<const AuthPolicy>(rows.ToPolicy());
   const MutexLock lock(mutex_);

@@ -173,7 +173,7 @@ absl::Status AccessControl::CheckLogin(std::string_view operation, const RemoteP
   return status;
 }
 
-absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const {
+absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) {
   if (peer.tls && !token.empty()) return AuthenticateToken(token, principal);
   if (peer.certificate.has_value()) return AuthenticateCertificate(*peer.certificate, principal);
   if (mode_ != TlsMode::kRequired) {
@@ -184,7 +184,7 @@ absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_vie
                                              : "this node requires TLS, and the connection is plaintext");
 }
 
-absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal& principal) const {
+absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal& principal) {
   const absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = Policy();
   if (!policy.ok()) return policy.status();
   absl::StatusOr<TokenGrant> grant = (*policy)->FindToken(token);
@@ -192,15 +192,21 @@ absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal&
   principal.user = std::move(grant->user);
   principal.proof = Principal::Proof::kToken;
   principal.token_id = std::move(grant->token_id);
-  if (grant->expires == absl::InfiniteFuture() || now_() < grant->expires) return absl::OkStatus();
-  return absl::UnauthenticatedError(
-      absl::StrCat("the token expired at ", InUtc(grant->expires), "; `troupe auth token create` makes a new one"));
+  const absl::Time now = now_();
+  if (now >= grant->expires) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the token expired at ", InUtc(grant->expires), "; `troupe auth token create` makes a new one"));
+  }
+  expiring_.Record(
+      {ExpiringCredentials::Kind::kToken, principal.user->name, principal.address, grant->expires, grant->lifetime},
+      now);
+  return absl::OkStatus();
 }
 
-absl::Status AccessControl::AuthenticateCertificate(const CertificateIdentity& certificate,
-                                                    Principal& principal) const {
+absl::Status AccessControl::AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal) {
+  const absl::Time now = now_();
   // A connection can outlive the certificate that it began with.
-  if (now_() > certificate.expires) {
+  if (now > certificate.expires) {
     return absl::UnauthenticatedError(
         absl::StrCat("the client certificate expired at ", InUtc(certificate.expires), "; renew it, and reconnect"));
   }
@@ -217,6 +223,9 @@ absl::Status AccessControl::AuthenticateCertificate(const CertificateIdentity& c
   }
   principal.user = std::move(user);
   principal.proof = Principal::Proof::kCertificate;
+  expiring_.Record({ExpiringCredentials::Kind::kCertificate, principal.user->name, principal.address,
+                    certificate.expires, certificate.lifetime},
+                   now);
   return absl::OkStatus();
 }
 

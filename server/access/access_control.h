@@ -19,6 +19,7 @@
 #include "cluster/tls/tls_mode.h"
 #include "kvstore/auth/policy_source.h"
 #include "server/access/audit_log.h"
+#include "server/access/expiring_credentials.h"
 #include "server/access/rules.h"
 #include "troupe/auth/v1/auth.pb.h"
 
@@ -91,12 +92,13 @@ class AccessControl {
 
   TlsMode mode() const { return mode_; }
   AuditLog& audit() { return audit_; }
+  ExpiringCredentials& expiring_credentials() { return expiring_; }
 
  private:
   // These fill in `principal` as far as they have identified it, also when they fail.
-  absl::Status Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const;
-  absl::Status AuthenticateToken(std::string_view token, Principal& principal) const;
-  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal) const;
+  absl::Status Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal);
+  absl::Status AuthenticateToken(std::string_view token, Principal& principal);
+  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal);
   absl::Status AuthenticateNode(const RemotePeer& peer) const;
   absl::StatusOr<std::shared_ptr<const AuthPolicy>> Policy() const;
   void RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason);
@@ -105,6 +107,7 @@ class AccessControl {
   const std::function<absl::Time()> now_;
   std::atomic<const PolicySource*> source_ = nullptr;
   AuditLog audit_;
+  ExpiringCredentials expiring_;
 };
 
 }  // namespace troupe

@@ -187,6 +187,7 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 void GrpcServer::Impl::Serve(const ApiBackend& api) {
   TroupeNode& node = api.node;
   join_guard_.SetRejection(absl::OkStatus());
+  options_.access.expiring_credentials().ReportTo(node.health());
   UpdateHealth(node);
   Start(api);
   stats_ = &node.kv().stats();
@@ -215,6 +216,7 @@ void GrpcServer::Impl::Look() {
   server_->SetCutOff(cut_off);
   node_->virtual_actors().router().SetCutOff(cut_off);
   options_.access.audit().Flush();
+  options_.access.expiring_credentials().Prune(absl::Now());
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",

@@ -79,6 +79,10 @@ void AddHealth(const Health& health, MetricsText& page) {
     page.Gauge("troupe_problem_active", "1 for each active health problem known to this node.", {{"subject", subject}},
                1);
   }
+  for (const auto& [subject, warning] : health.Warnings()) {
+    page.Gauge("troupe_warning_active", "1 for each active warning about this node or its clients.",
+               {{"subject", subject}}, 1);
+  }
   page.Gauge("troupe_executor_hung", "1 while the worker threads run no actors.", {}, health.workers().hung());
 }
 

@@ -21,6 +21,7 @@
 #include "server/config/config_warnings.h"
 #include "server/runtime/app_flags.h"
 #include "server/runtime/banner.h"
+#include "server/runtime/limit_monitor.h"
 #include "server/runtime/node_log.h"
 #include "server/runtime/node_runtime.h"
 #include "server/runtime/recover_command.h"
@@ -147,7 +148,9 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   PrintBanner(config, runtime, app);
   notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
 
-  const char* signal = stop.Await([&runtime, &notifier] {
+  LimitMonitor limits(runtime.node(), runtime.websocket());
+  const char* signal = stop.Await([&runtime, &notifier, &limits] {
+    limits.Tick();
     notifier.Retry();
     ReportLostLines(runtime.node());
     return !runtime.decommissioned();

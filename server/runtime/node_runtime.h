@@ -74,6 +74,8 @@ class NodeRuntime {
   std::string etcd_address() const { return etcd_ == nullptr ? "" : etcd_->address(); }
   const Resources& resources() const { return resources_; }
   Duration stop_timeout() const;
+  // Valid once Serve has succeeded.
+  WebSocketServer& websocket() { return *websocket_; }
 
  private:
   ThreadExecutorOptions ExecutorOptionsFor(const App& app) const;

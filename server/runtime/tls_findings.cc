@@ -1,17 +1,14 @@
 #include "server/runtime/tls_findings.h"
 
-#include <algorithm>
-
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "server/access/expiring_credentials.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
 
 using Level = TlsFinding::Level;
-
-constexpr absl::Duration kExpiryNotice = absl::Hours(30 * 24);
 
 struct Validity {
   std::string what;
@@ -31,7 +28,7 @@ TlsFinding AssessExpiry(const Validity& validity, const std::string& node, absl:
          .remedy = validity.remedy,
          .own = true}};
   }
-  if (validity.expires - now <= std::min(kExpiryNotice, validity.lifetime / 4)) {
+  if (ExpiresSoon(validity.expires, validity.lifetime, now)) {
     return {what,
             Level::kWarning,
             {.summary = absl::StrCat("the ", what, " expires at ", when), .remedy = validity.remedy}};
@@ -61,14 +58,16 @@ std::optional<Problem> TlsModeWarning(const NodeConfig& config) {
   const char* exposure = ListensOnLoopback(config) ? "the etcd port can read and change the default keyspace"
                                                    : "the gRPC port can read and change all data";
   return Problem{.summary = absl::StrCat("TLS is off, so anyone who reaches ", exposure),
-                 .remedy = "turn on TLS (`troupe-node --help=security`), or listen on loopback only"};
+                 .remedy = "see `troupe-node --help=security` to turn on TLS, or listen on loopback only"};
 }
 
 std::vector<TlsFinding> AssessTls(const TlsState& state, const std::string& node, absl::Time now) {
   const Validity certificate{.what = "TLS certificate",
                              .expires = state.certificate_expires,
                              .lifetime = state.certificate_lifetime,
-                             .remedy = "replace the files of --tls-cert and --tls-key; no restart is needed"};
+                             .remedy =
+                                 "run `troupe certs DIR NODE --renew` or ask your CA, and replace the files of "
+                                 "--tls-cert and --tls-key; no restart is needed"};
   const Validity ca{.what = "CA certificate",
                     .expires = state.ca_expires,
                     .lifetime = state.ca_lifetime,

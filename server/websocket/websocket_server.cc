@@ -53,6 +53,7 @@ class WebSocketServer::Impl {
   }
 
   WebSocketLedger& ledger() const { return *endpoint_.ledger; }
+  size_t limit() const { return limit_; }
   bool HasRoom() const { return ledger().stats.connections < limit_; }
 
   void Serve(int fd, std::string first_bytes, RemotePeer peer, std::shared_ptr<void> reservation) {
@@ -132,6 +133,8 @@ WebSocketServer::WebSocketServer(const ClientMethods& methods, const RpcLimits& 
     : impl_(std::make_unique<Impl>(methods, limits, std::move(node_name))) {}
 
 WebSocketServer::~WebSocketServer() = default;
+
+size_t WebSocketServer::max_connections() const { return impl_->limit(); }
 
 bool WebSocketServer::HasRoom() const { return impl_->HasRoom(); }
 

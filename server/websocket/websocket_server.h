@@ -30,6 +30,7 @@ class WebSocketServer {
   WebSocketServer(const ClientMethods& methods, const RpcLimits& limits, std::string node_name);
   ~WebSocketServer();
 
+  size_t max_connections() const;
   bool HasRoom() const;
   // Takes over a socket whose handshake is complete, and keeps `reservation` until it has closed it. If a quarter of
   // the connections that are allowed have not authenticated, the oldest of those is closed.

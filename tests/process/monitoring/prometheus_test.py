@@ -62,8 +62,17 @@ class PrometheusTest(tls_cluster.TlsTest):
         without_job = r"\b(sum|max|min|avg|count) ?(\(|by \((?!job))"
         self.assertNotRegex(node.read_text(os.path.join(OPS, "alerts.yml")), without_job)
 
-    def assert_firing(self, series, label, firing):
-        check = {"expr": f'count by (alertname, {label}) (ALERTS{{alertstate="firing"}})', "eval_time": "20m",
+    def test_what_expires_or_fills_up_raises_an_alert(self):
+        alerts = {"client certificates": "TroupeClientCredentialsExpiring", "tokens": "TroupeClientCredentialsExpiring",
+                  "file descriptors limit": "TroupeNearLimit", "access policy limit": "TroupeNearLimit"}
+        series = [{"series": f'troupe_warning_active{{subject="{subject}"}}', "values": "1+0x800"}
+                  for subject in (*alerts, "TLS mode")]
+        firing = [{"labels": f'{{alertname="{alert}",subject="{subject}"}}', "value": 1}
+                  for subject, alert in alerts.items()]
+        self.assert_firing(series, "subject", firing, after="13h")
+
+    def assert_firing(self, series, label, firing, after="20m"):
+        check = {"expr": f'count by (alertname, {label}) (ALERTS{{alertstate="firing"}})', "eval_time": after,
                  "exp_samples": firing}
         path = os.path.join(self.directory, "alerts_test.yml")
         with open(path, "w") as file:

@@ -184,7 +184,7 @@ TEST_F(LayoutConversionTest, OnlyTheConversionWritesTheNewRowsAndItLeavesNoOldOn
 TEST_F(LayoutConversionTest, TheFirstPieceOfAResumedSnapshotRemovesTheOldRowsBeforeItsBoundary) {
   Fill();
   Apply({.replaces = std::pair("", OrderedPlace("a")), .layout = RowLayout::Ordered()});
-  EXPECT_THAT(RowTypesOnDisk(), ElementsAre('L', 'a', 's', 'x'));
+  EXPECT_THAT(RowTypesOnDisk(), ElementsAre('L', 's', 'x'));
 }
 
 TEST_F(LayoutConversionTest, StopsAtADamagedTableInsteadOfDeletingItsKeys) {

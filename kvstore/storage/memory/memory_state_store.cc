@@ -114,7 +114,10 @@ void MemoryStates::Apply(const Operation& operation) {
     };
     erase_replaced(SystemKind::kNone, state.records);
     for (auto& [kind, rows] : state.system_rows) erase_replaced(kind, rows);
-    if (replaces->first.empty()) state.answers.clear();
+    if (replaces->first.empty()) {
+      state.answers.clear();
+      state.applied.reset();
+    }
   }
   for (const Expiry& expiry : operation.change.drop_expiries) state.expiries.erase({expiry.at, expiry.key});
   for (const KeyWrite& write : operation.change.writes) {

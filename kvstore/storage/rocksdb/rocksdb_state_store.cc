@@ -180,11 +180,27 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vect
   return std::vector<StateId>(states.begin(), states.end());
 }
 
+// Whether DeleteFilesInRange would find a table with nothing but records of the state. It leaves level 0 alone.
+bool HasOwnTables(StateId state, rocksdb::DB& db) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db.GetLiveFilesMetaData(&tables);
+  return std::ranges::any_of(kUserKinds, [&](char kind) {
+    const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
+    return std::ranges::any_of(tables, [&](const rocksdb::LiveFileMetaData& table) {
+      return table.level > 0 && table.smallestkey >= first && table.largestkey < last;
+    });
+  });
+}
+
 // Frees the tables that hold only records of a dropped state: on a full disk there may be no space to compact them.
 // Open snapshots would lose their rows, so then, or after an error, the tables are left to compactions.
 void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
   uint64_t snapshots = 0;
   if (!db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &snapshots) || snapshots > 0) return;
+  // Without the flush, a crash would bring back the applied point, and a recovery would take the state for complete.
+  rocksdb::FlushOptions flush;
+  flush.allow_write_stall = true;  // otherwise it may wait for a compaction
+  if (!HasOwnTables(dropped, db) || !db.Flush(flush).ok()) return;
   for (const char kind : kUserKinds) {
     const std::string first = StateKey(kind, dropped), last = StateKey(kind, dropped + 1);
     const rocksdb::Slice begin(first), end(last);

@@ -72,6 +72,22 @@ TEST_F(RowTypesTest, ARowOfAnyTypeIsEnoughToListAState) {
   }
 }
 
+using AppliedPointTest = StoresFixture;
+
+TEST_F(AppliedPointTest, IsGoneWhileASnapshotIsOverwritten) {
+  Apply({.writes = {{"a", "value", 1}}, .applied = At(1)});
+  Apply({.replaces = std::pair("", SystemPlace())});
+  EXPECT_FALSE(stores_.states->Applied(kState)->has_value());
+  Apply({.applied = At(2), .replaces = std::pair("", "")});
+  EXPECT_EQ(*stores_.states->Applied(kState), At(2));
+}
+
+TEST_F(AppliedPointTest, IsDurablyGoneWhenADropDeletesTables) {
+  ASSERT_EQ(stores_.states->Import(kState, {.writes = {{"a", "value", 1}}, .applied = At(1)}), absl::OkStatus());
+  ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
+  EXPECT_FALSE(stores_.states->Flushed(kState)->has_value());
+}
+
 class KeyCountTest : public StoresFixture {
  protected:
   // A busy machine may need several calls to finish a scan.

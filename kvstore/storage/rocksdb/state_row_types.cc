@@ -23,7 +23,9 @@ void WriteLayoutRow(StateId state, const RowLayout& layout, const StateChange& c
 }
 
 void WriteAppliedRow(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
-  if (change.applied.has_value()) writer.Put(StateKey(kApplied, state), EncodeApplied(*change.applied));
+  if (change.applied.has_value()) return writer.Put(StateKey(kApplied, state), EncodeApplied(*change.applied));
+  // A snapshot that was complete but not installed is being overwritten, and must not pass for complete meanwhile.
+  if (change.replaces.has_value() && change.replaces->first.empty()) writer.Delete(StateKey(kApplied, state));
 }
 
 void WriteAnswerRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {

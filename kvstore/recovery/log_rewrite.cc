@@ -99,6 +99,28 @@ LogWrite BeginReplica(ShardId shard, raft::ReplicaId id, StateId state) {
           .take_state = state};
 }
 
+// Begins a log at the state's applied point, as after a snapshot transfer.
+LogWrite AdoptState(const Plan::Shard& choice, const RecoveryReport& report) {
+  const auto& state = *std::ranges::find(report.states(), choice.state(), &RecoveryReport::State::id);
+  raft::LogPoint start{.index = raft::LogIndex(state.index()), .term = raft::Term(state.term())};
+  for (const uint64_t id : state.voters()) start.configuration.voters.emplace_back(id);
+  for (const uint64_t id : state.learners()) start.configuration.learners.emplace_back(id);
+  return {.shard = static_cast<ShardId>(choice.shard()),
+          .begin = Copy{raft::ReplicaId(choice.replica()), StateId(state.id()), std::move(start)}};
+}
+
+bool NeedsNewLog(const Plan::Shard& choice) {
+  return choice.outcome() == Plan::OUTCOME_LOST || choice.outcome() == Plan::OUTCOME_STATE_ONLY;
+}
+
+// Keeps a new log store from reusing the numbers up to `last`. A number that is taken without a replica would count as
+// an unfinished snapshot transfer, so this begins one with the lowest ID, and erases it.
+std::vector<LogWrite> ReserveStates(StateId last) {
+  LogWrite begin = BeginReplica(kMapShard, raft::kNobody, last);
+  begin.hard_state.emplace();
+  return {std::move(begin), {.shard = kMapShard, .erase = true}};
+}
+
 // A log that was never truncated rebuilds its state under a new number, so damage to the old state does not matter.
 absl::Status ReplayIfComplete(LogStore& logs, StateId& last_state, LogWrite& write) {
   absl::StatusOr<StoredLog> log = logs.Load(write.shard);
@@ -164,6 +186,8 @@ absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStor
   if (!map.ok()) return map.status();
   std::vector<LogWrite> writes;
   StateId state = logs.highest_state();
+  for (const RecoveryReport::State& found : report.states()) state = std::max(state, StateId(found.id()));
+  if (HasLostLog(report)) writes = ReserveStates(state);
   for (const RecoveryReport::Replica& replica : report.replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
     const ClusterMap::Group& group = map->groups.at(shard);
@@ -176,12 +200,15 @@ absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStor
   const uint32_t self = map->Find(report.node_id())->number;
   for (const auto& [shard, group] : map->groups) {
     const bool is_map = shard == kMapShard;
-    if (NodeOf(group.leader) != self || (!is_map && plan.shards(shard).outcome() != Plan::OUTCOME_LOST)) continue;
+    if (NodeOf(group.leader) != self || (!is_map && !NeedsNewLog(plan.shards(shard)))) continue;
+    const bool adopts = !is_map && plan.shards(shard).state() != 0;
+    LogWrite& write = writes.emplace_back(adopts ? AdoptState(plan.shards(shard), report)
+                                                 : BeginReplica(shard, group.leader, ++state));
     // The map group's terms count from 0, so it also skips the gaps of earlier recoveries.
     const uint64_t recoveries = map->epoch / kEpochGap;
-    AppendTakeover(group, raft::LogIndex(), raft::Term(is_map ? recoveries * kTermGap : plan.shards(shard).term()),
-                   is_map ? std::vector{MapCommand(*map)} : RevisionCommands(plan, *map, shard),
-                   writes.emplace_back(BeginReplica(shard, group.leader, ++state)));
+    AppendTakeover(group, write.begin->start.index,
+                   raft::Term(is_map ? recoveries * kTermGap : plan.shards(shard).term()),
+                   is_map ? std::vector{MapCommand(*map)} : RevisionCommands(plan, *map, shard), write);
   }
   writes.push_back({.shard = kMapShard, .cluster_map = plan.saved_map()});
   std::vector<const LogWrite*> batch;

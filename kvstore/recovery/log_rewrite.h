@@ -21,7 +21,7 @@ absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& sta
 absl::StatusOr<bool> LogsMatch(LogStore& logs, const RecoveryReport& report);
 
 // Carries out the plan for the node of `report` in one synced write, unless that was done before. The node's next start
-// applies the new entries, and drops the states of the erased replicas.
+// applies the new entries, and drops the states of the erased replicas. If the log was lost, `logs` is a new store.
 absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs);
 
 }  // namespace troupe::recovery

@@ -26,6 +26,7 @@ void AddOutcomes(const Plan& plan, std::vector<std::string>& lines) {
   constexpr std::pair<Plan::Outcome, const char*> kTexts[] = {
       {Plan::OUTCOME_COMPLETE, "complete: a quorum survives, so no acknowledged write is lost"},
       {Plan::OUTCOME_MAY_LACK_WRITES, "at risk: writes that only the lost nodes had received are lost"},
+      {Plan::OUTCOME_STATE_ONLY, "at risk: the Raft log is lost, and so are writes that were not flushed to state/"},
       {Plan::OUTCOME_STALE, "stale: the best replica was joining or leaving, and may be far behind"},
       {Plan::OUTCOME_LOST, "LOST: no usable replica survives, so all their keys are lost"},
   };
@@ -59,6 +60,15 @@ void AddDamage(const RecoveryReport& report, std::vector<std::string>& lines) {
   lines.push_back(absl::StrCat("  ", first_cause));
 }
 
+void AddLostLog(const RecoveryReport& report, std::vector<std::string>& lines) {
+  lines.push_back(absl::StrCat("the Raft log of ", report.node_name(), " is lost, unless its volume is not mounted:"));
+  lines.push_back(absl::StrCat("  ", report.log_damage()));
+  for (const RecoveryReport::State& state : report.states()) {
+    if (!state.damage().empty())
+      lines.push_back(absl::StrCat("  state ", state.id(), " is not used: ", state.damage()));
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> SummarizePlan(const Plan& plan) {
@@ -75,7 +85,9 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
     lines.push_back(absl::StrCat("rolled back: ", absl::StrJoin(plan.rolled_back_nodes(), ", "),
                                  "; writes that were acknowledged there later may be lost too"));
   }
-  for (const RecoveryReport& report : plan.reports()) AddDamage(report, lines);
+  for (const RecoveryReport& report : plan.reports()) {
+    HasLostLog(report) ? AddLostLog(report, lines) : AddDamage(report, lines);
+  }
   lines.emplace_back();
   if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {
     lines.emplace_back("Every shard has a quorum. Try to start these nodes before you recover them.");

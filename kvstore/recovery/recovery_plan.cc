@@ -12,6 +12,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/recovery/state_matching.h"
 #include "kvstore/store/raise_revision.h"
 #include "troupe/internal/v1/membership.pb.h"
 
@@ -37,7 +38,14 @@ bool IsPrintable(const std::string& text) {
 
 uint32_t NodeNumberOf(const RecoveryReport::Replica& replica) { return NodeOf(raft::ReplicaId(replica.id())); }
 
+bool IsWellFormedState(const RecoveryReport::State& state) {
+  return state.id() > 0 && std::max({state.term(), state.index(), state.revision()}) <= INT64_MAX &&
+         state.first_slot() <= state.last_slot() && state.last_slot() <= UINT16_MAX;
+}
+
 bool IsWellFormed(const RecoveryReport& report) {
+  if (HasLostLog(report) ? !report.replicas().empty() : !report.states().empty()) return false;
+  if (!std::ranges::all_of(report.states(), IsWellFormedState)) return false;
   std::set<uint32_t> shards;
   for (const RecoveryReport::Replica& replica : report.replicas()) {
     const uint32_t node = NodeNumberOf(replica);
@@ -113,6 +121,7 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
       node.number = NodeNumberOf(replica);
       map.epoch = std::max(map.epoch, replica.id() - MakeReplicaId(node.number, 0).value());
     }
+    for (const RecoveryReport::State& state : report.states()) map.epoch = std::max(map.epoch, state.target_epoch());
     map.last_node_number = std::max(map.last_node_number, node.number);
   }
   if (map.epoch > kMaxEpoch || map.last_node_number > kMaxNodeNumber) {
@@ -172,6 +181,11 @@ Plan::Outcome OutcomeOf(const Candidate& best, const std::vector<Candidate>& can
   return best.stale ? Plan::OUTCOME_STALE : Plan::OUTCOME_MAY_LACK_WRITES;
 }
 
+// A state has only committed entries, so a log that is shorter or ends in an older term lacks some of them.
+bool Reaches(const RecoveryReport::Replica& log, const RecoveryReport::State& state) {
+  return log.last_term() >= state.term() && log.last_index() >= state.index();
+}
+
 // Picks the only voter of each group. Among equals it takes the node with the fewest so far.
 class VoterChooser {
  public:
@@ -182,24 +196,26 @@ class VoterChooser {
         if (!replica.damage().empty() || replica.last_index() == 0) continue;
         candidates_[replica.shard()].push_back({&replica, NodeNumberOf(replica), IsStale(replica, old)});
       }
+      if (HasLostLog(report)) AddStates(report, old);
     }
   }
 
   Plan::Shard Choose(ShardId shard) {
-    const auto rank = [this](const Candidate& each) {
-      return std::tuple(each.replica->last_term(), each.replica->last_index(), !each.stale, -load_[each.node]);
-    };
-    const std::vector<Candidate>& candidates = candidates_[shard];
+    const Candidate* log = BestLog(shard);
+    const MatchedState* state = BestState(shard);
     Plan::Shard choice;
     choice.set_shard(shard);
-    choice.set_term(terms_[shard] + kTermGap);
-    if (candidates.empty()) {
-      choice.set_outcome(Plan::OUTCOME_LOST);
-      choice.set_replica(NewReplica().value());
+    choice.set_term(std::max(terms_[shard], highest_state_term_) + kTermGap);
+    if (log != nullptr && (state == nullptr || Reaches(*log->replica, *state->state))) {
+      choice.set_outcome(OutcomeOf(*log, candidates_[shard]));
+      choice.set_replica(log->replica->id());
+    } else if (state != nullptr) {
+      choice.set_outcome(Plan::OUTCOME_STATE_ONLY);
+      choice.set_replica(state->replica.value());
+      choice.set_state(state->state->id());
     } else {
-      const Candidate best = std::ranges::max(candidates, {}, rank);
-      choice.set_outcome(OutcomeOf(best, candidates));
-      choice.set_replica(best.replica->id());
+      choice.set_outcome(empty_.contains(shard) ? Plan::OUTCOME_STATE_ONLY : Plan::OUTCOME_LOST);
+      choice.set_replica(NewReplica().value());
     }
     const uint32_t node = NodeOf(raft::ReplicaId(choice.replica()));
     choice.set_node_name(map_.Find(node)->name);
@@ -213,11 +229,44 @@ class VoterChooser {
   }
 
  private:
+  void AddStates(const RecoveryReport& report, const ClusterMap& old) {
+    MatchedStates matched = MatchStates(report, old);
+    for (const auto& [shard, state] : matched.usable) states_[shard].push_back(state);
+    empty_.merge(matched.empty);
+    for (const auto& state : report.states()) highest_state_term_ = std::max(highest_state_term_, state.term());
+  }
+
+  const Candidate* BestLog(ShardId shard) {
+    const auto rank = [this](const Candidate& each) {
+      return std::tuple(each.replica->last_term(), each.replica->last_index(), !each.stale, -load_[each.node]);
+    };
+    return candidates_[shard].empty() ? nullptr : &*std::ranges::max_element(candidates_[shard], {}, rank);
+  }
+
+  const MatchedState* BestState(ShardId shard) {
+    const auto rank = [this](const MatchedState& each) {
+      return std::tuple(each.state->term(), each.state->index(), -load_[NodeOf(each.replica)]);
+    };
+    return states_[shard].empty() ? nullptr : &*std::ranges::max_element(states_[shard], {}, rank);
+  }
+
   const ClusterMap& map_;
   std::map<uint32_t, std::vector<Candidate>> candidates_;
+  std::map<ShardId, std::vector<MatchedState>> states_;
+  std::set<ShardId> empty_;
   std::map<uint32_t, uint64_t> terms_;
+  uint64_t highest_state_term_ = 0;  // counts for all shards, since not every state can be matched
   std::map<uint32_t, int> load_;
 };
+
+// A lost log may have held jumps of earlier recoveries that no state had flushed. The node was started after each.
+uint64_t UnflushedJumps(const std::vector<RecoveryReport>& reports) {
+  uint64_t starts = 0;
+  for (const RecoveryReport& report : reports) {
+    if (HasLostLog(report)) starts = std::max(starts, report.generation());
+  }
+  return std::min(starts, kMaxEpoch / kEpochGap) * kRevisionGap;
+}
 
 // Damaged and discarded replicas count, too. So do other shards: a restore or recovery has raised all of them alike,
 // which tells where a lost shard, or one whose survivor has missed that, had got to.
@@ -228,8 +277,9 @@ uint64_t HighestRevision(const std::vector<RecoveryReport>& reports, const Clust
     for (const RecoveryReport::Replica& replica : report.replicas()) {
       if (replica.shard() != kMapShard) highest = std::max(highest, replica.revision());
     }
+    for (const RecoveryReport::State& state : report.states()) highest = std::max(highest, state.revision());
   }
-  return highest;
+  return highest + UnflushedJumps(reports);
 }
 
 ClusterMap::Group GroupOf(raft::ReplicaId voter, uint64_t epoch) {
@@ -261,6 +311,11 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   std::ranges::sort(reports, {}, [](const RecoveryReport& report) { return report.node_name(); });
   if (absl::Status valid = CheckReports(reports); !valid.ok()) return valid;
   const ClusterMap old = NewestMap(reports);
+  if (old.epoch == 0 && std::ranges::all_of(reports, HasLostLog)) {
+    return absl::FailedPreconditionError(
+        "the Raft logs are lost, and no state has the cluster map, which tells the shards apart\n  add more survivors, "
+        "or keep the directories and restore a backup into a new cluster");
+  }
   const uint32_t shards = CountShards(reports, old, options.default_shards);
   if (shards < 1 || shards > kBuckets) return absl::InvalidArgumentError("the number of shards is out of range");
   for (const RecoveryReport& report : reports) {
@@ -313,6 +368,10 @@ absl::Status CheckPlan(const Plan& plan) {
 bool LosesShards(const Plan& plan) {
   return std::ranges::any_of(plan.shards(),
                              [](const Plan::Shard& shard) { return shard.outcome() == Plan::OUTCOME_LOST; });
+}
+
+bool UsesStatesWithoutLogs(const Plan& plan) {
+  return std::ranges::count(plan.shards(), Plan::OUTCOME_STATE_ONLY, &Plan::Shard::outcome) > 0;
 }
 
 }  // namespace troupe::recovery

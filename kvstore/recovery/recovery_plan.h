@@ -8,6 +8,9 @@
 //
 // The placement controller then adds replicas, as in any cluster that grows.
 //
+// A node that has lost its log offers its states as a last resort (state_survey.h, state_matching.h). They never count
+// towards a quorum.
+//
 // Read next: survivor.h (inspect and apply), log_rewrite.h, plan_summary.h, recovery_files.h,
 // docs/operating/backup.md.
 #ifndef TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
@@ -37,12 +40,16 @@ struct PlanOptions {
 
 // Shards without a usable replica are no error: the plan recreates them, and the caller must ask for consent.
 //   kInvalidArgument: the reports are malformed, or not those of distinct nodes of one cluster.
+//   kFailedPrecondition: neither a log nor the cluster map survives.
 absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const PlanOptions& options);
 
 // Checks that a plan from a file is one that PlanRecovery makes.
 absl::Status CheckPlan(const Plan& plan);
 
 bool LosesShards(const Plan& plan);
+bool UsesStatesWithoutLogs(const Plan& plan);
+
+inline bool HasLostLog(const RecoveryReport& report) { return !report.log_damage().empty(); }
 
 }  // namespace troupe::recovery
 

@@ -9,10 +9,12 @@
 #include "absl/strings/str_join.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/plan_summary.h"
+#include "kvstore/recovery/state_survey.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/storage/memory/memory_log_store.h"
 #include "kvstore/storage/memory/memory_state_store.h"
@@ -267,6 +269,87 @@ TEST_F(LogRewriteTest, KeepsTheTailAndReplacesWhatIsLostExactlyOnce) {
     EXPECT_TRUE(next.create.empty() && next.erase.empty());
   }
   EXPECT_FALSE(*LogsMatch(logs_, report_));
+}
+
+// Node 2 has lost its log. Its state 1 has the map, and state 2 has shard 1.
+class LostLogTest : public testing::Test {
+ protected:
+  LostLogTest() {
+    Write(1, {.writes = {{kMapKey, EncodeClusterMap(OldMap()), 50}}, .applied = At(50)});
+    Write(2, {.writes = {RowOf(1)}, .applied = At(10)});
+  }
+
+  static AppliedPoint At(uint64_t index) {
+    return {{raft::LogIndex(index), raft::Term(2), {.voters = {On(1), On(2), On(3)}}}, index};
+  }
+  static KeyWrite RowOf(ShardId shard, uint64_t version = 1) {
+    return {TagWithin(ShardMap::Founding(kShards).RangeOf(shard)), "value", version};
+  }
+  void Write(uint64_t state, const StateChange& change) { ASSERT_TRUE(states_.Apply(StateId(state), change).ok()); }
+  RecoveryReport Report() {
+    RecoveryReport report = NodeWith(2, {}, ClusterMap());
+    report.set_log_damage("gone");
+    EXPECT_EQ(SurveyStates(states_, report), absl::OkStatus());
+    return report;
+  }
+  // The outcome of shard 0 with one more state.
+  Plan::Outcome OutcomeWith(const StateChange& change) {
+    Write(9, change);
+    const Plan plan = PlanFor({Report()});
+    EXPECT_TRUE(states_.Drop(StateId(9)).ok());
+    return plan.shards(0).outcome();
+  }
+
+  MemoryStateStore states_{std::make_shared<MemoryStateDisk>()};
+};
+
+TEST_F(LostLogTest, OnlyCompleteStatesAreUsed) {
+  AppliedPoint partial = At(5);
+  partial.partial_requests = 1;
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}, .applied = At(5)}), Plan::OUTCOME_STATE_ONLY);
+  EXPECT_EQ(OutcomeWith({.applied = At(5)}), Plan::OUTCOME_STATE_ONLY);
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}}), Plan::OUTCOME_LOST);
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}, .applied = partial}), Plan::OUTCOME_LOST);
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0, 6)}, .applied = At(5)}), Plan::OUTCOME_LOST);
+  EXPECT_EQ(OutcomeWith({.applied = At(5), .answers = {{raft::LogIndex(6), "a"}}}), Plan::OUTCOME_LOST);
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0), RowOf(1)}, .applied = At(5)}), Plan::OUTCOME_LOST);
+}
+
+TEST_F(LostLogTest, AStateThatMayHaveBeenDroppedIsNotUsed) {
+  AppliedPoint leaving = At(5);
+  leaving.target = {51, {On(1), On(3), On(4)}};
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}, .applied = leaving}), Plan::OUTCOME_LOST);
+  Write(3, {.writes = {RowOf(0)}, .applied = At(4)});
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}, .applied = At(5)}), Plan::OUTCOME_LOST);
+  EXPECT_EQ(OutcomeWith({.writes = {RowOf(0)}}), Plan::OUTCOME_STATE_ONLY) << "a partial fetch replaces nothing";
+  ClusterMap moved = OldMap();
+  ++moved.epoch;
+  moved.groups[0] = LegacyGroup(0, leaving.target.voters);
+  EXPECT_EQ(PlanFor({Report(), NodeWith(5, {}, moved)}).shards(0).outcome(), Plan::OUTCOME_LOST);
+}
+
+TEST_F(LostLogTest, ALogThatReachesAsFarWinsAndAStateMakesNoQuorum) {
+  const auto outcome = [&](const Log& log) { return PlanFor({Report(), NodeWith(1, {log})}).shards(1).outcome(); };
+  EXPECT_EQ(outcome({1, 2, 10}), Plan::OUTCOME_MAY_LACK_WRITES);
+  EXPECT_EQ(outcome({1, 2, 9}), Plan::OUTCOME_STATE_ONLY);
+  EXPECT_EQ(outcome({1, 1, 99}), Plan::OUTCOME_STATE_ONLY);
+}
+
+TEST_F(LostLogTest, TheMapMayComeFromAnotherSurvivor) {
+  ASSERT_TRUE(states_.Drop(StateId(1)).ok());
+  EXPECT_THAT(ErrorFor({Report()}), HasSubstr("no state has the cluster map"));
+  EXPECT_EQ(PlanFor({Report(), NodeWith(5, {})}).shards(1).state(), 2u);
+}
+
+TEST_F(LostLogTest, TheNewLogContinuesTheStateAndReusesNoNumber) {
+  Write(7, {.writes = {RowOf(0, 900)}});
+  const Plan plan = PlanFor({Report(), NodeWith(1, {{0}})});
+  EXPECT_GE(plan.highest_revision(), 900u);
+  MemoryLogStore logs(std::make_shared<MemoryLogDisk>());
+  ASSERT_EQ(RewriteLogs(plan, Report(), logs), absl::OkStatus());
+  EXPECT_EQ(logs.Copies().at(1), (Copy{On(2), StateId(2), At(10).point}));
+  EXPECT_EQ(logs.highest_state(), StateId(7));
+  EXPECT_TRUE(logs.Unfinished().empty());
 }
 
 }  // namespace

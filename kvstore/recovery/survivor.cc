@@ -4,31 +4,25 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <tuple>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/recovery/log_files.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/recovery_files.h"
-#include "kvstore/storage/rocksdb/rocksdb_log_store.h"
+#include "kvstore/recovery/state_survey.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 
 namespace troupe::recovery {
 namespace {
 
-constexpr char kLeaveOut[] = "\n  recover without this directory";
-
-absl::StatusOr<std::unique_ptr<RocksDbLogStore>> OpenLogs(const DataDir& directory, OpenMode mode) {
-  const std::string path = directory.path() + "/log";
-  absl::Status status = RocksDbLogStore::CheckManifest(path, /*env=*/nullptr);
-  if (status.ok()) {
-    auto logs = RocksDbLogStore::Open(path, /*env=*/nullptr, directory.node_id(), mode);
-    if (logs.ok()) return logs;
-    status = logs.status();
-  }
-  return absl::IsDataLoss(status) ? absl::DataLossError(absl::StrCat(status.message(), kLeaveOut)) : status;
-}
+constexpr char kNothingHere[] =
+    "\n  keep this directory; recover from those of other nodes if there are any, or restore a backup into a new "
+    "cluster";
 
 absl::StatusOr<std::unique_ptr<RocksDbStateStore>> OpenStatesReadOnly(const DataDir& directory) {
   const std::string path = directory.path() + "/state";
@@ -36,6 +30,18 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> OpenStatesReadOnly(const Data
   // A store that was never flushed has no owner yet, and cannot be given one now.
   if (!absl::IsFailedPrecondition(states.status())) return states;
   return RocksDbStateStore::Open(path, /*env=*/nullptr, /*owner=*/"", OpenMode::kReadOnly);
+}
+
+absl::StatusOr<RecoveryReport> ReportWithoutLog(const DataDir& directory, const absl::Status& damage,
+                                                RecoveryReport report) {
+  report.set_log_damage(absl::CHexEscape(damage.message()));
+  const auto states = OpenStatesReadOnly(directory);
+  absl::Status read = states.ok() ? SurveyStates(**states, report) : states.status();
+  if (read.ok() && report.states().empty()) read = absl::DataLossError("nothing was flushed to it");
+  if (read.ok()) return report;
+  if (!absl::IsDataLoss(read)) return read;
+  return absl::DataLossError(
+      absl::StrCat(damage.message(), "\n  state/ cannot be used either: ", read.message(), kNothingHere));
 }
 
 const RecoveryReport* ReportOf(const Plan& plan, const DataDir& directory) {
@@ -69,7 +75,7 @@ absl::StatusOr<Survivor> Survivor::Open(const std::string& path) {
         absl::StrCat(path, " has format ", directory.format(), "\n  start troupe-node on it once, which upgrades it"));
   }
   if (directory.cluster_id().empty() || !directory.store_made()) {
-    return absl::FailedPreconditionError(absl::StrCat(path, " has never been part of a cluster", kLeaveOut));
+    return absl::FailedPreconditionError(absl::StrCat(path, " has never been part of a cluster", kNothingHere));
   }
   if (!data_dir_io::Exists(directory.recovery_path())) return Survivor(*std::move(opened), std::nullopt);
   absl::StatusOr<Plan> plan = ReadPlan(directory.recovery_path());
@@ -87,7 +93,8 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   report.set_format(directory_->format());
   report.set_lineage(directory_->SavedLineage().value_or(""));
   for (const std::string& peer : directory_->peers()) report.add_peers(peer);
-  const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
+  const auto logs = OpenLogsToRead(*directory_);
+  if (absl::IsDataLoss(logs.status())) return ReportWithoutLog(*directory_, logs.status(), std::move(report));
   if (!logs.ok()) return logs.status();
   if (absl::Status read = ReportLogs(**logs, report); !read.ok()) return read;
   const auto states = OpenStatesReadOnly(*directory_);
@@ -99,6 +106,26 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
 
 bool Survivor::HasFinished(const Plan& plan) const {
   return !unfinished_.has_value() && directory_->cluster_id() == plan.new_cluster_id();
+}
+
+absl::StatusOr<bool> Survivor::StoresMatch(const RecoveryReport& report) const {
+  if (!HasLostLog(report)) {
+    const auto logs = OpenLogsToRead(*directory_);
+    if (absl::IsDataLoss(logs.status())) return false;
+    return logs.ok() ? LogsMatch(**logs, report) : logs.status();
+  }
+  const absl::StatusOr<RecoveryReport> now = Inspect();
+  if (!now.ok()) return now.status();
+  const auto position = [](const RecoveryReport::State& state) {
+    return std::tuple(state.id(), state.term(), state.index(), state.rows(), state.damage().empty());
+  };
+  return HasLostLog(*now) && std::ranges::equal(now->states(), report.states(), {}, position, position);
+}
+
+std::optional<std::string> Survivor::DamagedLogPath(const Plan& plan) const {
+  const RecoveryReport* report = ReportOf(plan, *directory_);
+  if (report == nullptr || !HasLostLog(*report)) return std::nullopt;
+  return absl::StrCat(directory_->path(), "/log/damaged-", plan.new_cluster_id().substr(0, 8));
 }
 
 absl::Status Survivor::Check(const Plan& plan) const {
@@ -115,9 +142,7 @@ absl::Status Survivor::Check(const Plan& plan) const {
   if (unfinished_.has_value()) {
     return unfinished_->SerializeAsString() == plan.SerializeAsString() ? absl::OkStatus() : Interrupted(*directory_);
   }
-  const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
-  if (!logs.ok()) return logs.status();
-  const absl::StatusOr<bool> match = LogsMatch(**logs, *report);
+  const absl::StatusOr<bool> match = StoresMatch(*report);
   if (!match.ok()) return match.status();
   if (*match && report->cluster_id() == directory_->cluster_id() && report->generation() == directory_->generation()) {
     return absl::OkStatus();
@@ -139,9 +164,10 @@ absl::Status Survivor::Begin(const Plan& plan) {
 
 absl::Status Survivor::Finish(const Plan& plan) {
   if (HasFinished(plan)) return absl::OkStatus();
-  if (absl::Status removed = RemoveNote(*rocksdb::Env::Default(), directory_->path() + "/log"); !removed.ok())
-    return removed;
-  const auto logs = OpenLogs(*directory_, OpenMode::kCompactionPaused);
+  if (const std::optional<std::string> aside = DamagedLogPath(plan); aside.has_value()) {
+    if (absl::Status moved = SetLogsAside(*directory_, *aside); !moved.ok()) return moved;
+  }
+  const auto logs = OpenLogsToWrite(*directory_);
   if (!logs.ok()) return logs.status();
   absl::Status status = RewriteLogs(plan, *ReportOf(plan, *directory_), **logs);
   if (status.ok())

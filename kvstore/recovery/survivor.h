@@ -34,10 +34,14 @@ class Survivor {
   // These require a plan that has passed Check.
   absl::Status Begin(const Plan& plan);
   absl::Status Finish(const Plan& plan);
+  // Where Finish keeps the files of a damaged log; none if the log is intact.
+  std::optional<std::string> DamagedLogPath(const Plan& plan) const;
 
  private:
   Survivor(std::unique_ptr<DataDir> directory, std::optional<Plan> unfinished)
       : directory_(std::move(directory)), unfinished_(std::move(unfinished)) {}
+
+  absl::StatusOr<bool> StoresMatch(const RecoveryReport& report) const;
 
   std::unique_ptr<DataDir> directory_;
   std::optional<Plan> unfinished_;

@@ -51,7 +51,8 @@ absl::Status LogDamaged(const absl::Status& why) {
   return absl::DataLossError(
       absl::StrCat(why.message(),
                    "\n  if other nodes have replicas, start this one with --reinitialize: it comes "
-                   "back as a new node and gets its data from them"));
+                   "back as a new node and gets its data from them"
+                   "\n  if none has, or most nodes have lost their logs, run: troupe-node recover DATA_DIR..."));
 }
 
 absl::StatusOr<RestoredCopy> Restore(ShardId shard, LogStore& logs, StateStore& states) {

@@ -33,7 +33,8 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
     return absl::DataLossError(
         absl::StrCat(log,
                      " holds no store, but this node has run before: is a volume not mounted?\n  if it is lost and "
-                     "other nodes have replicas, start this one with --reinitialize"));
+                     "other nodes have replicas, start this one with --reinitialize"
+                     "\n  if none has, or most nodes have lost their logs, run: troupe-node recover DATA_DIR..."));
   }
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = NodeDisk::Open({.directory = directory.path(),
                                                                    .owner = directory.node_id(),
@@ -79,7 +80,9 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = OpenDisk(*files.directory, options, executor, exit);
   if (absl::IsDataLoss(disk.status()) && options.replace_copy) {
     if (!OthersMayHaveCopies(files.directory->peers(), options.knows_others)) {
-      return NobodyHasCopiesError(disk.status());
+      return absl::FailedPreconditionError(absl::StrCat(NobodyHasCopiesError(disk.status()).message(),
+                                                        "\n  if the log is lost for good, run: troupe-node recover ",
+                                                        files.directory->path()));
     }
     absl::StatusOr<std::string> aside = files.directory->BeginAnew(options.directory.make_id);
     if (!aside.ok()) return aside.status();

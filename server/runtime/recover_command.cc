@@ -28,6 +28,7 @@ constexpr char kRecoverHelp[] =
 
 Stop all surviving nodes and copy their directories first. Acknowledged writes may be lost; the plan says where.
 The survivors get a new cluster ID, so the other nodes can return only with an empty --data-dir.
+If a node has lost its Raft log in log/, its data in state/ is used as a last resort.
 
 If all surviving directories are on this machine:
   troupe-node recover DIR...                      show the plan, and change nothing
@@ -42,7 +43,8 @@ Then start the survivors, and join new nodes until `troupe status` is healthy.
 
 Flags:
   --yes               apply the plan (first form only)
-  --allow-data-loss   go on although some shards have no replica left, and recreate them empty
+  --allow-data-loss   go on although some shards have no replica left, and recreate them empty,
+                      or have lost their Raft log, and keep what was flushed to state/
   --help              show this text
 )";
 
@@ -118,10 +120,16 @@ absl::StatusOr<Plan> PlanAndShow(std::vector<RecoveryReport> reports, const Reco
   absl::StatusOr<Plan> plan = recovery::PlanRecovery(std::move(reports), {args.default_shards, std::random_device()()});
   if (!plan.ok()) return plan;
   PrintLines(recovery::SummarizePlan(*plan), out);
-  if (args.allow_data_loss || !recovery::LosesShards(*plan)) return plan;
+  if (args.allow_data_loss) return plan;
+  if (recovery::LosesShards(*plan)) {
+    return absl::FailedPreconditionError(
+        "some shards have no usable replica among these nodes\n  add more survivors, restore a backup into a new "
+        "cluster, or pass --allow-data-loss to recreate these shards empty");
+  }
+  if (!recovery::UsesStatesWithoutLogs(*plan)) return plan;
   return absl::FailedPreconditionError(
-      "some shards have no usable replica among these nodes\n  add more survivors, restore a backup into a new "
-      "cluster, or pass --allow-data-loss to recreate these shards empty");
+      "some shards have lost their Raft log, and may lack acknowledged writes\n  add any other survivors, or pass "
+      "--allow-data-loss to keep what was flushed to state/");
 }
 
 // Every directory has the plan before the first one is finished, so an interrupted run can always be resumed.
@@ -138,6 +146,9 @@ absl::Status ApplyPlan(const Plan& plan, std::vector<Survivor>& survivors) {
     PrintLines({absl::StrCat(survivor.directory().path(), ": node ", survivor.directory().node_name(),
                              repeated ? " is already" : " is now", " in cluster ", plan.new_cluster_id())},
                std::cout);
+    if (const auto aside = survivor.DamagedLogPath(plan); aside.has_value()) {
+      PrintLines({absl::StrCat("  what was left of its Raft log is in ", *aside)}, std::cout);
+    }
   }
   std::cout << (std::ssize(survivors) < plan.reports_size() ? "Apply the plan to every survivor. Then start" : "Start")
             << " the survivors, and join new nodes until `troupe status` is healthy.\n";

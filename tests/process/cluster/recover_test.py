@@ -1,8 +1,10 @@
 """troupe-node recover, on the directories of real clusters that have lost their quorum."""
 
+import glob
 import json
 import os
 import re
+import shutil
 import subprocess
 import tarfile
 
@@ -43,6 +45,11 @@ def files_of(directory):
     """The size and modification time of every file."""
     paths = [os.path.join(parent, name) for parent, _, names in os.walk(directory) for name in names]
     return {path: (os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in paths}
+
+
+def delete_wal(stopped):
+    for path in glob.glob(os.path.join(stopped.data_dir, "log", "*.log")):
+        os.remove(path)
 
 
 class RecoverTest(node.NodeTest):
@@ -212,6 +219,96 @@ class RecoverTest(node.NodeTest):
         self.save(os.path.join(n1.data_dir, "state", "GIVEN-UP"), "found damaged\n")
         self.assertNotIn("LOST", self.recover("--yes", n1.data_dir).stdout)
         self.assertEqual(self.keys_of(n1.start()), keys)
+
+    def test_a_state_is_used_without_its_log_and_versions_never_go_back(self):
+        n1 = self.start_node()
+        keys = KEYS[:10] + [b"map"]  # most shards stay empty
+        for key in keys:
+            put(n1, key)
+        n1.stop()
+        highest = 0
+        # The second time, the state has not flushed the jump in versions of the first.
+        for _ in range(2):
+            delete_wal(n1)
+            before = files_of(n1.data_dir)
+            refused = self.recover("--yes", n1.data_dir, code=1)
+            self.assertIn("shards at risk: the Raft log is lost", refused.stdout)
+            self.assertNotIn("LOST", refused.stdout)
+            self.assertIn("--allow-data-loss", refused.stderr)
+            self.assertEqual(files_of(n1.data_dir), before)
+            applied = self.recover("--yes", "--allow-data-loss", n1.data_dir).stdout
+            self.assertIn("CURRENT", os.listdir(re.search(r"Raft log is in (.*)", applied).group(1)))
+            n1.start()
+            self.assertTrue(all(has(n1, key) for key in keys))
+            versions = [put(n1, key).version for key in KEYS]
+            self.assertGreater(min(versions), max(highest, 2**32))
+            highest = max(versions)
+            n1.kill()
+
+    def test_three_nodes_recover_from_the_loss_of_their_logs(self):
+        n1, n2, n3 = nodes = self.form(3, "--shards=4")
+        self.await_copies(n1)
+        for key in KEYS:
+            put(n1, key)
+        addresses = [each.address for each in nodes]
+        directories = [each.data_dir for each in nodes]
+        for each in nodes:
+            each.stop()
+        shutil.rmtree(os.path.join(n1.data_dir, "log"))
+        self.assert_start_fails(n1, "troupe-node recover")
+        self.assertIn("4 of 4 shards complete", self.recover(*directories).stdout)
+        self.assertIn("4 of 4 shards at risk", self.recover(n1.data_dir, n2.data_dir).stdout)
+        delete_wal(n2)
+        self.assert_start_fails(n2, "troupe-node recover")
+        shutil.rmtree(os.path.join(n3.data_dir, "log"))
+        os.remove(os.path.join(n3.data_dir, "log.mark"))
+        before = files_of(n3.data_dir)
+        self.assertIn("4 of 4 shards at risk", self.recover("--allow-data-loss", *directories).stdout)
+        self.assertEqual(files_of(n3.data_dir), before)
+
+        self.recover("--yes", "--allow-data-loss", *directories)
+        for each, address in zip(nodes, addresses):
+            each.start(listen=address, await_ready=each is n3)
+        self.await_copies(n3)
+        n1.stop()
+        self.assertTrue(all(has(n3, key) for key in KEYS))
+
+    def test_an_interrupted_recovery_of_an_old_directory_without_its_log_is_repeated(self):
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/5.tar.gz")) as files:
+            files.extractall(self.directory)
+        n1 = self.node()
+        os.chown(os.path.join(n1.data_dir, "NODE"), os.geteuid(), -1)
+        log, volume = os.path.join(n1.data_dir, "log"), os.path.join(self.directory, "volume")
+        os.rename(log, volume)
+        report = self.save("n1.json", self.recover("inspect", n1.data_dir).stdout)
+        plan = self.save("plan.json", self.recover("plan", "--allow-data-loss", report).stdout)
+        os.symlink(volume, log)
+        self.assertIn("has changed since it was inspected", self.refusal("apply", plan, n1.data_dir))
+
+        os.remove(os.path.join(log, "CURRENT"))
+        damaged = os.listdir(log)
+        aside = os.path.join(volume, "damaged-" + json.loads(node.read_text(plan))["new_cluster_id"][:8])
+        for obstacle in (aside + ".tmp/log.mark.tmp", os.path.join(n1.data_dir, "PEERS.tmp")):
+            os.makedirs(obstacle)
+            self.assertIn("cannot write", self.refusal("apply", plan, n1.data_dir))
+            os.rmdir(obstacle)
+        self.recover("apply", plan, n1.data_dir)
+        self.assertCountEqual(os.listdir(aside), damaged + ["log.mark"])
+        # This node was killed, so its later writes were only in the log.
+        n1.start()
+        values = [n1.kv.Get(kv_pb2.GetRequest(key=b"key:%d" % i), timeout=node.DEADLINE).value for i in range(200)]
+        self.assertEqual(values, [b"%d" % i for i in range(200)])
+
+    def test_the_stores_of_another_node_are_refused(self):
+        n1, n2 = self.start_node("--shards=2"), self.start_node("--shards=2", name="n2")
+        n1.stop()
+        n2.stop()
+        for store in ("log", "state"):
+            path = os.path.join(n1.data_dir, store)
+            shutil.rmtree(path)
+            os.symlink(os.path.join(n2.data_dir, store), path)
+            self.assertIn(store + " belongs to another node", self.refusal("--allow-data-loss", n1.data_dir))
+            os.remove(path)
 
     def test_reports_and_plans_may_be_saved_on_windows(self):
         n1 = self.start_node("--shards=2")

@@ -1,0 +1,57 @@
+#include "kvstore/recovery/state_matching.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "kvstore/keyspace/shard_map.h"
+
+namespace troupe::recovery {
+namespace {
+
+// The node's replica, if the state is complete and shows it as a member that is to stay. Otherwise kNobody.
+raft::ReplicaId StayingReplica(const RecoveryReport::State& state, uint32_t node) {
+  if (!state.damage().empty()) return raft::kNobody;
+  for (const auto* members : {&state.voters(), &state.learners()}) {
+    for (const uint64_t id : *members) {
+      const bool stays = state.target().empty() || std::ranges::count(state.target(), id) > 0;
+      if (stays && NodeOf(raft::ReplicaId(id)) == node) return raft::ReplicaId(id);
+    }
+  }
+  return raft::kNobody;
+}
+
+}  // namespace
+
+MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
+  const ClusterMap::Node* node = map.Find(report.node_id());
+  if (node == nullptr) return {};
+  const ShardMap shards = ShardMap::Founding(map.shards());
+  std::map<ShardId, std::vector<MatchedState>> by_shard;
+  size_t empty_states = 0;
+  for (const RecoveryReport::State& state : report.states()) {
+    if (state.is_map() || state.index() == 0) continue;
+    const raft::ReplicaId replica = StayingReplica(state, node->number);
+    const ShardId shard = shards.ShardOfSlot(static_cast<uint16_t>(state.first_slot()));
+    if (state.rows() == 0) {
+      if (replica != raft::kNobody) ++empty_states;
+    } else if (state.last_slot() <= shards.RangeOf(shard).last) {
+      by_shard[shard].push_back({&state, replica});
+    }
+  }
+
+  MatchedStates matched;
+  for (const auto& [shard, states] : by_shard) {
+    const raft::ReplicaId replica = states.front().replica;
+    if (states.size() > 1 || replica == raft::kNobody) continue;
+    const bool leaving = map.Knows(replica) && std::ranges::count(map.groups.at(shard).target, replica) == 0;
+    if (!leaving) matched.usable[shard] = states.front();
+  }
+  for (const auto& [shard, group] : map.groups) {
+    const bool held = shard != kMapShard && group.ReplicaOn(node->number) != raft::kNobody;
+    if (held && !by_shard.contains(shard)) matched.empty.insert(shard);
+  }
+  if (matched.empty.size() != empty_states) matched.empty.clear();
+  return matched;
+}
+
+}  // namespace troupe::recovery

@@ -186,6 +186,8 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(const ApiBackend& api) {
   TroupeNode& node = api.node;
+  client_methods_.cluster_id = node.identity().cluster_id;
+  server_->SetIdentity(client_methods_.cluster_id, node.identity().name);
   join_guard_.SetRejection(absl::OkStatus());
   UpdateHealth(node);
   Start(api);

@@ -17,6 +17,7 @@ struct ClientMethods {
   RpcServer::Admission admit;
   RpcServer::RefusalObserver report_refusal;
   std::shared_ptr<ReconnectRounds> reconnect_rounds = std::make_shared<ReconnectRounds>();
+  std::string cluster_id = {};
 };
 
 }  // namespace troupe

@@ -14,6 +14,8 @@ constexpr size_t kHeaderOverhead = 32;
 constexpr size_t kMaxTraceparentBytes = 256;
 // 32 entries of the greatest length.
 constexpr size_t kMaxTracestateHeaderBytes = 32 * 514;
+// An ID has 32.
+constexpr size_t kMaxClusterIdBytes = 64;
 
 // Accepts a suffix such as "+proto" and parameters, but not "application/grpc-web".
 bool IsGrpcContentType(std::string_view value) {
@@ -33,6 +35,8 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     grpc_content_ = IsGrpcContentType(value);
   } else if (name == "authorization" || (name == "token" && path_.starts_with(kEtcdPathPrefix))) {
     authorization_ = value;
+  } else if (name == "troupe-cluster") {
+    cluster_ = value.substr(0, kMaxClusterIdBytes);
   } else if (name == "hasleader") {
     requires_leader_ = value == "true";
   } else if (name == "traceparent") {

@@ -31,6 +31,8 @@ class RequestHead {
   const std::string& traceparent() const { return traceparent_; }
   // The values of all such headers, separated by commas.
   const std::string& tracestate() const { return tracestate_; }
+  // The ID of the cluster that the caller means; empty if any will do.
+  const std::string& cluster() const { return cluster_; }
   // Infinite if the request names none.
   absl::Duration timeout() const { return timeout_; }
   // Whether the messages that are marked as compressed use gzip.
@@ -43,6 +45,7 @@ class RequestHead {
   std::string authorization_;
   std::string traceparent_;
   std::string tracestate_;
+  std::string cluster_;
   absl::Duration timeout_ = absl::InfiniteDuration();
   bool post_ = false;
   bool grpc_content_ = false;

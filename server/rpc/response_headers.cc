@@ -13,11 +13,12 @@ namespace {
 // The fields of one HEADERS frame. They point into this object until nghttp2 has copied them.
 class HeaderFields {
  public:
-  void AddHead(HttpStatus http_status) {
+  void AddHead(HttpStatus http_status, std::string_view cluster) {
     http_status_ = absl::StrCat(static_cast<int>(http_status));
     Add(":status", http_status_, NGHTTP2_NV_FLAG_NONE);
     Add("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
     Add("grpc-accept-encoding", "identity,gzip", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
+    if (!cluster.empty()) Add("troupe-cluster", cluster, NGHTTP2_NV_FLAG_NONE);
     if (http_status == HttpStatus::kMethodNotAllowed) Add("allow", "POST", NGHTTP2_NV_FLAG_NO_COPY_VALUE);
   }
 
@@ -43,7 +44,7 @@ class HeaderFields {
                            static_cast<uint8_t>(flags | NGHTTP2_NV_FLAG_NO_COPY_NAME)};
   }
 
-  std::array<nghttp2_nv, 8> fields_{};
+  std::array<nghttp2_nv, 9> fields_{};
   size_t size_ = 0;
   std::string http_status_;
   std::string code_;
@@ -53,9 +54,10 @@ class HeaderFields {
 
 }  // namespace
 
-void SubmitHeaders(nghttp2_session* session, int32_t stream, const nghttp2_data_provider& messages) {
+void SubmitHeaders(nghttp2_session* session, int32_t stream, std::string_view cluster,
+                   const nghttp2_data_provider& messages) {
   HeaderFields fields;
-  fields.AddHead(HttpStatus::kOk);
+  fields.AddHead(HttpStatus::kOk, cluster);
   nghttp2_submit_response(session, stream, fields.data(), fields.size(), &messages);
 }
 
@@ -65,9 +67,10 @@ void SubmitTrailers(nghttp2_session* session, int32_t stream, const absl::Status
   nghttp2_submit_trailer(session, stream, fields.data(), fields.size());
 }
 
-void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, HttpStatus http_status, const absl::Status& status) {
+void SubmitTrailersOnly(nghttp2_session* session, int32_t stream, std::string_view cluster, HttpStatus http_status,
+                        const absl::Status& status) {
   HeaderFields fields;
-  fields.AddHead(http_status);
+  fields.AddHead(http_status, cluster);
   fields.AddStatus(status);
   nghttp2_submit_response(session, stream, fields.data(), fields.size(), nullptr);
 }

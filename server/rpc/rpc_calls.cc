@@ -129,6 +129,8 @@ void RpcConnection::Callbacks::Begin(Call& call) {
     call.http_status = rejection->http_status;
     return Refuse(call, rejection->status);
   }
+  // This comes first, because another cluster's client would take a rejected token for final.
+  if (const absl::Status meant = server.CheckCluster(call.head.cluster()); !meant.ok()) return Refuse(call, meant);
   if (const absl::Status admitted = server.Admit(call.head.path(), call); !admitted.ok()) return Refuse(call, admitted);
   auto method = server.methods_.find(call.head.path());
   const bool known = method != server.methods_.end();
@@ -365,10 +367,11 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
     return;
   }
   call.begun_answer = true;
+  const std::string_view cluster = connection.server_.cluster();
   if (end && !end->ok() && call.out.empty()) {
-    return SubmitTrailersOnly(connection.session_, call.id, call.http_status, call.status);
+    return SubmitTrailersOnly(connection.session_, call.id, cluster, call.http_status, call.status);
   }
-  SubmitHeaders(connection.session_, call.id, {.source = {.ptr = &call}, .read_callback = &Read});
+  SubmitHeaders(connection.session_, call.id, cluster, {.source = {.ptr = &call}, .read_callback = &Read});
 }
 
 ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_t* buffer, size_t size, uint32_t* flags,

@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "server/rpc/rpc_connection.h"
 
@@ -41,6 +43,20 @@ void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
   later_methods_ = std::move(methods);
   open_ = true;
   for (const auto& connection : Connections()) connection->StartParkedCalls();
+}
+
+void RpcServer::SetIdentity(std::string cluster_id, std::string node_name) {
+  CHECK(!has_identity_);
+  cluster_id_ = std::move(cluster_id);
+  node_name_ = std::move(node_name);
+  has_identity_ = true;
+}
+
+absl::Status RpcServer::CheckCluster(const std::string& meant) const {
+  if (meant.empty() || cluster().empty() || meant == cluster()) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(
+      "node ", node_name_, " belongs to cluster ", cluster_id_, ", but this client uses cluster ",
+      absl::CHexEscape(meant), "; make that node rejoin, or restart the client with the endpoints of one cluster"));
 }
 
 void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {

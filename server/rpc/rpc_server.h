@@ -17,6 +17,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/time/time.h"
@@ -67,6 +68,9 @@ class RpcServer {
   // Adds the remaining methods, and starts the calls that waited for them. Call it once, after kMoreToCome.
   void Open(std::map<std::string, RpcMethod> methods);
 
+  // From now on, responses name the cluster, and a call that names another is refused. Call it at most once.
+  void SetIdentity(std::string cluster_id, std::string node_name);
+
   // Until Open, calls go to these methods instead of waiting. The one named "" must be there, and gets those of all
   // other names. Call it at most once.
   void ServeUntilOpen(std::map<std::string, RpcMethod> methods);
@@ -116,6 +120,9 @@ class RpcServer {
   std::set<std::shared_ptr<RpcConnection>> Connections();
   absl::Status Admit(const std::string& path, const RpcCall& call) const;
   void ReportRefusal(const std::string& path, absl::StatusCode code) const;
+  // Empty before SetIdentity.
+  std::string_view cluster() const { return has_identity_ ? cluster_id_ : std::string_view(); }
+  absl::Status CheckCluster(const std::string& meant) const;
 
   const RpcLimits limits_;
   const std::map<std::string, RpcMethod> methods_;
@@ -126,6 +133,8 @@ class RpcServer {
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};
+  std::string cluster_id_, node_name_;  // constant once has_identity_ is set
+  std::atomic<bool> has_identity_{false};
   // Shared with the connections, which live as long as a handler holds one of their calls.
   const std::shared_ptr<CallBudget> budget_;
   const std::shared_ptr<CallBudget> operators_;

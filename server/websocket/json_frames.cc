@@ -116,7 +116,9 @@ absl::StatusOr<JsonFrame> ParseHello(const Json& hello) {
   if (!hello.is_object()) return Expected("hello", "an object");
   const Json* token = Field(hello, "token");
   if (token != nullptr && !token->is_string()) return Expected("token", "a string");
-  return JsonFrame{.hello_token = token == nullptr ? "" : token->get<std::string>()};
+  const Json* identify = Field(hello, "identify");
+  return JsonFrame{.hello_token = token == nullptr ? "" : token->get<std::string>(),
+                   .identify = identify != nullptr && *identify == true};
 }
 
 absl::Status ParseStart(const Json& object, const Json& method, JsonFrame& frame) {
@@ -264,6 +266,8 @@ absl::StatusOr<std::string> MessageToJson(const std::string& type_url, const std
   if (status.ok()) return json;
   return absl::InternalError(absl::StrCat("the response has no JSON form: ", std::string(status.message())));
 }
+
+std::string ClusterFrame(const std::string& cluster_id) { return Dump({{"cluster", cluster_id}}); }
 
 std::string HelloFrame(const std::string& node) { return Dump({{"hello", {{"node", node}}}}); }
 

@@ -1,8 +1,8 @@
 // The frames of the WebSocket protocol troupe.v1, which is a public API. docs/reference/http.md has an example.
 //
 // The client sends `hello` first, within 10 s, and need not wait for the reply. If the node rejects the caller, it
-// sends a `status` without an `id`, and closes the connection without having started any call. A client's other frames
-// have:
+// sends a `status` without an `id`, and closes the connection without having started any call. If the hello has
+// `identify: true`, a frame with the ID of the node's `cluster` precedes either reply. A client's other frames have:
 //
 //   id       the call, from 1 to 2^53; each new call has a higher one
 //   method   starts any public method except reflection, optionally with timeout_ms, traceparent and tracestate
@@ -64,6 +64,7 @@ inline constexpr size_t kMaxFrameValues = 250'000;
 // A frame with neither a token nor an ID is a heartbeat.
 struct JsonFrame {
   std::optional<std::string> hello_token;  // set in a hello, and empty if that has none
+  bool identify = false;
   uint64_t id = 0;
   std::optional<std::string> method;
   absl::Duration timeout = absl::InfiniteDuration();
@@ -93,6 +94,7 @@ std::optional<MethodTypes> FindMethodTypes(const std::string& path);
 absl::StatusOr<std::string> MessageFromJson(const std::string& type_url, const std::string& json);
 absl::StatusOr<std::string> MessageToJson(const std::string& type_url, const std::string& serialized);
 
+std::string ClusterFrame(const std::string& cluster_id);
 std::string HelloFrame(const std::string& node);
 // Leaves out an ID of 0, an empty message and a null status.
 std::string ReplyFrame(uint64_t id, std::string_view message_json, const absl::Status* status);

@@ -102,7 +102,10 @@ void WebSocketConnection::OnMessage(std::string text) {
   if (frame->hello_token.has_value() == authenticated()) {
     return Close(WebSocketFault::kProtocol, CloseCode::kProtocolError, "the first frame, and no other, is \"hello\"");
   }
-  if (!calls_.has_value()) return Greet(frame->hello_token.value_or(""));
+  if (!calls_.has_value()) {
+    if (frame->identify) framer_.Send(ClusterFrame(endpoint_.methods.cluster_id()));
+    return Greet(frame->hello_token.value_or(""));
+  }
   if (endpoint_.loop.StoodStill()) {
     return Close(WebSocketFault::kTimeout, CloseCode::kTryAgainLater, "this node was suspended");
   }

@@ -45,6 +45,11 @@ class Balancer:
         for each in self._sockets:
             each.close()
 
+    def redirect(self, *targets: str) -> None:
+        """Replaces the targets, and closes the open connections."""
+        self.targets = list(targets)
+        hang_up(*self._sockets[1:])
+
     def silence_open_connections(self) -> None:
         self.loses = set(self.client_ports).__contains__
 

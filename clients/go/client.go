@@ -23,6 +23,7 @@ type Client struct {
 	preferred atomic.Int32
 	spare     spareNode
 	router    router
+	cluster   *clusterBinding
 	timeout   time.Duration
 	name      string
 	logger    *slog.Logger
@@ -46,6 +47,7 @@ func New(config Config) (*Client, error) {
 		timeout: config.Timeout,
 		name:    config.Name,
 		logger:  config.Logger,
+		cluster: newClusterBinding(config.Endpoints, config.Logger),
 		kvSlots: make(chan struct{}, maxUnacked),
 	}
 	c.publisher.client = c

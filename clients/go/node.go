@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/keepalive"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -37,6 +38,7 @@ type node struct {
 	conn     *grpc.ClientConn
 	lifetime context.Context
 	router   *router
+	cluster  *clusterBinding
 
 	credentials *credentialSource
 	// It passes the endpoint on as it is, so each dial resolves the name again. gRPC's DNS resolver would wait 30 s.
@@ -59,7 +61,7 @@ func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, 
 		return nil, Errorf(codes.InvalidArgument, "the endpoint %q is not of the form host:port", endpoint)
 	}
 	n := &node{
-		endpoint: endpoint, lifetime: c.lifetime, router: &c.router,
+		endpoint: endpoint, lifetime: c.lifetime, router: &c.router, cluster: c.cluster,
 		credentials: &c.credentials, resolver: manual.NewBuilderWithScheme("troupe"),
 	}
 	n.dialedTLS.Store(c.credentials.current.Load().tls)
@@ -135,7 +137,7 @@ func encodingError(err error) error {
 	return err
 }
 
-// interceptCall adds the trace context, and marks the failures that happened before anything was sent.
+// interceptCall adds the trace context and the cluster, and marks the failures that happened before anything was sent.
 func (n *node) interceptCall(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	if err := checkRequestSize(proto.Size(request.(proto.Message))); err != nil {
@@ -143,7 +145,11 @@ func (n *node) interceptCall(ctx context.Context, method string, request, respon
 	}
 	n.followTLS()
 	var reached peer.Peer
-	err := invoke(withTraceMetadata(ctx), method, request, response, conn, append(options, grpc.Peer(&reached))...)
+	var header, trailer metadata.MD
+	options = append(options, grpc.Peer(&reached), grpc.Header(&header), grpc.Trailer(&trailer))
+	err := invoke(n.cluster.attach(withTraceMetadata(ctx)), method, request, response, conn, options...)
+	n.cluster.observe(n.endpoint, header)
+	n.cluster.observe(n.endpoint, trailer)
 	if err != nil && reached.Addr == nil {
 		return notSent(n.endpoint, err)
 	}
@@ -153,9 +159,9 @@ func (n *node) interceptCall(ctx context.Context, method string, request, respon
 func (n *node) interceptStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
 	n.followTLS()
-	stream, err := open(ctx, desc, conn, method, options...)
+	stream, err := open(n.cluster.attach(ctx), desc, conn, method, options...)
 	if err != nil {
 		return nil, notSent(n.endpoint, err)
 	}
-	return stream, nil
+	return &boundStream{ClientStream: stream, node: n}, nil
 }

@@ -54,6 +54,7 @@ func (c *Client) retryVia(ctx context.Context, route *atomic.Int32, policy retry
 func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.Int32, policy retryPolicy,
 	attempt func(context.Context, *node) error) error {
 	var pauses retryBackoff
+	var failedAt string
 	deadline, _ := ctx.Deadline()
 	lastStart := deadline.Add(-min(time.Until(deadline)/5, maxFinalStretch))
 	maybeDone := failure != nil && failure.progress == unanswered && policy != readOnly
@@ -72,9 +73,11 @@ func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.I
 			return latest
 		}
 		maybeDone = maybeDone || (latest.progress == unanswered && policy != readOnly)
-		// An attempt that the deadline cut short says less than the one before it.
-		if failure == nil || !expired(ctx) {
-			failure = latest
+		// An attempt that the deadline cut short says less than the one before it. So does a node that is down, after
+		// the refusal of another cluster.
+		keepRefusal := c.cluster.isForeign(failedAt) && latest.transient && c.nodes[index].readySocket() == nil
+		if failure == nil || !(expired(ctx) || keepRefusal) {
+			failure, failedAt = latest, c.nodes[index].endpoint
 		}
 		if !latest.transient || ctx.Err() == context.Canceled {
 			break

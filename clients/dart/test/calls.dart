@@ -1,8 +1,10 @@
 import 'dart:convert';
 
+import 'package:troupe/src/cluster_binding.dart';
 import 'package:troupe/src/credentials.dart';
 import 'package:troupe/src/failover.dart';
 import 'package:troupe/src/failure.dart';
+import 'package:troupe/src/log.dart';
 import 'package:troupe/src/node.dart';
 import 'package:troupe/src/request_ids.dart';
 import 'package:troupe/src/scope.dart';
@@ -37,7 +39,7 @@ void callTests() {
   });
 
   test('a device that has slept does not retry a write that the nodes have forgotten', () async {
-    final node = Node((await FakeNode.start()).endpoint, Credentials());
+    final node = Node((await FakeNode.start()).endpoint, Credentials(), ClusterBinding(logToStderr));
     cleanUp(node.close);
     var now = DateTime.now();
     var attempts = 0;

@@ -19,6 +19,7 @@ from ._tunnel import Tunnel, host_and_port
 from .errors import Code
 
 Metadata = tuple[tuple[str, str], ...]
+CLUSTER_HEADER = "troupe-cluster"
 
 _OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", 16 << 20),
@@ -67,12 +68,22 @@ class Pem(NamedTuple):
     cert: bytes | None
 
 
+class Reply(NamedTuple):
+    message: bytes
+    # The ID of the node's cluster. Empty for release 0.5 and older, and after the first message of a stream.
+    cluster: str
+
+
+def _cluster_in(metadata: Any) -> str:
+    return next((value for name, value in metadata or () if name == CLUSTER_HEADER), "")
+
+
 class StatusError(Exception):
     """The status of a failed call. `details` is a serialized google.rpc.Status, or empty."""
 
-    def __init__(self, code: int, message: str, details: bytes = b"") -> None:
-        super().__init__(code, message, details)
-        self.code, self.message, self.details = code, message, details
+    def __init__(self, code: int, message: str, details: bytes = b"", cluster: str = "") -> None:
+        super().__init__(code, message, details, cluster)
+        self.code, self.message, self.details, self.cluster = code, message, details, cluster
 
 
 @contextlib.contextmanager
@@ -82,7 +93,7 @@ def _statuses() -> Iterator[None]:
     except grpc.aio.AioRpcError as error:
         trailers: Any = error.trailing_metadata() or ()
         details = next((value for name, value in trailers if name == "grpc-status-details-bin"), b"")
-        raise StatusError(error.code().value[0], error.details() or "", details) from None
+        raise StatusError(error.code().value[0], error.details() or "", details, _cluster_in(trailers)) from None
     except asyncio.CancelledError:
         # gRPC also raises this, in a task that nobody has cancelled, when the channel is closed.
         task = asyncio.current_task()
@@ -111,13 +122,18 @@ class Call:
     def __init__(self, call: Any, liveness: Liveness) -> None:
         self._call = call
         self._liveness = liveness
+        self._has_read = False
         _objects.add(self)
 
-    async def read(self) -> bytes | None:
+    async def read(self) -> Reply | None:
         """Returns None at the end."""
         with _statuses():
             response = await self._liveness.wait_for(self._call.read())
-        return None if response is grpc.aio.EOF else response
+            if response is grpc.aio.EOF:
+                return None
+            headers = () if self._has_read else await self._call.initial_metadata()
+        self._has_read = True
+        return Reply(response, _cluster_in(headers))
 
     async def write(self, request: bytes | None) -> bool:
         """None ends the requests. Returns False if the call has ended; `read` then reports why."""
@@ -186,11 +202,11 @@ class Channel:
             return None
         return self._channel.unary_unary(_HEALTH_CHECK)(b"", timeout=_PROBE_TIMEOUT)
 
-    async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
+    async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> Reply:
         with _statuses():
             call = self._channel.unary_unary(path)(request, timeout=timeout, metadata=metadata)
             response: bytes = await self._liveness.wait_for(call)
-        return response
+            return Reply(response, _cluster_in(await call.initial_metadata()))
 
     def stream(self, path: str, request: bytes | None, metadata: Metadata) -> Call:
         """Without `request`, the call is duplex."""

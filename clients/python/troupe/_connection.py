@@ -9,6 +9,7 @@ import weakref
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
+from ._binding import BoundChannel, ClusterBinding
 from ._callers import calling_as
 from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
@@ -71,7 +72,7 @@ _GET_LIMITS = Rpc("/troupe.kv.v1.KvService/GetLimits", kv_pb2.GetLimitsResponse)
 class Link:
     """A channel. Once another has replaced it, it is closed when its last call or stream ends."""
 
-    channel: Channel
+    channel: BoundChannel
     pem: Pem | None
     created: float = dataclasses.field(default_factory=time.monotonic)
     users: int = 0
@@ -104,6 +105,7 @@ class Connection:
         self.credentials = credentials
         self.timeout = timeout
         self._spread = spread
+        self._binding = ClusterBinding(self.endpoints)
         self._closed = False
         self._cluster_version = 0
         self._start_over()
@@ -191,6 +193,7 @@ class Connection:
         self.check_open()
         if self._spare is None:
             self._spare = Connection(self.endpoints, self.credentials, self.timeout, spread=False)
+            self._spare._binding = self._binding
             self.spawn(expire(self._spare))
         return self._spare
 
@@ -239,7 +242,8 @@ class Connection:
     def _replace(self, node: int) -> Link:
         Connection._grpc_was_used = True
         old, pem = self._current.get(node), self.credentials.pem
-        link = self._current[node] = Link(self._channel_type(self.endpoints[node], pem), pem)
+        endpoint = self.endpoints[node]
+        link = self._current[node] = Link(BoundChannel(self._channel_type(endpoint, pem), endpoint, self._binding), pem)
         self._links.add(link)
         if old:
             self._close_if_unused(old)

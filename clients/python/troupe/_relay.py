@@ -17,7 +17,7 @@ from collections.abc import Coroutine
 from typing import Any
 
 from . import _channel
-from ._channel import Call, Channel, Metadata, Pem, StatusError
+from ._channel import Call, Channel, Metadata, Pem, Reply, StatusError
 from ._fork import Owner, keep_forever, on_fork
 from .errors import Code, FailedPreconditionError
 
@@ -127,8 +127,8 @@ class _RelayedCall(Call):
     def __init__(self, relay: _Relay, number: int) -> None:
         self._relay, self._number = relay, number
 
-    async def read(self) -> bytes | None:
-        response: bytes | None = await self._relay.ask(self._number, "read")
+    async def read(self) -> Reply | None:
+        response: Reply | None = await self._relay.ask(self._number, "read")
         return response
 
     async def write(self, request: bytes | None) -> bool:
@@ -161,8 +161,8 @@ class RelayedChannel(Channel):
         except StatusError:
             return False
 
-    async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
-        return bytes(await self._relay.ask(self._number, "call", path, request, timeout, metadata, timeout=timeout))
+    async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> Reply:
+        return Reply(*await self._relay.ask(self._number, "call", path, request, timeout, metadata, timeout=timeout))
 
     def stream(self, path: str, request: bytes | None, metadata: Metadata) -> Call:
         return _RelayedCall(self._relay, self._relay.send(self._number, "stream", path, request, metadata))

@@ -9,7 +9,8 @@ import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any, Generic, Self, TypeVar
 
-from ._channel import Channel, Metadata, StatusError
+from ._binding import BoundChannel
+from ._channel import Metadata, StatusError
 from ._connection import Connection, Rpc
 from ._encoding import Duration, to_seconds
 from ._fork import Owner
@@ -51,7 +52,7 @@ _serving: contextvars.ContextVar[object] = contextvars.ContextVar("troupe.servin
 class Stream(Generic[R]):
     """One streaming call. It is duplex if its request has an `open` field."""
 
-    def __init__(self, channel: Channel, rpc: Rpc[R], request: Any, metadata: Metadata) -> None:
+    def __init__(self, channel: BoundChannel, rpc: Rpc[R], request: Any, metadata: Metadata) -> None:
         # What is sent answers what was received, so the node's credits bound this queue.
         self._outbox = collections.deque([request])
         self._wake = asyncio.Event()
@@ -98,7 +99,7 @@ class Stream(Generic[R]):
         """Returns None at the end."""
         try:
             async with asyncio.timeout(timeout):
-                response = await self._call.read()
+                response = await self._channel.read(self._call)
         except TimeoutError:
             raise UnavailableError("the node does not answer on the stream") from None
         except StatusError as status:

@@ -1,3 +1,4 @@
+import { OtherClusterError } from "./cluster-binding.js";
 import { TroupeError, UnknownOutcomeError } from "./errors.js";
 import { classify, type Failure } from "./retry-rules.js";
 import { backoffMs, msSince, now, sleep } from "./time.js";
@@ -69,6 +70,7 @@ export class Failover {
     for (let attempts = 1, index = this.current; !cancelled(); attempts++, index = (index + 1) % nodes) {
       const transport = this.transports[index] as Transport;
       let sent = false;
+      let foreign: boolean;
       let failure: Failure;
       try {
         await transport.ready(Math.min(remaining(), patience), signal);
@@ -83,6 +85,7 @@ export class Failover {
       } catch (thrown) {
         if (!(thrown instanceof RpcError)) throw thrown;
         if (thrown instanceof NotSentError) sent = false;
+        foreign = thrown instanceof OtherClusterError;
         const { code, message } = thrown;
         failure = sent
           ? classify(thrown)
@@ -93,7 +96,7 @@ export class Failover {
       const retryRefused = kind === "virtual" && unknown && failure.error.reason === "CONNECTION_LOST";
       unknown ||= kind !== "read" && failure.outcome === "unknown";
       // What a node said is more useful than that another is down.
-      if (sent || !failure.transient || error === undefined) error = failure.error;
+      if (sent || foreign || !failure.transient || error === undefined) error = failure.error;
       if (!failure.transient || cancelled()) break;
       this.leave(transport);
       if (retryRefused || (unknown && kind === "once")) break;

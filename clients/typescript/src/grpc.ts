@@ -10,6 +10,7 @@ import * as grpc from "@grpc/grpc-js";
 
 import { keepChainsIn } from "./call-chain.js";
 import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";
+import { ClusterBinding } from "./cluster-binding.js";
 import { type CredentialOptions, Credentials, withEnvironment } from "./credentials.js";
 import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { codeOf, invalid } from "./errors.js";
@@ -27,6 +28,7 @@ export interface ConnectOptions extends ClientOptions, CredentialOptions, Endpoi
 }
 
 const DEFAULT_ENDPOINT = "127.0.0.1:7101";
+const CLUSTER_HEADER = "troupe-cluster";
 const STATUS_DETAILS_FIELD = 3;
 // How old the contents of credential files may be: normally, and after a connection has failed.
 const REFRESH_MS = 1000;
@@ -45,10 +47,11 @@ export function clientOver(transports: readonly Transport[], options: ClientOpti
 export function transportsOf(options: ConnectOptions): Transport[] {
   const { endpoints = process.env.TROUPE_ENDPOINT || DEFAULT_ENDPOINT } = options;
   const given = options.endpoints === undefined ? withEnvironment(options) : options;
-  const credentials = new Credentials(given, settingsOf(options).log);
-  return listEndpoints(endpoints, options).map(
-    (endpoint) => new GrpcTransport(addressOf(endpoint), credentials, options.tls?.serverName),
-  );
+  const { log } = settingsOf(options);
+  const credentials = new Credentials(given, log);
+  const addresses = listEndpoints(endpoints, options).map(addressOf);
+  const cluster = new ClusterBinding(addresses, log);
+  return addresses.map((address) => new GrpcTransport(address, credentials, options.tls?.serverName, cluster));
 }
 
 function addressOf(endpoint: string): string {
@@ -96,6 +99,7 @@ class GrpcTransport implements Transport {
     private readonly endpoint: string,
     private readonly credentials: Credentials,
     private readonly serverName: string | undefined,
+    private readonly cluster: ClusterBinding,
   ) {
     this.channel = new Channel(endpoint, credentials.certificates, serverName);
   }
@@ -139,6 +143,7 @@ class GrpcTransport implements Transport {
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
     call.write(firstRequest);
+    this.observeCluster(call);
     channel.track(call, signal);
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
     const { transfer } = channel.liveness;
@@ -163,7 +168,7 @@ class GrpcTransport implements Transport {
   }
 
   spare(): Transport {
-    return new GrpcTransport(this.endpoint, this.credentials, this.serverName);
+    return new GrpcTransport(this.endpoint, this.credentials, this.serverName, this.cluster);
   }
 
   close(): void {
@@ -180,8 +185,18 @@ class GrpcTransport implements Transport {
         else resolve(response ?? new Uint8Array());
       };
       const call = channel.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, metadata, options, settle);
+      this.observeCluster(call);
       channel.track(call, signal);
     });
+  }
+
+  private observeCluster(call: grpc.ClientUnaryCall): void {
+    const observe = (metadata: grpc.Metadata) => {
+      for (const cluster of metadata.get(CLUSTER_HEADER)) this.cluster.observe(this.endpoint, cluster.toString());
+    };
+    call.on("metadata", observe);
+    // A response without messages has only trailers.
+    call.on("status", ({ metadata }: grpc.StatusObject) => observe(metadata));
   }
 
   private connected(): boolean {
@@ -195,6 +210,8 @@ class GrpcTransport implements Transport {
     const metadata = new grpc.Metadata();
     if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
     if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    // A node of another cluster refuses the call.
+    if (this.cluster.id !== undefined) metadata.set(CLUSTER_HEADER, this.cluster.id);
     const outdated = (maxAgeMs = REFRESH_MS) => {
       credentials.refresh(maxAgeMs);
       // A new CA does not change who the caller is.

@@ -1,3 +1,4 @@
+import type { ClusterBinding } from "./cluster-binding.js";
 import { hasCode, messageOf } from "./errors.js";
 import { after, onAbort, runOverdueTimers } from "./time.js";
 import { NotSentError, RpcError } from "./transport.js";
@@ -58,6 +59,7 @@ export class Connection {
   constructor(
     private readonly url: string,
     private readonly token: string | undefined,
+    private readonly cluster: ClusterBinding,
   ) {
     this.cancelTimer = after(SILENCE_IN_CALL_MS, () => this.checkSilence());
     // For example, a page from https:// may not open ws://.
@@ -119,7 +121,8 @@ export class Connection {
     if (this.url.startsWith("wss:")) await settleClientCertificate(this.url, this.failed.signal);
     if (this.failure) return;
     const socket = (this.socket = new WebSocket(this.url, SUBPROTOCOL));
-    socket.addEventListener("open", () => socket.send(JSON.stringify({ hello: { token: this.token } })));
+    const hello = { token: this.token, identify: true };
+    socket.addEventListener("open", () => socket.send(JSON.stringify({ hello })));
     socket.addEventListener("message", ({ data }) => this.onMessage(data as string));
     socket.addEventListener("close", ({ code, reason }) => {
       // Browsers tell scripts nothing about a failed handshake.
@@ -160,6 +163,9 @@ export class Connection {
       else this.close(error?.message ?? "the node closed it");
     } else if (frame.next_bytes) {
       this.heardAt += Math.min(frame.next_bytes, MAX_FRAME_BYTES) / SLOWEST_BYTES_PER_MS;
+    } else if (frame.cluster) {
+      const mismatch = this.cluster.observe(this.url, frame.cluster);
+      if (mismatch) this.fail(mismatch);
     } else if (frame.hello) {
       this.accepted = true;
       this.handshakeMs = performance.now() - this.createdAt;

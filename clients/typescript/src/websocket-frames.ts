@@ -8,7 +8,7 @@ import { RpcError } from "./transport.js";
 import { typeNameOf } from "./wire.js";
 
 export interface ClientFrame {
-  hello?: { token?: string };
+  hello?: { token?: string; identify?: boolean };
   id?: number;
   method?: string;
   timeout_ms?: number;
@@ -27,6 +27,7 @@ export interface Status {
 
 export interface NodeFrame {
   next_bytes?: number;
+  cluster?: string;
   hello?: object;
   id?: number;
   message?: JsonValue;

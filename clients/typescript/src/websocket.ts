@@ -1,7 +1,8 @@
 // The transport for browsers. server/websocket/json_frames.h describes its protocol.
 import type { DescMethod } from "@bufbuild/protobuf";
 
-import { type Client, type ClientOptions, newClient } from "./client.js";
+import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";
+import { ClusterBinding } from "./cluster-binding.js";
 import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { TroupeError } from "./errors.js";
 import { checkToken, NotSentError, RpcError, type RpcOptions, type Transport, type UnaryOptions } from "./transport.js";
@@ -35,8 +36,9 @@ export function connect(options: ConnectOptions): Client {
     const plain = urls.find((url) => !url.startsWith("wss:"));
     if (plain) throw new TroupeError("INVALID_ARGUMENT", `${plain} would send the token in the clear; use wss://`);
   }
+  const cluster = new ClusterBinding(urls, settingsOf(options).log);
   return newClient(
-    urls.map((url) => new WebSocketTransport(url, token)),
+    urls.map((url) => new WebSocketTransport(url, token, cluster)),
     options,
   );
 }
@@ -63,6 +65,7 @@ class WebSocketTransport implements Transport {
   constructor(
     private readonly url: string,
     private readonly token: string | undefined,
+    private readonly cluster: ClusterBinding,
   ) {}
 
   get heardAt(): number | undefined {
@@ -96,7 +99,7 @@ class WebSocketTransport implements Transport {
     for (const { connection } of [this, ...this.spares]) {
       if (connection && !connection.accepted && connection.createdAt < overdue) connection.close("no reply in time");
     }
-    const spare = new WebSocketTransport(this.url, this.token);
+    const spare = new WebSocketTransport(this.url, this.token, this.cluster);
     this.spares = [...this.spares.filter(({ closed }) => !closed), spare];
     return spare;
   }
@@ -114,6 +117,6 @@ class WebSocketTransport implements Transport {
     if (last && (!last.failure || (!last.accepted && performance.now() - last.failure.at < MIN_RECONNECT_MS))) {
       return last;
     }
-    return (this.connection = new Connection(this.url, this.token));
+    return (this.connection = new Connection(this.url, this.token, this.cluster));
   }
 }

@@ -31,7 +31,8 @@ test("calls share a connection, follow the hello, and are JSON", async (t) => {
     [["wss://node:1/v1/rpc", "troupe.v1"]],
   );
   const get = { method: "/troupe.kv.v1.KvService/Get", message: { key: "YQ==" }, timeout_ms: 10_000 };
-  assert.deepEqual(socket().frames, [{ hello: { token: "secret" } }, { id: 2, ...get }, { id: 3, ...get }]);
+  const hello = { token: "secret", identify: true };
+  assert.deepEqual(socket().frames, [{ hello }, { id: 2, ...get }, { id: 3, ...get }]);
 });
 
 test("endpoints are URLs, and a token needs TLS", async (t) => {

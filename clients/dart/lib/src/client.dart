@@ -1,5 +1,6 @@
 import 'actor_ref.dart';
 import 'caller.dart';
+import 'cluster_binding.dart';
 import 'credentials.dart';
 import 'durable_topic.dart';
 import 'kv.dart';
@@ -43,9 +44,10 @@ final class TroupeClient {
     }
     final files = (ca: caFile, cert: certFile, key: keyFile, token: tokenFile);
     final credentials = Credentials(tls: tls, token: token, files: files, log: guarded(log));
+    final cluster = ClusterBinding(guarded(log));
     final nodes = [
       for (final each in endpoints.expand((list) => list.split(',')))
-        if (each.trim().isNotEmpty) Node(each.trim(), credentials, serverName: serverName),
+        if (each.trim().isNotEmpty) Node(each.trim(), credentials, cluster, serverName: serverName),
     ];
     if (nodes.isEmpty) invalid('give at least one endpoint');
     if (!inOrder) nodes.shuffle();

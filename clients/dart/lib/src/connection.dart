@@ -3,6 +3,7 @@ import 'dart:convert';
 import 'dart:math';
 
 import 'channel.dart';
+import 'cluster_binding.dart';
 import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
@@ -38,13 +39,14 @@ abstract interface class Receiver {
 
 /// One WebSocket, which carries many calls. server/websocket/json_frames.h has the protocol.
 final class Connection {
-  Connection(this._uri, this._channel, this._isOutdated) {
+  Connection(this._uri, this._channel, this._cluster, this._isOutdated) {
     _channel.listen(onBytes: _heard, onFrame: _receive, onBreak: _break);
     _heartbeat = Timer.periodic(heartbeatInterval, (_) => _tick());
   }
 
   final Uri _uri;
   final Channel _channel;
+  final ClusterBinding _cluster;
   // Takes the age that the contents of the credential files may have.
   final bool Function(Duration) _isOutdated;
   final _calls = <int, Receiver>{};
@@ -73,7 +75,7 @@ final class Connection {
   /// Calls wait for the reply, so that a rejected token is known to have had no effect.
   Future<void> hello(String? token) {
     _send({
-      'hello': {'token': ?token},
+      'hello': {'token': ?token, 'identify': true},
     });
     return _greeted.future;
   }
@@ -204,6 +206,11 @@ final class Connection {
         _greeted.completeError(Failure(error, Outcome.refused, transient: transient || error is UnavailableException));
       }
       _break(error.message);
+    } else if (frame.optionalString('cluster') case final cluster? when !_greeted.isCompleted) {
+      if (_cluster.observe(_uri, cluster) case final mismatch?) {
+        _greeted.completeError(mismatch);
+        _break(mismatch.error.message);
+      }
     } else if (frame.message('hello') != null && !_greeted.isCompleted) {
       _greeted.complete();
       if (!_channel.showsProgress) unawaited(_detectOldNode());

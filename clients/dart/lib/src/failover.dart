@@ -93,7 +93,7 @@ final class Failover {
       final notDurable = retry == Retry.ifDurable && inDoubt && failure.error.reason == Reason.connectionLost;
       inDoubt |= retry != Retry.read && failure.outcome == Outcome.unknown;
       // What a node said is more useful than that another is down.
-      if (connected || !failure.transient || error == null) error = failure.error;
+      if (connected || failure is OtherCluster || !failure.transient || error == null) error = failure.error;
       if (!failure.transient || scope.cancelled) break;
       leave(node);
       if (notDurable || (inDoubt && retry == Retry.never)) break;

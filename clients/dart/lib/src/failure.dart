@@ -70,3 +70,8 @@ final class Failure implements Exception {
   /// Another attempt may succeed.
   final bool transient;
 }
+
+/// The endpoint belongs to another cluster than the client.
+final class OtherCluster extends Failure {
+  OtherCluster(super.message) : super.unsent();
+}

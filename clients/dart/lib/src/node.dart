@@ -1,5 +1,6 @@
 import 'dart:async';
 
+import 'cluster_binding.dart';
 import 'connection.dart';
 import 'credentials.dart';
 import 'failure.dart';
@@ -13,10 +14,14 @@ const _maxCredentialAge = Duration(milliseconds: 50);
 
 /// One endpoint, and its connection, which is opened on first use and again after it has broken.
 final class Node {
-  Node(String endpoint, this._credentials, {this.serverName}) : uri = _parse(endpoint, secure: _credentials.secure);
+  Node(String endpoint, this._credentials, this._cluster, {this.serverName})
+    : uri = _parse(endpoint, secure: _credentials.secure) {
+    _cluster.addEndpoint(uri);
+  }
 
   final Uri uri;
   final Credentials _credentials;
+  final ClusterBinding _cluster;
   final String? serverName;
   final _scope = Scope();
   final _retired = <Connection>[];
@@ -50,7 +55,7 @@ final class Node {
     Future<Connection> handshake() async {
       await channel.open(attempt);
       bool isOutdated(Duration maxAge) => !_credentials.current(maxAge).sameCallerAs(identity);
-      final connection = Connection(uri, channel, isOutdated);
+      final connection = Connection(uri, channel, _cluster, isOutdated);
       await connection.hello(identity.token);
       return connection;
     }

@@ -22,6 +22,7 @@
 #include "clients/cpp/internal/connections/channel_factory.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/keyspace/request_id.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -37,6 +38,7 @@ struct ActorAttempt {
   std::shared_ptr<grpc::Channel> channel;
   RpcAttempt::Rpc rpc;
   std::optional<RpcAttempt> attempt;
+  uint64_t cluster_moves = 0;    // when it began
   bool is_health_check = false;  // it asks about the node of the attempt before it
 };
 
@@ -91,7 +93,9 @@ void IdentifyCall(actor::v1::Call& call, const RequestId& id, bool retry) {
 class ActorClient::Dispatcher {
  public:
   explicit Dispatcher(const ClientTarget& target)
-      : endpoints_(target.endpoints), channel_factory_(target.options), channels_(endpoints_.size()) {}
+      : endpoints_(target.endpoints),
+        channel_factory_(target.options, target.endpoints),
+        channels_(endpoints_.size()) {}
 
   ~Dispatcher() {
     {
@@ -181,6 +185,7 @@ class ActorClient::Dispatcher {
     }
     ActorAttempt& running = call.attempts.emplace_back();
     running.plan = plan;
+    running.cluster_moves = channel_factory_.cluster().moves();
     running.channel = channel;
     running.rpc = call.make_rpc(call.id, plan.retry);
     running.rpc.deadline = call.failover->deadline();
@@ -251,7 +256,8 @@ class ActorClient::Dispatcher {
       return true;
     }
     if (status.ok()) call.response = std::move(running->rpc.response);
-    if (!call.failover->abandoned() && channel_factory_.HasNewCredentials(status, running->channel)) {
+    const bool moved = IsNotApplied(status) && channel_factory_.cluster().moves() != running->cluster_moves;
+    if (!call.failover->abandoned() && (moved || channel_factory_.HasNewCredentials(status, running->channel))) {
       StartAttempt(call, running->plan);
     } else {
       call.failover->OnEnd(running->plan, status, attempt.sent(), absl::Now());

@@ -23,7 +23,7 @@ class PlacementClient::Endpoints {
       : configured_(target.endpoints),
         endpoints_only_(target.options.endpoints_only),
         calls_({std::bind_front(&Endpoints::Addresses, this), std::bind_front(&Endpoints::ExpectedAt, this)},
-               std::make_shared<ChannelFactory>(target.options), RetryOrSkipOlder,
+               std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder,
                RetryingCalls::NodeRuns("release 0.2 or earlier, which lacks this call")) {}
 
   RetryingCalls& calls() { return calls_; }

@@ -29,7 +29,8 @@ RetryingCalls::RetryingCalls(KnownNodes nodes, std::shared_ptr<ChannelFactory> c
 
 RetryingCalls::RetryingCalls(const ClientTarget& target, const char* older_release)
     : RetryingCalls({[endpoints = target.endpoints] { return endpoints; }},
-                    std::make_shared<ChannelFactory>(target.options), RetryOrSkipOlder, NodeRuns(older_release)) {}
+                    std::make_shared<ChannelFactory>(target.options, target.endpoints), RetryOrSkipOlder,
+                    NodeRuns(older_release)) {}
 
 absl::Status RetryingCalls::Run(const Connection::Rpc& rpc, FailoverOptions options,
                                 std::optional<std::stop_token> cancel) {

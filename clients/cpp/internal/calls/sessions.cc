@@ -40,7 +40,7 @@ Instant Now() {
 
 Sessions::Sessions(const ClientTarget& target)
     : endpoints_only_(target.options.endpoints_only),
-      channels_(std::make_shared<ChannelFactory>(target.options)),
+      channels_(std::make_shared<ChannelFactory>(target.options, target.endpoints)),
       ids_(BitsForId) {
   {
     MutexLock lock(mutex_);
@@ -317,7 +317,7 @@ void Sessions::Lost(Node& node, Ended& ended) {
   absl::Status why = reconnecting ? absl::UnavailableError("reconnecting") : node.stream->status();
   // Whatever an unconfirmed node says is no answer to a call.
   if (node.check != Check::kPassed) {
-    why = absl::UnavailableError(node.check == Check::kFailed ? kUnconfirmedNode : why.message());
+    why = absl::UnavailableError(node.check == Check::kFailed || IsNotApplied(why) ? kUnconfirmedNode : why.message());
   }
   const bool was_open = node.ready();
   // A node sends at least one message before it ends a session that it has admitted.
@@ -334,14 +334,14 @@ void Sessions::Lost(Node& node, Ended& ended) {
     }
   }
   // A node that was there and has gone may be back at once.
-  if (!was_open || !(absl::IsUnavailable(why) || IsAccessError(why))) {
+  if (!was_open || channels_->cluster().IsForeign(node.address) || !(absl::IsUnavailable(why) || IsAccessError(why))) {
     const std::string cause = GrpcCause(why.message());
     Failed(node, cause.empty() ? "no answer" : cause, now);
     // A proxy may reset a stream that has carried too much.
     node.closed_early = WasClosedEarly(cause) || (has_served && !absl::IsFailedPrecondition(why));
   }
   if (absl::IsFailedPrecondition(why)) node.avoid_until = now + kAvoidWhileJoining;
-  const bool nothing_done = turned_away && (IsAccessError(why) || IsPolicyUnavailable(why));
+  const bool nothing_done = turned_away && (IsAccessError(why) || IsPolicyUnavailable(why) || IsNotApplied(why));
   for (auto sent = sent_.begin(); sent != sent_.end();) {
     if (sent->second.node != &node) {
       ++sent;

@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/internal/connections/cluster_interceptor.h"
 #include "clients/cpp/internal/connections/hosts_file.h"
 #include "clients/cpp/internal/connections/traceparent_interceptor.h"
 #include "clients/cpp/kv_api.h"
@@ -37,16 +38,18 @@ bool MayBeHandshakeFailure(const std::string& cause) {
 
 std::shared_ptr<grpc::Channel> NewClientChannel(const std::string& address,
                                                 const std::shared_ptr<grpc::ChannelCredentials>& credentials,
-                                                const std::string& traceparent, grpc::ChannelArguments arguments) {
+                                                const std::string& traceparent,
+                                                const std::shared_ptr<ClusterBinding>& cluster,
+                                                grpc::ChannelArguments arguments) {
   arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
   // Channels share connections by default, and with them the backoff of an earlier failure.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   // A proxy meant for the web does not lead to the cluster.
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   const std::string target = TargetInHostsFile(address, arguments).value_or(address);
-  if (traceparent.empty()) return grpc::CreateCustomChannel(target, credentials, arguments);
   std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> interceptors;
-  interceptors.push_back(std::make_unique<TraceparentInterceptorFactory>(traceparent));
+  if (cluster->has_endpoints()) interceptors.push_back(std::make_unique<ClusterInterceptorFactory>(cluster, address));
+  if (!traceparent.empty()) interceptors.push_back(std::make_unique<TraceparentInterceptorFactory>(traceparent));
   return grpc::experimental::CreateCustomChannelWithInterceptors(target, credentials, arguments,
                                                                  std::move(interceptors));
 }
@@ -60,7 +63,8 @@ std::string DescribeFailures(const std::vector<ConnectFailure>& failures) {
   return absl::StrCat("no node answers at ", absl::StrJoin(failures, ", ", format));
 }
 
-ChannelFactory::ChannelFactory(ClientOptions options) : options_(std::move(options)), uses_tls_(UsesTls(options_)) {}
+ChannelFactory::ChannelFactory(ClientOptions options, const std::vector<std::string>& endpoints)
+    : options_(std::move(options)), uses_tls_(UsesTls(options_)), cluster_(ClusterBinding::Of(endpoints)) {}
 
 absl::Status ChannelFactory::Check() {
   if (!uses_tls_) return CheckTraceparent(options_.traceparent);
@@ -85,7 +89,7 @@ absl::StatusOr<std::shared_ptr<const TlsFiles>> ChannelFactory::Reload() {
 
 std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& address) {
   const auto connect = [&](const std::shared_ptr<grpc::ChannelCredentials>& credentials) {
-    return watchdog_.Connect(std::bind_front(NewClientChannel, address, credentials, options_.traceparent));
+    return watchdog_.Connect(std::bind_front(NewClientChannel, address, credentials, options_.traceparent, cluster_));
   };
   if (!uses_tls_) return connect(grpc::InsecureChannelCredentials());
 

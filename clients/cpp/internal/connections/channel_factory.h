@@ -16,6 +16,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "clients/cpp/client_options.h"
+#include "clients/cpp/internal/connections/cluster_binding.h"
 #include "clients/cpp/internal/connections/connection_watchdog.h"
 #include "clients/cpp/internal/connections/tls_diagnosis.h"
 #include "clients/cpp/tls_files.h"
@@ -33,9 +34,11 @@ std::string DescribeFailures(const std::vector<ConnectFailure>& failures);
 // Thread-safe.
 class ChannelFactory {
  public:
-  explicit ChannelFactory(ClientOptions options);
+  // With `endpoints`, only their cluster serves the calls on its channels.
+  explicit ChannelFactory(ClientOptions options, const std::vector<std::string>& endpoints = {});
 
   bool uses_tls() const { return uses_tls_; }
+  const ClusterBinding& cluster() const { return *cluster_; }
   ConnectionWatchdog& watchdog() { return watchdog_; }
 
   // Fails like CheckClientOptions until the options have been valid once. Every call must pass this first.
@@ -69,6 +72,7 @@ class ChannelFactory {
 
   const ClientOptions options_;
   const bool uses_tls_;
+  const std::shared_ptr<ClusterBinding> cluster_;
   Mutex mutex_;
   std::shared_ptr<const TlsFiles> files_ TROUPE_GUARDED_BY(mutex_);
   std::chrono::steady_clock::time_point next_reload_ TROUPE_GUARDED_BY(mutex_);

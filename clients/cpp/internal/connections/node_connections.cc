@@ -118,7 +118,8 @@ absl::Status NodeConnections::Send(const Connection::Rpc& rpc, absl::Duration ti
 
 std::optional<absl::Status> NodeConnections::SendTo(Connection& connection, const Outgoing& request,
                                                     absl::Time ready_by, absl::Time confirm_by, std::string& failure) {
-  // The second round is for a discovered node whose channel has reconnected since its check, and for new credentials.
+  // The second round is for a discovered node whose channel has reconnected since its check, for new credentials,
+  // and for a new cluster.
   for (int round = 0; round < 2; ++round) {
     if (round > 0) connection = ConnectionTo(connection.address);
     std::optional<std::string> unusable = AwaitReady(connection, ready_by, request.cancel);
@@ -134,7 +135,14 @@ std::optional<absl::Status> NodeConnections::SendTo(Connection& connection, cons
       if (to.identity.has_value()) reconnected = PinToConnection(*context, to.transport);
       return request.rpc(to, context);
     };
+    const ClusterBinding& cluster = channels_->cluster();
+    const uint64_t moves = cluster.moves();
     absl::Status status = SendOn(connection, pinned, request.timeout, request.deadline, request.cancel);
+    if (IsNotApplied(status) && cluster.IsForeign(connection.address)) {
+      failure = std::string(status.message());
+      return std::nullopt;
+    }
+    if (IsNotApplied(status) && cluster.moves() != moves && round == 0 && absl::Now() < request.deadline) continue;
     if (channels_->HasNewCredentials(status, connection.channel)) {
       if (round == 0 && absl::Now() < confirm_by) continue;
       // A stream outlasts the deadline, and its owner resumes it.
@@ -218,7 +226,7 @@ std::optional<std::string> NodeConnections::Confirm(Connection& connection, absl
   const absl::Status status = SendOn(connection, fetch, timeout, deadline, cancel);
   if (!IsExpectedNode(*expected, routes.sender())) {
     if (absl::IsDeadlineExceeded(status)) return NoAnswerIn(timeout);
-    return status.ok() ? kUnconfirmedNode : std::string(status.message());
+    return status.ok() || IsNotApplied(status) ? kUnconfirmedNode : std::string(status.message());
   }
   connection.identity = routes.sender();
   const MutexLock lock(mutex_);

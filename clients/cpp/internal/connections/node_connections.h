@@ -1,8 +1,8 @@
 // A client's connections for all calls but those about keys and actors. Thread-safe.
 //
-// A request goes to the node that was reached last, at first to the first endpoint. When no connection can be made, and
-// only then, it goes to the next, because then nothing was sent. A node that is slow to connect goes on connecting
-// while the next ones are tried, so an advertised address that never answers does not use up the timeout.
+// A request goes to the node that was reached last, at first to the first endpoint. When no connection can be made, or
+// another cluster answers, it goes to the next, because then nothing was done. A node that is slow to connect goes on
+// connecting while the next ones are tried, so an advertised address that never answers does not use up the timeout.
 #ifndef TROUPE_CLIENTS_CPP_INTERNAL_CONNECTIONS_NODE_CONNECTIONS_H_
 #define TROUPE_CLIENTS_CPP_INTERNAL_CONNECTIONS_NODE_CONNECTIONS_H_
 

@@ -47,7 +47,8 @@ struct CliClients {
         auth(endpoints, options),
         virtual_actors(endpoints, options),
         messaging(endpoints, options),
-        keyspaces(endpoints, options) {}
+        keyspaces(endpoints, options),
+        client_options(options) {}
 
   void CancelCalls() {
     keys.CancelCalls();
@@ -60,7 +61,7 @@ struct CliClients {
   }
 
   CommandClients With(CommandTracer* tracer) {
-    return {keys, actors, placement, &auth, &keys, &virtual_actors, tracer, &messaging, &keyspaces};
+    return {keys, actors, placement, &auth, &keys, &virtual_actors, tracer, &messaging, &keyspaces, &client_options};
   }
 
   Client keys;
@@ -70,6 +71,7 @@ struct CliClients {
   VirtualActorClient virtual_actors;
   MessagingClient messaging;
   KeyspaceCalls keyspaces;
+  const ClientOptions client_options;
 };
 
 // The clients of the whole session, and those of a command with --trace. A client's traceparent never changes.

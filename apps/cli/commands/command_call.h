@@ -20,6 +20,7 @@ class CoordinationApi;
 class KeyspaceCalls;
 class MessagingClient;
 class VirtualActorApi;
+struct ClientOptions;
 
 // Tables and messages cut a key or value to this length.
 inline constexpr size_t kMaxShownValueBytes = 60;
@@ -35,6 +36,7 @@ struct CommandClients {
   CommandTracer* tracer = nullptr;
   MessagingClient* messaging = nullptr;
   KeyspaceCalls* keyspaces = nullptr;
+  const ClientOptions* client_options = nullptr;
 };
 
 // One command being carried out: the words that were given, and where the answer is printed.

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/cli/commands/command_call.h"
+#include "apps/cli/commands/foreign_endpoints.h"
 #include "apps/cli/commands/placement_output.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/internal/calls/wire.h"
@@ -465,6 +466,7 @@ static ExitCode RunStatus(CommandCall call) {
         "--wait=healthy",
         ExitCode::kRefused);
   }
+  ReportForeignEndpoints(call, *status);
   const bool can_finalize = !waiting.has_value() && UpgradeIsReady(call, *status);
   if (call.print.format() == Format::kJson) {
     call.print.Line(StatusJson(*status, waiting.has_value(), can_finalize));

@@ -11,10 +11,15 @@ import tls_cluster
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
 USAGE = 2
+UNHEALTHY = 6
 
 
 def keys_of(asked: node.Node) -> list[bytes]:
     return [entry.key for entry in asked.kv.List(kv_pb2.ListRequest(), timeout=node.DEADLINE).entries]
+
+
+def cluster_of(asked: node.Node) -> str:
+    return asked.api("status")["cluster_id"]
 
 
 class ScriptTest(tls_cluster.TlsTest):
@@ -98,6 +103,62 @@ class FailoverTest(ScriptTest):
         for line in ("set c 3 --timeout=1s", "count --timeout=1s"):
             self.assertIn("not confirmed as a node of this cluster", self.command(line), line)
         self.assertEqual([keys_of(each) for each in strangers], [[], []])
+
+
+class OtherClusterTest(ScriptTest):
+    def start_empty(self, name: str, address: str, *flags: str) -> node.Node:
+        return self.start_node("--shards=2", *flags, name=name, listen=address)
+
+    def replace(self, old: node.Node, *flags: str) -> node.Node:
+        old.kill()
+        old.disconnect()
+        return self.start_empty("new-" + old.name, old.address, *flags)
+
+    def assert_notice(self, line: str, notice: str) -> str:
+        """Returns the command's result, which follows the notice."""
+        self.assertIn(notice, self.command(line))
+        return self.cli.stdout.readline()
+
+    def test_a_script_stays_with_its_cluster_until_all_endpoints_have_another(self) -> None:
+        first = node.lasting_address()
+        own = self.start_empty("own", node.lasting_address())
+        own_id = cluster_of(own)
+        self.open_script(f"--endpoint={first},{own.address}")
+        self.assert_done("set k mine")
+
+        other = self.start_empty("other", first)
+        other_id = cluster_of(other)
+        mismatch = f"belongs to cluster {other_id}, but this client uses cluster {own_id}"
+        # This is the first call of the CLI's client for topics.
+        self.assertNotIn("error", self.assert_notice("topic create t", mismatch))
+        own.kill()
+        for line in ("get k", "set k stray", "count", "lease grant 1m", "status", "topic create u", "ask a m"):
+            self.assertIn(mismatch, self.command(line + " -o plain --timeout=2s"), line)
+        self.assertEqual(keys_of(other), [])
+
+        own.start(listen=own.address)
+        self.assertIn("mine", self.command("get k"))
+        self.replace(own, "--join=" + first)
+        self.assertNotIn("error", self.assert_notice("set k new", f"{other_id}, so this client has left cluster"))
+        self.assertEqual(keys_of(other), [b"k"])
+
+    def test_the_call_that_finds_a_new_cluster_at_the_only_endpoint_is_served(self) -> None:
+        only = self.start_empty("n1", node.lasting_address())
+        self.open_script("--endpoint=" + only.address)
+        self.assert_done("set k v")
+        for line, result in (("set k v", "version"), ("count", "keys"), ("ask a m", "NOT_FOUND")):
+            only = self.replace(only)
+            self.assertIn(result, self.assert_notice(line, "has left cluster"))
+
+    def test_status_names_an_endpoint_of_another_cluster(self) -> None:
+        a, b = (self.start_node("--shards=2", name=name) for name in "ab")
+        endpoints = f"--endpoint={a.address},{node.lasting_address()},{b.address}"
+        summary = f"the endpoint {b.address} belongs to another cluster, {cluster_of(b)}"
+        self.assertIn(summary, self.run_cli(endpoints, "status", code=UNHEALTHY).stdout)
+        status = json.loads(self.run_cli(endpoints, "status", "-o", "json", code=UNHEALTHY).stdout)
+        self.assertEqual((status["health"], [each["summary"] for each in status["problems"]]), ("degraded", [summary]))
+        b.pause()
+        self.run_cli(endpoints, "status", "--timeout=1h")
 
 
 class EndpointFlagsTest(ScriptTest):

@@ -12,6 +12,7 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 CASES = "tests/process/cluster/remedies_test.py"
 EXEMPT = [
+    "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
     "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead

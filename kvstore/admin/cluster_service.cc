@@ -51,6 +51,12 @@ void AddProblem(const Problem& problem, cluster::v1::GetStatusResponse& status) 
   status.set_health(cluster::v1::HEALTH_DEGRADED);
 }
 
+Problem SilentNodeWarning(const std::string& name, const std::string& address) {
+  return {.summary = absl::StrCat("node ", name, " did not report its own problems, so they are missing here"),
+          .remedy = absl::StrCat("if this lasts, check that the other nodes can reach it at ", address,
+                                 ", which is its --advertise")};
+}
+
 // "node n1", or "nodes n1, n2, n3, n4, n5 and 2 more".
 std::string NodesText(const std::set<std::string>& names) {
   constexpr size_t kMaxNames = 5;
@@ -206,10 +212,11 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
     if (member.state != swim::State::kAlive || member.node.id == cluster_.self().id) continue;
     absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(member.node.name));
     if (!store.ok()) continue;
-    store->Ask(GetOwnProblems{}, timeout).Then([gathering](const absl::StatusOr<std::vector<Problem>>& problems) {
-      if (!problems.ok()) return;
-      for (const Problem& problem : *problems) gathering->Add(problem);
-    });
+    store->Ask(GetOwnProblems{}, timeout)
+        .Then([gathering, node = member.node](const absl::StatusOr<std::vector<Problem>>& problems) {
+          if (!problems.ok()) return gathering->AddWarning(SilentNodeWarning(node.name, node.address));
+          for (const Problem& problem : *problems) gathering->Add(problem);
+        });
   }
 }
 

@@ -204,13 +204,19 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
 void DataDir::GuardWith(std::shared_ptr<FileGuard> guard) {
   guard_ = std::move(guard);
   // Those that are missing are guarded once they are saved.
-  for (const char* name : {"/NODE", "/STORE", "/PEERS", "/LINEAGE"}) {
+  for (const char* name : {"/NODE", "/STORE", "/PEERS", "/LINEAGE", "/PROBATION"}) {
     guard_->Open(path_ + name, HeldFile::Access::kSealed).IgnoreError();
   }
 }
 
 absl::Status DataDir::Save(const std::string& path, const std::string& text) const {
   return guard_ == nullptr ? WriteFileAtomically(path, text) : FileError(guard_->Replace(path, text), "write " + path);
+}
+
+absl::Status DataDir::Remove(const std::string& path) const {
+  const absl::Status removed =
+      guard_ != nullptr ? guard_->Delete(path) : file::ErrnoStatus(unlink(path.c_str()) == 0 ? 0 : errno);
+  return removed.ok() || absl::IsNotFound(removed) ? SyncDirectory(path_) : FileError(removed, "remove " + path);
 }
 
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }
@@ -290,9 +296,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
     }
     if (node.founder && dir->store_made()) {
       // The node has waited to join, with an empty store. Without the marker, that store now gets the shards.
-      const std::string marker = dir->path_ + "/STORE";
-      if (unlink(marker.c_str()) != 0) return ErrnoError(errno, absl::StrCat("remove ", marker));
-      if (absl::Status status = SyncDirectory(dir->path_); !status.ok()) return status;
+      if (absl::Status status = dir->Remove(dir->path_ + "/STORE"); !status.ok()) return status;
     }
     if (node.founder) node.cluster_id = MakeId(options);
     if (node.founder && node.format != kLegacyFormat) node.format = kFormat;
@@ -358,9 +362,7 @@ absl::Status DataDir::BeginRecovery(const std::string& plan) {
 absl::Status DataDir::FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers) {
   absl::Status saved = SavePeers(peers);
   if (saved.ok()) saved = SaveIdentity(cluster_id, opened_generation_);
-  if (!saved.ok()) return saved;
-  if (unlink(recovery_path().c_str()) != 0) return ErrnoError(errno, absl::StrCat("remove ", recovery_path()));
-  return SyncDirectory(path_);
+  return saved.ok() ? Remove(recovery_path()) : saved;
 }
 
 bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }

@@ -136,6 +136,9 @@ class DataDir final : public NodeMemory {
 
   // Keeps the files through `guard` from now on. Only for the end of the start, before other threads use this object.
   void GuardWith(std::shared_ptr<FileGuard> guard);
+  // Durably replace and remove a small file in this directory. Removing a missing one succeeds.
+  absl::Status Save(const std::string& path, const std::string& text) const;
+  absl::Status Remove(const std::string& path) const;
 
   absl::Status SaveIdentity(const std::string& cluster_id, uint64_t generation) override;
   absl::Status SavePeers(const std::vector<std::string>& addresses) override;
@@ -157,7 +160,6 @@ class DataDir final : public NodeMemory {
  private:
   DataDir() = default;
   std::string node_path() const { return path_ + "/NODE"; }
-  absl::Status Save(const std::string& path, const std::string& text) const;
 
   // Open sets these, and nothing changes them later.
   std::string path_;

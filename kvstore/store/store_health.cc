@@ -38,6 +38,11 @@ StalledShards StalledAmong(std::map<ShardId, Beats::Leadership> leaders) {
   return leaders;
 }
 
+bool IsReplicated(const ClusterMap& map) {
+  return !map.groups.empty() &&
+         std::ranges::all_of(map.groups, [](const auto& each) { return each.second.members.size() > 1; });
+}
+
 bool IsRecomputedForStatus(std::string_view subject) {
   return subject == kShardsSubject || subject == kStalledSubject || subject.starts_with(kMissingSubject);
 }
@@ -56,7 +61,7 @@ std::optional<Problem> StalledShardsProblem(const StalledShards& stalled, const 
                                  leader.row.stall == Beats::Stall::kCommit ? " cannot commit" : " cannot apply"));
   }
   return Problem{.summary = "shards have a leader, but complete no writes",
-                 .remedy = "check the disks and logs of the leaders and their followers; `troupe shards` lists them",
+                 .remedy = "run `troupe shards`, and check the disks and logs of these shards' leaders and followers",
                  .details = absl::StrJoin(named, ", ")};
 }
 
@@ -247,9 +252,9 @@ void StoreHealth::Failed(const absl::Status& error) {
     cluster_.health().Report(
         Now(), "store files",
         {.summary = absl::StrCat("the store of node ", node, " has damaged data"),
-         .remedy =
-             "look at the disk; if other nodes have replicas, start the node again, with --reinitialize if it refuses; "
-             "without other replicas, keep the directory and restore a backup into a new cluster",
+         .remedy = IsReplicated(*routes_.shared_map())
+                       ? "check the disk, and start the node again, with --reinitialize if it refuses"
+                       : "keep the directory, which may have the only replica, and restore a backup into a new cluster",
          .details = std::string(error.message()),
          .own = true},
         kDamageLasts);

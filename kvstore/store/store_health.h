@@ -73,6 +73,9 @@ class StoreHealth {
 // The subject of the problem that shards do not serve.
 inline constexpr char kShardsSubject[] = "shards";
 
+// Whether every shard has more than one replica.
+bool IsReplicated(const ClusterMap& map);
+
 // StoreHealth reports these problems with a delay. `status` works them out anew, so that they agree with its counts.
 bool IsRecomputedForStatus(std::string_view subject);
 std::optional<Problem> StalledShardsProblem(const StalledShards& stalled, const Routes& routes,

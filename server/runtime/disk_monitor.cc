@@ -1,10 +1,10 @@
 #include "server/runtime/disk_monitor.h"
 
-#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/store/store_health.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -24,10 +24,8 @@ std::string FirstLineShown(absl::string_view text) {
 const char* RemedyAfterBackup(const absl::Status& cause, const ClusterMap& map) {
   if (absl::IsResourceExhausted(cause)) return "free space on its disk, and it resumes by itself";
   if (!absl::IsDataLoss(cause)) return "undo that change, and it resumes by itself";
-  const bool replicated =
-      std::ranges::all_of(map.groups, [](const auto& each) { return each.second.target.size() > 1; });
-  return replicated ? "restart it with --reinitialize, so that it gets the lost data from the other replicas"
-                    : "restore the newest complete backup into a new cluster, since this file's keys are lost";
+  return IsReplicated(map) ? "restart it with --reinitialize, so that it gets the lost data from the other replicas"
+                           : "restore the newest complete backup into a new cluster, since this file's keys are lost";
 }
 
 Problem LostFilesProblem(TroupeNode& node, const absl::Status& cause) {

@@ -11,13 +11,17 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 CASES = "tests/process/cluster/remedies_test.py"
+HAS_REMEDIES = re.compile(r"\.remedy\b|set_remedy|_remedies\.h|\bProblem\b")
 EXEMPT = [
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
     "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
+    "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead
 ]
 
 
 def strings_with_commands(source):
+    # Literals with one variable between them count as one string, as in StrCat("run `troupe forget ", name, "`").
+    source = re.sub(r'"\s*[,+]\s*\w+\s*[,+]\s*"', "NAME", source)
     for run in re.findall(r"""//.*|'\\?.'|((?:"(?:[^"\\\n]|\\.)*"\s*)+)""", source):
         text = re.sub(r'"\s+"', "", run.strip())
         if re.search(r"\btroupe(-node)? ", text):
@@ -28,7 +32,7 @@ def printed_strings():
     paths = [path for layer in ("cluster", "kvstore", "durable", "server") for path in (ROOT / layer).rglob("*.[ch]*")]
     for path in [*paths, ROOT / "apps/cli/commands/run_cluster.cc"]:
         source = path.read_text()
-        if not re.search("test|banner", path.name) and re.search(r"\.remedy\b|set_remedy|\bProblem\b", source):
+        if not re.search("test|banner", path.name) and HAS_REMEDIES.search(source):
             yield from ((path.relative_to(ROOT), text) for text in strings_with_commands(source))
 
 

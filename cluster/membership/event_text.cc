@@ -6,6 +6,8 @@
 namespace troupe {
 namespace {
 
+constexpr char kRestartRemedy[] = "start it again on its data directory; if it hangs, kill it first";
+
 std::string Who(const swim::Node& node) {
   return absl::StrCat("node ", node.name, " at ", node.address, ", generation ", node.generation);
 }
@@ -86,18 +88,9 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                                        event.words.empty() ? "" : ": ", event.words);
   switch (event.kind) {
     case Kind::kSuspected:
-      return Problem{.summary = absl::StrCat(place, " does not answer"),
-                     .remedy = "if it hangs, kill it; start it again on its data directory",
-                     .details = how};
+      return Problem{.summary = absl::StrCat(place, " does not answer"), .remedy = kRestartRemedy, .details = how};
     case Kind::kDied:
-      return Problem{
-          .summary = absl::StrCat(place, " is dead"),
-          .remedy = absl::StrCat(
-              "if it hangs, kill it; start it again on its data directory; one with --storage=off is forgotten after "
-              "--replace-after; if another never comes back, "
-              "add a node unless the others can take its replicas, and run: troupe decommission ",
-              node.name),
-          .details = how};
+      return Problem{.summary = absl::StrCat(place, " is dead"), .remedy = kRestartRemedy, .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
                      .remedy =
@@ -142,7 +135,7 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
         return Problem{.summary = "there is nobody to ask but this node itself", .remedy = "start it with --join"};
       }
       return Problem{.summary = "this node is up, but no other member answers yet; " + StillTrying(event),
-                     .remedy = "start the others, or mend the way to them"};
+                     .remedy = "start the others, or repair the network to them"};
     default:
       return std::nullopt;
   }

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/admin/backup_limit.h"
+#include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/store/store.h"
@@ -119,9 +120,11 @@ void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, c
   warning.set_summary(absl::StrCat("a transaction has kept keys in ", ShardName(oldest->shard), " locked for ",
                                    oldest->oldest_intent_ms / 1000, " s; its outcome is decided in ",
                                    ShardName(oldest->oldest_intent_home)));
+  const ShardId home = oldest->oldest_intent_home;
   warning.set_remedy(
-      absl::StrCat("restore the quorum of ", ShardName(oldest->oldest_intent_home),
-                   "; the locks then end by themselves. If it has a quorum, too many transactions want the same key"));
+      home < shards.size() && shards[home].has_value()
+          ? "send fewer transactions for the same key, or give their keys one {tag}"
+          : absl::StrCat("restore the quorum of ", ShardName(home), "; the locks then end by themselves"));
 }
 
 void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::GetStatusResponse& status) {
@@ -249,9 +252,9 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   cluster::v1::GetStatusResponse status;
   status.set_cluster_id(cluster_.self().cluster_id);
   status.set_health(cluster::v1::HEALTH_OK);
-  AddProblems(snapshot.shards, status);
+  AddProblems(snapshot, status);
   for (const std::string& node : router_.routes().UnknownNodes()) {
-    AddProblem(MissingNodeProblem(node), status);
+    AddProblem({.summary = MissingNodeProblem(node).summary, .remedy = LostNodeRemedy(snapshot, node)}, status);
     status.set_nodes(status.nodes() + 1);
   }
   for (const Problem& outage : PlacementOutages(snapshot)) AddProblem(outage, status);
@@ -279,21 +282,28 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   return status;
 }
 
-void ClusterService::AddProblems(const std::vector<std::optional<ShardState>>& shards,
-                                 cluster::v1::GetStatusResponse& status) const {
-  for (const auto& [subject, problem] : cluster_.health().Problems()) {
+void ClusterService::AddProblems(const PlacementSnapshot& snapshot, cluster::v1::GetStatusResponse& status) const {
+  std::map<std::string, Problem> problems = cluster_.health().Problems();
+  // Gossip reports a dead node, but only the map tells what can be done about it.
+  for (const swim::Member& member : cluster_.Members()) {
+    const auto reported = problems.find("node " + member.node.name);
+    if (member.state != swim::State::kDead || reported == problems.end()) continue;
+    reported->second.remedy = LostNodeRemedy(snapshot, member.node.name);
+  }
+  for (const auto& [subject, problem] : problems) {
     if (!IsRecomputedForStatus(subject)) AddProblem(problem, status);
   }
   if (const auto stalled = StalledShardsProblem(observer_.Stalled(), router_.routes(), cluster_.self().name)) {
     AddProblem(*stalled, status);
   }
+  const std::vector<std::optional<ShardState>>& shards = snapshot.shards;
   const auto out = std::find_if(shards.begin(), shards.end(), [](const auto& shard) { return !shard.has_value(); });
   if (out == shards.end()) return;
   const auto count = std::count_if(out, shards.end(), [](const auto& shard) { return !shard.has_value(); });
   const auto first = static_cast<ShardId>(out - shards.begin());
   AddProblem({.summary = absl::StrCat(count, " of ", shards.size(), " shards do not serve; ",
                                       router_.routes().Describe(first)),
-              .remedy = "start the nodes that are missing; if there are none, look into the nodes' logs"},
+              .remedy = NoLeaderRemedy(snapshot, first)},
              status);
 }
 

@@ -51,7 +51,7 @@ class ClusterService {
   void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::vector<std::optional<ShardState>>& shards,
                    Duration timeout);
   cluster::v1::GetStatusResponse StatusOf(const PlacementSnapshot& snapshot) const;
-  void AddProblems(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) const;
+  void AddProblems(const PlacementSnapshot& snapshot, cluster::v1::GetStatusResponse& status) const;
   std::string NameOf(uint32_t node) const;
   // Asks the reporter of a node. The answer is added under the node's name.
   template <typename M, typename Answers>

@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/admin/placement_remedies.h"
 
 namespace troupe {
 namespace {
@@ -79,19 +80,6 @@ void AssessMapGroup(const PlacementSnapshot& snapshot, ReplicationHealth& health
   if (KnownMembers(*group).size() < wanted) health.nodes_may_fail = std::min(health.nodes_may_fail, counts.MayFail());
 }
 
-const char* UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
-  const bool holder_is_down = std::ranges::any_of(snapshot.map.nodes, [&](const ClusterMap::Node& node) {
-    return !snapshot.conditions.IsUp(node.number) && snapshot.map.HasReplicas(node);
-  });
-  if (!holder_is_down) return "wait for the replicas to catch up; `troupe rebalance` shows the moves";
-  if (snapshot.map.version < kScaleOutVersion) {
-    return "start the missing node again, or one of its name with --join and an empty --data-dir";
-  }
-  return "if a replacement has joined, wait for its transfers; otherwise start the missing node again; if another "
-         "storage node can take its replicas, they are replaced automatically after --replace-after, or at once with "
-         "`troupe decommission NODE`";
-}
-
 }  // namespace
 
 ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
@@ -121,13 +109,11 @@ std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
   std::vector<Problem> problems;
   if (snapshot.conditions.mass_failure && snapshot.map.version >= kScaleOutVersion) {
     problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
-                        .remedy = "start the missing nodes; if all shards serve, remove each lost one with `troupe "
-                                  "decommission NODE --no-wait`"});
+                        .remedy = MassFailureRemedy(snapshot)});
   }
   if (snapshot.map.epoch > 0 && !snapshot.map_group.has_value()) {
     problems.push_back({.summary = "the map group has no leader, so replicas cannot move and nodes cannot be added",
-                        .remedy = "start the missing nodes of the map group, which `troupe rebalance` names; if a "
-                                  "majority of them is lost, stop the survivors and run `troupe-node recover DIR...`"});
+                        .remedy = NoLeaderRemedy(snapshot, kMapShard)});
   }
   return problems;
 }

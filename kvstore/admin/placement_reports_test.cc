@@ -4,6 +4,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_upgrade.h"
 
@@ -135,7 +136,43 @@ TEST(ReplicationHealthTest, FiveReplicasTolerateTwoFailures) {
   EXPECT_EQ(health.nodes_may_fail, 1U);
   const Problem problem = UnderReplicationProblem(snapshot, health).value_or(Problem());
   EXPECT_THAT(problem.summary, HasSubstr("6 of 6 shards are under-replicated: fewer than 5"));
-  EXPECT_THAT(problem.remedy, AllOf(HasSubstr("--replace-after"), HasSubstr("troupe decommission")));
+  EXPECT_EQ(problem.remedy, "start n5 again");
+  AddNode(snapshot, "n6");
+  EXPECT_THAT(UnderReplicationRemedy(snapshot),
+              AllOf(HasSubstr("--replace-after"), HasSubstr("troupe decommission n5")));
+}
+
+TEST(PlacementRemediesTest, ALostNodeGetsOnlyTheStepsThatCanWork) {
+  const std::string restart = "start it again on its data directory";
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.conditions.liveness[3] = Liveness::kDown;
+  EXPECT_EQ(LostNodeRemedy(snapshot, "n3"),
+            restart + "; if it is lost for good, add a node and run: troupe decommission n3");
+  EXPECT_THAT(LostNodeRemedy(snapshot, "app"), HasSubstr("it holds no replicas"));
+  AddNode(snapshot, "n4");
+  EXPECT_EQ(LostNodeRemedy(snapshot, "n3"), restart + "; if it is lost for good, run: troupe decommission n3");
+  snapshot.map.nodes[2].state = ClusterMap::NodeState::kDecommissioning;
+  EXPECT_THAT(LostNodeRemedy(snapshot, "n3"), HasSubstr("troupe rebalance"));
+  snapshot.map.version = kScaleOutVersion - 1;
+  EXPECT_THAT(LostNodeRemedy(snapshot, "n3"), HasSubstr("an empty --data-dir"));
+  snapshot.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_EQ(LostNodeRemedy(snapshot, "n3"), restart);
+}
+
+TEST(PlacementRemediesTest, ARecoveryIsAdvisedOnlyWithoutAQuorum) {
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.conditions.liveness[3] = Liveness::kDown;
+  EXPECT_THAT(NoLeaderRemedy(snapshot, 0), Not(HasSubstr("recover")));
+  snapshot.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_THAT(NoLeaderRemedy(snapshot, 0), AllOf(HasSubstr("start n2, n3 again"), HasSubstr("recover")));
+  EXPECT_EQ(MassFailureRemedy(snapshot), "start n2, n3 again");
+}
+
+TEST(PlacementRemediesTest, AReplacedNodeNeedNotBeStarted) {
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.conditions.liveness[3] = Liveness::kDown;
+  AddNode(snapshot, "n3");
+  EXPECT_THAT(UnderReplicationRemedy(snapshot), HasSubstr("wait for the replicas"));
 }
 
 TEST(ReplicationHealthTest, TheMapGroupLimitsToleranceOnlyWhileItGrows) {

@@ -85,7 +85,7 @@ void FindUnfinishedRestore(Router& router, const std::vector<std::optional<Shard
         if (!mark.has_restore() || mark.restore().finished()) return;
         warn({.summary = absl::StrCat("the restore of ", mark.restore().description(),
                                       " is unfinished, so data may be missing"),
-              .remedy = "unless it is still running, resume it with that backup: troupe restore DIR --again"});
+              .remedy = "run `troupe restore DIR --again` with that backup, unless the restore is still running"});
       });
 }
 

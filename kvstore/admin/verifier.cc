@@ -55,8 +55,8 @@ void Verifier::Judge(ShardId shard, const VerifiedShard& verified, Instant now) 
     cluster_.health().Report(now, absl::StrCat("copy ", name),
                              {.summary = absl::StrCat("the replica ", name, " differs from the others"),
                               .remedy = can_heal ? "it is being replaced; look at the disk of that node"
-                                                 : "no majority of the replicas agrees: compare them with `troupe "
-                                                   "verify`, and restore a backup into a new cluster",
+                                                 : "run `troupe verify` to compare them, and restore a backup into a "
+                                                   "new cluster, since no majority of the replicas agrees",
                               .own = true},
                              kLasts);
     const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(name);

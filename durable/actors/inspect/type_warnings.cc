@@ -22,7 +22,7 @@ void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Pr
     const size_t others = of_types.size() - kMaxTypesPerWarning + 1;
     of_types.resize(kMaxTypesPerWarning);
     of_types.back() = {.summary = absl::StrCat(others, " more actor types have ", what),
-                       .remedy = "`troupe actor list` shows them"};
+                       .remedy = "run `troupe actor list` to see them"};
   }
   warnings.insert(warnings.end(), std::make_move_iterator(of_types.begin()), std::make_move_iterator(of_types.end()));
 }
@@ -41,32 +41,32 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
       suspended.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.suspended(), "suspended actor", "suspended actors"),
                                    ", whose state no host can read"),
-           .remedy =
-               absl::StrCat("deploy a program that can; `troupe actor list ", type, " --attention` has the errors")});
+           .remedy = absl::StrCat("run `troupe actor list ", type,
+                                  " --attention` for the errors, and deploy a program that can read it")});
     }
     if (!sum.flooded().empty()) {
       flooded.push_back({.summary = absl::StrCat("the inbox of ", QuotedExcerpt(sum.flooded()), " is flooded"),
-                         .remedy = "its senders wait until it drains; look for actors that send without end"});
+                         .remedy = "look for actors that send without end; its senders wait until it drains"});
     }
     if (sum.blocked() > 0) {
       blocked.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.blocked(), "blocked inbox", "blocked inboxes")),
-           .remedy = absl::StrCat("fix the errors that `troupe actor list ", type,
-                                  " --attention` shows, or run `troupe actor skip ", type, ":ID`")});
+           .remedy = absl::StrCat("run `troupe actor list ", type,
+                                  " --attention` and fix the errors, or run `troupe actor skip ", type, ":ID`")});
     }
     if (sum.unschedulable_reminders() > 0) {
       unschedulable.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.unschedulable_reminders(), "reminder", "reminders"),
                                    " that cannot be scheduled: ", sum.reminder_error()),
-           .remedy = absl::StrCat("install tzdata and tzdata-legacy on every node and restart it, or set the reminders "
-                                  "again; `troupe actor list ",
-                                  type, " --attention` shows the actors")});
+           .remedy = absl::StrCat("run `troupe actor list ", type,
+                                  " --attention` to see the actors; install tzdata and tzdata-legacy on every node and "
+                                  "restart it, or set the reminders again")});
     }
     if (sum.dead_letters() > 0) {
       failed.push_back(
           {.summary = absl::StrCat(subject, " has ", Counted(sum.dead_letters(), "dead letter", "dead letters")),
-           .remedy = absl::StrCat("fix the errors that `troupe actor dead-letters ", type,
-                                  "` shows, and run `troupe actor replay ", type, "`")});
+           .remedy = absl::StrCat("run `troupe actor dead-letters ", type,
+                                  "`, fix the errors, and run `troupe actor replay ", type, "`")});
     }
   }
   std::vector<Problem> warnings;

@@ -90,7 +90,7 @@ class RestoreTest(actor_backups.ActorBackupCase):
         self.assertIn("none was made", self.troupe(self.target, "backup", partial, code=6))
         said = self.troupe(self.target, "backup", partial, "--allow-incomplete", "-o", "json")
         self.assertRegex(said, '(?s)"incomplete":true.*may lack data')
-        remedy = warning["remedy"].partition(": troupe ")[2].split()
+        remedy = warning["remedy"].split("`")[1].split()[1:]
         said = self.troupe(self.target, *(self.backup if word == "DIR" else word for word in remedy))
         self.assertEqual(said, "OK  restored 500 keys; kept 1,000 existing keys\n")
         self.assertEqual(self.warnings(), [])

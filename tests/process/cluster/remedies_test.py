@@ -5,18 +5,28 @@ tests/remedy_coverage_test.py checks that no remedy with a command lacks a case.
 
 import ctypes
 import ctypes.util
+import hashlib
 import os
+import pathlib
+import shutil
+import socket
 import tarfile
+import time
+import types
+import urllib.request
 
 import claims
 import etcd_api
 import node
+import openssl_ca
 import python_worker
 import remedies
 import tls_cluster
 from troupe.internal.v1.actor_rows_pb2 import ActorHead
+from troupe.internal.v1.auth_rows_pb2 import TokenRow, UserRow
 from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
+from websocket_client import KV, WebSocket
 
 AUTH_ROW, ACTOR_ROW, DUE_ROW = 1, 2, 3
 
@@ -61,16 +71,22 @@ def alter_value(stopped, old, new):
 class LostNodeTest(remedies.RemedyTest):
     def test_a_dead_storage_node(self):
         self.create_cluster(3, shards=2)[2].kill()
-        with self.remedy("add a node unless the others can take its replicas, and run: troupe decommission"):
+        with self.remedy("add a node and run: troupe decommission"):
             self.add_node()
             self.follow()
         self.await_health()
         self.assert_serves()
 
+    def test_a_dead_storage_node_that_the_others_can_replace(self):
+        self.create_cluster(4, shards=4)[3].kill()
+        with self.remedy("if it is lost for good, run"):
+            self.follow()
+        self.await_health()
+
     def test_a_dead_application_node(self):
         self.create_cluster(1, shards=1)
         self.add_node("--storage=off").kill()
-        with self.remedy("and run: troupe decommission"):
+        with self.remedy("it holds no replicas"):
             self.follow()
         self.await_health()
 
@@ -78,7 +94,7 @@ class LostNodeTest(remedies.RemedyTest):
         [n1] = self.create_cluster(1, shards=1)
         witness = self.add_node("--storage=off")
         self.add_node("--storage=off").kill()
-        with self.remedy("and run: troupe decommission", via=witness):
+        with self.remedy("it holds no replicas", via=witness):
             n1.stop()
             self.restart(n1)
             self.follow(via=witness)
@@ -90,7 +106,7 @@ class LostNodeTest(remedies.RemedyTest):
             each.kill()
         self.restart(n1)
         self.restart(n2)
-        with self.remedy("add a node unless the others can take its replicas, and run `troupe decommission"):
+        with self.remedy("add a node and run: troupe decommission"):
             self.add_node()
             self.follow()
         self.await_health()
@@ -98,7 +114,7 @@ class LostNodeTest(remedies.RemedyTest):
     def test_under_replicated_shards(self):
         self.create_cluster(4, shards=4)[3].kill()
         with self.remedy("or at once with"):
-            self.follow(NODE="n4")
+            self.follow()
         self.await_health()
 
     def test_replicas_that_catch_up(self):
@@ -127,8 +143,10 @@ class LostNodeTest(remedies.RemedyTest):
         n1, n2, n3 = self.create_cluster(3, shards=2)
         n2.kill()
         n3.kill()
-        with self.remedy("start the missing nodes of the map group"):
-            self.assertRegex(self.follow(), r"(?i)map group.*n2")
+        with self.remedy("if the quorum is lost for good"):
+            status = self.execute(["troupe", "status"], codes=(6,))
+            self.assertIn("start n2, n3 again", status)
+            self.assertNotIn("decommission", status)
             n1.stop()
             command = self.take_command(DIR=n1.data_dir)
             self.assertIn("--yes", self.execute(command))
@@ -229,13 +247,90 @@ class SecurityTest(remedies.RemedyTest, tls_cluster.TlsTest):
         damaged = {"{auth}" + key: b"\xff" for key in ("revision", "role/r", "token/0123456789abcdef", "user/u")}
         request = backup_pb2.RestoreSystemRowsRequest(rows=rows(AUTH_ROW, damaged))
         backup_pb2_grpc.BackupServiceStub(n1.channel).RestoreSystemRows(request, timeout=node.DEADLINE)
-        with self.remedy("add the role again"):
+        with self.remedy("troupe auth role remove"):
             self.follow()
-        with self.remedy("revoke the token"):
+        with self.remedy("troupe auth token revoke"):
             self.follow()
-        with self.remedy("add the user again"):
+        with self.remedy("troupe auth user remove"):
             self.follow()
         self.assertEqual(list(self.status().warnings), [])
+
+
+class AdvanceWarningTest(remedies.RemedyTest, tls_cluster.TlsTest):
+    def serve(self):
+        self.metrics = node.lasting_address()
+        self.cli_flags = self.tls_flags("admin")
+        return self.start_tls_node("--shards=1", "--metrics-listen=" + self.metrics)
+
+    def age(self, name, extensions):
+        ca = types.SimpleNamespace(path=self.cert_file("ca.crt"), key_path=self.cert_file("ca.key"), is_root=True)
+        old = openssl_ca.Certificate(self.directory, name, ca, extensions, seconds=600)
+        shutil.copy(old.path, self.cert_file(name + ".crt"))
+        shutil.copy(old.key_path, self.cert_file(name + ".key"))
+
+    def store_policy(self, to, messages):
+        values = {"{auth}" + key: message.SerializeToString() for key, message in messages.items()}
+        request = backup_pb2.RestoreSystemRowsRequest(rows=rows(AUTH_ROW, {**values, "{auth}revision": b"1"}))
+        backup_pb2_grpc.BackupServiceStub(to.channel).RestoreSystemRows(request, timeout=node.DEADLINE)
+
+    def warns_of(self, subject):
+        with urllib.request.urlopen(f"http://{self.metrics}/metrics", timeout=node.DEADLINE) as page:
+            return f'troupe_warning_active{{subject="{subject}"}} 1' in page.read().decode()
+
+    def test_the_callers_certificate(self):
+        self.age("admin", openssl_ca.CLIENT)
+        self.serve()
+        self.assertRegex(self.execute(["troupe", "status"]), r"certificates in use expire soon \(admin at .* from 127")
+        with self.remedy("give the clients the new files"):
+            self.assertTrue(self.warns_of("client certificates"))
+            self.follow(DIR=self.certs, USER="admin")
+        self.assertFalse(self.warns_of("client certificates"))
+
+    def test_the_certificates_of_the_first_year(self):
+        self.age("admin", openssl_ca.CLIENT)
+        self.age("n1", openssl_ca.NODE)
+        self.serve()
+        with self.remedy("no restart is needed"):
+            self.assertIn("admin\tuser\trenewed", self.follow(DIR=self.certs, NODE="n1"))
+        self.assertNotIn("expire", self.execute(["troupe", "status"]))
+
+    def test_a_token(self):
+        n1, file = self.serve(), pathlib.Path(self.directory, "token")
+        file.write_text("troupe_" + "0" * 16 + "_" + "1" * 64)
+        row = TokenRow(user="bob", sha256=hashlib.sha256(file.read_bytes()).digest(), create_unix_ms=1,
+                       expire_unix_ms=int(time.time() + 600) * 1000)
+        self.store_policy(n1, {"user/bob": UserRow(roles=["admin"]), "token/" + "0" * 16: row})
+        self.admin(n1, "auth", "user", "add", "alice")  # returns once the node has loaded the policy
+        self.assertFalse(self.warns_of("tokens"))
+        self.cli_flags = ["--tls-ca=" + self.cert_file("ca.crt"), f"--token-file={file}"]
+        with self.remedy("give the clients the new token"):
+            self.assertTrue(self.warns_of("tokens"))
+            file.write_text(self.follow(USER="bob", DURATION="24h").splitlines()[0])
+
+    def test_many_tokens(self):
+        n1, row = self.serve(), TokenRow(user="bob", sha256=bytes(32))
+        self.store_policy(n1, {"user/bob": UserRow(), **{f"token/{i:016x}": row for i in range(798)}})
+        with self.remedy("remove unused tokens"):
+            self.assertTrue(self.warns_of("access policy limit"))
+            self.admin(n1, "auth", "token", "revoke", self.follow().split()[0])
+
+    def test_many_connections(self):
+        self.metrics = node.lasting_address()
+        n1 = self.start_node("--shards=1", "--metrics-listen=" + self.metrics, descriptors=400)
+        held = []
+        for _ in range(40):
+            websocket = WebSocket(self, n1.http_address)
+            websocket.send({"hello": {}})
+            websocket.ok(KV + "Set", {"key": "YQ=="})
+            held.append(websocket.socket)
+        for _ in range(330 - len(os.listdir(f"/proc/{n1.pid}/fd"))):
+            held.append(self.enterContext(socket.create_connection(tuple(n1.address.rsplit(":", 1)))))
+        subjects = ("WebSockets limit", "file descriptors limit")
+        node.wait_until("both warnings begin", lambda: all(map(self.warns_of, subjects)))
+        self.assertIn("the WebSockets are near their limit (40 of 50)", self.execute(["troupe", "status"]))
+        for each in held:
+            each.close()
+        node.wait_until("both warnings end", lambda: not any(map(self.warns_of, subjects)))
 
 
 class ActorTest(remedies.RemedyTest):
@@ -259,7 +354,7 @@ class ActorTest(remedies.RemedyTest):
         self.end(self.host(names))
         for name in names:
             self.troupe("tell", name + ":a", "add")
-        with self.remedy("` shows them"):
+        with self.remedy("` to see them"):
             self.assertIn("book4", self.follow())
             self.host(names[1:])
         with self.remedy("shows the backlog"):
@@ -282,7 +377,7 @@ class ActorTest(remedies.RemedyTest):
     def test_a_blocked_inbox(self):
         self.host()
         self.troupe("-c", "tell book:a misspell; tell book:a add")
-        with self.remedy("fix the errors that `troupe actor list", "troupe actor skip"):
+        with self.remedy("troupe actor skip"):
             self.assertRegex(self.follow(), "book:a.*bok")
             self.follow(ID="a")
         self.await_state("[1]")
@@ -305,7 +400,7 @@ class ActorTest(remedies.RemedyTest):
         self.host(entry='ctx.remind("r", "add", after=3600)')
         request = backup_pb2.RestoreActorRowsRequest(rows=stored)
         backup_pb2_grpc.BackupServiceStub(self.n1.channel).RestoreActorRows(request, timeout=node.DEADLINE)
-        with self.remedy("or set the reminders again"):
+        with self.remedy("to see the actors"):
             self.assertIn("book:a", self.follow())
             self.troupe("ask", "book:a", "add")
 

@@ -1,0 +1,107 @@
+#include "kvstore/admin/placement_remedies.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/placement/operator_changes.h"
+
+namespace troupe {
+namespace {
+
+constexpr char kAwaitMoves[] = "run `troupe rebalance` to see the moves, and wait for the replicas to catch up";
+
+// What it takes to do without a node.
+enum class Removal { kNoReplicas, kNeedsQuorum, kNeedsNamesake, kUnderWay, kNeedsNewNode, kPossible };
+
+Removal RemovalOf(const PlacementSnapshot& snapshot, const std::string& name) {
+  const ClusterMap& map = snapshot.map;
+  if (map.groups.empty()) return Removal::kNeedsQuorum;
+  const auto node = std::ranges::find_if(
+      map.nodes, [&](const ClusterMap::Node& each) { return each.name == name && map.HasReplicas(each); });
+  for (const auto& [shard, group] : map.groups) {
+    const bool needed =
+        shard == kMapShard || (node != map.nodes.end() && group.ReplicaOn(node->number) != raft::kNobody);
+    if (needed && !snapshot.conditions.HasQuorum(group)) return Removal::kNeedsQuorum;
+  }
+  if (map.version < kScaleOutVersion) return Removal::kNeedsNamesake;
+  if (node == map.nodes.end()) return Removal::kNoReplicas;
+  if (node->state == ClusterMap::NodeState::kDecommissioning) return Removal::kUnderWay;
+  ClusterMap trial = map;
+  return Decommission(trial, snapshot.conditions, name).ok() ? Removal::kPossible : Removal::kNeedsNewNode;
+}
+
+// The nodes that hold replicas and are down, unless another node has taken their name.
+std::set<std::string> DownHolders(const PlacementSnapshot& snapshot) {
+  std::set<std::string> names;
+  for (const ClusterMap::Node& node : snapshot.map.nodes) {
+    if (snapshot.map.HasReplicas(node)) names.insert(node.name);
+  }
+  for (const ClusterMap::Node& node : snapshot.map.nodes) {
+    if (snapshot.conditions.IsUp(node.number)) names.erase(node.name);
+  }
+  for (const PlacementSnapshot::Joining& node : snapshot.joining) names.erase(node.name);
+  return names;
+}
+
+std::string StartAgain(const std::set<std::string>& names) {
+  if (names.empty()) return "start the replaced nodes again on their previous data directories";
+  return absl::StrCat("start ", absl::StrJoin(names, ", "), " again");
+}
+
+}  // namespace
+
+std::string LostNodeRemedy(const PlacementSnapshot& snapshot, const std::string& name) {
+  std::string restart = "start it again on its data directory";
+  switch (RemovalOf(snapshot, name)) {
+    case Removal::kNoReplicas:
+      return absl::StrCat("run `troupe decommission ", name,
+                          "` if it is gone for good, or start it again; it holds no replicas");
+    case Removal::kNeedsNamesake:
+      return restart + "; if that is lost, start it with --join and an empty --data-dir";
+    case Removal::kUnderWay:
+      return kAwaitMoves;
+    case Removal::kNeedsNewNode:
+      return absl::StrCat(restart, "; if it is lost for good, add a node and run: troupe decommission ", name);
+    case Removal::kPossible:
+      return absl::StrCat(restart, "; if it is lost for good, run: troupe decommission ", name);
+    case Removal::kNeedsQuorum:
+      break;
+  }
+  return restart;
+}
+
+std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
+  std::set<std::string> down = DownHolders(snapshot);
+  std::erase_if(down, [&](const std::string& name) { return RemovalOf(snapshot, name) == Removal::kUnderWay; });
+  if (down.empty()) return kAwaitMoves;
+  if (snapshot.conditions.mass_failure || RemovalOf(snapshot, *down.begin()) != Removal::kPossible)
+    return StartAgain(down);
+  return absl::StrCat(
+      StartAgain(down),
+      "; otherwise the replicas are rebuilt after --replace-after, or at once with `troupe decommission ",
+      down.size() == 1 ? *down.begin() : "NODE", "`");
+}
+
+std::string MassFailureRemedy(const PlacementSnapshot& snapshot) {
+  const std::set<std::string> down = DownHolders(snapshot);
+  const auto can_go = [&](const std::string& name) {
+    const Removal removal = RemovalOf(snapshot, name);
+    return removal == Removal::kPossible || removal == Removal::kUnderWay;
+  };
+  if (down.empty() || !std::ranges::all_of(down, can_go)) return StartAgain(down);
+  return StartAgain(down) + ", or remove each lost one with `troupe decommission NODE --no-wait`";
+}
+
+std::string NoLeaderRemedy(const PlacementSnapshot& snapshot, ShardId shard) {
+  const auto group = snapshot.map.groups.find(shard);
+  if (group == snapshot.map.groups.end() || snapshot.conditions.HasQuorum(group->second)) {
+    return "wait for an election; if this lasts, check the nodes' logs and the network between them";
+  }
+  return StartAgain(DownHolders(snapshot)) +
+         ", or repair the network; if the quorum is lost for good, stop the survivors and run `troupe-node recover "
+         "DIR...`";
+}
+
+}  // namespace troupe

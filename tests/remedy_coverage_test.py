@@ -11,6 +11,7 @@ import sys
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 CASES = "tests/process/cluster/remedies_test.py"
+HAS_REMEDIES = re.compile(r"\.remedy\b|set_remedy|_remedies\.h|\bProblem\b")
 EXEMPT = [
     "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
@@ -32,7 +33,7 @@ def printed_strings():
     paths = [path for layer in ("cluster", "kvstore", "durable", "server") for path in (ROOT / layer).rglob("*.[ch]*")]
     for path in [*paths, ROOT / "apps/cli/commands/run_cluster.cc"]:
         source = path.read_text()
-        if not re.search("test|banner", path.name) and re.search(r"\.remedy\b|set_remedy|_remedies\.h|\bProblem\b", source):
+        if not re.search("test|banner", path.name) and HAS_REMEDIES.search(source):
             yield from ((path.relative_to(ROOT), text) for text in strings_with_commands(source))
 
 

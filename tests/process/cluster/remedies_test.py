@@ -191,7 +191,7 @@ class StoreTest(remedies.RemedyTest):
         n1 = self.start_node("--shards=1", slow_disk=True)
         n1.hold_syncs()
         write = n1.kv.Set.future(kv_pb2.SetRequest(key=b"a"), timeout=node.DEADLINE)
-        with self.remedy("check the disks and logs of the leaders"):
+        with self.remedy("check the disks and logs of these shards"):
             self.assertIn("n1", self.follow())
             n1.release_syncs()
         write.result()

@@ -112,12 +112,11 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
               node.name,
           .details = absl::StrCat("its node is called ", event.other->name)};
     case Kind::kTaken:
-      return Problem{
-          .summary = "another cluster takes this node for a member of its own",
-          .remedy = absl::StrCat("if this node was bootstrapped again by mistake, stop it and start it with: ",
-                                 HowToJoin(node, event.other->address), "; if not, run in that cluster: troupe forget ",
-                                 event.words),
-          .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
+      return Problem{.summary = "another cluster takes this node for a member of its own",
+                     .remedy = absl::StrCat("run in that cluster: troupe forget ", event.words,
+                                            "; or, to rejoin that cluster, stop this node and run: ",
+                                            HowToJoin(node, event.other->address)),
+                     .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
     case Kind::kReplaced:
       return Problem{
           .summary = absl::StrCat("this cluster was recovered, but node ", event.other->name, " at ",

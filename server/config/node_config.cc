@@ -80,6 +80,7 @@ const std::vector<SettingInfo>& Settings() {
       {"pin-threads", "TROUPE_PIN_THREADS", "0-3,8", &NodeConfig::pin_threads},
       {"etcd-listen", "TROUPE_ETCD_LISTEN", "HOST:PORT", &NodeConfig::etcd_listen},
       {"peer-transport", "TROUPE_PEER_TRANSPORT", "tcp", &NodeConfig::peer_transport},
+      {"keep-cluster", "TROUPE_KEEP_CLUSTER", "ID", &NodeConfig::keep_cluster},
   };
   return *settings;
 }

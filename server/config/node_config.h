@@ -101,6 +101,8 @@ struct NodeConfig {
   std::string etcd_listen;
   // "grpc" or "tcp": the protocol with which this node dials others. It accepts both, so nodes may differ.
   std::string peer_transport = "grpc";
+  // The ID of a cluster that this node has bootstrapped on purpose. It then serves even if another cluster claims it.
+  std::string keep_cluster;
 };
 
 // A setting as it is in force, with its origin.

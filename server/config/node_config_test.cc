@@ -77,14 +77,15 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
       ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
                   Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("etcd-listen", "default"),
                   Pair("gossip-period", "default"), Pair("http", "default"), Pair("join", "default"),
-                  Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
-                  Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
-                  Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
-                  Pair("peer-transport", "default"), Pair("pin-threads", "default"), Pair("replace-after", "default"),
-                  Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
-                  Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("suspect-timeout", "default"),
-                  Pair("threads", "default"), Pair("tls-ca", "default"), Pair("tls-cert", "default"),
-                  Pair("tls-key", "default"), Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
+                  Pair("keep-cluster", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
+                  Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
+                  Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"),
+                  Pair("otlp-headers-file", "default"), Pair("peer-transport", "default"),
+                  Pair("pin-threads", "default"), Pair("replace-after", "default"), Pair("replicas", "default"),
+                  Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
+                  Pair("storage", "default"), Pair("suspect-timeout", "default"), Pair("threads", "default"),
+                  Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
+                  Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
                   Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
@@ -166,7 +167,8 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "suspect-timeout = \"\"        # default\n"
             "pin-threads = \"off\"         # default\n"
             "etcd-listen = \"\"            # default\n"
-            "peer-transport = \"grpc\"     # default\n");
+            "peer-transport = \"grpc\"     # default\n"
+            "keep-cluster = \"\"           # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -238,9 +240,9 @@ TEST(NodeConfigTest, ClusterSettingsTakeTomlNumbersAndBooleans) {
 }
 
 TEST(NodeConfigTest, WrongClusterSettingsAreRejected) {
-  for (const std::string wrong :
-       {"--shards=0", "--shards=1025", "--shards=-1", "--shards=99999999999", "--replicas=2", "--zone=A b",
-        "--storage=no", "--replace-after=0", "--replace-after=inf", "--replace-after=5", "--bootstrap-expect=17"}) {
+  for (const std::string wrong : {"--shards=0", "--shards=1025", "--shards=-1", "--shards=99999999999", "--replicas=2",
+                                  "--zone=A b", "--storage=no", "--keep-cluster=yes", "--replace-after=0",
+                                  "--replace-after=inf", "--replace-after=5", "--bootstrap-expect=17"}) {
     EXPECT_THAT(Machine().Error({wrong}), StartsWith(wrong.substr(0, wrong.find('=')) + ": \""));
   }
   const Machine machine;
@@ -375,7 +377,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout, pin-threads, etcd-listen, peer-transport");
+            "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

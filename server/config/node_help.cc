@@ -24,7 +24,7 @@ constexpr std::string_view kHelp =
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit; --version prints the version
 --help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect
-                       --snapshot-rate=SIZE --gossip-period=TIME --suspect-timeout=TIME
+                       --snapshot-rate=SIZE --gossip-period --suspect-timeout --keep-cluster
 --help=security        --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen --websocket-origins
 --help=tracing         --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
 --help=tuning          --threads --memory --pin-threads --peer-transport
@@ -51,6 +51,8 @@ These apply only when the cluster is created:
 --replicas=1|3|5       replicas of each shard (default 3); troupe rebalance --replicas changes it
 --shards=N             number of shards, 1 to 1024 (default 64); it cannot be changed later
 --bootstrap-expect=N   create one cluster from the N nodes in --join, started in any order
+--keep-cluster=ID      end a quarantine: serve the new cluster with this ID, although another
+                       cluster takes this node for a member
 
 For example, run this on each of the hosts a, b and c, with its own name:
   troupe-node --name=a --listen=0.0.0.0:7101 --join=a:7101,b:7101,c:7101 --bootstrap-expect=3

@@ -110,6 +110,10 @@ std::optional<std::string> ClusterSettingError(const std::string& name, const st
   }
   if (name == "gossip-period" && !ParseGossipPeriod(value).has_value()) return "is not a duration from 100ms to 10s";
   if (value.empty()) return std::nullopt;
+  if (name == "keep-cluster" &&
+      (value.size() != 32 || value.find_first_not_of("0123456789abcdef") != std::string::npos)) {
+    return "is not a cluster ID of 32 hex digits, as `troupe status` prints it";
+  }
   if (name == "suspect-timeout" && !ParseSuspectTimeout(value).has_value()) {
     return "is not a duration from 200ms to 10m";
   }

@@ -118,7 +118,8 @@ absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& a
 void EtcdServer::Impl::Tick(const ApiBackend& api) {
   const ReconnectRounds& rounds = api.reconnect_rounds;
   const bool upgraded = api.node.kv().router().CheckClusterVersion(kKeyspacesVersion, "etcd's API").ok();
-  health_.SetServing("", upgraded && api.node.health().store_serves() && !rounds.cut_off());
+  const bool serves = api.node.health().store_serves() && !api.node.quarantine().active();
+  health_.SetServing("", upgraded && serves && !rounds.cut_off());
   rpc_->SetCutOff(rounds.cut_off());
   if (rounds.DueSince(reconnect_round_)) {
     reconnect_round_ = rounds.current();

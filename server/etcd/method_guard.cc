@@ -7,6 +7,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
 #include "server/etcd/streams.h"
+#include "server/node/node.h"
 #include "server/rpc/reconnect_rounds.h"
 
 namespace troupe::etcd {
@@ -64,6 +65,7 @@ absl::StatusOr<Principal> EtcdGuard::Authorize(const TableRow& row, const Remote
     return access.CheckLogin(path, peer, "", authorization);  // always an error without TLS
   }
   absl::StatusOr<Principal> principal = access.Admit(OperationOf(path, method), peer, BearerToken(authorization));
+  if (principal.ok() && backend_.node.quarantine().active()) principal = backend_.node.quarantine().Check();
   if (principal.ok()) {
     if (method.needs.has_value() && !access.Check(*principal, path, {*method.needs, ""}).ok())
       return kPermissionDenied();
@@ -133,7 +135,7 @@ std::vector<std::shared_ptr<EtcdGuard::Admitted>> EtcdGuard::OpenStreams() {
 
 void EtcdGuard::RecheckStreams() {
   const std::vector<std::shared_ptr<Admitted>> streams = OpenStreams();
-  if (backend_.access.mode() == TlsMode::kOff) return;
+  if (backend_.access.mode() == TlsMode::kOff && !backend_.node.quarantine().active()) return;
   // A connection may have thousands of streams. Their caller is checked once.
   std::map<std::tuple<const RemotePeer*, const TableRow*, std::string_view>, absl::StatusOr<Principal>> callers;
   for (const std::shared_ptr<Admitted>& stream : streams) {

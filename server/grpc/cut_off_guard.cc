@@ -187,17 +187,4 @@ bool CutOffGuard::KeepsComingBack(size_t worker) {
   return false;
 }
 
-void CutOffGuard::TrackedCalls::Add(const std::shared_ptr<RpcCall>& call) {
-  if (calls_.size() >= prune_at_) {
-    std::erase_if(calls_, [](const std::weak_ptr<RpcCall>& each) { return each.expired(); });
-    prune_at_ = 2 * calls_.size() + 1;
-  }
-  calls_.push_back(call);
-}
-
-void CutOffGuard::TrackedCalls::MoveTo(std::vector<std::weak_ptr<RpcCall>>& others) {
-  others.insert(others.end(), calls_.begin(), calls_.end());
-  calls_.clear();
-}
-
 }  // namespace troupe

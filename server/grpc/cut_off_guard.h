@@ -33,6 +33,7 @@
 
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
+#include "server/grpc/tracked_calls.h"
 #include "server/node/quorum_contact.h"
 #include "server/rpc/reconnect_rounds.h"
 #include "server/rpc/rpc_call.h"
@@ -55,15 +56,6 @@ class CutOffGuard {
  private:
   class Applicant;
   enum class Service : uint8_t { kHost, kWork, kSubscribe };
-  class TrackedCalls {
-   public:
-    void Add(const std::shared_ptr<RpcCall>& call);
-    void MoveTo(std::vector<std::weak_ptr<RpcCall>>& others);
-
-   private:
-    std::vector<std::weak_ptr<RpcCall>> calls_;
-    size_t prune_at_ = 0;
-  };
   struct Refusals {
     int64_t first = 0;  // as values of intervals_
     int64_t last = 0;

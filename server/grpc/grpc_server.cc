@@ -161,6 +161,7 @@ void GrpcServer::Impl::Start(const ApiBackend& api) {
   TraceMethods(api.node.kv().router().tracer(), methods);
   cut_off_guard_.Wrap(methods);
   guard_.Wrap(methods);
+  join_guard_.Follow(api.node.quarantine());
   for (auto& [name, method] : methods) {
     if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
   }
@@ -198,18 +199,20 @@ void GrpcServer::Impl::Serve(const ApiBackend& api) {
 }
 
 void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
-  const bool node_serves = !node.health().workers().hung();
+  const bool node_serves = !node.health().workers().hung() && !node.quarantine().active();
+  const bool store_serves = node_serves && node.health().store_serves();
   health_.SetServing("", node_serves);
   for (const ApiService& service : ApiServices()) {
     if (service.health == ServiceHealth::kWithNode) health_.SetServing(service.name, node_serves);
-    if (service.health == ServiceHealth::kWithStore) health_.SetServing(service.name, node.health().store_serves());
+    if (service.health == ServiceHealth::kWithStore) health_.SetServing(service.name, store_serves);
   }
   // For clients that choose among nodes. A node in a minority may still serve some shards, and so stays ready.
-  health_.SetServing(kMajority, node.health().store_serves() && node.quorum_contact() == QuorumContact::kAtLeastHalf);
+  health_.SetServing(kMajority, store_serves && node.quorum_contact() == QuorumContact::kAtLeastHalf);
 }
 
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
+  if (node_->quarantine().active()) join_guard_.EndWaitingCalls();
   cut_off_guard_.Update(node_->health().workers().hung() ? QuorumContact::kNone : node_->quorum_contact());
   const bool cut_off = client_methods_.reconnect_rounds->cut_off();
   server_->SetCutOff(cut_off);

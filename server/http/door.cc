@@ -176,6 +176,11 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
     return RespondWith(respond,
                        TextAnswer(503, backend_.readiness.Reason(admitted.principal.user->permissions.CanMonitor())));
   }
+  if (route.options.needs_node && route.rule.who != AccessRule::Who::kMonitor &&
+      route.pattern != kWebSocketHello.name) {
+    const absl::Status serves = backend_.parts->node.quarantine().Check();
+    if (!serves.ok()) return RespondWith(respond, route.options.deny(request, serves));
+  }
   route.answer({backend_, route, admitted.principal, request, respond});
 }
 

@@ -3,11 +3,19 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/health/health.h"
 #include "server/http/answers.h"
+#include "server/node/quarantine.h"
 
 namespace troupe {
 namespace {
 
 constexpr char kWorkersHang[] = "the worker threads hang";
+
+const char* WhyNoShards(const Health* health) {
+  if (health != nullptr && health->Problems().contains(Quarantine::kSubject)) {
+    return "this node is quarantined: another cluster claims it";
+  }
+  return health != nullptr && health->store_serves() ? "" : "no shard can be read and written through this node";
+}
 
 }  // namespace
 
@@ -22,11 +30,9 @@ HttpAnswer Readiness::AnswerLiveness() const {
 
 HttpAnswer Readiness::Answer(const HttpRequest& request, bool details) const {
   const bool verbose = request.query.contains("verbose");
-  const bool serves = health_ != nullptr && health_->store_serves();
   const bool hung = health_ != nullptr && health_->workers().hung();
-  const std::pair<const char*, std::string> checks[] = {
-      {"running", hung ? kWorkersHang : Reason(details)},
-      {"shards", serves ? "" : "no shard can be read and written through this node"}};
+  const std::pair<const char*, std::string> checks[] = {{"running", hung ? kWorkersHang : Reason(details)},
+                                                        {"shards", WhyNoShards(health_)}};
   std::string text;
   bool ready = true;
   for (const auto& [name, why_not] : checks) {

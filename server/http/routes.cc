@@ -107,7 +107,9 @@ void ServeLiveUpdates(const RouteCall& call) {
 
 void ServeWatch(const RouteCall& call) {
   const ReconnectRounds& rounds = call.backend.parts->api.reconnect_rounds;
-  const auto check = [admit = Readmission(call), &rounds, opened_in = rounds.current()] {
+  const Quarantine& quarantine = call.node().quarantine();
+  const auto check = [admit = Readmission(call), &rounds, &quarantine, opened_in = rounds.current()] {
+    if (quarantine.active()) return quarantine.Check();
     return rounds.lasting() && rounds.DueSince(opened_in) ? CutOffError() : admit();
   };
   call.backend.watches->Answer(call.request, check, call.respond);

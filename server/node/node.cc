@@ -124,13 +124,14 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
 TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env,
                        const ClusterMap& saved)
     : system_(std::make_unique<ActorSystem>(env.executor)),
+      quarantine_(env.transport, facts),
       cluster_({.self = std::move(identity),
                 .seeds = std::move(seeds),
                 .refused = env.refused,
                 .swim = SwimConfigOf(env.gossip),
                 .random = env.random.Split("cluster"),
                 .is_storage_node = [this, storage = env.placement.storage] { return storage || has_replicas_; }},
-               *system_, env.transport, env.memory),
+               *system_, quarantine_, env.memory),
       refused_(env.refused),
       decommissioned_(env.decommissioned),
       clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
@@ -178,6 +179,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   durable::TypeReporter::Expose(cluster_);
   cluster_service_.set_application_warnings(std::bind_front(&durable::FindTypeWarnings, std::ref(*virtual_actors_)));
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
+  quarantine_.Attach(cluster_, env.probation, env.save_probation);
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);
   transactions_->Start();
@@ -300,6 +302,7 @@ TroupeNode::~TroupeNode() {
 }
 
 QuorumContact TroupeNode::quorum_contact() {
+  if (quarantine_.active()) return QuorumContact::kNone;
   return MeasureQuorumContact(*routes_.shared_map(), identity().id, *beats_, system_->executor().Now());
 }
 

@@ -30,6 +30,7 @@
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/store/store_budget.h"
+#include "server/node/quarantine.h"
 #include "server/node/quorum_contact.h"
 
 namespace troupe {
@@ -99,6 +100,8 @@ struct Env {
   bool tls = false;  // only then are callers authenticated, so only then does the node follow the users
   RandomBytes secure_random = SecureRandomBytes;  // for tokens
   GossipSettings gossip = {};
+  Probation probation = {};
+  SaveProbation save_probation = [](const Probation&) { return absl::OkStatus(); };
 };
 
 // Adds the actor types of durable topics and state pools, as each node does. Validate the result before starting one.
@@ -145,7 +148,9 @@ class TroupeNode {
   ActorSystem& system() { return *system_; }
   Cluster& cluster() { return cluster_; }
   Health& health() { return cluster_.health(); }
+  const Quarantine& quarantine() const { return quarantine_; }
 
+  // A quarantined node has none, so it sends its clients to other nodes.
   QuorumContact quorum_contact();
 
   // This node's copy of the cluster map.
@@ -159,6 +164,7 @@ class TroupeNode {
   void OnMap(const ClusterMap& map);
 
   std::unique_ptr<ActorSystem> system_;
+  Quarantine quarantine_;
   Cluster cluster_;
   const std::function<void(const absl::Status& reason)> refused_;
   const std::function<void()> decommissioned_;

@@ -38,6 +38,7 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--pin-threads",
                                        "--etcd-listen",
                                        "--peer-transport",
+                                       "--keep-cluster",
                                        "--reinitialize"};
   for (const std::string& flag : NodeFlags()) {
     if (!values.contains(flag) || newer.contains(flag)) continue;

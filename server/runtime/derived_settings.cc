@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "server/config/host_port.h"
 
 namespace troupe {
 
@@ -65,6 +66,11 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
   seeds.erase(std::unique(seeds.begin(), seeds.end()), seeds.end());
   std::erase(seeds, self);
   return seeds;
+}
+
+Duration TimeForClaims(const NodeFiles& files, const std::string& advertised) {
+  const bool waits = files.directory->founded() && files.probation.undecided() && !IsLoopback(HostOf(advertised));
+  return waits ? Quarantine::kClaimTime : absl::ZeroDuration();
 }
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/migration/migration.h"
 #include "kvstore/storage/restore.h"
+#include "server/runtime/probation_file.h"
 
 namespace troupe {
 namespace {
@@ -44,7 +45,11 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
   LogStore& logs = (*disk)->disk().logs;
   absl::Status made;
   const ShardId shards = directory.format() >= kScaleOutVersion ? options.shards : options.legacy_shards;
-  if (directory.founder() && logs.Copies().empty()) made = FoundCopies(shards, logs);
+  if (directory.founder() && logs.Copies().empty()) {
+    // An election has already shown that the nodes in --join have no cluster.
+    if (!options.elect) made = WriteProbation(directory, Probation::Begin());
+    if (made.ok()) made = FoundCopies(shards, logs);
+  }
   if (made.ok()) made = directory.MarkStoreMade();
   if (!made.ok()) return made;
   return disk;
@@ -88,6 +93,9 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   }
   if (!disk.ok()) return disk.status();
   files.disk = *std::move(disk);
+  absl::StatusOr<Probation> probation = OpenProbation(*files.directory, options.keep_cluster);
+  if (!probation.ok()) return probation.status();
+  files.probation = *std::move(probation);
   return files;
 }
 

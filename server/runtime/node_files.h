@@ -9,6 +9,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/directory/data_dir.h"
 #include "kvstore/storage/rocksdb/node_disk.h"
+#include "server/node/probation.h"
 
 namespace troupe {
 
@@ -24,12 +25,14 @@ struct NodeFilesOptions {
   // If set, it is asked whether a node that has never been in a cluster bootstraps one, although it has nodes to join.
   std::function<absl::StatusOr<bool>(DataDir& directory)> elect = nullptr;
   StorageBudget budget = {};
+  std::string keep_cluster = {};  // see OpenProbation
 };
 
 struct NodeFiles {
   std::unique_ptr<DataDir> directory;
   std::unique_ptr<NodeDisk> disk;
   std::string set_aside;  // the directory that has what was there before; empty if nothing was replaced
+  Probation probation = {};
 };
 
 // Migrates a directory of release 0.1 first, which may take long.

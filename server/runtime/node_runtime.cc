@@ -25,6 +25,7 @@
 #include "server/peer/grpc_links.h"
 #include "server/runtime/derived_settings.h"
 #include "server/runtime/node_facts.h"
+#include "server/runtime/probation_file.h"
 
 namespace troupe {
 namespace {
@@ -178,6 +179,7 @@ absl::Status NodeRuntime::OpenFiles() {
                            .shards = NewClusterShards(options_),
                            .legacy_shards = LegacyShards(options_)};
   options.budget = budgets_.storage;
+  options.keep_cluster = config.keep_cluster;
   if (!config.bootstrap_expect.empty()) options.elect = [this](DataDir& directory) { return Elect(directory); };
   absl::StatusOr<NodeFiles> files =
       OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
@@ -261,7 +263,9 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .decommissioned = [this] { OnDecommissioned(); },
           .budget = budgets_.store,
           .tls = tls_ != nullptr,
-          .gossip = GossipOf(config)});
+          .gossip = GossipOf(config),
+          .probation = files_.probation,
+          .save_probation = std::bind_front(WriteProbation, std::cref(directory))});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
   tracing_.Attach(node_->cluster());
@@ -277,6 +281,7 @@ absl::Status NodeRuntime::AwaitReady() {
   if (!first_join_ && !forming) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
     if (ready.ok() && map.epoch == 0 && node_->identity().generation == 1) AwaitFirstMap(*node_);
+    absl::SleepFor(facts_.started + TimeForClaims(files_, node_->identity().address) - executor_.Now());
     return rejection().ok() ? ready : rejection();
   }
   absl::Status waiting =

@@ -49,7 +49,7 @@ void SimMachines::Start(const std::string& name) {
   for (const auto& [other, its_machine] : machines_) {
     if (!machine.original.empty() && !its_machine.original.empty() && other != name) seeds.push_back(AddressOf(other));
     if (!machine.original.empty() || !its_machine.original.empty()) continue;
-    const bool may_join = machine.number != 1 || machine.disks > 1;
+    const bool may_join = (machine.number != 1 || machine.disks > 1) && !machine.memory.without_join;
     if (may_join && other != name && (its_machine.number == 1 || machine.disks > 1 || joins_any_node))
       seeds.push_back(AddressOf(other));
   }
@@ -110,7 +110,13 @@ void SimMachines::Start(const std::string& name) {
                                                         end();
                                                       },
                                                   .budget = budget,
-                                                  .tls = tls});
+                                                  .tls = tls,
+                                                  .probation = machine.memory.probation,
+                                                  .save_probation =
+                                                      [&machine](const Probation& probation) {
+                                                        machine.memory.probation = probation;
+                                                        return absl::OkStatus();
+                                                      }});
   machine.node->virtual_actors().owners().EnableInvariantChecks();
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
@@ -172,6 +178,16 @@ void SimMachines::Wipe(const std::string& name) {
   Machine& machine = machines_.at(name);
   machine.detached.push_back({.serial = machine.disks++, .disk = make_disk()});
   Remount(name, machine.detached.size() - 1);
+}
+
+void SimMachines::WipeAndForgetJoin(const std::string& name) {
+  Wipe(name);
+  Machine& machine = machines_.at(name);
+  machine.memory.cluster_id = std::string(32, 'd');
+  machine.memory.format = founding_format;
+  machine.memory.probation = Probation::Begin();
+  machine.memory.without_join = true;
+  machine.disk->Found(shards);
 }
 
 void SimMachines::Remount(const std::string& name, size_t which) {

@@ -57,6 +57,8 @@ class SimMachines {
   void Replace(const std::string& name);
   // Kills the node and gives it an empty volume. The previous volume is kept, detached.
   void Wipe(const std::string& name);
+  // Like Wipe, but the node then starts without --join, and so bootstraps another cluster.
+  void WipeAndForgetJoin(const std::string& name);
   // Kills the node and swaps its volume with detached(name)[which].
   void Remount(const std::string& name, size_t which = 0);
   // Adds a snapshot of the node's volume to its detached ones, and returns its index. Remounting it is a rollback.
@@ -142,6 +144,8 @@ class SimMachines {
     uint64_t generation = 0;
     std::vector<std::string> peers;
     uint32_t format = kOldestClusterVersion;
+    Probation probation;
+    bool without_join = false;
   };
   struct Volume {
     int serial = 0;  // part of the node's ID

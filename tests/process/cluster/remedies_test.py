@@ -143,6 +143,24 @@ class OtherClusterTest(remedies.RemedyTest):
         lost.kill()
         return member, self.node(name, "other").start("--shards=1", listen=lost.address)
 
+    def establish_in_place_of_a_member(self, name):
+        member, stranger = self.bootstrap_in_place_of_a_member(name)
+        with self.remedy("troupe-node --keep-cluster=", via=stranger, alternatives=1):
+            stranger.stop()
+            stranger.start(*self.take_command(1)[1:], listen=stranger.address)
+        self.troupe("set", "k", "v", via=stranger)
+        return member, stranger
+
+    def test_a_quarantined_node_rejoins(self):
+        member, stranger = self.bootstrap_in_place_of_a_member("n2")
+        with self.remedy("restart it as `troupe-node --join=", via=stranger, alternatives=1):
+            stranger.stop()
+            _, join, data_dir = self.take_command(DIRECTORY=self.named("n2").data_dir)
+            stranger.data_dir = data_dir.removeprefix("--data-dir=")
+            stranger.start(join, listen=stranger.address)
+        self.await_health()
+        self.assertEqual(member.members(), {"n1": "ALIVE", "n2": "ALIVE"})
+
     def test_the_old_cluster_forgets_the_node(self):
         member, _ = self.bootstrap_in_place_of_a_member("n2")
         with self.remedy("if not: troupe forget"):
@@ -150,16 +168,17 @@ class OtherClusterTest(remedies.RemedyTest):
         self.troupe("status", via=member)
 
     def test_a_node_with_another_name_says_which_to_forget(self):
-        member, stranger = self.bootstrap_in_place_of_a_member("n7")
+        member, stranger = self.establish_in_place_of_a_member("n7")
         with self.remedy("run in that cluster", via=stranger, alternatives=1):
-            self.follow(1, via=member)
+            self.troupe("get", "k", via=stranger)
+            self.follow(via=member)
         self.await_health()
 
     def test_the_node_joins_its_old_cluster(self):
-        member, stranger = self.bootstrap_in_place_of_a_member("n2")
+        member, stranger = self.establish_in_place_of_a_member("n2")
         with self.remedy("troupe-node --name=", via=stranger, alternatives=1):
             stranger.stop()
-            command = self.take_command(EMPTY_DIRECTORY=os.path.join(self.directory, "empty"))
+            command = self.take_command(1, EMPTY_DIRECTORY=os.path.join(self.directory, "empty"))
             flags = dict(word.split("=") for word in command[1:])
             stranger.name, stranger.data_dir = flags.pop("--name"), flags.pop("--data-dir")
             listen = flags.pop("--listen")

@@ -207,7 +207,8 @@ class FounderTest(node.NodeTest):
     def assert_both_tell(self, founder, member):
         node.wait_until("the member says that another cluster answers there",
                         lambda: "another cluster answers at " + founder.address in problems(member))
-        node.wait_until("the founder says how to join", lambda: "--join=" + member.address in problems(founder))
+        node.wait_until("the founder says how to join",
+                        lambda: "--join=" + member.address in str(founder.api("status")["problems"]))
         for asked, says in ((member, "another cluster answers at"), (founder, "takes this node for a member")):
             asked.await_log(says)
             self.assertEqual(asked.log().count(says), 1, asked.log())

@@ -96,6 +96,7 @@ class FlagTest(ProcessTest):
             ("pin-threads", "off", "default"),
             ("etcd-listen", "", "default"),
             ("peer-transport", "grpc", "default"),
+            ("keep-cluster", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):
@@ -522,7 +523,8 @@ class StopTest(ProcessTest):
         for _ in range(10):
             n1.start()
             self.assert_stops(n1, signal.SIGTERM)
-        self.assertEqual(sorted(os.listdir(n1.data_dir)), ["LOCK", "NODE", "STORE", "log", "log.mark", "state"])
+        self.assertEqual(sorted(os.listdir(n1.data_dir)),
+                         ["LOCK", "NODE", "PROBATION", "STORE", "log", "log.mark", "state"])
         for store in ("log", "state"):
             self.assertLess(len(os.listdir(os.path.join(n1.data_dir, store))), 30)
 

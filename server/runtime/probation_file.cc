@@ -1,0 +1,57 @@
+#include "server/runtime/probation_file.h"
+
+#include <glog/logging.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "kvstore/directory/data_dir_io.h"
+#include "support/file.h"
+
+namespace troupe {
+namespace {
+
+std::string ProbationPath(const DataDir& directory) { return directory.path() + "/PROBATION"; }
+
+absl::StatusOr<Probation> EndProbation(const DataDir& directory) {
+  if (absl::Status ended = WriteProbation(directory, Probation()); !ended.ok()) return ended;
+  return Probation();
+}
+
+}  // namespace
+
+absl::StatusOr<Probation> OpenProbation(const DataDir& directory, const std::string& keep_cluster) {
+  const std::string path = ProbationPath(directory);
+  const std::string& cluster_id = directory.cluster_id();
+  const absl::StatusOr<std::string> text = file::Read(path, /*max_bytes=*/4096);
+  if (absl::IsNotFound(text.status())) return Probation();
+  if (!directory.founder() || keep_cluster == cluster_id) return EndProbation(directory);
+  LOG_IF(WARNING, !keep_cluster.empty()) << "--keep-cluster is ignored: this node's cluster is " << cluster_id;
+  if (!text.ok()) return data_dir_io::FileError(text.status(), "read " + path);
+
+  const std::vector<std::string> lines = absl::StrSplit(*text, '\n');
+  Probation probation;
+  if (lines.size() != 4 || !DataDir::IsNodeId(lines[0]) || !absl::SimpleAtoi(lines[1], &probation.minutes_left)) {
+    return absl::DataLossError(absl::StrCat(path, " is damaged\n  start the node with --keep-cluster=", cluster_id,
+                                            ", unless it has bootstrapped this cluster by mistake"));
+  }
+  if (lines[0] != cluster_id) return EndProbation(directory);
+  probation.claimed_by = lines[2];
+  return probation;
+}
+
+absl::Status WriteProbation(const DataDir& directory, const Probation& probation) {
+  const std::string path = ProbationPath(directory);
+  if (!probation.established()) {
+    return data_dir_io::WriteFileAtomically(
+        path, absl::StrCat(directory.cluster_id(), "\n", probation.minutes_left, "\n", probation.claimed_by, "\n"));
+  }
+  if (unlink(path.c_str()) != 0 && errno != ENOENT) return data_dir_io::ErrnoError(errno, "remove " + path);
+  return data_dir_io::SyncDirectory(directory.path());
+}
+
+}  // namespace troupe

@@ -21,7 +21,6 @@
 #include "server/config/config_warnings.h"
 #include "server/runtime/app_flags.h"
 #include "server/runtime/banner.h"
-#include "server/runtime/limit_monitor.h"
 #include "server/runtime/node_log.h"
 #include "server/runtime/node_runtime.h"
 #include "server/runtime/recover_command.h"
@@ -148,9 +147,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   PrintBanner(config, runtime, app);
   notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
 
-  LimitMonitor limits(runtime.node(), runtime.websocket());
-  const char* signal = stop.Await([&runtime, &notifier, &limits] {
-    limits.Tick();
+  const char* signal = stop.Await([&runtime, &notifier] {
     notifier.Retry();
     ReportLostLines(runtime.node());
     return !runtime.decommissioned();

@@ -258,7 +258,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .shards = LegacyShards(options_),
           .max_log_bytes = budgets_.max_log_bytes,
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
-          .look_at_disk = [this] { return disk_monitor_->Check(); },
+          .look_at_disk = [this] { return RunMonitors(); },
           .app = &app,
           .placement = PlacementOf(config),
           .format = directory.format(),
@@ -277,6 +277,13 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   access_.SetPolicySource(node_->auth().policy());
   disk_monitor_->ReportTo(*node_);
   tls_monitor_->ReportTo(node_->health());
+}
+
+DiskRoom NodeRuntime::RunMonitors() {
+  const DiskRoom room = disk_monitor_->Check();
+  MutexLock lock(mutex_);
+  if (limit_monitor_.has_value()) limit_monitor_->Tick();
+  return room;
 }
 
 absl::Status NodeRuntime::AwaitReady() {
@@ -319,6 +326,10 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
+  {
+    MutexLock lock(mutex_);
+    limit_monitor_.emplace(*node_, *websocket_);
+  }
   const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
   const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), disk_report,
                         tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};

@@ -22,6 +22,7 @@
 #include "server/runtime/bootstrap.h"
 #include "server/runtime/budgets.h"
 #include "server/runtime/disk_monitor.h"
+#include "server/runtime/limit_monitor.h"
 #include "server/runtime/node_files.h"
 #include "server/runtime/node_options.h"
 #include "server/runtime/node_tracing.h"
@@ -75,8 +76,6 @@ class NodeRuntime {
   std::string etcd_address() const { return etcd_ == nullptr ? "" : etcd_->address(); }
   const Resources& resources() const { return resources_; }
   Duration stop_timeout() const;
-  // Valid once Serve has succeeded.
-  WebSocketServer& websocket() { return *websocket_; }
 
  private:
   ThreadExecutorOptions ExecutorOptionsFor(const App& app) const;
@@ -88,6 +87,8 @@ class NodeRuntime {
   absl::StatusOr<bool> Elect(DataDir& directory);
   absl::Status CheckJoinTimeout(const absl::Status& waiting) const;
   void StartNode(const ParsedConfig& parsed, const App& app);
+  // Runs once a second, on a thread that may block.
+  DiskRoom RunMonitors();
   void ReportNotReady(const std::string& reason);
   void OnDecommissioned();
   void LeaveIfDispensable(Duration timeout);
@@ -106,6 +107,7 @@ class NodeRuntime {
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
   bool decommissioned_ TROUPE_GUARDED_BY(mutex_) = false;
   bool wait_ended_ TROUPE_GUARDED_BY(mutex_) = false;
+  std::optional<LimitMonitor> limit_monitor_ TROUPE_GUARDED_BY(mutex_);  // set by Serve
   CondVar changed_;
   bool first_join_ = false;
   Instant waiting_since_;  // the election and the join each get join_timeout

@@ -1,9 +1,7 @@
 #include "server/runtime/probation_file.h"
 
 #include <glog/logging.h>
-#include <unistd.h>
 
-#include <cerrno>
 #include <vector>
 
 #include "absl/strings/numbers.h"
@@ -47,11 +45,10 @@ absl::StatusOr<Probation> OpenProbation(const DataDir& directory, const std::str
 absl::Status WriteProbation(const DataDir& directory, const Probation& probation) {
   const std::string path = ProbationPath(directory);
   if (!probation.established()) {
-    return data_dir_io::WriteFileAtomically(
+    return directory.Save(
         path, absl::StrCat(directory.cluster_id(), "\n", probation.minutes_left, "\n", probation.claimed_by, "\n"));
   }
-  if (unlink(path.c_str()) != 0 && errno != ENOENT) return data_dir_io::ErrnoError(errno, "remove " + path);
-  return data_dir_io::SyncDirectory(directory.path());
+  return directory.Remove(path);
 }
 
 }  // namespace troupe

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <vector>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -30,6 +31,11 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> OpenStatesReadOnly(const Data
   // A store that was never flushed has no owner yet, and cannot be given one now.
   if (!absl::IsFailedPrecondition(states.status())) return states;
   return RocksDbStateStore::Open(path, /*env=*/nullptr, /*owner=*/"", OpenMode::kReadOnly);
+}
+
+bool HasStates(const DataDir& directory) {
+  const auto states = OpenStatesReadOnly(directory);
+  return states.ok() && !(*states)->States().value_or(std::vector<StateId>()).empty();
 }
 
 absl::StatusOr<RecoveryReport> ReportWithoutLog(const DataDir& directory, const absl::Status& damage,
@@ -96,6 +102,9 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   const auto logs = OpenLogsToRead(*directory_);
   if (absl::IsDataLoss(logs.status())) return ReportWithoutLog(*directory_, logs.status(), std::move(report));
   if (!logs.ok()) return logs.status();
+  if ((*logs)->highest_state() == StateId() && HasStates(*directory_)) {
+    return ReportWithoutLog(*directory_, absl::DataLossError("the log is empty, but state/ is not"), std::move(report));
+  }
   if (absl::Status read = ReportLogs(**logs, report); !read.ok()) return read;
   const auto states = OpenStatesReadOnly(*directory_);
   absl::Status read =

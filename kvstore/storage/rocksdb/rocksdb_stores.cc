@@ -88,6 +88,11 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   if (absl::Status safe = ProtectSoleReplicas(**logs, env, state); !safe.ok()) return safe;
   const auto open_states = [&] { return RocksDbStateStore::Open(state, &env, options.owner, mode, options.budget); };
   absl::StatusOr<std::unique_ptr<RocksDbStateStore>> states = open_states();
+  // Without log.mark, a log that has lost everything looks new, and all states would be dropped as orphans.
+  if (states.ok() && (**logs).highest_state() == StateId() &&
+      !(**states).States().value_or(std::vector<StateId>()).empty()) {
+    return LogDamaged(absl::DataLossError(absl::StrCat("the log in ", log, " is empty, but ", state, " is not")));
+  }
   absl::Status sound = states.ok() ? DropOrphans(**logs, **states) : states.status();
   const bool files_damaged = absl::IsDataLoss(sound);
   if (sound.ok()) sound = CheckStates(**logs, **states);

@@ -299,6 +299,16 @@ class RecoverTest(node.NodeTest):
         values = [n1.kv.Get(kv_pb2.GetRequest(key=b"key:%d" % i), timeout=node.DEADLINE).value for i in range(200)]
         self.assertEqual(values, [b"%d" % i for i in range(200)])
 
+    def test_a_start_with_an_emptied_log_and_no_mark_keeps_the_state(self):
+        n1 = self.start_node("--shards=2")
+        put(n1, b"kept")
+        n1.stop()
+        delete_wal(n1)
+        os.remove(os.path.join(n1.data_dir, "log.mark"))
+        self.assert_start_fails(n1, "troupe-node recover")
+        self.recover("--yes", "--allow-data-loss", n1.data_dir)
+        self.assertTrue(has(n1.start(), b"kept"))
+
     def test_the_stores_of_another_node_are_refused(self):
         n1, n2 = self.start_node("--shards=2"), self.start_node("--shards=2", name="n2")
         n1.stop()

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
+#include <iterator>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -257,7 +258,9 @@ absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()
 absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& options) {
   if (absl::Status status = CheckOptions(options); !status.ok()) return status;
   std::unique_ptr<DataDir> dir(new DataDir());
-  dir->path_ = options.path;
+  // RocksDB collapses repeated slashes in some of its paths, and the FileGuard compares paths as text.
+  std::ranges::unique_copy(options.path, std::back_inserter(dir->path_),
+                           [](char a, char b) { return a == '/' && b == '/'; });
   while (dir->path_.size() > 1 && dir->path_.back() == '/') dir->path_.pop_back();
   const std::string node_path = dir->node_path();
 

@@ -7,6 +7,7 @@
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
 //   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
 //   STORE   exists since the store was first made
+//   PROBATION exists while the cluster that this node bootstrapped is new (server/runtime/probation_file.h)
 //   RECOVERY  the RecoveryPlan that is being applied, in JSON (recovery/survivor.h)
 //   log/    the Raft logs of the shards' copies (storage/log_store.h), with log.mark (storage/rocksdb_log_mark.h)
 //   state/  their data (storage/state_store.h). Like log/, it may be an empty directory at the first start.

@@ -26,7 +26,12 @@ HeldFile::Mirror MirrorFor(const std::string& path) {
 
 // A start refuses a store without CURRENT, and a directory without NODE. These come last, so that it never takes an
 // interrupted repair for a node that has stored less.
-int RepairOrder(const std::string& path) { return path.ends_with("/NODE") ? 2 : path.ends_with("/CURRENT") ? 1 : 0; }
+// Logs come before the many tables, because new writes go there.
+int RepairOrder(const std::string& path) {
+  if (path.ends_with("/NODE")) return 3;
+  if (path.ends_with("/CURRENT")) return 2;
+  return path.ends_with(".sst") ? 1 : 0;
+}
 
 }  // namespace
 
@@ -111,15 +116,21 @@ std::string FileGuard::Resolve(const std::string& path) {
 absl::Status FileGuard::Repair(OnDamage on_damage) {
   if (absl::Status ours = directories_.Restore(); !ours.ok()) return ours;
   Files files = List();
+  std::erase_if(files, [](const auto& each) { return !each.second->FindDamage(each.first).has_value(); });
   std::ranges::sort(files, {}, [](const auto& each) { return RepairOrder(each.first); });
+  // A repair that cannot finish must not fill the disk.
+  std::map<std::string, uint64_t> remaining_bytes;
+  for (const auto& [path, file] : files) remaining_bytes[DirectoryOf(path)] += file->size();
   absl::Status lost;
   for (const auto& [path, file] : files) {
+    uint64_t& later_bytes = remaining_bytes[DirectoryOf(path)];
+    later_bytes -= std::min(later_bytes, file->size());
     const std::optional<std::string> damage = file->FindDamage(path);
     if (!damage.has_value()) continue;
     if (absl::Status still_ours = directories_.Restore(); !still_ours.ok()) return still_ours;
     const std::string clause = absl::StrCat(path, " ", *damage);
     on_damage(clause);
-    const absl::Status status = file->Rewrite(path);
+    const absl::Status status = file->Rewrite(path, later_bytes);
     if (absl::IsDataLoss(status)) {
       lost.Update(absl::DataLossError(clause));
     } else if (!status.ok()) {

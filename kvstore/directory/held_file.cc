@@ -206,14 +206,14 @@ absl::Status HeldFile::CopyTo(int target) const {
   return absl::OkStatus();
 }
 
-absl::Status HeldFile::Rewrite(const std::string& path) {
+absl::Status HeldFile::Rewrite(const std::string& path, uint64_t later_bytes) {
   const MutexLock lock(mutex_);
   if (!Compare(path).has_value()) return absl::OkStatus();
   if (!ContentSurvives()) return ContentIsGone();
-  const std::string temporary = path + ".rewrite";
+  const std::string temporary = path + kRewriteSuffix;
   file::Descriptor target(open(temporary.c_str(), OpenFlags(access_) | O_CREAT | O_TRUNC, 0600));
   if (target.get() < 0) return file::ErrnoStatus(errno);
-  absl::Status status = CheckSpaceFor(size_, target.get());
+  absl::Status status = CheckSpaceFor(size_ + later_bytes, target.get());
   if (status.ok()) status = CopyTo(target.get());
   if (status.ok() && fsync(target.get()) != 0) status = file::ErrnoStatus(errno);
   if (status.ok()) status = RenameKeepingTarget(temporary, path);

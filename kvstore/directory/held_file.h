@@ -35,6 +35,8 @@ class HeldFile {
   enum class Mirror : bool { kNo, kYes };
   // A file that grows beyond this loses its mirror.
   static constexpr size_t kMaxMirrorBytes = 8 << 20;
+  // A crash during a Rewrite leaves a file with this suffix.
+  static constexpr char kRewriteSuffix[] = ".rewrite";
 
   static absl::StatusOr<std::shared_ptr<HeldFile>> Open(const std::string& path, Access access, Mirror mirror);
 
@@ -52,8 +54,9 @@ class HeldFile {
   // What has happened to the file at `path`, as in "was deleted". None if that is this file, and whole.
   std::optional<std::string> FindDamage(const std::string& path);
   // Durably puts the content back at `path`, unless it is there. What it finds there is kept as `path`.replaced.
-  //   kDataLoss: the content is gone.
-  absl::Status Rewrite(const std::string& path);
+  //   kDataLoss:          the content is gone.
+  //   kResourceExhausted: the volume has no space for this file and `later_bytes`.
+  absl::Status Rewrite(const std::string& path, uint64_t later_bytes = 0);
 
   // Runs an operation that deletes, renames or overwrites the file on purpose. If it succeeds, the file never counts as
   // damaged again.

@@ -58,6 +58,11 @@ void AddDamage(const RecoveryReport& report, std::vector<std::string>& lines) {
   if (shards.empty()) return;
   lines.push_back(absl::StrCat("damaged on ", report.node_name(), " and not used: ", ShardList(shards)));
   lines.push_back(absl::StrCat("  ", first_cause));
+  // Only a log that could be read has a term.
+  const auto log_is_damaged = [](const auto& replica) { return !replica.damage().empty() && replica.term() == 0; };
+  if (std::ranges::any_of(report.replicas(), log_is_damaged)) {
+    lines.emplace_back("  if these shards are lost, move log/ aside and plan again: their states may be intact");
+  }
 }
 
 void AddLostLog(const RecoveryReport& report, std::vector<std::string>& lines) {

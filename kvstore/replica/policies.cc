@@ -97,12 +97,13 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
 }
 
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
+  const auto renews_lease = [](const WriteKey& write) {
+    return write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
+  };
   // On a full disk, access must be revocable, leases renewable and transactions resolvable. Their rows are small.
-  bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
-                       const bool renews_lease =
-                           write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
-                       return write.kind != SystemKind::kAuth && write.kind != SystemKind::kTxn && !renews_lease &&
-                              (write.value.has_value() || write.add.has_value());
+  bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [&](const WriteKey& write) {
+                       return write.kind != SystemKind::kAuth && write.kind != SystemKind::kTxn &&
+                              !renews_lease(write) && (write.value.has_value() || write.add.has_value());
                      });
   needs_space = request.adds_data.value_or(needs_space);
   // The deduplication table stores what a transaction reads.
@@ -110,6 +111,8 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
     needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (space.leader_lost_files || (space.with_lost_files > 0 && able < raft::Majority(space.voters))) {
+    // Expiry goes on, and would delete the keys of live holders before a backup has saved them.
+    if (!request.writes.empty() && std::ranges::all_of(request.writes, renews_lease)) return absl::OkStatus();
     return absl::ResourceExhaustedError(
         absl::StrCat(space.with_lost_files, " of ", space.voters, " replicas of ", ShardName(shard),
                      " have lost data files, so it takes no writes (see troupe status); nothing was done"));

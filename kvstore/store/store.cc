@@ -78,7 +78,7 @@ bool QuorumHasFiles(const ClusterMap& map, ShardId shard, uint32_t self, const B
   const auto intact = std::ranges::count_if(group->second.members, [&](raft::ReplicaId voter) {
     return NodeOf(voter) != self && beats.DiskOf(NodeOf(voter), now).room != DiskRoom::kLost;
   });
-  return std::cmp_greater_equal(intact, raft::Majority(group->second.members.size()));
+  return intact > std::ssize(group->second.members) / 2;
 }
 
 }  // namespace
@@ -287,7 +287,8 @@ void Store::LookAtDisk(Context& context) {
                         const Beats::DiskNews news = fitness_.CheckDisk(*room, context.Now());
                         health_.LookAtDisk(news);
                         // A full disk flushes the states by itself (storage/space_reclaimer.h).
-                        if (std::max(before.room, *room) != DiskRoom::kEnough && *uncut_bytes_ > 0) {
+                        const DiskRoom worst = std::max(before.room, *room);
+                        if (worst != DiskRoom::kEnough && worst != DiskRoom::kLost && *uncut_bytes_ > 0) {
                           for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
                         }
                         // Resting leaders hand over, too.

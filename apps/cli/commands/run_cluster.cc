@@ -264,7 +264,11 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
   lines.emplace_back(
       "Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
                              ", ", Counted(status.dead_letters, "undelivered message", "undelivered messages")));
-  if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
+  if (waiting_to_join) {
+    const std::string cluster = status.cluster_id.empty() ? "none yet, waiting to join"
+                                                          : Harmless(status.cluster_id) + ", not served by this node";
+    lines = {{"Cluster", cluster}, {"Health", "degraded"}, {"Node", about_node}};
+  }
   for (const auto& [label, problems] : {std::pair{"Problem", &status.problems}, {"Warning", &status.warnings}}) {
     for (const KvApi::Problem& problem : *problems) {
       lines.push_back({label, Harmless(problem.summary)});

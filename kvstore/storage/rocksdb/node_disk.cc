@@ -53,6 +53,7 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
   });
   absl::StatusOr<Stores> stores = OpenStores(adjusted);
   if (!stores.ok()) return stores.status();
+  for (const char* store : {"/log", "/state"}) RemoveUnfinishedRewrites(options.directory + store);
   return std::unique_ptr<NodeDisk>(
       new NodeDisk(options.directory, guard, std::move(env), *std::move(stores), executor, std::move(exit)));
 }
@@ -93,6 +94,12 @@ absl::Status NodeDisk::RepairFiles(FileGuard::OnDamage on_damage) {
   if (absl::IsDataLoss(status)) RetireDamagedWriteAheadLogs(*guard_, *stores_.log_db);
   // A repair also fails if it meets a deletion that is still going on.
   if (!status.ok()) status = guard_->Repair(note);
+  if (!status.ok() && !reclaiming_.exchange(true)) {
+    reclaim_thread_.Run([this] {
+      reclaimer_->Pause();
+      reclaiming_ = false;
+    });
+  }
   MutexLock lock(mutex_);
   if (damaged && status.ok()) ++report_.repairs;
   return status;

@@ -219,6 +219,14 @@ void GuardExistingTables(FileGuard& guard, const std::string& directory) {
   }
 }
 
+void RemoveUnfinishedRewrites(const std::string& directory) {
+  std::vector<std::string> names;
+  std::ignore = PrivateFilesEnv().GetChildren(directory, &names);
+  for (const std::string& name : names) {
+    if (name.ends_with(HeldFile::kRewriteSuffix)) unlink(absl::StrCat(directory, "/", name).c_str());
+  }
+}
+
 void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db) {
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;  // otherwise it may wait for a compaction

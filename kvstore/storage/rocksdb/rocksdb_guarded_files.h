@@ -17,6 +17,8 @@ std::unique_ptr<rocksdb::Env> NewGuardedEnv(std::shared_ptr<FileGuard> guard);
 
 // Call it before the store in `directory` is opened, which writes all its other files anew.
 void GuardExistingTables(FileGuard& guard, const std::string& directory);
+// Call it once the store has opened, and so has all its files.
+void RemoveUnfinishedRewrites(const std::string& directory);
 
 // A truncated write-ahead log cannot be rewritten, but the memtables have its rows. This flushes them, after which the
 // store no longer needs the file.

@@ -98,6 +98,11 @@ absl::Status SpaceReclaimer::CompactErasedReplicas() {
   return status;
 }
 
+void SpaceReclaimer::Pause() {
+  logs_.SetAutoCompaction(false).IgnoreError();
+  states_.SetAutoCompaction(false).IgnoreError();
+}
+
 void SpaceReclaimer::Cancel() {
   // RocksDB would discard a flush that is running, and the next start would have to replay the log.
   states_.Flush().IgnoreError();

@@ -36,6 +36,8 @@ class SpaceReclaimer {
   // To be called about once a second, by one thread at a time. Blocks while it compacts. A later tick retries what
   // has failed.
   absl::Status Tick(DiskRoom room, const DiskReserve& reserve);
+  // Stops RocksDB's own compactions until the next Tick. For the thread that calls that.
+  void Pause();
 
   // Ends a running Tick early, from any thread. After this the stores can only be closed.
   void Cancel();

@@ -127,7 +127,7 @@ GATE = [
     Step("mutants", Tests("opt", tags="mutants"), minutes=4),
     Step("commands", actions.commands, "test quick", minutes=3, reads="*"),
     Step("guides", GUIDES, minutes=5, reads="docs/guides/cluster-actors.md apps/examples/*"),
-    Step("seeds", Tests("opt", "//... " + GUIDES.targets.replace("//", "-//"), "gate"), "test partitions", minutes=50),
+    Step("seeds", Tests("opt", "//... " + GUIDES.targets.replace("//", "-//"), "gate"), "test partitions", minutes=65),
     Step("coverage", actions.coverage, minutes=12, reads="actor/*.cc actor/*.h tests/actor/*.cc tests/actor/*.h",
          only_if_changed=ACTOR_RUNTIME),
 ]

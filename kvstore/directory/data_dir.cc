@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
-#include <iterator>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -258,9 +257,7 @@ absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()
 absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& options) {
   if (absl::Status status = CheckOptions(options); !status.ok()) return status;
   std::unique_ptr<DataDir> dir(new DataDir());
-  // RocksDB collapses repeated slashes in some of its paths, and the FileGuard compares paths as text.
-  std::ranges::unique_copy(options.path, std::back_inserter(dir->path_),
-                           [](char a, char b) { return a == '/' && b == '/'; });
+  dir->path_ = options.path;
   while (dir->path_.size() > 1 && dir->path_.back() == '/') dir->path_.pop_back();
   const std::string node_path = dir->node_path();
 

@@ -14,8 +14,11 @@ namespace {
 
 std::string DirectoryOf(const std::string& path) { return std::filesystem::path(path).parent_path(); }
 
-// RocksDB sometimes doubles the slash before a file's name.
-std::string KeyOfPath(const std::string& path) { return DirectoryOf(path) + path.substr(path.rfind('/')); }
+// RocksDB doubles slashes in some of its paths, and collapses them in others.
+std::string KeyOfPath(std::string path) {
+  path.erase(std::unique(path.begin(), path.end(), [](char a, char b) { return a == '/' && b == '/'; }), path.end());
+  return path;
+}
 
 absl::Status StatusOfCall(int result) { return result == 0 ? absl::OkStatus() : file::ErrnoStatus(errno); }
 

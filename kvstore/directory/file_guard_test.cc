@@ -39,7 +39,7 @@ class FileGuardTest : public testing::Test {
   }
   static std::string Content(const std::string& path) { return file::Read(path, 1 << 20).value_or("(none)"); }
 
-  const std::string root_ = testing::TempDir() + "/guarded";
+  const std::string root_ = std::filesystem::path(testing::TempDir()) / "guarded";
   const std::string node_ = root_ + "/NODE", table_ = root_ + "/log/1.sst", log_ = root_ + "/log/2.log";
   std::optional<FileGuard> guard_;
   std::shared_ptr<HeldFile> open_log_;
@@ -120,7 +120,7 @@ TEST_F(FileGuardTest, TheNodesOwnChangesAreNoDamage) {
     AppendToLog("more");
     EXPECT_TRUE(guard_->Replace(node_, std::to_string(i)).ok());
     EXPECT_TRUE(guard_->Link(table_, root_ + "/log/3.sst").ok());
-    EXPECT_TRUE(guard_->Delete(root_ + "/log//3.sst").ok());
+    EXPECT_TRUE(guard_->Delete(root_ + "//log//3.sst").ok());
   }
   done = true;
   checks.join();

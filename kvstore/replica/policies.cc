@@ -111,8 +111,9 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
     needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (space.leader_lost_files || (space.with_lost_files > 0 && able < raft::Majority(space.voters))) {
-    // Expiry goes on, and would delete the keys of live holders before a backup has saved them.
-    if (!request.writes.empty() && std::ranges::all_of(request.writes, renews_lease)) return absl::OkStatus();
+    // Otherwise all leases would have expired when the files are back.
+    if (request.writes.size() == 1 && request.writes[0].stamped && renews_lease(request.writes[0]))
+      return absl::OkStatus();
     return absl::ResourceExhaustedError(
         absl::StrCat(space.with_lost_files, " of ", space.voters, " replicas of ", ShardName(shard),
                      " have lost data files, so it takes no writes (see troupe status); nothing was done"));

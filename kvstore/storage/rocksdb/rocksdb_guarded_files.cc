@@ -231,13 +231,14 @@ void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db) {
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;  // otherwise it may wait for a compaction
   for (const auto& [path, file] : guard.List()) {
-    if (!path.starts_with(db.GetName() + "/") || !path.ends_with(".log") || !file->FindDamage(path).has_value())
-      continue;
+    const std::string name = path.substr(path.rfind('/') + 1);
+    const bool own_log = IsNumbered(name, ".log") && guard.Find(absl::StrCat(db.GetName(), "/", name)) == file;
+    if (!own_log || !file->FindDamage(path).has_value()) continue;
     if (!db.Flush(options).ok()) return;
     // RocksDB deletes it only a moment later.
     uint64_t oldest_needed = 0;
     std::ignore = db.GetIntProperty(rocksdb::DB::Properties::kMinLogNumberToKeep, &oldest_needed);
-    if (std::stoull(path.substr(path.rfind('/') + 1)) < oldest_needed) file->Release(absl::OkStatus).IgnoreError();
+    if (std::stoull(name) < oldest_needed) file->Release(absl::OkStatus).IgnoreError();
   }
 }
 

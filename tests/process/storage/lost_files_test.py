@@ -9,7 +9,7 @@ import grpc
 import node
 import scale_cluster
 from full_disk_test import SmallDisk
-from troupe.kv.v1 import kv_pb2
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 LOST = "has lost data files, and acknowledges no writes"
 SMALL_FILES_AND_LOGS = ("NODE", "STORE", "log.mark", "*/CURRENT", "*/MANIFEST-??????", "log/*.log")
@@ -106,9 +106,12 @@ class LostFilesTest(LostFilesCase):
         self.assertEqual(self.n1.stop()[0], 1)
 
     def test_a_moved_directory_stops_writes_until_it_is_back(self):
+        leases = coordination_pb2_grpc.LeaseServiceStub(self.n1.channel)
+        lease = leases.Grant(coordination_pb2.GrantLeaseRequest(ttl_ms=600_000), timeout=node.DEADLINE).lease
         moved = self.data.rename(self.data.with_name("moved"))
         self.await_finding(f"{LOST} ({self.data} was moved or unmounted)")
         self.assert_only_a_backup_works()
+        leases.KeepAlive(coordination_pb2.KeepLeaseAliveRequest(lease=lease), timeout=node.DEADLINE)
         moved.rename(self.data)
         node.wait_until("writes resume", lambda: not self.refusal())
         self.assert_serves()

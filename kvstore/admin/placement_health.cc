@@ -16,8 +16,9 @@ constexpr uint64_t kLagDuringChange = 256;
 struct VoterCounts {
   size_t voters = 0;
   size_t in_sync = 0;
+  size_t unwritable = 0;  // of those in sync
 
-  size_t MayFail() const { return in_sync - std::min(in_sync, voters / 2 + 1); }
+  size_t MayFail() const { return in_sync - std::min(in_sync, unwritable + voters / 2 + 1); }
 };
 
 size_t CountStorageNodes(const PlacementSnapshot& snapshot) {
@@ -63,7 +64,9 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
     if (!replica.voter) continue;
     const bool keeps_up = mid_move && conditions.IsUp(replica.node) && replica.entries_behind <= kLagDuringChange;
     ++counts.voters;
-    counts.in_sync += (replica.ready || keeps_up) && conditions.Of(replica.node) != Liveness::kFailed;
+    const bool in_sync = (replica.ready || keeps_up) && conditions.Of(replica.node) != Liveness::kFailed;
+    counts.in_sync += in_sync;
+    counts.unwritable += in_sync && snapshot.unwritable.contains(replica.node);
   }
   return counts;
 }

@@ -94,6 +94,12 @@ PlacementSnapshot PlacementObserver::ObserveLocally() const {
   PlacementSnapshot snapshot{.map = router_.routes().map()};
   snapshot.newer_map_exists = peer_is_ahead || announced > snapshot.map.epoch;
   snapshot.conditions = Conditions(snapshot.map);
+  const std::string self = cluster_.self().id;
+  for (const ClusterMap::Node& node : snapshot.map.nodes) {
+    const Beats::DiskNews disk =
+        node.id == self ? beats_->own_disk() : beats_->DiskOf(node.number, router_.executor().Now());
+    if (disk.room >= DiskRoom::kNone) snapshot.unwritable.insert(node.number);
+  }
   for (const ProfiledNode& node : NodesNotIn(snapshot.map)) snapshot.joining.push_back({.name = node.name});
   for (const auto& [shard, leader] : Stalled()) snapshot.stalled.insert(shard);
   return snapshot;

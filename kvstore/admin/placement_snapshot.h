@@ -22,6 +22,7 @@ struct PlacementSnapshot {
 
   ClusterMap map;  // empty if the node has none yet
   NodeConditions conditions;
+  std::set<uint32_t> unwritable;  // the nodes that have lost files, or have no space at all
   std::vector<Joining> joining;
   bool newer_map_exists = false;
   // What the leaders report; nothing for a group that did not answer.

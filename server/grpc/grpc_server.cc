@@ -187,8 +187,9 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(const ApiBackend& api) {
   TroupeNode& node = api.node;
-  client_methods_.cluster_id = node.identity().cluster_id;
-  server_->SetIdentity(client_methods_.cluster_id, node.identity().name);
+  server_->SetIdentity(node.identity().cluster_id, node.identity().name,
+                       [&node] { return node.quarantine().active(); });
+  client_methods_.cluster_id = [this] { return std::string(server_->cluster()); };
   join_guard_.SetRejection(absl::OkStatus());
   options_.access.expiring_credentials().ReportTo(node.health());
   UpdateHealth(node);

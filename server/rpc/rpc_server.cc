@@ -45,15 +45,16 @@ void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
-void RpcServer::SetIdentity(std::string cluster_id, std::string node_name) {
+void RpcServer::SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden) {
   CHECK(!has_identity_);
   cluster_id_ = std::move(cluster_id);
   node_name_ = std::move(node_name);
+  cluster_hidden_ = std::move(hidden);
   has_identity_ = true;
 }
 
 absl::Status RpcServer::CheckCluster(const std::string& meant) const {
-  if (meant.empty() || cluster().empty() || meant == cluster()) return absl::OkStatus();
+  if (meant.empty() || !has_identity_ || meant == cluster_id_) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(
       "node ", node_name_, " belongs to cluster ", cluster_id_, ", but this client uses cluster ",
       absl::CHexEscape(meant), "; make that node rejoin, or restart the client with the endpoints of one cluster"));

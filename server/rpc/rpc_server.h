@@ -69,7 +69,10 @@ class RpcServer {
   void Open(std::map<std::string, RpcMethod> methods);
 
   // From now on, responses name the cluster, and a call that names another is refused. Call it at most once.
-  void SetIdentity(std::string cluster_id, std::string node_name);
+  // While `hidden` returns true, they do not name it, so that no new client takes it for its own.
+  void SetIdentity(std::string cluster_id, std::string node_name, std::function<bool()> hidden);
+  // The ID that responses name now, or none.
+  std::string_view cluster() const { return has_identity_ && !cluster_hidden_() ? cluster_id_ : std::string_view(); }
 
   // Until Open, calls go to these methods instead of waiting. The one named "" must be there, and gets those of all
   // other names. Call it at most once.
@@ -120,8 +123,6 @@ class RpcServer {
   std::set<std::shared_ptr<RpcConnection>> Connections();
   absl::Status Admit(const std::string& path, const RpcCall& call) const;
   void ReportRefusal(const std::string& path, absl::StatusCode code) const;
-  // Empty before SetIdentity.
-  std::string_view cluster() const { return has_identity_ ? cluster_id_ : std::string_view(); }
   absl::Status CheckCluster(const std::string& meant) const;
 
   const RpcLimits limits_;
@@ -133,7 +134,8 @@ class RpcServer {
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};
-  std::string cluster_id_, node_name_;  // constant once has_identity_ is set
+  std::string cluster_id_, node_name_;    // constant once has_identity_ is set
+  std::function<bool()> cluster_hidden_;  // likewise
   std::atomic<bool> has_identity_{false};
   // Shared with the connections, which live as long as a handler holds one of their calls.
   const std::shared_ptr<CallBudget> budget_;

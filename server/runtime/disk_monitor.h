@@ -25,6 +25,9 @@ class DiskMonitor {
   DiskRoom Check();
   // For a node that is stopping, after the last Check. kDataLoss says what its next start will miss.
   absl::Status CheckAtStop();
+  // For a process that is about to end because a store has failed. Whatever broke that store may have changed other
+  // files since the last Check. May be called on any thread.
+  void RepairBeforeExit();
 
  private:
   absl::Status CheckFiles(TroupeNode& node);

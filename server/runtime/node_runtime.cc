@@ -472,6 +472,7 @@ void NodeRuntime::OnDiskFailure(const absl::Status& reason) const {
       "the store failed: ", reason.message(),
       "\n  the node stops, so that it serves no unreliable data; writes that were not acknowledged may or may "
       "not be there\n  check the disk, then start it again"));
+  if (disk_monitor_ != nullptr) disk_monitor_->RepairBeforeExit();
   if (options_.on_fatal) options_.on_fatal(failure);
   PrintAndExit(failure);
 }

@@ -103,7 +103,8 @@ void WebSocketConnection::OnMessage(std::string text) {
     return Close(WebSocketFault::kProtocol, CloseCode::kProtocolError, "the first frame, and no other, is \"hello\"");
   }
   if (!calls_.has_value()) {
-    if (frame->identify) framer_.Send(ClusterFrame(endpoint_.methods.cluster_id()));
+    const std::string cluster = endpoint_.methods.cluster_id();
+    if (frame->identify && !cluster.empty()) framer_.Send(ClusterFrame(cluster));
     return Greet(frame->hello_token.value_or(""));
   }
   if (endpoint_.loop.StoodStill()) {

@@ -35,7 +35,7 @@ class WebSocketMethods {
     methods_.report_refusal(path, status.code());
   }
   const ReconnectRounds& reconnect_rounds() const { return *methods_.reconnect_rounds; }
-  const std::string& cluster_id() const { return methods_.cluster_id; }
+  std::string cluster_id() const { return methods_.cluster_id(); }
 
  private:
   const ClientMethods& methods_;

@@ -6,7 +6,7 @@
 // write-ahead log.
 //
 // On a disk with enough space, only the key ranges of erased replicas are compacted, those in which scans have
-// stepped over many deleted rows, and those that are mostly dead (dead_range_finder.h).
+// stepped over many deleted rows, and those that are mostly dead (rocksdb_dead_ranges.h).
 //
 // An erased replica's space returns about 3 s after the last erasure, or every 20 s during a rebalance. An earlier
 // snapshot transfer or listing delays that until it ends.
@@ -20,8 +20,8 @@
 #include "absl/status/status.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/reclaim_policy.h"
-#include "kvstore/storage/rocksdb/dead_range_finder.h"
 #include "kvstore/storage/rocksdb/rocksdb_compactor.h"
+#include "kvstore/storage/rocksdb/rocksdb_dead_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_stores.h"
 
 namespace troupe {

@@ -137,6 +137,7 @@ class UnrepairableFilesTest(LostFilesCase):
         self.move_directory(n2)
         self.move_directory(n3)
         self.assert_only_a_backup_works()
+        self.assertEqual(self.status().nodes_may_fail, 0)
 
     def test_a_rewrite_waits_for_space(self):
         n1 = self.node()

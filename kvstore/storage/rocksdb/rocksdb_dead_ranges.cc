@@ -1,4 +1,4 @@
-#include "kvstore/storage/rocksdb/dead_range_finder.h"
+#include "kvstore/storage/rocksdb/rocksdb_dead_ranges.h"
 
 #include <algorithm>
 #include <chrono>

@@ -3,8 +3,8 @@
 //
 // The finder sweeps over the store, and compares each range's live rows with its tables. Reading live ranges takes a
 // hundredth of the time at most, and stops while nothing is written.
-#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_DEAD_RANGE_FINDER_H_
-#define TROUPE_KVSTORE_STORAGE_ROCKSDB_DEAD_RANGE_FINDER_H_
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DEAD_RANGES_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DEAD_RANGES_H_
 
 #include <rocksdb/db.h>
 
@@ -38,4 +38,4 @@ class DeadRangeFinder {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_DEAD_RANGE_FINDER_H_
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_DEAD_RANGES_H_

@@ -118,6 +118,7 @@ void SimMachines::Start(const std::string& name) {
                                                         return absl::OkStatus();
                                                       }});
   machine.node->virtual_actors().owners().EnableInvariantChecks();
+  machine.node->virtual_actors().hosts().batches().EnableInvariantChecks();
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

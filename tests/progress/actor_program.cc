@@ -35,7 +35,8 @@ std::vector<const PlannedMessage*> ActorProgram::AddGraph() {
     const bool scatters = random_.PerMille(400);
     // The outcome of a request counts too.
     for (int left = 1 + Below(env_.fan_out - (cause.outcome != nullptr)); left > 0; --left) {
-      PlannedMessage& sent = AddWithWork(random_.PerMille(500) ? Kind::kSend : Kind::kRequest, target, &cause);
+      const Kind kind = random_.PerMille(500) || MayDeleteItself(cause.rank) ? Kind::kSend : Kind::kRequest;
+      PlannedMessage& sent = AddWithWork(kind, target, &cause);
       cause.sends.push_back(senders.emplace_back(&sent));
       if (sent.kind == Kind::kRequest)
         sent.outcome = senders.emplace_back(&AddWithWork(Kind::kOutcome, cause.rank, &sent));
@@ -94,7 +95,8 @@ void ActorProgram::DrawOptions(PlannedMessage& message) {
   }
   // Only its reply can tell the history which turn has deleted the state.
   const bool replies = message.kind == Kind::kAsk || (message.kind == Kind::kRequest && !message.may_time_out());
-  message.deletes_actor = replies && message.durable() && random.PerMille(env_.deletions_per_mille);
+  message.deletes_actor =
+      replies && message.durable() && random.PerMille(env_.deletions_per_mille) && MayDeleteItself(message.rank);
 }
 
 int ActorProgram::DrawDurableRank() {

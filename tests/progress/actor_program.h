@@ -63,6 +63,8 @@ class ActorProgram {
   void DrawOptions(PlannedMessage& message);
   char TypeOf(int rank) const { return env_.types[rank % env_.types.size()]; }
   int Below(int bound) { return static_cast<int>(random_.Below(bound)); }
+  // Such an actor makes no request, because its outcome could be dropped. job_trial.h covers that.
+  bool MayDeleteItself(int rank) const { return env_.deletions_per_mille > 0 && rank % 3 == 2; }
   int DrawDurableRank();
   Kind DrawAskKind() { return random_.PerMille(500) ? Kind::kAsk : Kind::kRead; }
 

@@ -3,6 +3,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/progress/actor_trial.h"
+#include "tests/progress/job_trial.h"
 #include "tests/progress/seeds.h"
 
 namespace troupe::sim {
@@ -14,6 +15,10 @@ TEST(ActorProgressTest, EveryProgramFinishesInEveryEnvironment) {
     const absl::Status progress = CheckActorProgress(seed, environment);
     EXPECT_TRUE(progress.ok()) << "TROUPE_SEED=" << seed << ": " << environment.ToString() << progress.message();
   }
+}
+
+TEST(ActorProgressTest, EveryMessageIsAccountedForInEveryEnvironment) {
+  for (const uint64_t seed : SeedsToRun(10)) EXPECT_EQ(CheckJobs(seed), absl::OkStatus()) << "TROUPE_SEED=" << seed;
 }
 
 TEST(ActorProgressTest, ANestedAskOvertakesABatchWithAReservedPlace) {

@@ -47,6 +47,8 @@ HostRequest::Type DeclarationOf(char name, int inbox_capacity) {
 struct SimulatedWorker::Run {
   enum class Phase { kWorking, kAsking, kEnded };
 
+  const std::string& message_id() const { return invocation.turns(index).message_id(); }
+
   Invocation invocation;
   int stream_number = 0;
   Instant received;
@@ -102,6 +104,7 @@ void SimulatedWorker::Connect() {
   node_ = env_.client.AnyNode();
   HostRequest request;
   request.set_leftover(CountLeftover());
+  for (const RunPtr& run : runs_) request.add_leftover_messages(run->message_id());
   request.mutable_open()->set_client(name_);
   request.mutable_open()->set_concurrency(shape_.concurrency);
   for (const char type : shape_.types)
@@ -179,7 +182,7 @@ void SimulatedWorker::Start(const RunPtr& run) {
   if (run->invocation.turns_size() == 1) return;
   env_.cluster.After(kBatchSlice, [this, run] {
     run->slice_is_over = true;
-    if (run->phase != Run::Phase::kEnded && !run->cancelled) Report(*run, /*more=*/true);
+    if (run->phase != Run::Phase::kEnded && run->stream_number == stream_number_) Report(*run, /*more=*/true);
   });
 }
 
@@ -187,6 +190,9 @@ void SimulatedWorker::BeginTurn(const RunPtr& run) {
   const Invocation::Turn& turn = run->invocation.turns(run->index);
   const bool is_outcome = turn.method() == "outcome";
   run->message = &env_.program.messages().at(NumberAfter(is_outcome ? "\"context\":" : "", turn.json()));
+  if (run->message->durable() && std::ranges::count(runs_, turn.message_id(), &Run::message_id) > 1) {
+    env_.findings.Fail("second run", run->message->ToString(), " runs twice at once: ", ToString());
+  }
   if (turn.attempt() != 1) env_.findings.Fail("attempt", run->message->ToString(), " is in attempt ", turn.attempt());
   if (is_outcome && turn.json().find("\"timed_out\":true") != std::string::npos) {
     env_.history.OnTimedOut(*run->message->cause);
@@ -254,6 +260,7 @@ void SimulatedWorker::End(const RunPtr& run) {
   if (!connected()) return;
   if (run->stream_number == stream_number_) return Report(*run, /*more=*/false);
   HostRequest request;
+  request.add_ended_messages(run->message_id());
   request.set_leftover(CountLeftover());
   session_->Receive(std::move(request));
 }

@@ -140,7 +140,8 @@ std::vector<std::string> BatchScheduler::BeginStop() {
 void BatchScheduler::OnHandlerAsk(const pb::HandlerAsk& ask) {
   MutexLock lock(mutex_);
   for (auto [next, end] = batches_.equal_range(ask.actor()); next != end; ++next) {
-    if (!next->second->ended()) queue_.OnHandlerAsk(next->second->worker(), ask, executor_.Now());
+    const BatchProgress& progress = *next->second;
+    if (!progress.ended() && !progress.reserves()) queue_.OnHandlerAsk(progress.worker(), ask, executor_.Now());
   }
   Dispatch();
 }
@@ -213,6 +214,7 @@ void BatchScheduler::Deliver(const Batch& progress, HostPlace place) {
   const Address<WorkerHost> worker = workers_.contains(place.host) ? workers_.at(place.host) : Address<WorkerHost>();
   progress->OnPlaced(built_in ? 0 : place.host);
   if (progress->reserves()) reserved_[progress->id()] = {std::exchange(place, {}), Instant::Never()};
+  if (checks_invariants_) in_use_.insert(place.host);
   const MutexUnlock unlock(mutex_);
   // It ends before the mutex is taken again, also if the host has stopped.
   HostedBatch hosted{progress, {nullptr, [this, progress, place](void*) { OnEnded(progress, place); }}};
@@ -228,6 +230,13 @@ void BatchScheduler::Dispatch() {
   if (std::exchange(dispatching_, true)) return;
   for (auto& jobs = queue_.placed(); !jobs.empty(); jobs.pop_front()) Deliver(jobs.front().work, jobs.front().place);
   dispatching_ = false;
+  if (checks_invariants_) CheckInvariants();
+}
+
+void BatchScheduler::CheckInvariants() const {
+  std::multiset<HostProcess> taken = in_use_;
+  for (const auto& [id, reservation] : reserved_) taken.insert(reservation.first.host);
+  queue_.CheckInvariants(taken);
 }
 
 void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
@@ -238,6 +247,7 @@ void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
   if (progress->closed() && entry != end) batches_.erase(entry);
   if (reserved_.contains(progress->id())) reserved_[progress->id()].second = executor_.Now() + kLongestReservation;
   if (place.host == 0 && !progress->reserves()) Claim(progress->id(), {});
+  if (checks_invariants_) in_use_.extract(place.host);
   queue_.Release(place, progress->batch().actor(), executor_.Now());
   Dispatch();
 }

@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <unordered_map>
@@ -52,6 +53,10 @@ class BatchScheduler {
   std::vector<std::string> BeginStop();
   bool stopping() const { return stopping_; }
 
+  // For simulations, before the first batch.
+  void EnableInvariantChecks() { checks_invariants_ = true; }
+  bool checks_invariants() const { return checks_invariants_; }
+
  private:
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
@@ -64,16 +69,19 @@ class BatchScheduler {
   void Dispatch() TROUPE_REQUIRES(mutex_);
   void OnEnded(const Batch& progress, HostPlace place);
   void Tick();
+  void CheckInvariants() const TROUPE_REQUIRES(mutex_);
 
   Executor& executor_;
   const std::string node_;
   HostDirectory& directory_;
   std::atomic<bool> stopping_ = false;
+  bool checks_invariants_ = false;
   mutable Mutex mutex_;
   RunQueue<Batch> queue_ TROUPE_GUARDED_BY(mutex_);
   std::unordered_multimap<std::string_view, Batch> batches_ TROUPE_GUARDED_BY(mutex_);
   std::map<HostProcess, Address<WorkerHost>> workers_ TROUPE_GUARDED_BY(mutex_);
   std::map<uint64_t, std::pair<HostPlace, Instant>> reserved_ TROUPE_GUARDED_BY(mutex_);
+  std::multiset<HostProcess> in_use_ TROUPE_GUARDED_BY(mutex_);  // kept only for CheckInvariants
   uint64_t last_id_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool dispatching_ TROUPE_GUARDED_BY(mutex_) = false;
   bool ticking_ TROUPE_GUARDED_BY(mutex_) = false;

@@ -5,6 +5,7 @@
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_RUN_QUEUE_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_RUN_QUEUE_H_
 
+#include <glog/logging.h>
 #include <xxhash.h>
 
 #include <algorithm>
@@ -69,7 +70,7 @@ class RunQueue {
     if (!capacity.has_value() && host.alone.has_value()) placed_.push_back(*std::move(host.alone));
     if (!capacity.has_value()) hosts_.erase(id);
     for (auto& [key, lane] : lanes_) lane.hosts = HostsFor(lane.needs);
-    if (capacity.has_value()) Fill(id, now);
+    FillAll(now);
   }
 
   // The hosts for which such a job may wait. A client's ask is better refused than left with a draining worker.
@@ -105,7 +106,7 @@ class RunQueue {
     if (is_new) lane->second = Lane{needs, hosts, ++turns_, now};
     bytes_[needs.priority() != 0] += job.bytes;
     lane->second.jobs.emplace(Instant::FromNanos(now.nanos() - absl::ToInt64Nanoseconds(waited)), std::move(job));
-    for (const HostProcess id : hosts) Fill(id, now);
+    for (const HostProcess id : lane->second.hosts) Fill(id, now);
   }
 
   // What to request from another node, if anything. OnPlaces takes its answer.
@@ -169,12 +170,30 @@ class RunQueue {
       waiting.push_back(lane.needs);
     }
     std::erase_if(lanes_, [now](const auto& lane) { return now - lane.second.used >= kEmptyLaneLifetime; });
-    for (const auto& [id, host] : hosts_) Fill(id, now);
+    FillAll(now);
     return waiting;
   }
 
   // The jobs that have got a place, or never will. The caller removes them.
   std::deque<Job>& placed() { return placed_; }
+
+  // `taken` has the host of each place that the caller has got and not released.
+  void CheckInvariants(const std::multiset<HostProcess>& taken) const {
+    std::array<size_t, 2> bytes = {};
+    for (const auto& [key, lane] : lanes_) {
+      for (const auto& [since, job] : lane.jobs) bytes[lane.needs.priority() != 0] += job.bytes;
+      for (const HostProcess id : lane.hosts) {
+        const Host& host = hosts_.at(id);
+        CHECK(lane.jobs.empty() || !host.Admits(lane.needs, host.filled)) << "no place is free beside a runnable job";
+      }
+    }
+    CHECK(bytes == bytes_) << "the counted bytes are those of the waiting jobs";
+    for (const auto& [id, host] : hosts_) {
+      CHECK_EQ(host.occupied, taken.count(id) + host.alone.has_value()) << "used and reserved places add up";
+      CHECK_LE(host.lenders.size(), taken.count(id)) << "only a handler that has a place lends one";
+      CHECK(host.has_isolated || !host.alone.has_value()) << "a job that runs alone keeps other suspects out";
+    }
+  }
 
  private:
   // For asks, and for stored messages. Nested asks have as much again.
@@ -224,6 +243,7 @@ class RunQueue {
     bool draining = false;
     bool has_isolated = false;
     Instant closed_until;
+    Instant filled;            // when it last looked for jobs
     std::optional<Job> alone;  // it has a place, and waits for the other jobs to end
     std::map<std::string, Lender> lenders;
   };
@@ -251,8 +271,13 @@ class RunQueue {
     return next;
   }
 
+  void FillAll(Instant now) {
+    for (const auto& [id, host] : hosts_) Fill(id, now);
+  }
+
   void Fill(HostProcess id, Instant now) {
     Host& host = hosts_.at(id);
+    host.filled = now;
     const auto due = [id](const auto& entry) {
       return entry.second.preferred == 0 || entry.second.preferred == id ? entry.first : entry.first + kMovePenalty;
     };

@@ -1,5 +1,7 @@
 #include "durable/actors/hosts/worker_host.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <optional>
 
@@ -49,6 +51,7 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
   draining_ |= request.drain();
   if (request.drain() || request.has_leftover()) UpdateCapacity();
   for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
+  if (env_.batches->checks_invariants()) CheckInvariants();
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
 
@@ -120,6 +123,7 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
     return progress.Finish();
   }
   Invoke(type, *instance, std::move(hosted), context);
+  if (env_.batches->checks_invariants()) CheckInvariants();
 }
 
 WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, Instant now) {
@@ -335,6 +339,14 @@ void WorkerHost::Flush() {
 void WorkerHost::End(const absl::Status& status, Context& context) {
   sink_->Finish(status);
   context.Stop();
+}
+
+void WorkerHost::CheckInvariants() {
+  for (const auto& [id, running] : running_) {
+    const Instance* const instance = running.type->instances.Find(running.hosted.progress->batch().actor());
+    CHECK(instance != nullptr && instance->invocation == id) << "an actor has one invocation, in its current instance";
+    CHECK(!abandoned_.contains(id)) << "an invocation takes one place";
+  }
 }
 
 void WorkerHost::Stopping(Context& context) {

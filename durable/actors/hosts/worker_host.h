@@ -104,6 +104,7 @@ class WorkerHost : public Actor<WorkerHost> {
   void FlushSoon(Context& context);
   void Flush();
   void End(const absl::Status& status, Context& context);
+  void CheckInvariants();
 
   const WorkerEnv env_;
   const std::shared_ptr<ClientSink> sink_;

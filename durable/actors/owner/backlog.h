@@ -3,6 +3,8 @@
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_BACKLOG_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_BACKLOG_H_
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <deque>
 #include <optional>
@@ -52,6 +54,14 @@ class Backlog {
     }
     scanning_ = false;
     if (!more) cursor_.reset();
+  }
+
+  // After the owner has drained it. The arguments are the numbers of its actors at these stages.
+  void CheckInvariants(int awaiting, int running) const {
+    CHECK_EQ(awaiting_, awaiting);
+    CHECK_EQ(running_, running);
+    CHECK(names_.empty() || !has_room()) << "no actor waits while the window has space";
+    CHECK(!names_.empty() || scanning_ || !(needs_round_ || cursor_.has_value())) << "a scan finds the other actors";
   }
 
  private:

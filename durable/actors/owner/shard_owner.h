@@ -123,6 +123,7 @@ class ShardOwner : public Actor<ShardOwner> {
   Backlog& BacklogOf(std::string_view type);
   void SetStage(OwnedActor& actor, InboxStage stage);
   void DrainBacklog(std::string_view type, Context& context);
+  void CheckInvariants(std::string_view type);
 
   // shard_owner_storage.cc
   void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);

@@ -1,4 +1,6 @@
 // The owner's part of waking actors that have stored work: from the due index, and from each type's backlog.
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <optional>
 #include <vector>
@@ -133,6 +135,21 @@ void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
   while (const auto name = backlog.Pop()) Handle(WakeActor{*name, kDueForPlace, /*has_turn=*/true}, {}, context);
   drains_backlog_ = false;
   if (const std::optional<std::string> after = backlog.BeginScan()) ScanDue(std::string(type), *after, context);
+  if (table_.settings().checks_invariants) CheckInvariants(type);
+}
+
+void ShardOwner::CheckInvariants(std::string_view type) {
+  constexpr size_t kMostActorsToRecount = 256;  // since this follows every step of each
+  CHECK_LE(waking_, kMaxConcurrentWakes);
+  if (table_.busy().size() > kMostActorsToRecount) return;
+  int awaiting = 0, running = 0;
+  for (const auto& [name, actor] : table_.busy()) {
+    CHECK(!actor->aborted) << "an aborted activation is never used again";
+    if (actor->stage == InboxStage::kNone || TypeOfActor(name) != type) continue;
+    awaiting += actor->stage == InboxStage::kAwaitsPlace ? 1 : 0;
+    running += actor->stage == InboxStage::kRunning ? 1 : 0;
+  }
+  BacklogOf(type).CheckInvariants(awaiting, running);
 }
 
 }  // namespace troupe::durable

@@ -98,7 +98,8 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key) {
 
 bool HoldsData(const pb::ActorHead& head) {
   return head.has_state() || !head.reminders().empty() || head.journal().last() > head.journal().deleted() ||
-         head.dead_letters() > 0 || head.inbox().size() > 0 || head.outbox().size() > 0;
+         head.dead_letters() > 0 || head.inbox().size() > 0 || head.outbox().size() > 0 ||
+         (head.outcomes().awaited() > 0 && CountsOutcomes(head));
 }
 
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response) {

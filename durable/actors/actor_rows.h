@@ -100,6 +100,14 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key);
 
 // False for a head that is kept only for its receipts, its open requests, or the numbers of a deleted journal.
 bool HoldsData(const pb::ActorHead& head);
+// False if release 0.5, which does not keep those counts, may have accepted an outcome since they were written.
+inline bool CountsOutcomes(const pb::ActorHead& head) { return head.outcomes().inbox_last() == head.inbox().last(); }
+// Whether replacing or cancelling its reminder removes the message from the inbox.
+inline bool IsRevocableTick(const pb::QueuedMessage& message) {
+  return !message.reminder().empty() && !message.replayed();
+}
+// Whether an actor that deletes itself loses the message.
+inline bool EndsWithActor(const pb::QueuedMessage& message) { return IsRevocableTick(message) || message.response(); }
 inline bool IsPurging(const pb::ActorJournal& journal) { return journal.purged() < journal.deleted(); }
 // Whether the inbox refuses further messages from other actors.
 bool IsFlooded(const pb::ActorHead& head, size_t queue_limit, bool for_response = false);

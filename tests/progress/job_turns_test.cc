@@ -194,15 +194,77 @@ TEST_F(JobTurnsTest, ATimeoutNeedsNoHostOnEitherSide) {
   EXPECT_EQ(Call("tally:b", "get"), "1");
 }
 
-TEST_F(JobTurnsTest, ARequestHasOneOutcomeWhenEitherSideIsDeleted) {
+TEST_F(JobTurnsTest, ReplayedTicksOutliveTheirReminder) {
+  world_.broken = true;
+  for (uint32_t i = 1; i <= 3; ++i) {
+    Act("probe:a", R"(reminders { name: 'bill' after_ms: 0 act { append: 'billed' fragile: true no_retry: true
+                      reminders { name: 'bill' after_ms: 86400000 } } })");
+    ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").dead_letters() == i; }));
+  }
+  Block("probe:a");
+  const auto letters = cluster_.DeadLettersOf("probe:a");
+  for (const auto& letter : letters.value()) {
+    ASSERT_TRUE(cluster_.ResolveDeadLetter(durable::pb::OwnerCall::REPLAY, "probe:a", letter.sequence()).ok());
+  }
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "billed,billed,billed");
+}
+
+TEST_F(JobTurnsTest, OnlyAChangedCronReminderLosesItsWaitingTick) {
+  const auto cron = [](const char* name, const char* schedule) {
+    return absl::StrCat("reminders { name: '", name, "' cron: '", schedule, "' act { append: '", name, "' } }");
+  };
+  Block("probe:a");
+  Act("probe:a", cron("same", "* * * * *") + cron("changed", "* * * * *"));
+  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:a").inbox().size() == 3; }, absl::Minutes(2)));
+  Act("probe:a", cron("same", "* * * * *") + cron("changed", "0 * * * *"));
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "same");
+}
+
+TEST_F(JobTurnsTest, ADeletionDropsTheOutcomesOfEarlierRequests) {
   Block("probe:target");
-  Act("probe:a", "append: 'old' deletes: true " + Request("probe:target", 1, 2000));
-  Act("probe:b", "append: 'old' " + Request("probe:target", 2, 2000) + Request("probe:target", 3, kHourMs));
-  Delete("probe:b");
+  const std::string requests = "sends { actor: 'probe:target' tag: 1 }" + Request("probe:target", 2, 5000, "") +
+                               Request("probe:target", 3, kHourMs, "");
+  for (const char* actor : {"probe:cancelled", "probe:restarted", "probe:quits"}) Act(actor, requests);
+  Act("probe:brief", requests + "deletes: true");
+  cluster_.RunFor(absl::Seconds(1));
+  EXPECT_TRUE(durable::HoldsData(Head("probe:cancelled"))) << "an actor with an open request exists";
+  Delete("probe:cancelled");
+  EXPECT_FALSE(durable::HoldsData(Head("probe:cancelled")));
+  Delete("probe:restarted");
+  Act("probe:restarted", "sends { actor: 'probe:target' tag: 4 }");
+  Block("probe:quits");
+  ASSERT_TRUE(cluster_.Eventually([&] { return Head("probe:quits").inbox().size() == 2; }));
+  Act("probe:quits", "deletes: true");
+  cluster_.RunFor(kReceiptRetention + absl::Seconds(30));
+  RestartAll();
+  Drain();
+  EXPECT_EQ(Stored("probe:restarted"), "response 4 OK 0");
+  cluster_.RunFor(kReceiptRetention + absl::Seconds(30));
+  EXPECT_EQ(CountRows("h{probe:"), 1U);
+}
+
+TEST_F(JobTurnsTest, CountsThatRelease05HasOutdatedLoseNoOutcome) {
+  Block("probe:target");
+  Act("probe:a", "sends { actor: 'probe:target' tag: 1 }");
+  cluster_.RunFor(absl::Seconds(1));
+  durable::pb::ActorHead head = Head("probe:a");
+  head.mutable_outcomes()->set_count(2);
+  head.mutable_inbox()->set_last(head.inbox().last() + 1);
+  EditRow("h{probe:a}", [&](std::string& row) { row = head.SerializeAsString(); });
+  RestartAll();
+  Drain();
+  EXPECT_EQ(Stored("probe:a"), "response 1 OK 0");
+  EXPECT_FALSE(Head("probe:a").has_outcomes());
+}
+
+TEST_F(JobTurnsTest, ARequestHasOneOutcomeWhenItsTargetIsDeleted) {
+  Block("probe:target");
+  Act("probe:b", Request("probe:target", 2, 2000) + Request("probe:target", 3, kHourMs));
   ASSERT_EQ(AwaitStored("probe:b", "timeout 2"), "timeout 2");
   Delete("probe:target");
   Drain();
-  EXPECT_EQ(Stored("probe:a"), "timeout 1");
   EXPECT_EQ(Stored("probe:b"), "timeout 2,response 3 ABORTED 0");
 }
 

@@ -49,7 +49,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   if (durable_) {
     record_.set_shortage(shortage);
     inbox_.AdvancePage();
-    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) inbox_.AddTimeout(std::move(outcome));
+    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) inbox_.AddOutcome(std::move(outcome));
     outbox_.set_congested(conditions.congested);
     if (shortage.refusal.ok()) effects_.OnDiskSpace();
     if (!shortage.total) outbox_.Advance(now, output.deliveries);
@@ -133,7 +133,7 @@ bool Activation::UpdateDue(const ActorTime& now) {
   const pb::ActorHead& head = record_.head();
   // The head of a deleted journal stays, with its numbers.
   const bool stays = head.journal().last() != 0;
-  if (HoldsData(head) || head.has_requests() || deletion_.has_work()) {
+  if (HoldsData(head) || head.has_requests() || head.has_outcomes() || deletion_.has_work()) {
     if (overdue(now) && waits_for_host(now) && !in_backlog_) return true;
     const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
     const bool has_work = InboxIsDue(now) || !outbox_.queue().empty() || deletion_.has_work();

@@ -9,6 +9,7 @@ namespace troupe::durable {
 
 void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
   head_ = std::move(head);
+  if (!CountsOutcomes(head_)) head_.clear_outcomes();
   commits_.set_version(version);
 }
 

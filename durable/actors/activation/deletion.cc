@@ -2,6 +2,7 @@
 
 #include "cluster/app/call_error.h"
 #include "durable/actors/activation/receipts.h"
+#include "durable/actors/activation/request_outcomes.h"
 
 namespace troupe::durable {
 namespace {
@@ -17,6 +18,7 @@ void MarkDeleted(ActorRecord& record) {
   head.set_deleting(true);
   head.clear_state();
   head.clear_reminders();
+  DropPendingOutcomes(head);
   if (head.journal().last() == 0) return;
   // A projection would take new events for duplicates if their numbers began at 1 again.
   pb::ActorJournal& journal = *head.mutable_journal();
@@ -88,7 +90,7 @@ bool Deletion::EmptyInbox(const ActorTime& now) {
 
 bool Deletion::EmptyQueues(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
-  const bool inbox_is_done = record_.head().keeps_messages() ? inbox_.RemoveLoadedTicks() : EmptyInbox(now);
+  const bool inbox_is_done = record_.head().keeps_messages() ? inbox_.RemoveTicksAndOutcomes() : EmptyInbox(now);
   for (; !dead_letters_.empty() && !commits.full(); dead_letters_.pop_back()) record_.Delete(dead_letters_.back());
   if (!inbox_is_done || !dead_letters_.empty()) return false;
   if (record_.head().dead_letters() == 0) {

@@ -3,7 +3,8 @@
 // The first commit removes the state and the reminders. The actor then accepts no call until its inbox and its dead
 // letters are gone, too. Its journal is hidden at once, and purged while the actor may already be in use again.
 //
-// Receipts, marks, the outbox, open requests and all sequence numbers stay, because actors and clients rely on them.
+// Receipts, marks, the outbox and all sequence numbers stay, because actors and clients rely on them. Open requests
+// run their course, but their outcomes are dropped (request_outcomes.h).
 #ifndef TROUPE_DURABLE_ACTORS_ACTIVATION_DELETION_H_
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_DELETION_H_
 
@@ -21,7 +22,7 @@
 namespace troupe::durable {
 
 // For a turn that deletes its own actor. Deletion continues from there. The waiting calls and messages stay, apart from
-// the ticks, because the handler could not know of them.
+// ticks and outcomes, because the handler could not know of them.
 void BeginSelfDeletion(ActorRecord& record);
 
 class Deletion {

@@ -11,6 +11,7 @@
 #include "cluster/app/virtual_calls.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/receipts.h"
+#include "durable/actors/activation/request_outcomes.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/retry_policy.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -75,6 +76,13 @@ void Inbox::Push(pb::QueuedMessage message) {
   }
   const bool overflows = !overflow_.empty() || (queue_.full() && upgraded());
   overflows ? overflow_.Push(std::move(message)) : queue_.Push(std::move(message));
+  if (record_.head().has_outcomes()) record_.mutable_head().mutable_outcomes()->set_inbox_last(queue_.status().last());
+}
+
+void Inbox::AddOutcome(pb::QueuedMessage outcome) {
+  if (outcome.has_deadline()) outcome.set_request(outcome.deadline().request());
+  outcome.clear_deadline();
+  if (SettleOutcome(record_, outcome)) Push(std::move(outcome));
 }
 
 std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTime& now) {
@@ -150,11 +158,12 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     const bool is_timed_reply = sent.has_deadline() && !sent.has_tag();
     if (is_timed_reply && !outbox_.requests().Close(sent.deadline())) continue;
     pb::QueuedMessage message = sent;
-    if (is_timed_reply) message.clear_deadline();
+    if (sent.has_tag()) message.set_request(sent.sequence());
     message.mutable_call()->clear_actor();
     message.set_sender(delivery.sender());
     record_.commits().AddTrace(TraceContextOf(message.call()));
-    Push(std::move(message));
+    const bool is_outcome = sent.response() || sent.request() != 0 || is_timed_reply;
+    is_outcome ? AddOutcome(std::move(message)) : Push(std::move(message));
   }
   *mark.mutable_written() = now.Stamp();
   record_.Put(key, mark.SerializeAsString());
@@ -172,8 +181,11 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     if (absl::Status space = AdmitMessages(); !space.ok()) return space;
     pb::QueuedMessage message;
     if (!message.ParseFromString(**row)) return DamagedRow(record_.name(), "a dead letter");
-    if (overflow_.HasTick(message.reminder())) {
-      return Undelivered(CallError::MAILBOX_FULL, "another tick of that reminder is waiting in the inbox: retry later");
+    message.set_replayed(!message.reminder().empty());
+    // The overflow keeps only the latest tick of each reminder.
+    if (message.replayed() && !overflow_.empty()) {
+      return Undelivered(CallError::MAILBOX_FULL,
+                         "the inbox of " + record_.name() + " is too full for a tick: retry later");
     }
     message.clear_error();
     message.clear_failed_ms();
@@ -231,7 +243,7 @@ absl::Status Inbox::AdmitTicks(bool for_client) const {
 
 bool Inbox::HasTick(const std::string& reminder) const {
   return overflow_.HasTick(reminder) || std::ranges::any_of(queue_.items(), [&](const auto& item) {
-           return item.second.message.reminder() == reminder;
+           return IsRevocableTick(item.second.message) && item.second.message.reminder() == reminder;
          });
 }
 
@@ -239,14 +251,14 @@ void Inbox::RemoveTicks(const std::string& reminder) {
   overflow_.CancelTick(reminder);
   for (auto next = queue_.items().begin(); next != queue_.items().end();) {
     const pb::QueuedMessage& message = (next++)->second.message;
-    if (message.reminder() == reminder) Remove(message.sequence());
+    if (IsRevocableTick(message) && message.reminder() == reminder) Remove(message.sequence());
   }
 }
 
-bool Inbox::RemoveLoadedTicks() {
+bool Inbox::RemoveTicksAndOutcomes() {
   for (auto next = queue_.items().begin(); next != queue_.items().end();) {
     const pb::QueuedMessage& message = (next++)->second.message;
-    if (message.reminder().empty()) continue;
+    if (!EndsWithActor(message)) continue;
     if (record_.commits().full()) return false;
     Remove(message.sequence());
   }

@@ -39,11 +39,13 @@ class Inbox {
   // Whether a turn may set a reminder. A tick enters even a full inbox, so the limits apply here.
   absl::Status AdmitTicks(bool for_client) const;
   void AddTick(pb::QueuedMessage tick) { Push(std::move(tick)); }
-  void AddTimeout(pb::QueuedMessage outcome) { Push(std::move(outcome)); }
+  // Drops it if the actor was deleted since the request.
+  void AddOutcome(pb::QueuedMessage outcome);
+  // These two ignore replayed ticks.
   bool HasTick(const std::string& reminder) const;
   void RemoveTicks(const std::string& reminder);
-  // Removes all ticks from memory, while the open batch has space. Returns whether none is left there.
-  bool RemoveLoadedTicks();
+  // For a self-deletion: removes those in memory, while the open batch has space. Returns whether none is left there.
+  bool RemoveTicksAndOutcomes();
 
   // The first messages, and the others.
   const MessageQueue& queue() const { return queue_; }

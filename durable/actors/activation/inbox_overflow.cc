@@ -89,14 +89,14 @@ void InboxOverflow::Advance() {
   if (page_.empty()) return;
   for (; !page_.empty(); page_.pop_back()) {
     pb::QueuedMessage& message = page_.back();
-    if (!message.reminder().empty() && record_.commits().full()) return;
+    if ((!message.reminder().empty() || message.response()) && record_.commits().full()) return;
     const std::optional<bool> live = message.reminder().empty() ? true : TakeTick(message);
     if (!live.has_value()) return;
     const uint64_t sequence = message.sequence();
     pb::InboxOverflow& overflow = *record_.mutable_head().mutable_overflow();
     overflow.set_messages(overflow.messages() - 1);
     overflow.set_bytes(overflow.bytes() - std::min<uint64_t>(overflow.bytes(), message.ByteSizeLong()));
-    const bool cancelled = !message.reminder().empty() && sequence <= overflow.cancelled_through();
+    const bool cancelled = EndsWithActor(message) && sequence <= overflow.cancelled_through();
     queue_.Add(std::move(message));
     if (!*live || cancelled) queue_.Erase(sequence);
   }

@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
+#include "durable/actors/activation/request_outcomes.h"
 #include "durable/actors/json_messages.h"
 #include "kvstore/keyspace/cluster_version.h"
 
@@ -46,6 +47,7 @@ actor::v1::Call TimeoutOutcomeOf(const pb::QueuedMessage& request) {
 
 void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
   message.set_sent_ms(now.wall_ms);
+  if (message.has_tag()) ExpectOutcome(record_, message);
   if (message.timeout_ms() != 0) requests_.Open(message, TimeoutOutcomeOf(message), now);
   queue_.Push(std::move(message));
 }
@@ -55,6 +57,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
   message.set_response(record_.settings().cluster_version >= kProgressVersion);
+  message.set_request(request.request());
   if (request.has_deadline()) *message.mutable_deadline() = request.deadline();
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
   Send(std::move(message), now);

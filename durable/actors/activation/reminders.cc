@@ -6,6 +6,7 @@
 #include <iterator>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "actor/timers/cron.h"
@@ -20,12 +21,22 @@ using ReminderList = google::protobuf::RepeatedPtrField<pb::ActorReminder>;
 // Missed ticks of a schedule are counted one by one, up to this.
 constexpr uint64_t kMaxCountedTicks = 1000;
 
-void ChangeReminders(ReminderList& reminders, const ReminderList& changes) {
+bool IsSameCronReminder(const pb::ActorReminder& a, const pb::ActorReminder& b) {
+  return !a.cron().empty() && a.cron() == b.cron() && a.zone() == b.zone() &&
+         a.call().SerializeAsString() == b.call().SerializeAsString();
+}
+
+// Gives the names that were set anew or cancelled.
+std::vector<std::string> ChangeReminders(ReminderList& reminders, const ReminderList& changes) {
+  std::vector<std::string> changed;
   for (const pb::ActorReminder& change : changes) {
     const auto old = std::ranges::find(reminders, change.name(), &pb::ActorReminder::name);
+    if (old != reminders.end() && IsSameCronReminder(*old, change)) continue;
     if (old != reminders.end()) reminders.erase(old);
     if (change.has_call()) *reminders.Add() = change;
+    changed.push_back(change.name());
   }
+  return changed;
 }
 
 size_t BytesOfReminders(const ReminderList& reminders) {
@@ -90,8 +101,8 @@ void MakeSpaceForReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResu
 
 void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn) {
   if (turn.reminders().empty()) return;
-  ChangeReminders(*record.mutable_head().mutable_reminders(), turn.reminders());
-  for (const pb::ActorReminder& change : turn.reminders()) inbox.RemoveTicks(change.name());
+  ReminderList& reminders = *record.mutable_head().mutable_reminders();
+  for (const std::string& name : ChangeReminders(reminders, turn.reminders())) inbox.RemoveTicks(name);
 }
 
 void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {

@@ -89,7 +89,6 @@ std::vector<pb::QueuedMessage> TimedRequests::EndRound(const ActorTime& now) {
     reached_ms = row.deadline().time_ms();
     if (reached_ms > stored().expired_ms()) break;
     Remove(row.deadline());
-    row.clear_deadline();
     row.set_sent_ms(now.wall_ms);
     outcomes.push_back(std::move(row));
   }

@@ -322,7 +322,8 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
   const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.failures(),
                                                        absl::Milliseconds(now.wall_ms - status.failing_since_ms()));
-  if (!pause.has_value() || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
+  const bool hopeless = turn.invalid_result() && status.failures() >= kMaxTurnAttempts;
+  if (!pause.has_value() || hopeless || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
   Pause(error, *pause, now);
 }
 

@@ -120,14 +120,14 @@ ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const 
   return spilled ? FindReceiptRow(record, call, ReceiptId::kRequestId) : ReceiptSearch();
 }
 
-void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome,
-                  const ActorTime& now) {
+void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome, const ActorTime& now,
+                  bool undecodable) {
   pb::ActorHead& head = record.mutable_head();
   std::string bytes = outcome.SerializeAsString();
   // What a topic has refused, it may accept once its limits are raised.
-  const bool transient =
-      outcome.has_failure() && (IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code())) ||
-                                TypeOfActor(record.name()) == kTopicActorType);
+  const bool transient = outcome.has_failure() &&
+                         (undecodable || IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code())) ||
+                          TypeOfActor(record.name()) == kTopicActorType);
   const ReceiptId by =
       call.call().idempotency_key().empty() || transient ? ReceiptId::kRequestId : ReceiptId::kIdempotencyKey;
   if (by == ReceiptId::kRequestId) {

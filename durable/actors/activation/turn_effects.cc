@@ -59,7 +59,7 @@ bool TurnEffects::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
       return false;
     }
     ApplyEffects(turn, now);
-    if (NeedsReceipt(turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now);
+    if (NeedsReceipt(turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now, turn.undecodable());
   }
   if (!durable_) std::ranges::move(*turn.mutable_tells(), std::back_inserter(record_.commits().ready_tells()));
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));

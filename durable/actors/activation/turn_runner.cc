@@ -296,7 +296,8 @@ void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   if (refusals->closest.undecodable() && !batch_.turns.empty()) {
     ++record_.stats().turns;
     ++record_.stats().failed_turns;
-    *results_.add_results() = FailedTurn(error);  // with the default retry policy
+    pb::TurnResult& turn = *results_.add_results() = FailedTurn(error);  // with the default retry policy
+    turn.set_undecodable(true);
     phase_ = Phase::kApplying;
     return;
   }

@@ -85,6 +85,15 @@ absl::Status NestedChangeError(const internal::v1::TurnBatch::Turn& ask, const s
   return durable::WithDelivery(ApplicationFailure(absl::FailedPreconditionError(text)), CallError::NOT_DELIVERED);
 }
 
+internal::v1::TurnResult RejectedTurn(const absl::Status& error) {
+  internal::v1::TurnResult turn = durable::FailedTurn(error);
+  // The other reasons depend on the cluster, such as its version or its known types.
+  const CallError::Reason reason = durable::ErrorOfCall(error).reason();
+  turn.set_invalid_result(reason == CallError::TOO_LARGE || reason == CallError::MALFORMED ||
+                          reason == CallError::APPLICATION);
+  return turn;
+}
+
 void CountPassivation(durable::TypeStats& stats, PassivationReason reason) {
   --stats.active;
   if (reason == PassivationReason::kIdle) {
@@ -196,7 +205,7 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   if (status.ok() && !durable_) status = CheckVolatileTurnLimits(context.self(), result);
   if (durable_) stateful().EndTurn(status.ok());
   if (!status.ok()) {
-    internal::v1::TurnResult failed = durable::FailedTurn(status);
+    internal::v1::TurnResult failed = reply_error.ok() ? RejectedTurn(status) : durable::FailedTurn(status);
     failed.set_retry_after_ms(result.retry_after_ms());
     failed.set_allocated_retry(result.release_retry());
     result = std::move(failed);

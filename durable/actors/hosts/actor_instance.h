@@ -25,6 +25,8 @@ absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnR
 absl::Status CheckVolatileTurnLimits(const std::string& actor, const internal::v1::TurnResult& result);
 absl::Status SuspendedError(const std::string& actor, absl::string_view fault);
 absl::Status NestedChangeError(const internal::v1::TurnBatch::Turn& ask, const std::string& actor);
+// For a handler that has succeeded, but whose reply or effects are not accepted.
+internal::v1::TurnResult RejectedTurn(const absl::Status& error);
 void CountPassivation(durable::TypeStats& stats, PassivationReason reason);
 
 // A call's handler and its parsed message.

@@ -230,7 +230,7 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     const bool seeks_worker = reported.undecodable() && reported.code() != 0 && batch.movable() && is_last;
     const bool passivates = reported.passivate() || reported.deletes_actor();
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
-    pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
+    pb::TurnResult turn = checked.ok() ? *std::move(checked) : RejectedTurn(checked.status());
     const auto span = running.spans.find(i);
     EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
     if (seeks_worker && i == 0) {

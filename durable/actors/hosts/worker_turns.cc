@@ -284,6 +284,8 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   result.set_read_only(read_only && batch.turns(index).sequence() == 0);
   if (turn.code() != 0) {
     *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+    result.set_undecodable(turn.undecodable());
+    result.set_invalid_result(turn.invalid_result());
     turn.no_retry() ? result.mutable_retry()->set_max_attempts(1) : result.set_retry_after_ms(turn.retry_after_ms());
     return result;
   }
@@ -291,6 +293,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     *result.mutable_outcome() = OutcomeOf(CallFailure(
         CallError::TOO_LARGE, CallError::DELIVERED,
         absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes)));
+    result.set_invalid_result(true);
     return result;
   }
   if (batch.turns(index).request()) {

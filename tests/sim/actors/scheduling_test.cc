@@ -249,6 +249,23 @@ TEST_F(SchedulingTest, AnArgumentGoesToAWorkerThatCanDecodeItOrSoonBecomesADeadL
   EXPECT_EQ(Head("job:0").dead_letters(), 1U);
 }
 
+TEST_F(SchedulingTest, AnIdempotencyKeyDoesNotKeepTheRefusalOfAnArgument) {
+  FakeWorker& worker = Connect("n2", Hosting(1));
+  const actor::v1::Call call = WithKey(MethodCall("job:a", "add", "1"), "k");
+  worker.decodes_arguments = false;
+  EXPECT_EQ(Await(Begin(call)), "APPLICATION DELIVERED");
+  worker.decodes_arguments = true;
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(Await(Begin(call)), "1");
+}
+
+TEST_F(SchedulingTest, ATurnThatCanNeverCommitHasFiveAttempts) {
+  world_.options.retry.max_duration = Minutes(60);
+  RestartAll();
+  ASSERT_EQ(Tell(ActCall("probe:a", "append: 'large' state_padding: 1000000")), "accepted");
+  EXPECT_TRUE(cluster_.Eventually([&] { return Head("probe:a").dead_letters() == 1; }));
+  EXPECT_EQ(Runs("large"), 5U);
+}
+
 TEST_F(SchedulingTest, AHandlerEndsTheRetriesAndAReplayKeepsTheShortId) {
   Connect("n2", Hosting(1));
   ASSERT_EQ(Tell(MethodCall("job:a", "reject", "0")), "accepted");

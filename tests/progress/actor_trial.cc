@@ -83,7 +83,7 @@ class ActorTrial {
     for (const PlannedMessage* job : program_.AddBacklog()) client_.Begin({*job});
     RunForUpTo(6 * env_.Step() + 2 * env_.JobTime());
     Probe(/*at_least=*/4);
-    // After a second crash, suspects would rightly run one at a time.
+    // After a second crash, suspects would rightly leave places unused.
     if (env_.faults > 0) InjectFault();
     if (random_.PerMille(500)) AddWorker(WorkerShape::Draw(random_, env_.types));
     return AwaitEffects(first);

@@ -171,8 +171,10 @@ void SimulatedWorker::CheckConcurrency(const Invocation& invocation) {
     one_waits |= env_.client.HasWaitedSince(run->invocation.actor(), env_.cluster.Now());
     never_waited += !env_.client.HasWaitedSince(run->invocation.actor(), run->received);
   }
+  // The loan that has let another invocation overtake this one may have ended since.
+  const bool overtaken = std::ranges::count(invocation.turns(0).callers(), invocation.actor()) > 0;
   // An SDK would queue an invocation without callers, where the node cannot lend it a place.
-  if (HasCallers(invocation) && one_waits && never_waited < shape_.concurrency) return;
+  if (HasCallers(invocation) && (one_waits || overtaken) && never_waited < shape_.concurrency) return;
   env_.findings.Fail("concurrency", invocation.actor(), " is invoked ", HasCallers(invocation) ? "with" : "without",
                      " callers, but no place is free or lent: ", ToString());
 }

@@ -293,6 +293,12 @@ bool Inbox::CountStart() {
   return false;
 }
 
+void Inbox::UncountStart() {
+  if (!start_counted() || record_.shortage().total) return;
+  queue_.mutable_status().set_starts(queue_.status().starts() - 1);
+  start_batch_ = 0;
+}
+
 uint64_t Inbox::HarmlessStart() const {
   const uint32_t crashed = Current().first == committed_.first ? crashes() - 1 : 0;
   return committed_.starts > crashed ? committed_.first : 0;
@@ -346,8 +352,7 @@ void Inbox::OnHostFailed(const absl::Status& error, uint64_t last_sent) {
   if (queue_.empty() || record_.shortage().total) return;
   const CallError details = ErrorOfCall(error);
   const bool may_have_run = last_sent != 0 && details.delivery() != CallError::NOT_DELIVERED;
-  if (may_have_run) MarkSuspects(last_sent);
-  if (!may_have_run && start_batch_ != 0) queue_.mutable_status().set_starts(queue_.status().starts() - 1);
+  may_have_run ? MarkSuspects(last_sent) : UncountStart();
   start_batch_ = 0;
   // That a host is absent or busy says nothing about this actor.
   if (details.reason() != CallError::HOST_UNAVAILABLE && details.reason() != CallError::OVERLOADED) NoteError(error);

@@ -75,6 +75,8 @@ class Inbox {
   bool GiveUpSuspect(const ActorTime& now);
   // Returns whether that is committed.
   bool CountStart();
+  // Takes back a counted start that has not happened, if there is one.
+  void UncountStart();
   // The message whose committed count includes a start that has crashed nothing so far; 0 if there is none.
   uint64_t HarmlessStart() const;
 

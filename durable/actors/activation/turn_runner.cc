@@ -157,11 +157,13 @@ void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
   const pb::ActorHead& head = record_.head();
   wire.set_rows_allowed(owner_.settings.cluster_version >= kDataRowsVersion);
   rows_.MoveInto(wire);
+  // Asking for rows has cost it its place, and would again after each new reservation.
+  if (wire.has_rows()) wire.clear_start_counted();
   wire.set_version(record_.commits().version());
   wire.set_schema_version(head.state().version());
   const bool may_move =
       wire.last_host().worker() != 0 && (wire.has_place() || head.state().protobuf().size() <= kSmallStateBytes);
-  if (instance_.state == 0 || may_move || refusals_ != nullptr) {
+  if (instance_.state == 0 || may_move || refusals_ != nullptr || wire.start_counted()) {
     pb::TurnBatch::Load& load = *wire.mutable_load();
     if (head.has_state()) *load.mutable_state() = head.state();
     load.set_snapshot(head.journal().snapshot());
@@ -223,6 +225,7 @@ bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::
       return false;
     }
     if (!inbox_.CountStart()) return false;
+    wire.set_start_counted(true);
   }
   AddQueuedTurn(wire, item.message, inbox_.NextAttempt(item.message.sequence()));
   batch.turns.push_back({true, item.message.sequence()});
@@ -263,6 +266,7 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
     rows_.Need({});
     if (results_.no_host_left()) return OnNoHostLeft(now);
     phase_ = Phase::kForming;
+    if (results_.withdrawn() && !results_.has_place()) inbox_.UncountStart();
     if (!results_.has_refused_by()) return;
     if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurn()});
     *refusals_->hosts.Add() = results_.refused_by();

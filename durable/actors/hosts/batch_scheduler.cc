@@ -10,6 +10,7 @@
 #include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/hosts/worker_host.h"
 #include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/limits.h"
 
 namespace troupe::durable {
 namespace {
@@ -17,6 +18,9 @@ namespace {
 constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
 // A place is claimed within a round trip and a commit. A batch that comes later waits for the next one.
 constexpr Duration kLongestReservation = absl::Seconds(2);
+// A suspect that comes later must reserve again, so its place outlasts the slowest commit.
+constexpr Duration kLongestSuspectReservation = absl::Seconds(7);
+static_assert(kLongestSuspectReservation > kDefaultTimeout);
 // What a waiting batch needs besides its bytes.
 constexpr size_t kQueuedBatchOverhead = 1024;
 
@@ -42,8 +46,8 @@ pb::BatchNeeds BatchScheduler::NeedsOf(const pb::TurnBatch& batch) const {
   const uint32_t priority = PriorityOf(batch);
   needs.set_priority(priority > kAskPriority && !directory_.upgraded() ? kNeverWaits : priority);
   // The handler that waits for a nested ask could be the very one that an isolated batch waits for.
-  if (priority <= kAskPriority && batch.crashes() >= kCrashesToIsolate) {
-    needs.set_crashes(batch.crashes() < kCrashesToRunAlone ? kCrashesToIsolate : kCrashesToRunAlone);
+  if (priority <= kAskPriority && batch.crashes() >= kCrashesToGroup) {
+    needs.set_crashes(std::min(batch.crashes(), kCrashesToRunAlone));
   }
   if (directory_.FindLocal(type) != nullptr) {
     needs.set_bound_to(IsReservedActorType(type) ? kReservedTypes : kThisProcess);
@@ -84,8 +88,9 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   const HostProcess preferred = work.last_host().node() == node_ ? work.last_host().worker() : 0;
   HostPlace place = work.place().node() == node_ ? Claim(work.place().id(), hosts) : HostPlace();
   if (place.host == 0) place = queue_.Take(needs, hosts, preferred, work.actor(), now);
-  const bool waits = place.host == 0 && !hosts.empty() && !queue_.full(needs);
-  // A batch that has lost its place has waited for that already, so it goes first.
+  // A batch that has lost its place has waited for that already, so it goes first, even in a full queue.
+  const bool may_wait = !work.start_counted() && (work.has_place() || !queue_.full(needs));
+  const bool waits = place.host == 0 && !hosts.empty() && may_wait;
   const Duration waited = work.has_place() ? kMaxTurnTimeout : Duration();
   if (waits) queue_.Push(needs, hosts, {progress, preferred, work.ByteSizeLong() + kQueuedBatchOverhead}, waited, now);
   if (place.host != 0) Deliver(progress, place);
@@ -94,6 +99,7 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   if (waits) return RequestPlaces(needs);
   if (hosts.empty()) return progress->Refuse(directory_.workers().RefusalOf(work, needs));
   if (place.host != 0) return;
+  if (work.start_counted()) return (void)progress->Withdraw();
   progress->Fail(Undelivered(CallError::OVERLOADED, "the host of " + work.actor() + " is behind: retry later"));
 }
 
@@ -158,7 +164,7 @@ void BatchScheduler::SetWorker(const Address<WorkerHost>& worker, std::optional<
 
 HostPlace BatchScheduler::Claim(uint64_t id, const HostProcesses& hosts) {
   const auto reserved = reserved_.extract(id);
-  const HostPlace place = reserved.empty() ? HostPlace() : reserved.mapped().first;
+  const HostPlace place = reserved.empty() ? HostPlace() : reserved.mapped().place;
   if (std::ranges::count(hosts, place.host) > 0) return place;
   queue_.Release(place, "", executor_.Now());
   return {};
@@ -213,7 +219,7 @@ void BatchScheduler::Deliver(const Batch& progress, HostPlace place) {
   const bool built_in = place.host == kThisProcess || place.host == kReservedTypes;
   const Address<WorkerHost> worker = workers_.contains(place.host) ? workers_.at(place.host) : Address<WorkerHost>();
   progress->OnPlaced(built_in ? 0 : place.host);
-  if (progress->reserves()) reserved_[progress->id()] = {std::exchange(place, {}), Instant::Never()};
+  if (progress->reserves()) reserved_[progress->id()] = {std::exchange(place, {}), Instant::Never(), progress};
   if (checks_invariants_) in_use_.insert(place.host);
   const MutexUnlock unlock(mutex_);
   // It ends before the mutex is taken again, also if the host has stopped.
@@ -235,7 +241,7 @@ void BatchScheduler::Dispatch() {
 
 void BatchScheduler::CheckInvariants() const {
   std::multiset<HostProcess> taken = in_use_;
-  for (const auto& [id, reservation] : reserved_) taken.insert(reservation.first.host);
+  for (const auto& [id, reservation] : reserved_) taken.insert(reservation.place.host);
   queue_.CheckInvariants(taken);
 }
 
@@ -245,7 +251,9 @@ void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
   const auto [first, end] = batches_.equal_range(progress->batch().actor());
   const auto entry = std::find_if(first, end, [&](const auto& each) { return each.second == progress; });
   if (progress->closed() && entry != end) batches_.erase(entry);
-  if (reserved_.contains(progress->id())) reserved_[progress->id()].second = executor_.Now() + kLongestReservation;
+  if (const auto found = reserved_.find(progress->id()); found != reserved_.end()) {
+    found->second.expires = executor_.Now() + kLongestSuspectReservation;
+  }
   if (place.host == 0 && !progress->reserves()) Claim(progress->id(), {});
   if (checks_invariants_) in_use_.extract(place.host);
   queue_.Release(place, progress->batch().actor(), executor_.Now());
@@ -266,7 +274,8 @@ void BatchScheduler::Tick() {
   std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
   const std::vector<pb::BatchNeeds> waiting = queue_.Tick(now);
   for (const auto& [id, reservation] : std::map(reserved_)) {
-    if (reservation.second <= now) Claim(id, {});
+    const bool orphaned = reservation.suspect != nullptr && directory_.HasLaterOwner(reservation.suspect->batch());
+    if (reservation.expires <= now || orphaned) Claim(id, {});
   }
   ticking_ = false;
   Dispatch();

@@ -58,6 +58,12 @@ class BatchScheduler {
   bool checks_invariants() const { return checks_invariants_; }
 
  private:
+  struct Reservation {
+    HostPlace place;
+    Instant expires;
+    Batch suspect = nullptr;  // the batch that has made it, unless another node has
+  };
+
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
   // Ends a reservation. Gives its place if that is at one of `hosts`.
@@ -80,7 +86,7 @@ class BatchScheduler {
   RunQueue<Batch> queue_ TROUPE_GUARDED_BY(mutex_);
   std::unordered_multimap<std::string_view, Batch> batches_ TROUPE_GUARDED_BY(mutex_);
   std::map<HostProcess, Address<WorkerHost>> workers_ TROUPE_GUARDED_BY(mutex_);
-  std::map<uint64_t, std::pair<HostPlace, Instant>> reserved_ TROUPE_GUARDED_BY(mutex_);
+  std::map<uint64_t, Reservation> reserved_ TROUPE_GUARDED_BY(mutex_);
   std::multiset<HostProcess> in_use_ TROUPE_GUARDED_BY(mutex_);  // kept only for CheckInvariants
   uint64_t last_id_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool dispatching_ TROUPE_GUARDED_BY(mutex_) = false;

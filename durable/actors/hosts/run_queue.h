@@ -36,15 +36,17 @@ inline constexpr HostProcess kReservedTypes = UINT64_MAX - 1;
 inline constexpr HostProcess kAnotherNode = UINT64_MAX - 2;
 using HostProcesses = absl::InlinedVector<HostProcess, 4>;
 
-// After these numbers of crashes, a message runs beside no other such message, and beside no other at all.
-inline constexpr uint32_t kCrashesToIsolate = 2;
+// After these numbers of crashes, a message runs beside few other such messages, beside none, and beside no other at
+// all.
+inline constexpr uint32_t kCrashesToGroup = 2;
+inline constexpr uint32_t kCrashesToIsolate = 3;
 inline constexpr uint32_t kCrashesToRunAlone = 4;
 // For nested asks before cluster version 12, when nodes do not report the handlers that wait.
 inline constexpr uint32_t kNeverWaits = UINT32_MAX;
 
 struct HostPlace {
   HostProcess host = 0;  // 0 for no place
-  bool isolated = false;
+  uint32_t crashes = 0;
 };
 
 // `Work` points to something that says whether it has ended().
@@ -141,7 +143,8 @@ class RunQueue {
     Host& host = found->second;
     --host.occupied;
     host.lenders.erase(actor);
-    if (place.isolated) {
+    if (place.crashes != 0) --host.suspects;
+    if (place.crashes >= kCrashesToIsolate) {
       host.has_isolated = false;
       host.closed_until = now;
     }
@@ -191,6 +194,7 @@ class RunQueue {
     for (const auto& [id, host] : hosts_) {
       CHECK_EQ(host.occupied, taken.count(id) + host.alone.has_value()) << "used and reserved places add up";
       CHECK_LE(host.lenders.size(), taken.count(id)) << "only a handler that has a place lends one";
+      CHECK_LE(host.suspects, host.has_isolated ? 1 : host.occupied) << "an isolated suspect runs beside no other";
       CHECK(host.has_isolated || !host.alone.has_value()) << "a job that runs alone keeps other suspects out";
     }
   }
@@ -200,6 +204,9 @@ class RunQueue {
   static constexpr size_t kMaxQueuedBytes = 32 << 20;
   // A job that should run alone waits this long for others to end, and keeps new ones out for as long.
   static constexpr Duration kLongestExclusion = absl::Seconds(30);
+  // A group of suspects has this fraction of a worker's places, or this size in a host without a limit.
+  static constexpr size_t kSuspectGroups = 4;
+  static constexpr size_t kSuspectsInProcess = 16;
   // A handler lends its place to asks that are less deeply nested than its own only after this wait.
   static constexpr Duration kShallowLoanDelay = absl::Milliseconds(250);
   // Among the first jobs of a lane, one that prefers another host counts as this much younger.
@@ -228,7 +235,7 @@ class RunQueue {
     bool Admits(const pb::BatchNeeds& needs, Instant now) const {
       if (needs.priority() <= kAskPriority) {
         return occupied < capacity && !draining && !alone.has_value() && now >= closed_until &&
-               !(has_isolated && needs.crashes() != 0);
+               (needs.crashes() == 0 || AdmitsSuspect(needs.crashes()));
       }
       if (needs.priority() == kNeverWaits || (occupied < capacity && !draining)) return true;
       const auto lent = static_cast<size_t>(std::ranges::count_if(lenders, [&](const auto& each) {
@@ -236,9 +243,15 @@ class RunQueue {
       }));
       return lent > 0 && occupied - lent - alone.has_value() < capacity;
     }
+    bool AdmitsSuspect(uint32_t crashes) const {
+      if (suspects == 0) return true;
+      const size_t group = capacity == SIZE_MAX ? kSuspectsInProcess : capacity / kSuspectGroups;
+      return crashes < kCrashesToIsolate && !has_isolated && suspects < group;
+    }
 
     size_t capacity = SIZE_MAX;
     size_t occupied = 0;
+    size_t suspects = 0;      // among `occupied`, from kCrashesToGroup on
     uint64_t jobs_taken = 0;  // without lent places
     bool draining = false;
     bool has_isolated = false;
@@ -256,8 +269,9 @@ class RunQueue {
   HostPlace Occupy(HostProcess id, const pb::BatchNeeds& needs) {
     Host& host = hosts_.at(id);
     ++host.occupied;
-    host.has_isolated |= needs.crashes() != 0;
-    return {id, needs.crashes() != 0};
+    if (needs.crashes() != 0) ++host.suspects;
+    host.has_isolated |= needs.crashes() >= kCrashesToIsolate;
+    return {id, needs.crashes()};
   }
 
   Lane* NextLane(HostProcess id, const Host& host, Instant now) {

@@ -91,14 +91,6 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   const auto found = types_.find(TypeOfActor(actor));
   if (found == types_.end()) return progress.Refuse(NotHostedError(actor));
   if (draining_ && PriorityOf(batch) <= kAskPriority) return (void)progress.Withdraw();
-  // A nested ask may have overtaken the batch since that got its place. The worker would then queue it behind handlers
-  // that may ask its actor, which is a deadlock. In the node's queue, such an ask lends it a place.
-  const bool full = concurrency_ != 0 && running_.size() + abandoned_.size() + leftover_ >= concurrency_;
-  if (full && !batch.turns().empty() && PriorityOf(batch) <= kAskPriority) {
-    pb::BatchHandle next_place;  // without an ID, it reserves nothing
-    next_place.set_node(env_.node);
-    return (void)progress.Withdraw(std::move(next_place));
-  }
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
     behind_ = true;
@@ -171,7 +163,12 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
   // An SDK starts an invocation on a lent place only if that has callers.
-  if (auto& first = *invocation.mutable_turns(0); first.callers().empty()) *first.mutable_callers() = batch.callers();
+  auto& callers = *invocation.mutable_turns(0)->mutable_callers();
+  if (callers.empty()) callers = batch.callers();
+  // If a nested ask has overtaken the batch since that got its place, the two have swapped places. Without callers, the
+  // worker would queue the batch behind handlers that may ask its actor, which is a deadlock.
+  const bool overtaken = concurrency_ != 0 && running_.size() + abandoned_.size() + leftover_ >= concurrency_;
+  if (overtaken && callers.empty()) *callers.Add() = batch.actor();
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
   progress.SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
   running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});

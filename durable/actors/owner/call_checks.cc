@@ -57,6 +57,8 @@ absl::Status PrepareUserMessage(const HostDirectory& hosts, pb::OwnerCall& call)
   if (!call.call().callers().empty()) {
     if (call.kind() == pb::OwnerCall::ASK) call.mutable_callers()->Swap(call.mutable_call()->mutable_callers());
     call.mutable_call()->clear_callers();
+    // An overtaken invocation names its own actor as its caller; see WorkerHost::Invoke.
+    if (call.callers_size() > 1 && call.callers(0) == call.callers(1)) call.mutable_callers()->DeleteSubrange(0, 1);
   }
   if (absl::Status valid = CheckCallers(call); !valid.ok()) return valid;
   if (call.call().read_only() && call.kind() == pb::OwnerCall::ASK) {

@@ -221,6 +221,61 @@ TEST_F(SchedulingTest, OnlyTheJobsThatRanOnACrashedWorkerAreSuspects) {
   EXPECT_EQ(suspects, 3);
 }
 
+TEST_F(SchedulingTest, SuspectsAreNarrowedDownInGroups) {
+  FakeWorker* worker = &Connect("n1", Hosting(32));
+  Queue(32, 10'000);
+  for (const size_t running : {32U, 8U}) {
+    worker->Kill();
+    worker = &Connect("n1", Hosting(32));
+    cluster_.RunFor(Seconds(3));
+    EXPECT_EQ(worker->running(), running);
+  }
+  ASSERT_TRUE(cluster_.Eventually([&] { return worker->turns == 32; }, Minutes(1)));
+  cluster_.RunFor(Seconds(3));
+  worker->Kill();
+  worker = &Connect("n1", Hosting(32));
+  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }, Minutes(2)));
+  EXPECT_EQ(worker->most_at_once, 1U);
+  EXPECT_EQ(CountRows("x"), 0U);
+}
+
+TEST_F(SchedulingTest, ASuspectThatHasToWaitAgainHasNoStartCounted) {
+  Connect("n2", Hosting(1, {"job", "long"}));
+  Queue(1, 20'000, "long");
+  FakeWorker& crashing = Connect("n2", Hosting(1));
+  Queue(1, 1000);
+  crashing.Kill();
+  cluster_.RunFor(Seconds(1));
+  FakeWorker& refusing = Connect("n2", Hosting(1));
+  refusing.decodes_arguments = false;
+  cluster_.RunFor(Seconds(3));
+  ASSERT_EQ(refusing.invocations, 1);
+  ASSERT_NE(Head("job:0").last_suspect(), 0U);
+  EXPECT_EQ(Head("job:0").inbox().starts(), 0U) << "the next owner would take it for a crash";
+  EXPECT_EQ(Call("job:0", "get"), "1");
+}
+
+TEST_F(SchedulingTest, ABatchThatANestedAskHasOvertakenKeepsItsPlace) {
+  const FakeWorker& worker = Connect("n2", Hosting(2));
+  Queue(1, 60'000);
+  durable::pb::TurnBatch batch;
+  batch.set_actor("job:overtaken");
+  batch.set_durable(true);
+  batch.set_movable(true);
+  batch.set_crashes(1);
+  batch.mutable_load();
+  const auto run = [&] {
+    durable::HostDirectory::Target target;
+    return cluster_.Await(cluster_.node("n2")->virtual_actors().hosts().Run(durable::pb::TurnBatch(batch), target))
+        .value();
+  };
+  *batch.mutable_place() = run().place();
+  BeginNested("job:0", "job:nested", 30'000);
+  ASSERT_TRUE(cluster_.Eventually([&] { return worker.running() == 2; }));
+  *batch.add_turns()->mutable_call() = MethodCall("", "add", "1");
+  EXPECT_EQ(run().results_size(), 1);
+}
+
 TEST_F(SchedulingTest, PlannedStopsAndChangesOfLeaderAreNoCrashesOfHandlersInTheNode) {
   world_.options.turn_timeout = Minutes(30);
   RestartAll();

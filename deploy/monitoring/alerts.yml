@@ -213,6 +213,14 @@ groups:
         annotations:
           summary: "{{ $value }} messages wait for actors of type {{ $labels.type }}, which has no worker."
           description: "Start a worker or node that hosts the type. Run troupe actor list to watch the backlog drain."
+      - alert: TroupeWorkerStalled
+        expr: sum by (job, type) (troupe_virtual_stalled_workers) > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} workers of type {{ $labels.type }} have no usable place, because their handlers hang."
+          description: "Restart the workers that troupe status names, and give their handlers' blocking calls a timeout."
       - alert: TroupeInboxesBlocked
         expr: sum by (job, type) (troupe_virtual_blocked_inboxes) > 0
         for: 2m

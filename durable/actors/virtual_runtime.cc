@@ -174,7 +174,8 @@ struct VirtualRuntime::Parts {
                                 .services = &services,
                                 .memory = &instance_memory,
                                 .tracer = &cluster.tracer(),
-                                .batches = &hosts.batches()};
+                                .batches = &hosts.batches(),
+                                .workers = &hosts.workers()};
 };
 
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
@@ -200,11 +201,12 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
                                      .stats = &parts_->stats.Of(spec.name),
                                      .services = &parts_->services,
                                      .memory = &parts_->instance_memory,
-                                     .tracer = &cluster.tracer()};
+                                     .tracer = &cluster.tracer(),
+                                     .abandoned_runs = &parts_->hosts.batches().abandoned_runs()};
     const SpawnOptions options{.mailbox_capacity = kVirtualMailbox, .dispatch = spec.options.dispatch};
     std::vector<Address<durable::TypeHost>> hosts(kHostsPerType);
     for (Address<durable::TypeHost>& host : hosts) host = cluster.system().Spawn<durable::TypeHost>(options, hosted);
-    parts_->hosts.AddLocal(spec.name, type, std::move(hosts));
+    parts_->hosts.AddLocal(spec.name, type, hosted.rules, std::move(hosts));
   }
 }
 

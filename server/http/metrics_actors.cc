@@ -127,6 +127,19 @@ void AddDurableTypes(VirtualRuntime& runtime, MetricsText& page) {
   }
 }
 
+void AddStalledWorkers(VirtualRuntime& runtime, MetricsText& page) {
+  std::map<std::string, double> by_type;
+  for (const auto& [type, stats] : runtime.stats().All()) by_type[type] = 0;
+  for (const durable::pb::StalledWorker& worker : runtime.hosts().workers().Stalled()) {
+    for (const std::string& type : worker.types()) ++by_type[type];
+  }
+  for (const auto& [type, workers] : by_type) {
+    page.Gauge("troupe_virtual_stalled_workers",
+               "Workers on this node whose places have all been held by cancelled handlers for 30 s.", {{"type", type}},
+               workers);
+  }
+}
+
 void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
   const size_t parked = executor.workers().count_asleep();
   constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads, busy or parked.";
@@ -172,6 +185,7 @@ void AddActorMetrics(const NodeParts& parts, MetricsText& page) {
   AddActors(parts.node.system().Metrics(), page);
   for (const auto& [type, stats] : parts.node.virtual_actors().stats().All()) AddVirtualType(type, *stats, page);
   AddDurableTypes(parts.node.virtual_actors(), page);
+  AddStalledWorkers(parts.node.virtual_actors(), page);
   AddExecutor(parts.executor, parts.node.system().stats(), page);
   AddWorkerPools(parts.node.worker_pools().stats(), page);
   AddPubSub(parts.node.pubsub().stats(), page);

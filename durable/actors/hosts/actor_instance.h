@@ -11,6 +11,7 @@
 
 #include "absl/status/statusor.h"
 #include "durable/actors/durable_actor.h"
+#include "durable/actors/hosts/abandoned_runs.h"
 #include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/type_stats.h"
@@ -68,6 +69,8 @@ class ActorInstance {
 
   // The batch that has begun and not ended, if any.
   std::shared_ptr<durable::BatchProgress> running;
+  // Set if the instance was passivated during that batch.
+  durable::AbandonedRuns::Run abandoned_run;
 
  private:
   DurableActorBase& stateful() const { return static_cast<DurableActorBase&>(*object_); }

@@ -146,9 +146,12 @@ void BatchProgress::Tick(Instant now, Duration heartbeat) {
     const std::string limit = absl::FormatDuration(rules_->timeout);
     if (!turn_known_)
       return Stop(CrashError("the host of " + batch_.actor() + " has not finished its turns in " + limit));
-    Append(FailedTurn(ApplicationFailure(
-        absl::DeadlineExceededError(absl::StrCat("the handler of ", batch_.actor(), " has exceeded its time limit of ",
-                                                 limit, "; its type's turn timeout sets that")))));
+    // Only a batch that waits for an abandoned run begins without a place.
+    const char* const advice = placed()
+                                   ? "; its type's turn timeout sets that"
+                                   : ": an earlier run of this message ignores its cancellation, and is still going";
+    Append(FailedTurn(ApplicationFailure(absl::DeadlineExceededError(
+        absl::StrCat("the handler of ", batch_.actor(), " has exceeded its time limit of ", limit, advice)))));
     return Stop(absl::OkStatus());
   }
   const bool has_news = rules_ == nullptr ? now - asked_ >= heartbeat : reports_begin_ || !results_.results().empty();

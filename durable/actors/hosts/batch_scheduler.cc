@@ -79,6 +79,10 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
       std::make_shared<BatchProgress>(std::move(batch), HandleOf(node_, ++last_id_), std::move(reply), now);
   const pb::TurnBatch& work = progress->batch();
   batches_.emplace(work.actor(), progress);
+  if (abandoned_runs_.Blocks(work)) {
+    if (auto rules = directory_.RulesOf(TypeOfActor(work.actor())))
+      return AwaitAbandonedRun(progress, std::move(rules));
+  }
   if (!needs.type().empty() && needs.bound_to() != 0 && queue_.HostsFor(needs).empty()) needs.clear_bound_to();
   const HostProcesses hosts = stopping_ && work.crashes() != 0 ? HostProcesses() : queue_.HostsFor(needs);
   if (work.has_request()) {
@@ -101,6 +105,14 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   if (place.host != 0) return;
   if (work.start_counted()) return (void)progress->Withdraw();
   progress->Fail(Undelivered(CallError::OVERLOADED, "the host of " + work.actor() + " is behind: retry later"));
+}
+
+void BatchScheduler::AwaitAbandonedRun(const Batch& progress, std::shared_ptr<const TurnRules> rules) {
+  if (const pb::BatchHandle& place = progress->batch().place(); place.node() == node_) Claim(place.id(), {});
+  progress->Begin(std::move(rules), executor_.Now());
+  Dispatch();
+  const MutexUnlock unlock(mutex_);
+  abandoned_runs_.Await(progress);
 }
 
 std::vector<BatchScheduler::Batch> BatchScheduler::BatchesOf(std::string_view actor) const {
@@ -260,6 +272,20 @@ void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
   Dispatch();
 }
 
+void BatchScheduler::SweepAbandoned(const std::vector<Batch>& all) {
+  std::map<HostProcess, Address<WorkerHost>> cancelling;
+  std::vector<Batch> blocked;
+  ReleasableMutexLock lock(mutex_);
+  for (const Batch& progress : all) {
+    if (progress->stopped() && workers_.contains(progress->worker()))
+      cancelling.insert(*workers_.find(progress->worker()));
+    if (!progress->placed() && abandoned_runs_.Blocks(progress->batch())) blocked.push_back(progress);
+  }
+  lock.Unlock();
+  for (const auto& [id, worker] : cancelling) worker.Tell(WorkerTick{});
+  for (const Batch& progress : blocked) progress->Withdraw();
+}
+
 void BatchScheduler::Tick() {
   const Instant now = executor_.Now();
   const std::vector<Batch> all = BatchesOf("");
@@ -270,6 +296,7 @@ void BatchScheduler::Tick() {
     if (directory_.HasLaterOwner(progress->batch())) progress->Abandon("has lost its owner");
     progress->Tick(now, heartbeat);
   }
+  SweepAbandoned(all);
   ReleasableMutexLock lock(mutex_);
   std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
   const std::vector<pb::BatchNeeds> waiting = queue_.Tick(now);

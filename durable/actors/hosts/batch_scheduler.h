@@ -23,6 +23,7 @@
 
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
+#include "durable/actors/hosts/abandoned_runs.h"
 #include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/hosts/run_queue.h"
 
@@ -46,6 +47,7 @@ class BatchScheduler {
   void Release(const pb::Places& places);
   // With an empty name, those of all actors.
   std::vector<Batch> BatchesOf(std::string_view actor) const TROUPE_EXCLUDES(mutex_);
+  AbandonedRuns& abandoned_runs() { return abandoned_runs_; }
 
   // A worker must end by setting no capacity.
   void SetWorker(const Address<WorkerHost>& worker, std::optional<size_t> capacity, bool draining);
@@ -66,6 +68,7 @@ class BatchScheduler {
 
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
+  void AwaitAbandonedRun(const Batch& progress, std::shared_ptr<const TurnRules> rules) TROUPE_REQUIRES(mutex_);
   // Ends a reservation. Gives its place if that is at one of `hosts`.
   HostPlace Claim(uint64_t id, const HostProcesses& hosts) TROUPE_REQUIRES(mutex_);
   void RequestPlaces(const pb::BatchNeeds& needs) TROUPE_EXCLUDES(mutex_);
@@ -75,11 +78,14 @@ class BatchScheduler {
   void Dispatch() TROUPE_REQUIRES(mutex_);
   void OnEnded(const Batch& progress, HostPlace place);
   void Tick();
+  // Has workers cancel the handlers of stopped batches, and takes batches out of the queue that such handlers block.
+  void SweepAbandoned(const std::vector<Batch>& all) TROUPE_EXCLUDES(mutex_);
   void CheckInvariants() const TROUPE_REQUIRES(mutex_);
 
   Executor& executor_;
   const std::string node_;
   HostDirectory& directory_;
+  AbandonedRuns abandoned_runs_;
   std::atomic<bool> stopping_ = false;
   bool checks_invariants_ = false;
   mutable Mutex mutex_;

@@ -15,6 +15,7 @@
 #include "durable/actors/hosts/virtual_endpoint.h"
 #include "durable/actors/hosts/worker_host.h"
 #include "durable/actors/hosts/worker_registry.h"
+#include "durable/actors/hosts/worker_turns.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/store/routes.h"
@@ -60,8 +61,8 @@ void QueryWorkers(WorkerTable::Connections workers, pb::HostQuery query, Reply<p
 }  // namespace
 
 void HostDirectory::AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type,
-                             std::vector<Address<TypeHost>> hosts) {
-  local_[name] = {std::move(type), std::move(hosts)};
+                             std::shared_ptr<const TurnRules> rules, std::vector<Address<TypeHost>> hosts) {
+  local_[name] = {std::move(type), std::move(rules), std::move(hosts)};
 }
 
 void HostDirectory::Advertise(const Address<VirtualEndpoint>& endpoint) {
@@ -94,6 +95,12 @@ std::vector<std::string> HostDirectory::LocalTypes() const {
   names.reserve(local_.size());
   for (const auto& [name, local] : local_) names.push_back(name);
   return names;
+}
+
+std::shared_ptr<const TurnRules> HostDirectory::RulesOf(std::string_view type) const {
+  if (const auto found = local_.find(type); found != local_.end()) return found->second.rules;
+  const WorkerTable::Connections workers = workers_.ConnectionsOf(type);
+  return workers.empty() ? nullptr : TurnRulesOf(workers.back()->type);
 }
 
 HostDirectory::TypeHosts HostDirectory::Resolve(std::string_view type) const {

@@ -47,7 +47,8 @@ class HostDirectory {
   HostDirectory(Cluster& cluster, Routes& routes) : cluster_(cluster), routes_(routes), node_(cluster.self().name) {}
 
   // A type's instances are divided among its hosts, so that they can use several threads.
-  void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
+  void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type,
+                std::shared_ptr<const TurnRules> rules, std::vector<Address<TypeHost>> hosts);
   // Claims the names of the local types.
   void Advertise(const Address<VirtualEndpoint>& endpoint);
   WorkerTable& workers() { return workers_; }
@@ -65,6 +66,8 @@ class HostDirectory {
   const VirtualType* FindLocal(std::string_view type) const;
   Address<TypeHost> LocalHostOf(const std::string& actor) const;
   std::vector<std::string> LocalTypes() const;
+  // Those of this process, or of its latest worker; null if neither hosts the type.
+  std::shared_ptr<const TurnRules> RulesOf(std::string_view type) const;
   // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
   absl::StatusOr<bool> IsDurable(std::string_view type) const;
   // MALFORMED for a protobuf message to a type that only workers are known to host.
@@ -112,6 +115,7 @@ class HostDirectory {
  private:
   struct LocalType {
     std::shared_ptr<const VirtualType> type;
+    std::shared_ptr<const TurnRules> rules;
     std::vector<Address<TypeHost>> hosts;
   };
   struct TypeHosts {

@@ -26,6 +26,7 @@ struct HostedType {
   TurnServices* services;
   ActorMemory* memory;
   Tracer* tracer;
+  AbandonedRuns* abandoned_runs;
 };
 
 // The payload as JSON; empty if this program does not know its type, or cannot parse it.
@@ -52,7 +53,7 @@ class TypeHost : public Actor<TypeHost> {
 
  private:
   absl::Status CheckHandlers(const pb::TurnBatch& batch) const;
-  // Null if the batch must come again with the state.
+  // Null if the batch must come again: with the state, or to wait for an abandoned run.
   absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(BatchProgress& progress, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
   void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Instant now);

@@ -38,7 +38,11 @@ void VirtualEndpoint::Handle(const pb::CatalogChanged&, Reply<pb::CatalogChanged
   });
 }
 
-pb::NodeCounts VirtualEndpoint::Handle(const pb::CountActors&, Context&) { return owners_.Counts(); }
+pb::NodeCounts VirtualEndpoint::Handle(const pb::CountActors&, Context&) {
+  pb::NodeCounts counts = owners_.Counts();
+  for (pb::StalledWorker& worker : hosts_.workers().Stalled()) *counts.add_stalled_workers() = std::move(worker);
+  return counts;
+}
 
 absl::Status VirtualEndpoint::Handle(const ConfirmHost& confirm, Context&) {
   for (const std::string& type : confirm.types) {

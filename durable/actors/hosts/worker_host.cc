@@ -22,6 +22,8 @@ constexpr size_t kMaxUnreadByWorker = 16 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
 constexpr Duration kWorkerTickInterval = absl::Seconds(1);
+// A worker is reported as stalled after this time without a usable place.
+constexpr Duration kWorkerStallTime = absl::Seconds(30);
 
 absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
@@ -38,14 +40,13 @@ int NextInvocationSize(int turns, Duration took) {
 
 WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
     : declared(std::move(declaration)),
-      rules(std::make_shared<TurnRules>(
-          TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), OptionsOf(declared).idle_timeout})),
+      rules(TurnRulesOf(declared)),
       stats(env.stats->Of(declared.name())),
       instances(*env.memory, &stats.active_bytes) {}
 
 void WorkerHost::Handle(WorkerRequest message, Context& context) {
   actor::v1::HostRequest& request = message.request;
-  if (request.has_leftover()) leftover_ = request.leftover();
+  abandoned_.UpdateLeftover(request);
   if (types_.empty()) return Open(std::move(*request.mutable_open()), context);
   if (request.has_open()) return End(absl::InvalidArgumentError("a worker declares its types only once"), context);
   draining_ |= request.drain();
@@ -61,6 +62,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   client_ = open.client();
   connected_ms_ = absl::ToUnixMillis(context.system().executor().WallTime());
   concurrency_ = open.concurrency();
+  last_usable_ = context.Now();
   UpdateCapacity();
   for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, env_);
   context.Then(env_.registry.Ask(AttachWorker{context.self(), std::move(open), connected_ms_}),
@@ -74,9 +76,14 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
 }
 
 void WorkerHost::UpdateCapacity() {
-  const size_t usable = concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
+  const size_t usable = concurrency_ - std::min(concurrency_, abandoned_.size());
   const size_t capacity = concurrency_ == 0 ? kMaxInvocations : usable;
   if (self_) env_.batches->SetWorker(self_, behind_ ? 0 : capacity, draining_);
+}
+
+void WorkerHost::UpdateStall(Instant now) {
+  if (concurrency_ == 0 || abandoned_.size() < concurrency_) last_usable_ = now;
+  env_.workers->SetStalled(self_.id(), now - last_usable_ >= kWorkerStallTime);
 }
 
 absl::Status WorkerHost::LostError(const std::string& actor, const char* what, bool repeatable) const {
@@ -130,6 +137,7 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
     found = nullptr;
   }
   if (batch.durable() && !batch.has_load() && found == nullptr) return nullptr;
+  if (env_.batches->abandoned_runs().Blocks(batch)) return nullptr;
   if (found == nullptr) {
     ++type.stats.activations;
     ++type.stats.active;
@@ -153,10 +161,11 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   invocation.set_version(batch.version());
   invocation.set_time_ms(batch.time_ms());
   std::map<int, TraceSpan> spans;
-  // An invalid turn and those after it come again in the next batch.
+  // An invalid or blocked turn and those after it come again in the next batch.
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
     if (concurrency_ == 0 && invocation.turns_size() == instance.max_turns) break;
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
+    if (!invocation.turns().empty() && env_.batches->abandoned_runs().Blocks(batch, invocation.turns_size())) break;
     if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
       spans.emplace(invocation.turns_size(), std::move(span));
     }
@@ -167,7 +176,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   if (callers.empty()) callers = batch.callers();
   // If a nested ask has overtaken the batch since that got its place, the two have swapped places. Without callers, the
   // worker would queue the batch behind handlers that may ask its actor, which is a deadlock.
-  const bool overtaken = concurrency_ != 0 && running_.size() + abandoned_.size() + leftover_ >= concurrency_;
+  const bool overtaken = concurrency_ != 0 && running_.size() + abandoned_.size() >= concurrency_;
   if (overtaken && callers.empty()) *callers.Add() = batch.actor();
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
   progress.SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
@@ -179,7 +188,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
 void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) {
   const auto entry = running_.find(result.id());
   if (entry == running_.end()) {
-    if (!result.more() && abandoned_.erase(result.id()) > 0) UpdateCapacity();
+    if (abandoned_.OnResult(result)) UpdateCapacity();
     return;
   }
   Running& running = entry->second;
@@ -189,6 +198,7 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   Instance& instance = *type.instances.Find(actor);
   const Instant now = context.Now();
   const int reported = running.collected + result.turns_size();
+  if (result.more()) running.current = reported;
   const bool wants_more = Collect(running, result, instance, now);
   if (result.more() && wants_more) return running.hosted.progress->SetTurnKnown(true);
   running.hosted.progress->Finish();
@@ -290,6 +300,7 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
   }
   if (sink_->unread_bytes() <= kMaxUnreadByWorker && std::exchange(behind_, false)) UpdateCapacity();
   for (auto& [name, type] : types_) Evict(type, context);
+  UpdateStall(context.Now());
   Flush();
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
@@ -309,8 +320,9 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   const std::optional<Instance> instance = type.instances.Take(actor);
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
-    running.mapped().hosted.progress->Abandon("has replaced its instance");
-    if (concurrency_ != 0) abandoned_.insert(running.key());
+    BatchProgress& progress = *running.mapped().hosted.progress;
+    if (concurrency_ != 0 && self_) abandoned_.Add(running.key(), progress.batch(), running.mapped().current);
+    progress.Abandon("has replaced its instance");
     UpdateCapacity();
     // A worker looks at `passivated` first, so it must have had the instance's last invocation.
     Flush();

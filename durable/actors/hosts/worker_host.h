@@ -8,14 +8,15 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <unordered_map>
-#include <unordered_set>
 #include <utility>
 
 #include "actor/actor.h"
 #include "cluster/streams/client_stream.h"
 #include "cluster/tracing/tracer.h"
+#include "durable/actors/hosts/abandoned_handlers.h"
 #include "durable/actors/hosts/batch_scheduler.h"
 #include "durable/actors/hosts/worker_table.h"
 #include "durable/actors/hosts/worker_turns.h"
@@ -38,6 +39,7 @@ struct WorkerEnv {
   ActorMemory* memory;
   Tracer* tracer;
   BatchScheduler* batches;
+  WorkerTable* workers;
 };
 
 struct WorkerRequest {
@@ -87,10 +89,11 @@ class WorkerHost : public Actor<WorkerHost> {
     int collected = 0;
     size_t collected_bytes = 0;
     bool passivates = false;
+    std::optional<int> current = std::nullopt;  // the turn that is running, once the worker has said so
   };
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
-  // Null if the batch must come again with the state.
+  // Null if the batch must come again: with the state, or to wait for an abandoned run.
   Instance* Activate(Type& type, BatchProgress& progress, Instant now);
   void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   void Complete(actor::v1::InvocationResult result, Context& context);
@@ -98,6 +101,7 @@ class WorkerHost : public Actor<WorkerHost> {
   bool Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const;
   // Tells the scheduler how many invocations the worker can run, besides those that were given up and have not ended.
   void UpdateCapacity();
+  void UpdateStall(Instant now);
   absl::Status LostError(const std::string& actor, const char* what, bool repeatable = false) const;
   void Evict(Type& type, Context& context);
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
@@ -110,12 +114,12 @@ class WorkerHost : public Actor<WorkerHost> {
   const std::shared_ptr<ClientSink> sink_;
   std::map<std::string, Type, std::less<>> types_;
   std::unordered_map<uint64_t, Running> running_;
-  std::unordered_set<uint64_t> abandoned_;  // invocations whose handlers may still be running
-  Address<WorkerHost> self_;                // from Open until it stops
+  AbandonedHandlers abandoned_{env_.batches->abandoned_runs()};
+  Address<WorkerHost> self_;  // from Open until it stops
   std::string client_;
   int64_t connected_ms_ = 0;
   size_t concurrency_ = 0;  // 0 for a worker of release 0.3
-  size_t leftover_ = 0;
+  Instant last_usable_;     // when it last had a place that no abandoned handler held
   uint64_t last_id_ = 0;
   actor::v1::HostResponse outgoing_;
   size_t outgoing_bytes_ = 0;

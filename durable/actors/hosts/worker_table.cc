@@ -27,6 +27,31 @@ void WorkerTable::Remove(ActorId worker) {
   MutexLock lock(mutex_);
   for (auto& [name, all] : types_) std::erase_if(all, [&](const auto& each) { return each->worker.id() == worker; });
   std::erase_if(types_, [](const auto& type) { return type.second.empty(); });
+  stalled_.erase(worker.value);
+}
+
+void WorkerTable::SetStalled(ActorId worker, bool stalled) {
+  MutexLock lock(mutex_);
+  stalled_.erase(worker.value);
+  if (stalled) stalled_.insert(worker.value);
+}
+
+std::vector<pb::StalledWorker> WorkerTable::Stalled() const {
+  std::map<HostProcess, pb::StalledWorker> by_id;
+  MutexLock lock(mutex_);
+  for (const auto& [type, all] : types_) {
+    for (const auto& each : all) {
+      if (!stalled_.contains(each->worker.id().value)) continue;
+      pb::StalledWorker& worker = by_id[each->worker.id().value];
+      worker.set_node(node_);
+      worker.set_client(each->client);
+      worker.add_types(type);
+    }
+  }
+  std::vector<pb::StalledWorker> stalled;
+  stalled.reserve(by_id.size());
+  for (auto& [id, worker] : by_id) stalled.push_back(std::move(worker));
+  return stalled;
 }
 
 WorkerTable::Connections WorkerTable::ConnectionsOf(std::string_view type) const {

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -44,6 +45,8 @@ class WorkerTable {
   Connections ConnectionsOf(std::string_view type) const;
   // Each type that has a worker, as the latest of them declared it.
   std::map<std::string, WorkerType> Types() const;
+  void SetStalled(ActorId worker, bool stalled);
+  std::vector<pb::StalledWorker> Stalled() const;
 
   HostProcesses Capable(const pb::BatchNeeds& needs) const;
   // The same worker for as long as the same workers meet the needs. If none does, the closest, or null.
@@ -58,6 +61,7 @@ class WorkerTable {
   const std::string node_;
   mutable Mutex mutex_;
   std::map<std::string, Connections, std::less<>> types_ TROUPE_GUARDED_BY(mutex_);
+  std::set<HostProcess> stalled_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe::durable

@@ -215,6 +215,11 @@ VirtualOptions OptionsOf(const WorkerType& type) {
   return options;
 }
 
+std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type) {
+  const VirtualOptions options = OptionsOf(type);
+  return std::make_shared<TurnRules>(TurnRules{options.turn_timeout, type.retry(), options.idle_timeout});
+}
+
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type) {
   google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages;
   for (const WorkerMethod& method : type.methods()) {

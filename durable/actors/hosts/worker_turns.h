@@ -3,11 +3,13 @@
 #define TROUPE_DURABLE_ACTORS_HOSTS_WORKER_TURNS_H_
 
 #include <cstddef>
+#include <memory>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cluster/app/virtual_calls.h"
+#include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/hosts/worker_table.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/wire_messages.h"
@@ -36,6 +38,7 @@ class AnnouncedFeatures {
 // INVALID_ARGUMENT says what is wrong, and FAILED_PRECONDITION what needs an upgrade.
 absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open, TurnServices& services);
 VirtualOptions OptionsOf(const WorkerType& type);
+std::shared_ptr<const TurnRules> TurnRulesOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);
 
 // The errors of the remaining functions are those of a call.

@@ -93,16 +93,17 @@ Task<ClusterCounts> TypeReporter::CountAll(Cluster& cluster, size_t shards, Dura
     const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
     if (endpoint.ok()) reports.push_back(endpoint->Ask(pb::CountActors(), timeout));
   }
+  ClusterCounts counts;
   // A deposed leader may not know yet.
   std::map<uint32_t, pb::ShardCounts> newest;
   for (Future<pb::NodeCounts>& pending : reports) {
     absl::StatusOr<pb::NodeCounts> report = co_await std::move(pending);
     if (!report.ok()) continue;
+    for (const pb::StalledWorker& worker : report->stalled_workers()) counts.stalled_workers.push_back(worker);
     for (pb::ShardCounts& shard : *report->mutable_shards()) {
       if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
     }
   }
-  ClusterCounts counts;
   size_t complete = 0;
   for (const auto& [id, shard] : newest) {
     AddShardCounts(shard, counts.by_type);

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
@@ -21,6 +22,7 @@ namespace durable {
 
 struct ClusterCounts {
   std::map<std::string, pb::TypeCounts> by_type;
+  std::vector<pb::StalledWorker> stalled_workers;
   bool complete = false;  // every shard was counted in full
 };
 

@@ -7,6 +7,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/inspect/type_reporter.h"
 #include "durable/actors/virtual_runtime.h"
@@ -25,6 +26,27 @@ void AddWarnings(std::vector<Problem> of_types, const char* what, std::vector<Pr
                        .remedy = "run `troupe actor list` to see them"};
   }
   warnings.insert(warnings.end(), std::make_move_iterator(of_types.begin()), std::make_move_iterator(of_types.end()));
+}
+
+std::vector<Problem> StallWarningsOf(const std::vector<pb::StalledWorker>& workers) {
+  constexpr size_t kMaxNamedWorkers = 10;
+  std::vector<Problem> warnings;
+  for (const pb::StalledWorker& worker : workers) {
+    if (warnings.size() == kMaxNamedWorkers) {
+      warnings.push_back(
+          {.summary =
+               Counted(workers.size() - kMaxNamedWorkers, "more worker has", "more workers have") + " no usable place",
+           .remedy = "restart the named workers to see the others"});
+      break;
+    }
+    warnings.push_back(
+        {.summary = absl::StrCat("the worker ", QuotedExcerpt(worker.client()), " of the actor ",
+                                 worker.types_size() == 1 ? "type " : "types ", absl::StrJoin(worker.types(), ", "),
+                                 " on node ", worker.node(),
+                                 " has no usable place: its handlers were cancelled, but have not returned"),
+         .remedy = "restart that worker, and give its handlers' blocking calls a timeout"});
+  }
+  return warnings;
 }
 
 std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory& hosts) {
@@ -69,7 +91,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
                                   "`, fix the errors, and run `troupe actor replay ", type, "`")});
     }
   }
-  std::vector<Problem> warnings;
+  std::vector<Problem> warnings = StallWarningsOf(counts.stalled_workers);
   AddWarnings(std::move(waiting), "a backlog and no worker", warnings);
   AddWarnings(std::move(suspended), "suspended actors", warnings);
   AddWarnings(std::move(flooded), "a flooded inbox", warnings);

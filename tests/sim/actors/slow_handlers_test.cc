@@ -119,6 +119,16 @@ TEST_F(SlowHandlerTest, ALateTurnFailsAndIsToldAndLeavesNothingBehind) {
   EXPECT_EQ(Act("probe:a", "append: 'a'"), "a");
 }
 
+TEST_F(SlowHandlerTest, AHungHandlerRunsOnceAndItsMessageBecomesADeadLetter) {
+  world_.options.turn_timeout = Seconds(1);
+  Start();
+  ASSERT_EQ(Tell(HoldCall("probe:a")), "accepted");
+  ASSERT_EQ(Tell(ActCall("probe:a", "append: 'next'")), "accepted");
+  EXPECT_EQ(AwaitStored("probe:a", "next"), "next");
+  EXPECT_EQ(Head("probe:a").dead_letters(), 1U);
+  EXPECT_EQ(world_.held.size(), 1U);
+}
+
 TEST_F(SlowHandlerTest, AHandlerIsToldWhenItsOwnerIsGone) {
   world_.options.turn_timeout = Minutes(5);
   hosts_ = {"n3"};
@@ -127,8 +137,12 @@ TEST_F(SlowHandlerTest, AHandlerIsToldWhenItsOwnerIsGone) {
   ASSERT_EQ(Tell(HoldCall(actor)), "accepted");
   AwaitHeld(1);
   cluster_.Kill("n1");
+  EXPECT_TRUE(cluster_.Eventually([&] { return world_.held[0].stop.stop_requested(); }));
+  cluster_.RunFor(Seconds(20));
+  EXPECT_EQ(world_.held.size(), 1U) << "the next run waits for this one";
+  world_.held[0].release(absl::OkStatus());
   AwaitHeld(2);
-  EXPECT_TRUE(world_.held[0].stop.stop_requested());
+  EXPECT_EQ(Head(actor).inbox().failures(), 0U);
   EXPECT_FALSE(world_.held[1].stop.stop_requested());
   for (test::probe::HeldTurn& turn : world_.held) turn.release(absl::OkStatus());
   EXPECT_EQ(AwaitStored(actor, "held"), "held");

@@ -178,6 +178,20 @@ TEST_F(WorkerFaultsTest, ALateTurnFailsAndHoldsItsPlaceUntilItsHandlerReturns) {
   EXPECT_EQ(worker.most_at_once, 1U);
 }
 
+TEST_F(WorkerFaultsTest, AHungJobCostsOnePlaceAndAWorkerWithoutAnyIsReported) {
+  const FakeWorker& worker = Connect("n2", Job("turn_timeout_ms: 1000", 2));
+  const durable::WorkerTable& table = cluster_.node("n2")->virtual_actors().hosts().workers();
+  for (size_t hung = 1; hung <= 2; ++hung) {
+    ASSERT_EQ(Tell(MethodCall("job:a", "sleep", "100000")), "accepted");
+    cluster_.RunFor(Seconds(40));
+    EXPECT_EQ(Head("job:a").dead_letters(), hung);
+    EXPECT_EQ(worker.running(), hung);
+    EXPECT_EQ(table.Stalled().size(), hung - 1);
+  }
+  EXPECT_TRUE(cluster_.Eventually([&] { return table.Stalled().empty(); }));
+  EXPECT_EQ(Call("job:a", "add", "1"), "1");
+}
+
 TEST_F(WorkerFaultsTest, AWorkerWhoseHandlersAreAllStuckIsPassedOver) {
   Connect("n2", Job("turn_timeout_ms: 1000", 1));
   EXPECT_EQ(Call("job:stuck", "sleep", "9000000"), "APPLICATION DELIVERED");

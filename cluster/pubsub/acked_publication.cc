@@ -14,6 +14,12 @@ constexpr uint32_t kDefaultAttempts = 5;
 constexpr uint32_t kDefaultBackoffMs = 100;
 constexpr Duration kMaxBackoff = absl::Seconds(5);
 
+std::string PartyOf(const TopicInterest& interest) {
+  if (!interest.filter.group().empty()) return "group " + interest.filter.group();
+  if (!interest.filter.subscriber_id().empty()) return "subscriber " + interest.filter.subscriber_id();
+  return absl::StrCat(interest.key.id, "@", interest.key.node);
+}
+
 }  // namespace
 
 AckedPublication::AckedPublication(messaging::v1::PublishAckedRequest request) : request_(std::move(request)) {
@@ -23,32 +29,35 @@ AckedPublication::AckedPublication(messaging::v1::PublishAckedRequest request) :
 
 std::vector<const TopicInterest*> AckedPublication::BeginAttempt(std::vector<const TopicInterest*> recipients) {
   ++attempts_;
-  std::erase_if(recipients, [this](const TopicInterest* recipient) {
-    return acknowledged_.contains(recipient->key) || acknowledged_groups_.contains(recipient->filter.group());
-  });
-  for (const TopicInterest* recipient : recipients) pending_.emplace(recipient->key, recipient->filter.group());
-  required_ = std::max(required_, acknowledged_.size() + pending_.size());
+  pending_.clear();
+  std::erase_if(recipients, [this](const TopicInterest* each) { return acknowledged_.contains(PartyOf(*each)); });
+  for (const TopicInterest* recipient : recipients) {
+    const std::string& party = pending_[recipient->key] = PartyOf(*recipient);
+    ++awaited_[party];
+  }
+  required_ = std::max(required_, acknowledged_.size() + awaited_.size());
   return recipients;
 }
 
 bool AckedPublication::Settle(const SubscriptionKey& key, const std::string& error) {
   const auto entry = pending_.extract(key);
-  if (entry.empty()) return false;
+  if (entry.empty() || !awaited_.contains(entry.mapped())) return false;
+  const std::string& party = entry.mapped();
   if (error.empty()) {
-    acknowledged_.insert(entry.key());
-    if (!entry.mapped().empty()) acknowledged_groups_.insert(entry.mapped());
+    acknowledged_.insert(party);
   } else {
     failed_.insert(entry.key());
     last_error_ = error;
   }
-  return pending_.empty();
+  if (error.empty() || --awaited_[party] == 0) awaited_.erase(party);
+  return awaited_.empty();
 }
 
 bool AckedPublication::FailNode(const std::string& node) {
   bool ended = false;
   auto next = pending_.lower_bound({node, 0});
   while (next != pending_.end() && next->first.node == node) {
-    ended = Settle((next++)->first, "lost contact with node " + node);
+    ended |= Settle((next++)->first, "lost contact with node " + node);
   }
   return ended;
 }

@@ -40,9 +40,10 @@ class AckedPublication {
   uint32_t attempts_ = 0;
   // A subscriber that disconnects is still owed the message, and comes back as another subscription.
   size_t required_ = 0;
-  std::map<SubscriptionKey, std::string> pending_;  // with their queue groups
-  std::set<SubscriptionKey> acknowledged_;
-  std::set<std::string> acknowledged_groups_;
+  // A party owes one acknowledgement. It is a queue group, or a subscriber with its old and new subscriptions.
+  std::map<SubscriptionKey, std::string> pending_;  // with their parties
+  std::map<std::string, size_t> awaited_;           // parties, with the number of their pending subscriptions
+  std::set<std::string> acknowledged_;
   std::set<SubscriptionKey> failed_;
   std::string last_error_;
 };

@@ -132,6 +132,7 @@ absl::Status Sanitize(messaging::v1::SubscribeRequest::Open& open) {
   }
   absl::Status status = CheckSubscriberLabel("the queue group's name", open.group());
   status.Update(CheckSubscriberLabel("the client's name", open.client()));
+  status.Update(CheckSubscriberLabel("the subscriber's ID", open.subscriber_id()));
   return status;
 }
 

@@ -45,6 +45,7 @@ class ResumingSubscription final
     request_.mutable_open()->set_pattern(pattern);
     request_.mutable_open()->set_group(options.group);
     request_.mutable_open()->set_client(options.client);
+    request_.mutable_open()->set_subscriber_id(RandomDeliveryId());
   }
 
   // No later stream reports the break before a drain's end.

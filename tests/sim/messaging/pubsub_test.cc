@@ -130,12 +130,13 @@ class PubSubTest : public ::testing::Test {
     return *subscriber;
   }
   RecordingSubscriber& Subscribe(const std::string& node, const std::string& pattern, const std::string& group = "",
-                                 const std::string& client = "") {
+                                 const std::string& client = "", const std::string& id = "") {
     RecordingSubscriber& subscriber = Connect(node);
     SubscribeRequest request;
     request.mutable_open()->set_pattern(pattern);
     request.mutable_open()->set_group(group);
     request.mutable_open()->set_client(client);
+    request.mutable_open()->set_subscriber_id(id);
     subscriber.session->Receive(request);
     EXPECT_TRUE(nodes_.Await([&] { return subscriber.opened || subscriber.end.has_value(); }));
     return subscriber;
@@ -537,6 +538,19 @@ TEST_F(PubSubTest, MalformedBytesAreRejectedAndUnknownFieldsAreDropped) {
   ASSERT_TRUE(nodes_.Outcome(PublishBytes("n1", "\x78\x01\x0a\x08\x0a\x01t\x12\x01x\x78\x01")).ok());
   ASSERT_TRUE(AwaitEvents(subscriber, 1));
   EXPECT_EQ(subscriber.last.SerializeAsString(), MessageOn("t", "x").SerializeAsString());
+}
+
+TEST_F(PubSubTest, ASubscriberThatHasReconnectedCountsOnce) {
+  RecordingSubscriber& other = Subscribe("n1", "#", "", "", "other");
+  Subscribe("n2", "#", "", "", "moving");
+  RecordingSubscriber& moved = Subscribe("n3", "#", "", "", "moving");
+  Kill("n2");
+  Future<PublishAckedResponse> published = PublishAcked("n1", /*max_attempts=*/1);
+  for (RecordingSubscriber* subscriber : {&moved, &other}) {
+    ASSERT_TRUE(AwaitEvents(*subscriber, 1));
+    subscriber->Ack();
+  }
+  EXPECT_EQ(nodes_.Outcome(std::move(published)).value_or(PublishAckedResponse()).acknowledged(), 2U);
 }
 
 TEST_F(PubSubTest, ASubscriberGetsTheTraceContextOfTheMessageOrElseOfItsRequest) {

@@ -8,14 +8,14 @@ import tempfile
 import node
 
 
-def start(test, at, actors):
+def start(test, at, actors, concurrency=None):
     """`actors` declares them on `worker`. Returns the process once the node has accepted it."""
     program = "\n".join(
         [
             "import troupe",
             "worker = troupe.Worker()",
             actors,
-            "service = troupe.Client().host(worker)",
+            f"service = troupe.Client().host(worker, concurrency={concurrency})",
             "print('hosting', flush=True)",
             "service.wait()",
         ]

@@ -150,6 +150,10 @@ TABLE = [
         cause="dead letter", alert="TroupeDeadLettersStored",
         remedy=[follow("troupe actor dead-letters"), kill_worker(), start_worker("pass"),
                 follow("troupe actor replay")]),
+    Row("handlers_hang", [run("troupe tell mail:a send"), run("troupe tell mail:b send")],
+        given=[start_worker("import time; time.sleep(3600)", concurrency=2, turn_timeout=1)],
+        cause="worker .* type mail .* no usable place", alert="TroupeWorkerStalled",
+        remedy=[told("restart that worker"), kill_worker(), start_worker("pass"), follow("troupe actor replay")]),
     Row("actor_type_misspelled", [start_worker("ctx.send('mial:b', 'send')"), run("troupe tell mail:a send")],
         cause="blocked inbox", alert="TroupeInboxesBlocked", remedy=[follow("troupe actor skip", ID="a")]),
 ]

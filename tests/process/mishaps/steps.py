@@ -92,10 +92,11 @@ def add_node_in_place_of(test, lost):
 
 
 @step
-def start_worker(test, handler):
+def start_worker(test, handler, concurrency=None, turn_timeout=30):
     """Hosts the actor type `mail`, whose method `send` runs the statement `handler`."""
-    program = f"@worker.actor('mail', state=[])\nclass Mail:\n    def send(self, ctx): {handler}"
-    test.worker = python_worker.start(test, test.named("n2"), program)
+    program = (f"@worker.actor('mail', state=[], turn_timeout={turn_timeout})\n"
+               f"class Mail:\n    def send(self, ctx): {handler}")
+    test.worker = python_worker.start(test, test.named("n2"), program, concurrency)
 
 
 @step

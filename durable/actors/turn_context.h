@@ -130,20 +130,20 @@ class TurnContext {
   // Passivates this actor after the turn, if that succeeds. Its next message activates it again.
   void Passivate() { passivates_ = true; }
   // Removes this actor's state, journal, reminders and dead letters with the turn, including what the turn adds to
-  // them. Its reply and messages are delivered. Waiting messages and the outcomes of its requests reach a fresh actor,
-  // but the ticks of its reminders do not. Needs cluster version 12.
+  // them. Its reply and messages are delivered. Waiting messages reach a fresh actor, but the ticks of its reminders
+  // and the outcomes of its requests so far do not. Needs cluster version 12.
   void DeleteActor();
 
   // The error with which Request would fail the turn, if any. For a protobuf message, it is also that of Send.
   absl::Status CheckSend(const actor::v1::Call& call) const;
 
   // These schedule a message to this actor, and replace a reminder of the same name. actor/timers/cron.h explains
-  // schedules.
+  // schedules. Setting a cron reminder exactly as it is changes nothing.
   void RemindAt(std::string name, absl::Time time, const Message& message);
   void RemindAfter(std::string name, Duration delay, const Message& message);
   void RemindEvery(std::string name, Duration interval, const Message& message);
   void RemindCron(std::string name, std::string schedule, const Message& message, std::string zone = "UTC");
-  // Also removes a tick that is waiting in the inbox.
+  // Also removes a tick that is waiting in the inbox, unless that is a replayed dead letter.
   void CancelReminder(std::string name);
 
   // For handlers that return a Task. These are outside the turn's transaction, and the actor handles nothing else while

@@ -17,7 +17,10 @@ ActivationTable::Found ActivationTable::Use(const std::string& name, bool durabl
   std::shared_ptr<OwnedActor>& actor = busy_[name];
   if (actor != nullptr) return {.actor = actor};
   std::optional<Cached> cached = (durable ? idle_ : volatile_).Take(name);
-  if (cached.has_value() && cached->whole != nullptr) return {.actor = actor = std::move(cached->whole)};
+  if (cached.has_value() && cached->whole != nullptr) {
+    cached->whole->retired = false;
+    return {.actor = actor = std::move(cached->whole)};
+  }
   actor = std::make_shared<OwnedActor>(name, durable, owner_, stats_.Of(TypeOfActor(name)));
   if (!cached.has_value()) return {.actor = actor, .needs_load = durable};
   actor->activation.set_instance(std::move(cached->instance));
@@ -32,6 +35,7 @@ ActivationTable::Found ActivationTable::Use(const std::string& name, bool durabl
 void ActivationTable::Retire(const std::shared_ptr<OwnedActor>& actor, Instant now) {
   const Activation& activation = actor->activation;
   busy_.erase(actor->name());
+  actor->retired = true;
   const size_t host_bytes = activation.instance().host == nullptr ? 0 : kHostIdBytes;
   if (!activation.durable() && host_bytes == 0) return;
   if (activation.is_only_head()) {

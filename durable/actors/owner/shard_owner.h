@@ -185,6 +185,7 @@ void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context
   context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R>&& outcome) mutable {
     if (actor->aborted) return;
     const absl::Status taken = take(actor->activation, std::move(outcome));
+    if (actor->retired) return;  // a read can outlast the call that needed it
     taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);
   });
 }

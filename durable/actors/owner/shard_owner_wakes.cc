@@ -144,7 +144,7 @@ void ShardOwner::CheckInvariants(std::string_view type) {
   if (table_.busy().size() > kMostActorsToRecount) return;
   int awaiting = 0, running = 0;
   for (const auto& [name, actor] : table_.busy()) {
-    CHECK(!actor->aborted) << "an aborted activation is never used again";
+    CHECK(!actor->aborted && !actor->retired) << "a busy actor gets the results of its I/O";
     if (actor->stage == InboxStage::kNone || TypeOfActor(name) != type) continue;
     awaiting += actor->stage == InboxStage::kAwaitsPlace ? 1 : 0;
     running += actor->stage == InboxStage::kRunning ? 1 : 0;

@@ -42,7 +42,8 @@ class PrometheusTest(tls_cluster.TlsTest):
         values = {  # on n1 and n2
             ("backlog", "down"): (2, 3), ("hosts", "down"): (0, 0), ("backlog", "up"): (4, 0), ("hosts", "up"): (0, 1),
             ("backlog", "idle"): (0, 0), ("stored_dead_letters", "up"): (1, 1), ("suspended_actors", "up"): (0, 1),
-            ("blocked_inboxes", "up"): (1, 0), ("unschedulable_reminders", "up"): (0, 1), ("stalled_workers", "up"): (0, 1),
+            ("blocked_inboxes", "up"): (1, 0), ("unschedulable_reminders", "up"): (0, 1),
+            ("stalled_workers", "up"): (0, 1),
         }
         series = [{"series": f'troupe_virtual_{name}{{type="{kind}",instance="n{i}"}}', "values": f"{value}+0x30"}
                   for (name, kind), pair in values.items() for i, value in enumerate(pair, start=1)]

@@ -115,7 +115,13 @@ type HostRequest struct {
 	Drain bool `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
 	// How many handlers of earlier streams are still running. They count towards `concurrency`. Sent with `open`, and
 	// whenever it changes.
-	Leftover      *uint32 `protobuf:"varint,4,opt,name=leftover,proto3,oneof" json:"leftover,omitempty"`
+	Leftover *uint32 `protobuf:"varint,4,opt,name=leftover,proto3,oneof" json:"leftover,omitempty"`
+	// With `open`: the `message_id` of the turn that each of those handlers runs. At most 16,384. The node starts no
+	// second run of these messages, nor of those in the stream's own abandoned invocations. Their next attempt waits at
+	// the node without a place, and fails after the type's turn timeout. Release 0.5 ignores this field and the next.
+	LeftoverMessages []string `protobuf:"bytes,5,rep,name=leftover_messages,json=leftoverMessages,proto3" json:"leftover_messages,omitempty"`
+	// Those of `leftover_messages` whose handlers have returned since the last request.
+	EndedMessages []string `protobuf:"bytes,6,rep,name=ended_messages,json=endedMessages,proto3" json:"ended_messages,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -176,6 +182,20 @@ func (x *HostRequest) GetLeftover() uint32 {
 		return *x.Leftover
 	}
 	return 0
+}
+
+func (x *HostRequest) GetLeftoverMessages() []string {
+	if x != nil {
+		return x.LeftoverMessages
+	}
+	return nil
+}
+
+func (x *HostRequest) GetEndedMessages() []string {
+	if x != nil {
+		return x.EndedMessages
+	}
+	return nil
 }
 
 type HostResponse struct {
@@ -276,7 +296,8 @@ func (x *HostResponse) GetAcceptsJobOptions() bool {
 
 // Turns of one actor, to be run in order. Finished turns must not wait for slow ones. So once an invocation of several
 // turns has run for 50 ms, the worker starts no further one. If one is running, it sends the results before that with
-// `more`, even if there are none, so that the node knows which turn to time.
+// `more`, even if there are none, so that the node knows which turn to time. It also does so for an abandoned
+// invocation, so that the node knows which message is still running.
 type Invocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -709,6 +730,7 @@ type Invocation_Turn struct {
 	Traceparent string `protobuf:"bytes,7,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	Tracestate  string `protobuf:"bytes,8,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	// The actors that wait for this ask. While the handler runs, its own asks have these and `actor` as Call.callers.
+	// It is `actor` alone if nobody waits, but an invocation on a lent place has overtaken this one.
 	Callers []string `protobuf:"bytes,9,rep,name=callers,proto3" json:"callers,omitempty"`
 	// A turn that may run again has caused this one. The asks of such a turn, and of any durable actor's, have
 	// Call.read_only unless they have an idempotency key.
@@ -919,7 +941,8 @@ func (x *InvocationResult_Send) GetTimeoutMs() uint64 {
 	return 0
 }
 
-// Replaces the actor's reminder of the same name.
+// Replaces the actor's reminder of the same name, and removes its waiting tick unless that is a replayed dead letter.
+// Setting a `cron` reminder exactly as it is changes nothing.
 type InvocationResult_Reminder struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -1081,8 +1104,11 @@ type InvocationResult_Turn struct {
 	Undecodable bool `protobuf:"varint,12,opt,name=undecodable,proto3" json:"undecodable,omitempty"`
 	// For a durable actor: the turn's commit removes its state, journal, reminders and dead letters, whatever the turn
 	// says of state and reminders. The turn's reply and sends are delivered. Messages that still wait are kept, and
-	// meet a fresh actor. The worker treats it like `passivate`.
-	DeletesActor  bool `protobuf:"varint,13,opt,name=deletes_actor,json=deletesActor,proto3" json:"deletes_actor,omitempty"`
+	// meet a fresh actor, but the outcomes of its requests so far are dropped. The worker treats it like `passivate`.
+	DeletesActor bool `protobuf:"varint,13,opt,name=deletes_actor,json=deletesActor,proto3" json:"deletes_actor,omitempty"`
+	// With `code`: the handler has returned, but its reply, state or effects cannot be encoded, exceed a limit or are
+	// not allowed. A queued message then has at most 5 attempts. Release 0.5 ignores this field.
+	InvalidResult bool `protobuf:"varint,14,opt,name=invalid_result,json=invalidResult,proto3" json:"invalid_result,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1208,6 +1234,13 @@ func (x *InvocationResult_Turn) GetDeletesActor() bool {
 	return false
 }
 
+func (x *InvocationResult_Turn) GetInvalidResult() bool {
+	if x != nil {
+		return x.InvalidResult
+	}
+	return false
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1218,12 +1251,14 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0fmax_duration_ms\x18\x02 \x01(\x04R\rmaxDurationMs\x12,\n" +
 	"\x12initial_backoff_ms\x18\x03 \x01(\rR\x10initialBackoffMs\x12-\n" +
 	"\x12backoff_multiplier\x18\x04 \x01(\x01R\x11backoffMultiplier\x12$\n" +
-	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xdf\x05\n" +
+	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xb3\x06\n" +
 	"\vHostRequest\x125\n" +
 	"\x04open\x18\x01 \x01(\v2!.troupe.actor.v1.HostRequest.OpenR\x04open\x12;\n" +
 	"\aresults\x18\x02 \x03(\v2!.troupe.actor.v1.InvocationResultR\aresults\x12\x14\n" +
 	"\x05drain\x18\x03 \x01(\bR\x05drain\x12\x1f\n" +
-	"\bleftover\x18\x04 \x01(\rH\x00R\bleftover\x88\x01\x01\x1aU\n" +
+	"\bleftover\x18\x04 \x01(\rH\x00R\bleftover\x88\x01\x01\x12+\n" +
+	"\x11leftover_messages\x18\x05 \x03(\tR\x10leftoverMessages\x12%\n" +
+	"\x0eended_messages\x18\x06 \x03(\tR\rendedMessages\x1aU\n" +
 	"\x06Method\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12\x1a\n" +
@@ -1277,7 +1312,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\acallers\x18\t \x03(\tR\acallers\x12\x1b\n" +
 	"\tread_only\x18\n" +
 	" \x01(\bR\breadOnly\x12\x18\n" +
-	"\aattempt\x18\v \x01(\rR\aattempt\"\xfe\a\n" +
+	"\aattempt\x18\v \x01(\rR\aattempt\"\xa5\b\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
@@ -1301,7 +1336,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xff\x03\n" +
+	"\bschedule\x1a\xa6\x04\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1318,7 +1353,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	" \x01(\bR\tpassivate\x12\x19\n" +
 	"\bno_retry\x18\v \x01(\bR\anoRetry\x12 \n" +
 	"\vundecodable\x18\f \x01(\bR\vundecodable\x12#\n" +
-	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor2V\n" +
+	"\rdeletes_actor\x18\r \x01(\bR\fdeletesActor\x12%\n" +
+	"\x0einvalid_result\x18\x0e \x01(\bR\rinvalidResult2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 

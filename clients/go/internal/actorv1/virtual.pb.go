@@ -1031,7 +1031,8 @@ func (x *GetActorStatusRequest) GetWaitMs() uint32 {
 type ActorStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Actor string                 `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
-	// Whether it has a state, work, reminders or dead letters. False for a deleted actor, and for one never used.
+	// Whether it has a state, work, reminders, dead letters or a request without an outcome. False for a deleted actor,
+	// and for one never used.
 	Exists bool `protobuf:"varint,2,opt,name=exists,proto3" json:"exists,omitempty"`
 	// As in DescribeActorResponse.
 	Version uint64         `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`

@@ -536,7 +536,10 @@ type SubscribeRequest_Open struct {
 	// A message goes to one of the matching subscriptions that share a queue group. At most 128 bytes.
 	Group string `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"`
 	// The name to which direct messages are addressed. At most 128 bytes. It need not be unique.
-	Client        string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	Client string `protobuf:"bytes,3,opt,name=client,proto3" json:"client,omitempty"`
+	// A random ID of at most 128 bytes, which a subscriber repeats when it reconnects. For an acknowledged publish,
+	// subscriptions with the same ID count as one. Release 0.5 ignores it.
+	SubscriberId  string `protobuf:"bytes,4,opt,name=subscriber_id,json=subscriberId,proto3" json:"subscriber_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -588,6 +591,13 @@ func (x *SubscribeRequest_Open) GetGroup() string {
 func (x *SubscribeRequest_Open) GetClient() string {
 	if x != nil {
 		return x.Client
+	}
+	return ""
+}
+
+func (x *SubscribeRequest_Open) GetSubscriberId() string {
+	if x != nil {
+		return x.SubscriberId
 	}
 	return ""
 }
@@ -808,14 +818,15 @@ const file_troupe_messaging_v1_pubsub_proto_rawDesc = "" +
 	"backoff_ms\x18\x03 \x01(\rR\tbackoffMs\"V\n" +
 	"\x14PublishAckedResponse\x12\"\n" +
 	"\facknowledged\x18\x01 \x01(\rR\facknowledged\x12\x1a\n" +
-	"\battempts\x18\x02 \x01(\rR\battempts\"\x94\x02\n" +
+	"\battempts\x18\x02 \x01(\rR\battempts\"\xb9\x02\n" +
 	"\x10SubscribeRequest\x12>\n" +
 	"\x04open\x18\x01 \x01(\v2*.troupe.messaging.v1.SubscribeRequest.OpenR\x04open\x12=\n" +
-	"\x04acks\x18\x02 \x03(\v2).troupe.messaging.v1.SubscribeRequest.AckR\x04acks\x1aN\n" +
+	"\x04acks\x18\x02 \x03(\v2).troupe.messaging.v1.SubscribeRequest.AckR\x04acks\x1as\n" +
 	"\x04Open\x12\x18\n" +
 	"\apattern\x18\x01 \x01(\tR\apattern\x12\x14\n" +
 	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
-	"\x06client\x18\x03 \x01(\tR\x06client\x1a1\n" +
+	"\x06client\x18\x03 \x01(\tR\x06client\x12#\n" +
+	"\rsubscriber_id\x18\x04 \x01(\tR\fsubscriberId\x1a1\n" +
 	"\x03Ack\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\"\xc9\x01\n" +

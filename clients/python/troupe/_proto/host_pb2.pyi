@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class HostRequest(_message.Message):
-    __slots__ = ["drain", "leftover", "open", "results"]
+    __slots__ = ["drain", "ended_messages", "leftover", "leftover_messages", "open", "results"]
     class Method(_message.Message):
         __slots__ = ["internal", "name", "read_only"]
         INTERNAL_FIELD_NUMBER: _ClassVar[int]
@@ -46,14 +46,18 @@ class HostRequest(_message.Message):
         turn_timeout_ms: int
         def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ..., turn_timeout_ms: _Optional[int] = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ..., inbox_capacity: _Optional[int] = ...) -> None: ...
     DRAIN_FIELD_NUMBER: _ClassVar[int]
+    ENDED_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     LEFTOVER_FIELD_NUMBER: _ClassVar[int]
+    LEFTOVER_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     drain: bool
+    ended_messages: _containers.RepeatedScalarFieldContainer[str]
     leftover: int
+    leftover_messages: _containers.RepeatedScalarFieldContainer[str]
     open: HostRequest.Open
     results: _containers.RepeatedCompositeFieldContainer[InvocationResult]
-    def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ..., leftover: _Optional[int] = ...) -> None: ...
+    def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ..., leftover: _Optional[int] = ..., leftover_messages: _Optional[_Iterable[str]] = ..., ended_messages: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class HostResponse(_message.Message):
     __slots__ = ["accepts_job_options", "accepts_partial_results", "accepts_requests", "invocations", "opened", "passivated"]
@@ -151,11 +155,12 @@ class InvocationResult(_message.Message):
         timeout_ms: int
         def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_actor", "deletes_state", "error", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
+        __slots__ = ["code", "deletes_actor", "deletes_state", "error", "invalid_result", "no_retry", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells", "undecodable"]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_ACTOR_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
+        INVALID_RESULT_FIELD_NUMBER: _ClassVar[int]
         NO_RETRY_FIELD_NUMBER: _ClassVar[int]
         PASSIVATE_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
@@ -169,6 +174,7 @@ class InvocationResult(_message.Message):
         deletes_actor: bool
         deletes_state: bool
         error: str
+        invalid_result: bool
         no_retry: bool
         passivate: bool
         reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
@@ -178,7 +184,7 @@ class InvocationResult(_message.Message):
         state_json: str
         tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         undecodable: bool
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ...) -> None: ...
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ..., no_retry: bool = ..., undecodable: bool = ..., deletes_actor: bool = ..., invalid_result: bool = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

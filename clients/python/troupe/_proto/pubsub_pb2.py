@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n troupe/messaging/v1/pubsub.proto\x12\x13troupe.messaging.v1\"\x7f\n\x0cTopicMessage\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\n\n\x02to\x18\x03 \x01(\t\x12\n\n\x02id\x18\x04 \x01(\t\x12\x11\n\tack_token\x18\x05 \x01(\x04\x12\x13\n\x0btraceparent\x18\x06 \x01(\t\x12\x12\n\ntracestate\x18\x07 \x01(\t\"E\n\x0ePublishRequest\x12\x33\n\x08messages\x18\x01 \x03(\x0b\x32!.troupe.messaging.v1.TopicMessage\"\x11\n\x0fPublishResponse\"s\n\x13PublishAckedRequest\x12\x32\n\x07message\x18\x01 \x01(\x0b\x32!.troupe.messaging.v1.TopicMessage\x12\x14\n\x0cmax_attempts\x18\x02 \x01(\r\x12\x12\n\nbackoff_ms\x18\x03 \x01(\r\">\n\x14PublishAckedResponse\x12\x14\n\x0c\x61\x63knowledged\x18\x01 \x01(\r\x12\x10\n\x08\x61ttempts\x18\x02 \x01(\r\"\xe2\x01\n\x10SubscribeRequest\x12\x38\n\x04open\x18\x01 \x01(\x0b\x32*.troupe.messaging.v1.SubscribeRequest.Open\x12\x37\n\x04\x61\x63ks\x18\x02 \x03(\x0b\x32).troupe.messaging.v1.SubscribeRequest.Ack\x1a\x36\n\x04Open\x12\x0f\n\x07pattern\x18\x01 \x01(\t\x12\r\n\x05group\x18\x02 \x01(\t\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x1a#\n\x03\x41\x63k\x12\r\n\x05token\x18\x01 \x01(\x04\x12\r\n\x05\x65rror\x18\x02 \x01(\t\"\xa9\x01\n\x11SubscribeResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12\x37\n\x03gap\x18\x02 \x01(\x0b\x32*.troupe.messaging.v1.SubscribeResponse.Gap\x12\x33\n\x08messages\x18\x03 \x03(\x0b\x32!.troupe.messaging.v1.TopicMessage\x1a\x16\n\x03Gap\x12\x0f\n\x07\x64ropped\x18\x01 \x01(\x04\"\x1a\n\x18ListSubscriptionsRequest\"\xa2\x02\n\x19ListSubscriptionsResponse\x12R\n\rsubscriptions\x18\x01 \x03(\x0b\x32;.troupe.messaging.v1.ListSubscriptionsResponse.Subscription\x12\r\n\x05total\x18\x02 \x01(\x04\x12\x19\n\x11unreachable_nodes\x18\x03 \x03(\t\x1a\x86\x01\n\x0cSubscription\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07pattern\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\x12\x0e\n\x06\x63lient\x18\x04 \x01(\t\x12\x11\n\tdelivered\x18\x05 \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x06 \x01(\x04\x12\x14\n\x0cqueued_bytes\x18\x07 \x01(\x04\x32\x9e\x03\n\rPubSubService\x12T\n\x07Publish\x12#.troupe.messaging.v1.PublishRequest\x1a$.troupe.messaging.v1.PublishResponse\x12\x63\n\x0cPublishAcked\x12(.troupe.messaging.v1.PublishAckedRequest\x1a).troupe.messaging.v1.PublishAckedResponse\x12^\n\tSubscribe\x12%.troupe.messaging.v1.SubscribeRequest\x1a&.troupe.messaging.v1.SubscribeResponse(\x01\x30\x01\x12r\n\x11ListSubscriptions\x12-.troupe.messaging.v1.ListSubscriptionsRequest\x1a..troupe.messaging.v1.ListSubscriptionsResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n troupe/messaging/v1/pubsub.proto\x12\x13troupe.messaging.v1\"\x7f\n\x0cTopicMessage\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x02 \x01(\x0c\x12\n\n\x02to\x18\x03 \x01(\t\x12\n\n\x02id\x18\x04 \x01(\t\x12\x11\n\tack_token\x18\x05 \x01(\x04\x12\x13\n\x0btraceparent\x18\x06 \x01(\t\x12\x12\n\ntracestate\x18\x07 \x01(\t\"E\n\x0ePublishRequest\x12\x33\n\x08messages\x18\x01 \x03(\x0b\x32!.troupe.messaging.v1.TopicMessage\"\x11\n\x0fPublishResponse\"s\n\x13PublishAckedRequest\x12\x32\n\x07message\x18\x01 \x01(\x0b\x32!.troupe.messaging.v1.TopicMessage\x12\x14\n\x0cmax_attempts\x18\x02 \x01(\r\x12\x12\n\nbackoff_ms\x18\x03 \x01(\r\">\n\x14PublishAckedResponse\x12\x14\n\x0c\x61\x63knowledged\x18\x01 \x01(\r\x12\x10\n\x08\x61ttempts\x18\x02 \x01(\r\"\xf9\x01\n\x10SubscribeRequest\x12\x38\n\x04open\x18\x01 \x01(\x0b\x32*.troupe.messaging.v1.SubscribeRequest.Open\x12\x37\n\x04\x61\x63ks\x18\x02 \x03(\x0b\x32).troupe.messaging.v1.SubscribeRequest.Ack\x1aM\n\x04Open\x12\x0f\n\x07pattern\x18\x01 \x01(\t\x12\r\n\x05group\x18\x02 \x01(\t\x12\x0e\n\x06\x63lient\x18\x03 \x01(\t\x12\x15\n\rsubscriber_id\x18\x04 \x01(\t\x1a#\n\x03\x41\x63k\x12\r\n\x05token\x18\x01 \x01(\x04\x12\r\n\x05\x65rror\x18\x02 \x01(\t\"\xa9\x01\n\x11SubscribeResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12\x37\n\x03gap\x18\x02 \x01(\x0b\x32*.troupe.messaging.v1.SubscribeResponse.Gap\x12\x33\n\x08messages\x18\x03 \x03(\x0b\x32!.troupe.messaging.v1.TopicMessage\x1a\x16\n\x03Gap\x12\x0f\n\x07\x64ropped\x18\x01 \x01(\x04\"\x1a\n\x18ListSubscriptionsRequest\"\xa2\x02\n\x19ListSubscriptionsResponse\x12R\n\rsubscriptions\x18\x01 \x03(\x0b\x32;.troupe.messaging.v1.ListSubscriptionsResponse.Subscription\x12\r\n\x05total\x18\x02 \x01(\x04\x12\x19\n\x11unreachable_nodes\x18\x03 \x03(\t\x1a\x86\x01\n\x0cSubscription\x12\x0c\n\x04node\x18\x01 \x01(\t\x12\x0f\n\x07pattern\x18\x02 \x01(\t\x12\r\n\x05group\x18\x03 \x01(\t\x12\x0e\n\x06\x63lient\x18\x04 \x01(\t\x12\x11\n\tdelivered\x18\x05 \x01(\x04\x12\x0f\n\x07\x64ropped\x18\x06 \x01(\x04\x12\x14\n\x0cqueued_bytes\x18\x07 \x01(\x04\x32\x9e\x03\n\rPubSubService\x12T\n\x07Publish\x12#.troupe.messaging.v1.PublishRequest\x1a$.troupe.messaging.v1.PublishResponse\x12\x63\n\x0cPublishAcked\x12(.troupe.messaging.v1.PublishAckedRequest\x1a).troupe.messaging.v1.PublishAckedResponse\x12^\n\tSubscribe\x12%.troupe.messaging.v1.SubscribeRequest\x1a&.troupe.messaging.v1.SubscribeResponse(\x01\x30\x01\x12r\n\x11ListSubscriptions\x12-.troupe.messaging.v1.ListSubscriptionsRequest\x1a..troupe.messaging.v1.ListSubscriptionsResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.pubsub_pb2', globals())
@@ -33,21 +33,21 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _PUBLISHACKEDRESPONSE._serialized_start=393
   _PUBLISHACKEDRESPONSE._serialized_end=455
   _SUBSCRIBEREQUEST._serialized_start=458
-  _SUBSCRIBEREQUEST._serialized_end=684
+  _SUBSCRIBEREQUEST._serialized_end=707
   _SUBSCRIBEREQUEST_OPEN._serialized_start=593
-  _SUBSCRIBEREQUEST_OPEN._serialized_end=647
-  _SUBSCRIBEREQUEST_ACK._serialized_start=649
-  _SUBSCRIBEREQUEST_ACK._serialized_end=684
-  _SUBSCRIBERESPONSE._serialized_start=687
-  _SUBSCRIBERESPONSE._serialized_end=856
-  _SUBSCRIBERESPONSE_GAP._serialized_start=834
-  _SUBSCRIBERESPONSE_GAP._serialized_end=856
-  _LISTSUBSCRIPTIONSREQUEST._serialized_start=858
-  _LISTSUBSCRIPTIONSREQUEST._serialized_end=884
-  _LISTSUBSCRIPTIONSRESPONSE._serialized_start=887
-  _LISTSUBSCRIPTIONSRESPONSE._serialized_end=1177
-  _LISTSUBSCRIPTIONSRESPONSE_SUBSCRIPTION._serialized_start=1043
-  _LISTSUBSCRIPTIONSRESPONSE_SUBSCRIPTION._serialized_end=1177
-  _PUBSUBSERVICE._serialized_start=1180
-  _PUBSUBSERVICE._serialized_end=1594
+  _SUBSCRIBEREQUEST_OPEN._serialized_end=670
+  _SUBSCRIBEREQUEST_ACK._serialized_start=672
+  _SUBSCRIBEREQUEST_ACK._serialized_end=707
+  _SUBSCRIBERESPONSE._serialized_start=710
+  _SUBSCRIBERESPONSE._serialized_end=879
+  _SUBSCRIBERESPONSE_GAP._serialized_start=857
+  _SUBSCRIBERESPONSE_GAP._serialized_end=879
+  _LISTSUBSCRIPTIONSREQUEST._serialized_start=881
+  _LISTSUBSCRIPTIONSREQUEST._serialized_end=907
+  _LISTSUBSCRIPTIONSRESPONSE._serialized_start=910
+  _LISTSUBSCRIPTIONSRESPONSE._serialized_end=1200
+  _LISTSUBSCRIPTIONSRESPONSE_SUBSCRIPTION._serialized_start=1066
+  _LISTSUBSCRIPTIONSRESPONSE_SUBSCRIPTION._serialized_end=1200
+  _PUBSUBSERVICE._serialized_start=1203
+  _PUBSUBSERVICE._serialized_end=1617
 # @@protoc_insertion_point(module_scope)

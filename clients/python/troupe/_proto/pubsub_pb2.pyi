@@ -75,14 +75,16 @@ class SubscribeRequest(_message.Message):
         token: int
         def __init__(self, token: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
     class Open(_message.Message):
-        __slots__ = ["client", "group", "pattern"]
+        __slots__ = ["client", "group", "pattern", "subscriber_id"]
         CLIENT_FIELD_NUMBER: _ClassVar[int]
         GROUP_FIELD_NUMBER: _ClassVar[int]
         PATTERN_FIELD_NUMBER: _ClassVar[int]
+        SUBSCRIBER_ID_FIELD_NUMBER: _ClassVar[int]
         client: str
         group: str
         pattern: str
-        def __init__(self, pattern: _Optional[str] = ..., group: _Optional[str] = ..., client: _Optional[str] = ...) -> None: ...
+        subscriber_id: str
+        def __init__(self, pattern: _Optional[str] = ..., group: _Optional[str] = ..., client: _Optional[str] = ..., subscriber_id: _Optional[str] = ...) -> None: ...
     ACKS_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     acks: _containers.RepeatedCompositeFieldContainer[SubscribeRequest.Ack]

@@ -16,7 +16,7 @@ from ._fork import before_fork, keep_forever, on_fork
 from ._hosts import static_target
 from ._liveness import Liveness
 from ._tunnel import Tunnel, host_and_port
-from .errors import Code
+from .errors import Code, FailedPreconditionError
 
 Metadata = tuple[tuple[str, str], ...]
 CLUSTER_HEADER = "troupe-cluster"
@@ -60,6 +60,15 @@ def _explain_hang() -> None:
 
 
 before_fork(_explain_hang)
+
+
+def _refuse_green_threads() -> None:
+    """With its first channel, gRPC starts a thread that blocks. As a greenlet, that would stop the whole process."""
+    if not _objects and (monkey := sys.modules.get("gevent.monkey")) and monkey.is_module_patched("threading"):
+        raise FailedPreconditionError(
+            "the client needs real threads, which gevent has replaced; "
+            "do without its monkey patching, as with `gunicorn -k gthread`"
+        )
 
 
 class Pem(NamedTuple):
@@ -149,6 +158,7 @@ class Call:
 
 class Channel:
     def __init__(self, endpoint: str, pem: Pem | None) -> None:
+        _refuse_green_threads()
         self._tunnel: Tunnel | None = None
         host = endpoint.rpartition(":")[0]
         if not _sockets.SUPPORTED and (address := host_and_port(endpoint)):

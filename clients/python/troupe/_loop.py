@@ -23,16 +23,24 @@ _BLOCKED = "the client's event loop is blocked; async handlers must not block it
 
 class _Loop:
     def __init__(self) -> None:
-        self.loop = asyncio.new_event_loop()
+        created: concurrent.futures.Future[asyncio.AbstractEventLoop] = concurrent.futures.Future()
         # The loop has only weak references to its tasks.
         self.tasks: set[asyncio.Task[None]] = set()
-        self.thread = threading.Thread(target=self._serve, name="troupe", daemon=True)
+        self.thread = threading.Thread(target=self._serve, args=[created], name="troupe", daemon=True)
         self.thread.start()
+        self.loop = created.result()
 
-    def _serve(self) -> None:
+    @staticmethod
+    def _serve(created: concurrent.futures.Future[asyncio.AbstractEventLoop]) -> None:
+        # If gevent has replaced the selector, that works only in the thread that has made it.
+        try:
+            created.set_result(loop := asyncio.new_event_loop())
+        except Exception as error:
+            created.set_exception(error)
+            return
         while True:
             try:
-                self.loop.run_forever()
+                loop.run_forever()
             except (SystemExit, KeyboardInterrupt):
                 log.exception("a task or callback tried to end the client's event loop")
 

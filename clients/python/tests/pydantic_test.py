@@ -72,6 +72,32 @@ class ModelTest(RoundTrips):
         self.round_trip([Dog(), Cat()], list[Cat | Dog], [{"kind": "dog"}, {"kind": "cat", "photo": "/w=="}])
         self.round_trip(model(int, extra="allow")(x=1, y=[2]), stored={"x": 1, "y": [2]})
 
+    def test_sets_are_written_in_a_fixed_order(self):
+        letters = list("abcdefghij")
+        inner = model(frozenset[str], Field(alias="X"), frozen=True)
+        root, record = pydantic.RootModel[set[str]], dataclasses.make_dataclass("Record", [("y", set[str])])
+        for hint, stored in (
+            (set[str], letters),
+            (set[int | None], [7, 15, 100, None]),
+            (tuple[list[int], set[str]], [[2, 1], letters]),
+            (set[inner], [{"X": letters}, {"X": letters[1:]}]),
+            (dict[int, root], {"1": letters}),
+            (record, {"y": letters}),
+        ):
+            with self.subTest(hint):
+                self.round_trip(model(hint)(x=stored), stored={"x": stored})
+
+    def test_gos_nil_values_arrive(self):
+        for hint, argument, expected in (
+            (list[str], None, []),
+            (set[str], None, set()),
+            (set[str] | None, None, None),
+            (dict[int, str], None, {}),
+            (dict[int, Page[int]], {"1": {"items": None}}, {1: {"items": []}}),
+        ):
+            cls = model(hint)
+            self.assert_read_as({"x": argument}, cls(x=expected), cls)
+
     def test_a_field_has_the_name_that_its_model_reads(self):
         for field, key in (
             (Field(0, alias="X"), "X"),

@@ -45,6 +45,10 @@ class Cart:
             raise ValueError("a bad code")
 
 
+class Priced(TypedDict):
+    price: Decimal
+
+
 class Subline(Line):
     pass
 
@@ -127,12 +131,24 @@ class TypedTest(unittest.TestCase):
             ({"lines": [{}]}, "lacks the field 'item'"),
             ({"color": True}, "state.color"),
             ({"count": "1"}, "state.count"),
+            ({"lines": None}, "state.lines must be a list"),
         ):
             self.store(stored)
             with self.subTest(stored), self.assertRaisesRegex(troupe.FailedPreconditionError, f"suspended.*{error}"):
                 self.do(lambda ctx: None)
             self.deploy({})
             self.assertEqual(self.kit.state("cart:a"), stored)
+
+    def test_a_stored_time_is_not_truncated(self):
+        self.store("2030-01-01T00:00:00.000000001Z")
+        self.deploy(NIGHT)
+        self.assertRaisesRegex(troupe.FailedPreconditionError, "microseconds", self.do, lambda ctx: None)
+
+    def test_a_null_reply_is_an_empty_list(self):
+        self.function = lambda ctx: None
+        self.assertEqual(self.kit.ask("cart:a", "do", reply_type=list[Line]), [])
+        self.do(lambda ctx: ctx.request("cart:b", "do", reply_to="echoed", context=1) if ctx.id == "a" else None)
+        self.assertEqual(self.seen, troupe.Outcome(Color.RED, []))
 
     def test_arguments_replies_and_outcomes_follow_their_annotations(self):
         lines = [Line("a", 1)]
@@ -197,6 +213,11 @@ class RoundTrips(unittest.TestCase):
             if stored is not ...:
                 self.assertEqual(kit.ask("a:1", "whole"), {"v": [stored]})
             return read
+
+    def assert_read_as(self, argument, expected, hint):
+        with self.host(hint) as kit:
+            kit.ask("a:1", "put", argument)
+            self.assertEqual(kit.state("a:1").v, [expected])
 
     def assert_not_stored(self, value, error, hint=None):
         self.value = value
@@ -286,6 +307,17 @@ class TextFormTest(RoundTrips):
         for value in (local, local.replace(fold=1), local.replace(month=3, day=31)):
             self.assertEqual(self.round_trip(value).timestamp(), value.timestamp())
 
+    def test_gos_times_and_nil_values_arrive(self):
+        for argument, expected, hint in (
+            ("2030-10-27T02:30:00.999999999", NIGHT.replace(microsecond=999999), datetime.datetime),
+            ({"lines": None, "by_name": None}, Cart(), Cart),
+            ({"a": None}, {"a": ()}, dict[str, tuple[int, ...]]),
+            (None, b"", bytes),
+            (None, [], int | list[int]),
+            (None, None, list[int] | None),
+        ):
+            self.assert_read_as(argument, expected, hint)
+
     def test_what_would_change_is_refused(self):
         self.assert_not_stored(Decimal("sNaN"), " is NaN")
         self.assert_not_stored(NIGHT.replace(fold=1), " is in a repeated hour")
@@ -293,7 +325,9 @@ class TextFormTest(RoundTrips):
         self.assert_not_stored({"x": 1}, " has a key that must be UUID", dict[UUID, int])
         for argument, error, hint in (
             (DAY, "must be datetime", datetime.datetime),
-            ("2030-01-01T00:00:00.000000001Z", "microseconds", datetime.datetime),
+            (None, "must be a tuple", tuple[int, int]),
+            (None, "must be a dict", Priced),
+            (None, "must be Line", Line),
             ("2030-01-01T00:00:00Z[No/Where]", "not a valid datetime", datetime.datetime),
             ("2030-02-30", "not a valid date", datetime.date),
             (0.1, "must be Decimal", Decimal),
@@ -302,6 +336,43 @@ class TextFormTest(RoundTrips):
             ({DAY: 1, str(DAY): 2}, "two keys", Any),
         ):
             self.assert_not_read(argument, error, hint)
+
+
+class IgnoredAnnotationTest(unittest.TestCase):
+    def declare(self, hint, **options):
+        worker = troupe.Worker()
+
+        @worker.actor("till", state={}, **options)
+        class Till:
+            def triple(self, ctx, price: hint):
+                return price * 3
+
+        return worker
+
+    def test_a_warning_names_the_method_and_the_remedy(self):
+        for hint, typed, warning in (
+            (Decimal, None, "Decimal.*typed=True"),
+            ("dict[UUID, int] | None", None, "UUID.*typed=True"),
+            ("date", None, "date.*typed=True"),  # only a type checker imports it
+            (troupe.Outcome[bytes, None], None, "bytes.*typed=True"),
+            (dataclasses.make_dataclass("Sale", [("price", Decimal)]), None, "Decimal.*typed=True"),
+            (list[Priced], True, "Decimal.*Priced.*dataclass"),
+            (Priced, None, "typed=True.*dataclass"),
+            (Decimal | Any, True, "Decimal.*Any"),
+        ):
+            with self.subTest(hint), self.assertLogs("troupe", logging.WARNING) as logs:
+                self.declare(hint, typed=typed)
+                self.assertRegex("".join(logs.output), f"Till.triple.*{warning}")
+
+    def test_other_annotations_get_none(self):
+        with self.assertNoLogs("troupe"):
+            self.declare(list[Decimal], typed=True)
+            for hint in (int, Cart, set[int], Literal[b"a"], "Undefined", "the price, in cents"):
+                self.declare(hint)
+
+    def test_a_string_stays_a_string(self):
+        with LocalKit(self.declare(Decimal)) as kit:
+            self.assertEqual(kit.ask("till:a", "triple", "1.5"), "1.51.51.5")
 
 
 if __name__ == "__main__":

@@ -31,7 +31,7 @@ def new_call(actor: str, method: str, argument: Any, idempotency_key: str) -> ac
 def reply_decoder(reply_type: Any) -> Callable[[str], Any]:
     """Refuses an unsupported type before the call is made."""
     shape = shape_of(reply_type)
-    return lambda text: shape.decode(from_message(text, _REPLY) if text else None, _REPLY)
+    return lambda text: shape.decode_message(from_message(text, _REPLY) if text else None, _REPLY)
 
 
 async def ask(connection: Connection, call: actor_pb2.Call, timeout: Duration | None) -> str:

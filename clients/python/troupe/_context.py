@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from ._actors import new_call, reply_decoder
 from ._asks import Asks
-from ._encoding import Duration, to_millis, to_seconds, to_text
+from ._encoding import BadValueError, Duration, to_millis, to_seconds, to_text
 from ._messages import to_argument
 from ._proto import host_pb2
 from ._shapes import Shape
@@ -45,13 +45,26 @@ def decode_outcome(reply: Shape, context: Shape, value: Any, field: str) -> Outc
         case {"timed_out": True, "error": {"message": str(message)}}:
             # DeadlineExceededError would promise that nothing was done.
             error = TroupeError(message, code=Code.DEADLINE_EXCEEDED)
-            return Outcome(context.decode(value.get("context"), "context"), error=error, timed_out=True)
+            return Outcome(context.decode_message(value.get("context"), "context"), error=error, timed_out=True)
         case {"error": {"code": str(code), "message": str(message)}}:
             error = error_for(Code.__members__.get(code, Code.UNKNOWN), message)
-            return Outcome(context.decode(value.get("context"), "context"), error=error)
+            return Outcome(context.decode_message(value.get("context"), "context"), error=error)
         case {"reply": result}:
-            return Outcome(context.decode(value.get("context"), "context"), reply.decode(result, "reply"))
+            return Outcome(
+                context.decode_message(value.get("context"), "context"), reply.decode_message(result, "reply")
+            )
     raise InvalidArgumentError(f"{field} is not the outcome of a request")
+
+
+class InvalidEffectError(BadValueError):
+    """A value in a message or reminder cannot be encoded, so the turn has no result that could be committed."""
+
+
+def _encode(value: Any, field: str = "argument") -> str:
+    try:
+        return to_argument(value, field)
+    except BadValueError as error:
+        raise InvalidEffectError(str(error)) from None
 
 
 class Context(Generic[S]):
@@ -111,13 +124,14 @@ class Context(Generic[S]):
     def delete_actor(self) -> None:
         """Deletes the state, reminders and dead letters when this turn commits, including those that it sets.
 
-        Its reply and sends are delivered. Messages that still wait meet a fresh actor.
+        Its reply and sends are delivered. Messages that still wait meet a fresh actor, but the outcomes of its
+        requests so far are dropped.
         """
         self._effects_for("delete_actor").deletes_actor = True
 
     def send(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
-        self._effects_for("send").sends.add(actor=actor, method=method, json=to_argument(argument))
+        self._effects_for("send").sends.add(actor=actor, method=method, json=_encode(argument))
 
     def request(
         self,
@@ -140,15 +154,15 @@ class Context(Generic[S]):
         self._effects_for("request").sends.add(
             actor=actor,
             method=method,
-            json=to_argument(argument),
+            json=_encode(argument),
             reply_method=name,
-            context_json=to_argument(context, "context"),
+            context_json=_encode(context, "context"),
             timeout_ms=to_millis(timeout, "timeout", _MAX_REQUEST_TIMEOUT),
         )
 
     def tell(self, actor: str, method: str, argument: Any = ...) -> None:
         """Delivers a message to any virtual actor at most once, if this turn succeeds."""
-        self._effects_for("tell").tells.add(actor=actor, method=method, json=to_argument(argument))
+        self._effects_for("tell").tells.add(actor=actor, method=method, json=_encode(argument))
 
     def ask(
         self,
@@ -191,6 +205,7 @@ class Context(Generic[S]):
         """Sets or replaces a durable reminder that calls `method`. Give one of `after`, `at`, `every` and `cron`.
 
         `zone` is the time zone of `cron`, by default UTC. An `at` without `tzinfo` is in the worker's local time.
+        Setting a `cron` reminder exactly as it is changes nothing, whereas `every` starts its interval again.
         """
         if sum(each is not None for each in (after, at, every, cron)) != 1:
             raise InvalidArgumentError("a reminder needs exactly one of after, at, every and cron")
@@ -203,7 +218,7 @@ class Context(Generic[S]):
         self._effects_for("remind").reminders.add(
             name=name,
             method=method,
-            json=to_argument(argument),
+            json=_encode(argument),
             at_ms=None if at is None else round(at.timestamp() * 1000),
             every_ms=None if every is None else to_millis(every, "every"),
             cron=cron,

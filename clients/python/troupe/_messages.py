@@ -1,7 +1,8 @@
 """Arguments and replies, whose sender does not know the annotations of their receiver.
 
-JSON cannot tell Decimal("1.5") from "1.5", and a TypedDict or Any may hold either. So outside a dataclass or model, the
-string of such a value is followed by whitespace that names its type. Nodes pass it on, and other readers ignore it.
+The receiver's annotation gives a value its type. Programs for release 0.5 may rely on a fallback: outside a dataclass
+or model, the string of a value such as Decimal("1.5") is followed by whitespace that names its type. Nodes pass that
+label on, and other languages neither write nor read it, so add no further ones.
 """
 
 import datetime

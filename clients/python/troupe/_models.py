@@ -5,10 +5,11 @@ output: it cannot hold arbitrary bytes, may use names that the model does not re
 """
 
 import contextlib
+import dataclasses
 import enum
 import json
 import typing
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator, Mapping, Set
 from typing import Any
 
 import pydantic
@@ -17,9 +18,18 @@ from pydantic.fields import FieldInfo
 from ._encoding import Unfit
 from ._equality import require_equal
 from ._messages import plain
-from ._shapes import ANY, Shape, member, try_build
+from ._shapes import ANY, Shape, in_message, member, try_build
 
 _CONFIG = pydantic.ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="constants")
+# Pydantic's errors for a value that is no collection, each with the type that JSON has for it.
+_COLLECTION_ERRORS: dict[str, type] = {
+    "list_type": list,
+    "tuple_type": list,
+    "set_type": list,
+    "frozen_set_type": list,
+    "dict_type": dict,
+    "bytes_type": str,
+}
 
 
 @contextlib.contextmanager
@@ -49,6 +59,44 @@ def _require_kept(given: Any, kept: Any) -> None:
             member(lambda pair: _require_kept(*pair), given, index, items)
 
 
+def _sort_sets(value: Any, dumped: Any) -> None:
+    """Sorts the lists in `dumped` that are sets in `value`. Their own order differs from one process to the next."""
+    if isinstance(value, pydantic.RootModel):
+        _sort_sets(value.root, dumped)
+    elif isinstance(dumped, list | dict):
+        for pair in _paired_members(value, dumped):
+            _sort_sets(*pair)
+        if isinstance(value, Set) and isinstance(dumped, list):
+            dumped.sort(key=lambda item: (0, item) if isinstance(item, int | float) else (1, json.dumps(item)))
+
+
+def _paired_members(value: Any, dumped: list[Any] | dict[str, Any]) -> Iterator[tuple[Any, Any]]:
+    if isinstance(dumped, list):
+        yield from zip(value if isinstance(value, Collection) else (), dumped, strict=False)
+    elif isinstance(value, Mapping):
+        yield from zip(value.values(), dumped.values(), strict=False)
+    elif isinstance(value, pydantic.BaseModel):
+        for name, field in type(value).model_fields.items():
+            yield vars(value).get(name), dumped.get(field.serialization_alias or name)
+    elif dataclasses.is_dataclass(value):
+        yield from ((getattr(value, name, None), item) for name, item in dumped.items())
+
+
+def _replace_refused_nulls(value: list[Any], error: pydantic.ValidationError) -> bool:
+    """Puts an empty collection wherever one was expected in place of null. Returns whether there was such a place."""
+    replaced = False
+    for each in error.errors():
+        # A location may also name a member of a union, which is no key.
+        with contextlib.suppress(LookupError, TypeError):
+            *path, key = each["loc"]
+            container: Any = value
+            for step in path:
+                container = container[step]
+            if container[key] is None and each["type"] in _COLLECTION_ERRORS:
+                container[key], replaced = _COLLECTION_ERRORS[each["type"]](), True
+    return replaced
+
+
 class _Adapted(Shape):
     """A field whose type only Pydantic knows, such as a URL or a set."""
 
@@ -59,14 +107,24 @@ class _Adapted(Shape):
     def load(self, value: Any) -> Any:
         value = plain(value)
         with _as_unfit(skipped_steps=1):
-            (loaded,) = self._adapter.validate_json(json.dumps([value]))
+            (loaded,) = self._validate([value])
         if isinstance(value, dict | list):
             _require_kept(value, self.dump(loaded))
         return loaded
 
     def dump(self, value: Any) -> Any:
         with _as_unfit():
-            return json.loads(self._adapter.dump_json([value], by_alias=True, round_trip=True, warnings=False))[0]
+            (dumped,) = json.loads(self._adapter.dump_json([value], by_alias=True, round_trip=True, warnings=False))
+        _sort_sets(value, dumped)
+        return dumped
+
+    def _validate(self, wrapped: list[Any]) -> list[Any]:
+        try:
+            return self._adapter.validate_json(json.dumps(wrapped))
+        except pydantic.ValidationError as error:
+            if not (in_message.get() and _replace_refused_nulls(wrapped, error)):
+                raise
+        return self._adapter.validate_json(json.dumps(wrapped))
 
 
 class _EnumValues(Shape):

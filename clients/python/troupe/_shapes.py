@@ -1,6 +1,8 @@
 """Converts between JSON values and annotated types, such as dataclasses. What does not fit is refused."""
 
+import contextvars
 import dataclasses
+import datetime
 import decimal
 import enum
 import functools
@@ -15,7 +17,7 @@ from typing import Any
 
 from ._encoding import BadValueError, Unfit, to_json
 from ._equality import is_model, require_equal
-from ._text_forms import TEXT_FORMS, text_type
+from ._text_forms import TEXT_FORMS, text_type, truncate_to_microseconds
 
 _NONE = type(None)
 _SCALARS: dict[Any, set[type]] = {str: {str}, int: {int}, float: {float, int}, bool: {bool}, _NONE: {_NONE}}
@@ -23,6 +25,9 @@ _SUPPORTED = (
     "use str, int, float, bool, None, Any, Literal, datetime, date, UUID, Decimal, bytes, enums, dataclasses, "
     "Pydantic 2 models, lists, tuples, or dicts whose keys are strings in JSON"
 )
+
+# Whether Shape.decode_message is running.
+in_message = contextvars.ContextVar("troupe.in_message", default=False)
 
 
 class Shape:
@@ -33,10 +38,20 @@ class Shape:
     kinds: frozenset[type] = frozenset({str, int, float, bool, _NONE, list, dict})
     # The fields of a class, by their keys in JSON.
     members: dict[str, "Shape"] = {}
+    # The JSON value for which null stands in a message, if there is one.
+    empty: Any = None
 
     def decode(self, value: Any, field: str) -> Any:
         """`value` is parsed JSON or a parsed message, and `field` is its name in errors."""
         return converted(self.load, value, field)
+
+    def decode_message(self, value: Any, field: str) -> Any:
+        """For an argument or a reply. It accepts Go's nanoseconds, and its null for an empty slice or map."""
+        token = in_message.set(True)
+        try:
+            return self.decode(value, field)
+        finally:
+            in_message.reset(token)
 
     def encode(self, value: Any, field: str) -> str:
         return to_json(converted(self.dump, value, field), field)
@@ -62,6 +77,9 @@ class Shape:
     def tags(self) -> dict[str, "Shape"]:
         """The fields that can tell classes apart in a union."""
         return {key: each for key, each in self.members.items() if isinstance(each, _Choice)}
+
+    def _or_empty(self, value: Any) -> Any:
+        return self.empty if value is None and in_message.get() else value
 
     def _require(self, fits: bool, value: Any) -> None:
         if not fits:
@@ -148,8 +166,10 @@ class _Sequence(Shape):
     def __init__(self, cls: type[list[Any] | tuple[Any, ...]], items: list[Shape], fixed: bool) -> None:
         self._cls, self._items, self._fixed = cls, items, fixed
         self.name = f"a {cls.__name__}" + f" of {len(items)} items" * fixed
+        self.empty = None if fixed else []
 
     def load(self, value: Any) -> Any:
+        value = self._or_empty(value)
         self._require(isinstance(value, list), value)
         return self._cls([member(shape.load, value, i, item) for i, (item, shape) in self._pairs(value)])
 
@@ -174,12 +194,16 @@ class _Text(Shape):
     def __init__(self, cls: type) -> None:
         self.cls, self.name, self._form = cls, cls.__name__, TEXT_FORMS[cls]
         self._pattern = re.compile(self._form.pattern, re.ASCII)
+        self.empty = "" if cls is bytes else None
 
     def load(self, value: Any) -> Any:
         if type(value) is self.cls:
             return value
+        value = self._or_empty(value)
         if not self.reads(value):
             raise Unfit(f"must be {self.name}, as a string like {self._form.example!r}, not {_shown(value)}")
+        if self.cls is datetime.datetime and in_message.get():
+            value = truncate_to_microseconds(value)
         try:
             return self._form.read(value)
         except (ValueError, ArithmeticError, zoneinfo.ZoneInfoNotFoundError, OSError) as error:
@@ -212,10 +236,12 @@ class _Dict(Shape):
     name = "a dict"
     kinds = frozenset({dict})
 
-    def __init__(self, item: Shape, key: Shape | None = None) -> None:
+    def __init__(self, item: Shape, key: Shape | None = None, *, has_fields: bool = False) -> None:
         self._item, self._key = item, key
+        self.empty = None if has_fields else {}
 
     def load(self, value: Any) -> Any:
+        value = self._or_empty(value)
         self._require(self.holds(value), value)
         loaded = {key: member(self._item.load, value, key, item) for key, item in value.items()}
         return rekeyed(self._key.load, loaded) if self._key else loaded
@@ -247,11 +273,14 @@ class _Union(Shape):
         self._options = options
         self.name = " or ".join(each.name for each in options)
         self.kinds = frozenset().union(*(each.kinds for each in options))
+        if _NONE not in self.kinds:
+            self.empty = next((each.empty for each in options if each.empty is not None), None)
         for first, second in itertools.combinations(options, 2):
             if not _distinct(first, second):
                 raise TypeError(f"JSON cannot tell {first.name} from {second.name}; give each a field of its own")
 
     def load(self, value: Any) -> Any:
+        value = self._or_empty(value)
         options = [each for each in self._options if _kind(value) in each.kinds]
         # A single one explains best what is wrong.
         if len(options) > 1:
@@ -362,7 +391,7 @@ def _build(hint: Any, seen: dict[type, Shape]) -> Shape:
         return _Dict(_build(arguments[1], seen), key)
     if typing.is_typeddict(hint):
         # Its items are not converted: stored ones were never checked against their annotations.
-        return _Dict(ANY)
+        return _Dict(ANY, has_fields=True)
     if hint in TEXT_FORMS:
         return _Text(hint)
     if is_model(hint):

@@ -34,6 +34,10 @@ def _write_datetime(value: datetime.datetime) -> str:
     return text
 
 
+def truncate_to_microseconds(text: str) -> str:
+    return re.sub(r"(?<=\.\d{6})\d+", "", text)
+
+
 def _read_datetime(text: str) -> datetime.datetime:
     if re.search(r"\.\d{6}0*[1-9]", text):
         raise ValueError("it is more precise than microseconds")

@@ -5,15 +5,15 @@ import functools
 import inspect
 import json
 import math
-import types
 import typing
 from collections.abc import Callable
 from typing import Any, TypeVar
 
+from ._annotations import argument_hint, warn_if_not_applied
 from ._context import Outcome, decode_outcome
 from ._encoding import BadValueError, Duration, normalize, to_count, to_millis
 from ._proto import host_pb2
-from ._shapes import ANY, Shape, is_typed, read_back, resolve, shape_of
+from ._shapes import ANY, Shape, is_typed, read_back, shape_of
 from .errors import InvalidArgumentError
 
 C = TypeVar("C", bound=type)
@@ -148,28 +148,21 @@ def _accepts(function: Callable[..., Any], arguments: int) -> bool:
     return True
 
 
-def _argument_hint(function: Callable[..., Any], where: str) -> Any:
-    """The other annotations are not evaluated, since they may name what only a type checker imports."""
-    parameter = list(inspect.signature(function).parameters.values())[:3][-1]
-    if parameter.annotation is parameter.empty:
-        return Any
-    alone = types.SimpleNamespace(__annotations__={"argument": parameter.annotation})
-    return resolve(alone, where, getattr(inspect.unwrap(function), "__globals__", {}))["argument"]
-
-
 def _method(function: Callable[..., Any], where: str, typed: bool) -> Method:
     takes_argument, takes_outcome = _accepts(function, 3), hasattr(function, "_troupe_on_reply")
     if takes_outcome and not takes_argument:
         raise TypeError(f"{where} must take (self, ctx, outcome)")
     if not takes_argument and not _accepts(function, 2):
         raise TypeError(f"{where} must take (self, ctx) or (self, ctx, argument)")
-    hint = _argument_hint(function, where) if typed and takes_argument else Any
+    if takes_argument:
+        warn_if_not_applied(function, where, typed)
+    hint = argument_hint(function, where) if typed and takes_argument else Any
     try:
         if takes_outcome:
             reply, context = typing.get_args(hint) if typing.get_origin(hint) is Outcome else (Any, Any)
             decode: Callable[[Any, str], Any] = functools.partial(decode_outcome, shape_of(reply), shape_of(context))
         else:
-            decode = shape_of(hint).decode
+            decode = shape_of(hint).decode_message
     except TypeError as error:
         raise TypeError(f"the argument of {where}: {error}") from None
     reads, is_async = hasattr(function, "_troupe_read_only"), inspect.iscoroutinefunction(function)

@@ -113,7 +113,7 @@ type SubscribeOptions struct {
 // subscriber that is slow, or has reconnected, gets a gap notice.
 func (c *Client) Subscribe(ctx context.Context, pattern string, options SubscribeOptions) (*Stream[Delivery], error) {
 	open := &messagingv1.SubscribeRequest{Open: &messagingv1.SubscribeRequest_Open{
-		Pattern: pattern, Group: options.Group, Client: options.Client,
+		Pattern: pattern, Group: options.Group, Client: options.Client, SubscriberId: rand.Text(),
 	}}
 	// A gap follows each link that has opened, unless it is drained to its end.
 	var owesGap atomic.Bool

@@ -4,6 +4,7 @@ import asyncio
 import math
 import os
 import time
+import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
 from typing import Any, Self
 
@@ -202,5 +203,5 @@ class AsyncClient(KeyValue):
 
     def _opening(self, pattern: str, group: str, name: str | None) -> pubsub_pb2.SubscribeRequest.Open:
         return pubsub_pb2.SubscribeRequest.Open(
-            pattern=pattern, group=group, client=self._name if name is None else name
+            pattern=pattern, group=group, client=self._name if name is None else name, subscriber_id=uuid.uuid4().hex
         )

@@ -99,9 +99,10 @@ export class PubSub {
   ): Promise<Subscription> {
     const { group, client, ordered, onGap } = options;
     const lanes = new HandlerLanes(inRange("concurrency", options.concurrency, 1, MAX_CONCURRENCY) ?? 1);
+    const subscriberId = randomId();
     const spec = {
       method: rpc.subscribe,
-      request: () => ({ open: { pattern, group, client } }),
+      request: () => ({ open: { pattern, group, client, subscriberId } }),
       isOpen: (response: SubscribeResponse) => response.opened,
     };
     // Handlers start while this lasts. After `drain`, it outlasts the stream.

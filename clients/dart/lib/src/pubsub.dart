@@ -181,7 +181,7 @@ final class PubSub {
   /// One subscription of a queue [group] gets each message. Direct messages are addressed to the name [client].
   Future<Subscription> subscribe(String pattern, {String? group, String? client, CallOptions? options}) async {
     final request = {
-      'open': {'pattern': pattern, 'group': ?group, 'client': ?client},
+      'open': {'pattern': pattern, 'group': ?group, 'client': ?client, 'subscriber_id': randomId()},
     };
     final source = ResumingStream(
       _caller,

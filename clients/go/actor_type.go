@@ -109,7 +109,7 @@ func Handle[S, Arg, Reply any](t *ActorType[S], method string,
 			return "", err
 		}
 		text, err = encodeJSON("reply", reply)
-		return text, handlerBug(err)
+		return text, invalidResult(handlerBug(err))
 	}
 }
 

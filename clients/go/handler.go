@@ -54,13 +54,24 @@ func (e *DoNotRetryError) Unwrap() error { return e.Cause }
 // undecodableError says that the argument does not fit this worker's handler. It may fit another's.
 type undecodableError struct{ error }
 
+// invalidResultError says that the handler has succeeded, but what it has produced cannot be committed.
+type invalidResultError struct{ error }
+
+func invalidResult(err error) error {
+	if err == nil {
+		return nil
+	}
+	return invalidResultError{err}
+}
+
 // handlerFailure is the wire form of a handler's error.
 type handlerFailure struct {
-	code         int32
-	message      string
-	retryAfterMs uint32
-	noRetry      bool
-	undecodable  bool
+	code          int32
+	message       string
+	retryAfterMs  uint32
+	noRetry       bool
+	undecodable   bool
+	invalidResult bool
 }
 
 func failureOf(err error) *handlerFailure {
@@ -69,6 +80,9 @@ func failureOf(err error) *handlerFailure {
 		return nil
 	}
 	failure := &handlerFailure{code: int32(codes.Unknown), message: err.Error()}
+	if invalid, is := err.(invalidResultError); is {
+		failure.invalidResult, err = true, invalid.error
+	}
 	if final := (*DoNotRetryError)(nil); errors.As(err, &final) {
 		failure.code, failure.noRetry = int32(codes.FailedPrecondition), true
 		if err == error(final) {

@@ -3,6 +3,7 @@ package troupe
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -50,12 +51,13 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 		return nil, err
 	}
 	h := &actorHost{
-		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
-		types:  map[string]hostedType{},
-		client: c,
-		places: newPlaces(concurrency),
-		hooks:  newPassivator(c.logger),
-		tap:    tap.From(ctx),
+		open:    &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
+		types:   map[string]hostedType{},
+		client:  c,
+		places:  newPlaces(concurrency),
+		hooks:   newPassivator(c.logger),
+		tap:     tap.From(ctx),
+		running: map[*invocationRun]bool{},
 	}
 	for _, t := range types {
 		declared, err := t.declaration()
@@ -82,7 +84,7 @@ type hostedType struct {
 	deadline time.Duration
 }
 
-// actorHost has what outlasts a link: the declaration, and the count of handlers that have not returned.
+// actorHost has what outlasts a link: the declaration, and the handlers that have not returned.
 type actorHost struct {
 	open   *actorv1.HostRequest_Open
 	types  map[string]hostedType
@@ -96,7 +98,7 @@ type actorHost struct {
 
 	// Also orders the reports of leftover.
 	mutex   sync.Mutex
-	running int
+	running map[*invocationRun]bool
 	// More than one is open while the worker moves to new credentials.
 	links []*hostLink
 }
@@ -109,8 +111,10 @@ type hostLink struct {
 	// What the node accepts.
 	partial        bool
 	clusterVersion uint32
-	// Its share of actorHost.running, whose mutex guards it.
+	// Its share of actorHost.running, whose mutex guards it and the next.
 	running int
+	// The messages that earlier links are running, as far as the node knows.
+	leftover map[*invocationRun]string
 }
 
 type hostedInstance struct {
@@ -172,22 +176,35 @@ func impliedVersion(response *actorv1.HostResponse) uint32 {
 
 func (h *actorHost) attach(l *link) (*hostLink, error) {
 	// Connecting may take seconds, during which another link goes on.
-	h.mutex.Lock()
-	leftover := h.running
-	h.mutex.Unlock()
-	stream, err := openDuplex(l, actorv1.NewHostServiceClient(l.node.conn).Host,
-		&actorv1.HostRequest{Open: h.open, Leftover: proto.Uint32(uint32(leftover))})
+	count, leftover := h.unfinished()
+	stream, err := openDuplex(l, actorv1.NewHostServiceClient(l.node.conn).Host, &actorv1.HostRequest{
+		Open: h.open, Leftover: proto.Uint32(uint32(count)), LeftoverMessages: slices.Collect(maps.Values(leftover)),
+	})
 	if err != nil {
 		return nil, err
 	}
-	hosting := &hostLink{link: l, stream: stream, instances: map[uint64]*hostedInstance{}}
+	hosting := &hostLink{link: l, stream: stream, instances: map[uint64]*hostedInstance{}, leftover: leftover}
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
 	h.links = append(h.links, hosting)
-	if h.running != leftover {
-		h.reportLeftover(hosting)
+	ended := slices.DeleteFunc(slices.Collect(maps.Keys(leftover)), func(run *invocationRun) bool { return h.running[run] })
+	if len(h.running) != count || len(ended) > 0 {
+		h.reportLeftover(hosting, ended...)
 	}
 	return hosting, nil
+}
+
+// unfinished counts the invocations of all links, and gives the IDs of the messages that they are running.
+func (h *actorHost) unfinished() (int, map[*invocationRun]string) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	messages := map[*invocationRun]string{}
+	for run := range h.running {
+		if id := run.messageID(); id != "" && len(messages) < maxConcurrency {
+			messages[run] = id
+		}
+	}
+	return len(h.running), messages
 }
 
 func (h *actorHost) detach(l *hostLink) {
@@ -238,13 +255,13 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	target.abandon = cancel
 	target.users.Add(1)
-	h.count(l, 1)
 	run := &invocationRun{
 		invocation: invocation, logger: h.client.logger, client: h.client, tap: h.tap, clusterVersion: l.clusterVersion,
 	}
 	if l.partial {
 		run.sendPartial = l.sendResult
 	}
+	h.began(l, run)
 	go func() {
 		if isNew {
 			h.hooks.awaitActor(ctx, invocation.Actor)
@@ -258,7 +275,7 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 			cancel()
 			h.places.release(run)
 			h.leave(target)
-			h.count(l, -1)
+			h.ended(l, run)
 			l.sendResult(run.finalResult())
 		}()
 		limited, stop := context.WithTimeout(ctx, target.deadline)
@@ -274,19 +291,38 @@ func (l *hostLink) sendResult(result *actorv1.InvocationResult) {
 
 func hasCallers(turn *actorv1.Invocation_Turn) bool { return len(turn.Callers) > 0 }
 
-// count notes that an invocation of l has begun or returned. For the other links, it is leftover.
-func (h *actorHost) count(l *hostLink, change int) {
+func (h *actorHost) began(l *hostLink, run *invocationRun) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
-	h.running += change
-	l.running += change
+	h.running[run] = true
+	l.running++
+	h.reportToOthers(l)
+}
+
+func (h *actorHost) ended(l *hostLink, run *invocationRun) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	delete(h.running, run)
+	l.running--
+	h.reportToOthers(l, run)
+}
+
+// reportToOthers follows a change in the invocations of l. For the other links, they are leftover.
+func (h *actorHost) reportToOthers(l *hostLink, ended ...*invocationRun) {
 	for _, other := range h.links {
 		if other != l {
-			h.reportLeftover(other)
+			h.reportLeftover(other, ended...)
 		}
 	}
 }
 
-func (h *actorHost) reportLeftover(l *hostLink) {
-	l.stream.send(&actorv1.HostRequest{Leftover: proto.Uint32(uint32(h.running - l.running))})
+func (h *actorHost) reportLeftover(l *hostLink, ended ...*invocationRun) {
+	report := &actorv1.HostRequest{Leftover: proto.Uint32(uint32(len(h.running) - l.running))}
+	for _, run := range ended {
+		if id, known := l.leftover[run]; known {
+			report.EndedMessages = append(report.EndedMessages, id)
+			delete(l.leftover, run)
+		}
+	}
+	l.stream.send(report)
 }

@@ -78,17 +78,17 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 	if result.ReplyJson, err = turn.run(ctx, handler, message.Json); err != nil {
 		return nil, err
 	}
-	if turn.err != nil {
-		return nil, turn.err
+	if err := cmp.Or(turn.unsupported, invalidResult(turn.err)); err != nil {
+		return nil, err
 	}
 	state, encoded := turn.State, ""
 	if t.Durable {
 		if state, encoded, err = i.stateAfter(turn); err != nil {
-			return nil, handlerBug(err)
+			return nil, invalidResult(handlerBug(err))
 		}
 	}
 	if err := t.checkResult(message.Method, result); err != nil {
-		return nil, err
+		return nil, invalidResult(err)
 	}
 	// The passivation hook must not see a durable state that the node has given up.
 	if !t.Durable || ctx.Err() == nil {

@@ -47,6 +47,8 @@ type invocationRun struct {
 	stateError string
 	// Its handler's asks in progress.
 	asks atomic.Int32
+	// The index of the turn that is running, or is about to.
+	current atomic.Int32
 
 	mutex  sync.Mutex
 	unsent []*turnResult
@@ -83,6 +85,7 @@ func (r *invocationRun) run(ctx context.Context, target instance) {
 
 // runTurn reports whether the next turn is to run.
 func (r *invocationRun) runTurn(ctx context.Context, target instance, index int) (proceed bool) {
+	r.current.Store(int32(index))
 	message := r.invocation.Turns[index]
 	scope := &turnScope{ctx: ctx, run: r, message: message}
 	var result *turnResult
@@ -105,10 +108,18 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 		if f != nil {
 			result = &turnResult{
 				Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs, NoRetry: f.noRetry, Undecodable: f.undecodable,
+				InvalidResult: f.invalidResult,
 			}
 		}
 	})
 	return !result.Passivate && !result.DeletesActor && (result.Code == 0 || message.MessageId == "")
+}
+
+func (r *invocationRun) messageID() string {
+	if len(r.invocation.Turns) == 0 {
+		return ""
+	}
+	return r.invocation.Turns[r.current.Load()].MessageId
 }
 
 // flush also sends an empty result, since that tells the node which turn is running.

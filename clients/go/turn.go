@@ -51,8 +51,8 @@ type Turn[S any] struct {
 	mutex    sync.Mutex
 	returned bool
 	result   *turnResult
-	// The error of the first invalid effect. It fails the turn.
-	err error
+	// The errors of the first invalid effect, and of the first that needs a newer cluster. Either fails the turn.
+	err, unsupported error
 }
 
 func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_Turn) *Turn[S] {
@@ -115,7 +115,7 @@ func (t *Turn[S]) Request(actor, method string, arg any, replyMethod string, con
 // target may still commit, and its reply is dropped. It needs cluster version 12.
 func (t *Turn[S]) RequestWithin(timeout time.Duration, actor, method string, arg any, replyMethod string, context any) {
 	t.effect("RequestWithin", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode(12, "RequestWithin"))
+		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(12, "RequestWithin"))
 		if timeout <= 0 || timeout > maxRequestTimeout {
 			t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument,
 				"the request's timeout is %v; use a positive time of up to 365 days, or Request for none", timeout))
@@ -125,7 +125,7 @@ func (t *Turn[S]) RequestWithin(timeout time.Duration, actor, method string, arg
 }
 
 func (t *Turn[S]) request(actor, method string, arg any, replyMethod string, context any) *actorv1.InvocationResult_Send {
-	t.err = cmp.Or(t.err, t.scope.checkNode(11, "Request"))
+	t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Request"))
 	if replyMethod == "" {
 		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
 	}
@@ -138,7 +138,7 @@ func (t *Turn[S]) request(actor, method string, arg any, replyMethod string, con
 // Tell sends a message to any virtual actor, at most once and in no particular order.
 func (t *Turn[S]) Tell(actor, method string, arg any) {
 	t.effect("Tell", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode(11, "Turn.Tell"))
+		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Turn.Tell"))
 		t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
 	})
 }
@@ -163,7 +163,7 @@ func (t *Turn[S]) Ask(ctx context.Context, actor, method string, arg, reply any,
 // Passivate drops the actor's instance after this turn. The next message activates it again.
 func (t *Turn[S]) Passivate() {
 	t.effect("Passivate", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode(11, "Passivate"))
+		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(11, "Passivate"))
 		t.result.Passivate = true
 	})
 }
@@ -172,11 +172,11 @@ func (t *Turn[S]) Passivate() {
 func (t *Turn[S]) DeleteState() { t.effect("DeleteState", func() { t.result.DeletesState = true }) }
 
 // DeleteActor removes the actor's state, reminders and dead letters, whatever else the turn does to them. The turn's
-// reply and messages are delivered. Messages that still wait, and the outcomes of its requests, meet a fresh actor.
-// It needs cluster version 12.
+// reply and messages are delivered. Messages that still wait meet a fresh actor, but the outcomes of its requests so
+// far are dropped. It needs cluster version 12.
 func (t *Turn[S]) DeleteActor() {
 	t.effect("DeleteActor", func() {
-		t.err = cmp.Or(t.err, t.scope.checkNode(12, "DeleteActor"))
+		t.unsupported = cmp.Or(t.unsupported, t.scope.checkNode(12, "DeleteActor"))
 		t.result.DeletesActor = true
 	})
 }
@@ -195,7 +195,8 @@ func (t *Turn[S]) RemindEvery(name string, period time.Duration, method string, 
 	})
 }
 
-// RemindCron sends the actor a message on a cron schedule. An empty zone means UTC.
+// RemindCron sends the actor a message on a cron schedule. An empty zone means UTC. Setting the reminder exactly as it
+// is changes nothing.
 func (t *Turn[S]) RemindCron(name, cron, zone, method string, arg any) {
 	t.effect("RemindCron", func() {
 		t.encode("", nil, cron)

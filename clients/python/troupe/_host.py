@@ -3,16 +3,17 @@
 import asyncio
 import dataclasses
 import functools
+import itertools
 import json
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Collection
 from typing import Any, Protocol
 
 from . import _actors
 from ._asks import Asker, Asks
 from ._callers import calling_as
 from ._connection import JOBS_VERSION, Connection, Rpc
-from ._context import Context
+from ._context import Context, InvalidEffectError
 from ._encoding import BadValueError, Duration, to_count, to_millis
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
@@ -52,7 +53,7 @@ class HostStream(Protocol):
     def __aiter__(self) -> AsyncIterator[pb.HostResponse]: ...
 
 
-@dataclasses.dataclass
+@dataclasses.dataclass(eq=False)
 class _Session:
     """What the invocations of one stream share."""
 
@@ -60,6 +61,11 @@ class _Session:
     asker: Asker
     handlers: Handlers
     passivations: Passivations
+    # What the node has been told of other streams: how many invocations they have, and the message of each.
+    leftover: int
+    leftover_messages: dict["_Invocation", str]
+    # The number of its own invocations.
+    running: int = 0
     accepts_partial_results: bool = False
     accepts_requests: bool = False
     accepts_job_options: bool = False
@@ -98,9 +104,14 @@ class _Invocation:
         self._callers: list[str] = []
         self._asks: Asks | None = None
         self._complete = self._overdue = False
+        self._early_report: asyncio.TimerHandle | None = None
+        # That of the turn which is running, or is about to.
+        self.message_id: str = wire.turns[0].message_id if wire.turns else ""
 
     def start(self, on_end: Callable[[], None]) -> None:
         def end() -> None:
+            if self._early_report:
+                self._early_report.cancel()
             if not self._complete:
                 self._result.turns.add(code=Code.CANCELLED, error="the handler was cancelled")
             self._instance.abandon = None
@@ -126,33 +137,31 @@ class _Invocation:
             self._complete = True
             return
         size = 0
-        timer: asyncio.TimerHandle | None = None
         if self._session.accepts_partial_results and len(self._wire.turns) > 1:
-            # Even without a finished turn, the report tells the node which one is running.
-            timer = asyncio.get_running_loop().call_later(overdue_at - time.monotonic(), self._report_early)
+            delay = overdue_at - time.monotonic()
+            self._early_report = asyncio.get_running_loop().call_later(delay, self._report_early)
         self._instance.remember(self._wire, state)
-        try:
-            for turn in self._wire.turns:
-                if self._job.cancelled.is_set():
-                    return
-                outcome = await self._outcome(turn, state)
-                self._result.turns.append(outcome)
-                deletes = outcome.deletes_state or outcome.deletes_actor
-                state = self._type.initial_state if deletes else outcome.state_json or state
-                # The passivation hook must not see the state of a turn that the node has given up.
-                if not self._job.cancelled.is_set():
-                    self._instance.remember(self._wire, state)
-                size += outcome.ByteSize()
-                overdue = self._overdue or time.monotonic() >= overdue_at
-                leaves = outcome.passivate or outcome.deletes_actor
-                if overdue or size >= _ENOUGH_RESULT_BYTES or leaves or (outcome.code and turn.message_id):
-                    break
-            self._complete = True
-        finally:
-            if timer:
-                timer.cancel()
+        for turn in self._wire.turns:
+            if self._job.cancelled.is_set():
+                return
+            outcome = await self._outcome(turn, state)
+            self._result.turns.append(outcome)
+            deletes = outcome.deletes_state or outcome.deletes_actor
+            state = self._type.initial_state if deletes else outcome.state_json or state
+            # The passivation hook must not see the state of a turn that the node has given up.
+            if not self._job.cancelled.is_set():
+                self._instance.remember(self._wire, state)
+            size += outcome.ByteSize()
+            overdue = self._overdue or time.monotonic() >= overdue_at
+            leaves = outcome.passivate or outcome.deletes_actor
+            if overdue or size >= _ENOUGH_RESULT_BYTES or leaves or (outcome.code and turn.message_id):
+                break
+        self._complete = True
 
     def _report_early(self) -> None:
+        """Even without a finished turn, or after being abandoned, this tells the node which turn is running."""
+        if self._complete:
+            return
         self._overdue = self._result.more = True
         self._session.stream.send(pb.HostRequest(results=[self._result]))
         self._result = pb.InvocationResult(id=self._wire.id)
@@ -169,20 +178,24 @@ class _Invocation:
         return self._type.normalize_state(stored)
 
     async def _outcome(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
-        self._asks = Asks(self._session.asker)
+        self.message_id, self._asks = turn.message_id, Asks(self._session.asker)
         try:
             return await self._turn(turn, state)
         except Exception as error:
-            code, text = describe(error, f"the method {turn.method!r} of {self._wire.actor!r}")
-            return pb.InvocationResult.Turn(
-                code=code,
-                error=text,
-                retry_after_ms=to_millis(error.delay) if isinstance(error, RetryLaterError) else 0,
-                no_retry=isinstance(error, DoNotRetryError),
-                undecodable=isinstance(error, _UndecodableError),
-            )
+            return self._failure(turn, error, invalid_result=isinstance(error, InvalidEffectError))
         finally:
             self._asks.end()
+
+    def _failure(self, turn: pb.Invocation.Turn, error: Exception, *, invalid_result: bool) -> pb.InvocationResult.Turn:
+        code, text = describe(error, f"the method {turn.method!r} of {self._wire.actor!r}")
+        return pb.InvocationResult.Turn(
+            code=code,
+            error=text,
+            retry_after_ms=to_millis(error.delay) if isinstance(error, RetryLaterError) else 0,
+            no_retry=isinstance(error, DoNotRetryError),
+            undecodable=isinstance(error, _UndecodableError),
+            invalid_result=invalid_result,
+        )
 
     async def _turn(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
         method = self._type.methods.get(turn.method)
@@ -202,15 +215,23 @@ class _Invocation:
                 # The thread of an abandoned method may still be running it.
                 context._returned = not context.cancelled
 
+        try:
+            outcome = self._encode_result(turn.method, context, state, reply)
+        except Exception as error:
+            return self._failure(turn, error, invalid_result=True)
+        self._check_accepted(outcome)
+        return outcome
+
+    def _encode_result(self, name: str, context: Context, state: str, reply: Any) -> pb.InvocationResult.Turn:
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state
         if not outcome.deletes_actor and (new_state := self._type.encode_state(context.state, unchanged)) != unchanged:
             outcome.state_json, outcome.deletes_state = new_state, False
-        self._check_effects(turn.method, method, outcome)
+        self._check_effects(name, self._type.methods[name], outcome)
         if reply is not None:
             outcome.reply_json = to_message(reply, "reply")
         if outcome.ByteSize() > _MAX_TURN_BYTES:
-            raise OutOfRangeError(f"the reply and the effects of {turn.method!r} exceed 1.5 MiB")
+            raise OutOfRangeError(f"the reply and the effects of {name!r} exceed 1.5 MiB")
         return outcome
 
     def _context(self, turn: pb.Invocation.Turn, state: str) -> Context:
@@ -236,6 +257,8 @@ class _Invocation:
         if (method.read_only and (stores or effects.tells)) or (stores and not self._type.declaration.durable):
             cause = "it is read-only" if method.read_only else "its type is declared without state="
             raise FailedPreconditionError(f"{name!r} cannot change state, send or set reminders: {cause}")
+
+    def _check_accepted(self, effects: pb.InvocationResult.Turn) -> None:
         if not self._session.accepts_requests and (
             effects.tells or effects.passivate or any(each.reply_method for each in effects.sends)
         ):
@@ -247,7 +270,7 @@ class _Invocation:
 
 
 class Host:
-    """Keeps the instances of each stream, and tells the newest how many handlers earlier ones are still running."""
+    """Keeps the instances of each stream, and tells each which handlers earlier ones are still running."""
 
     def __init__(
         self, worker: Worker, asker: Asker, name: str = "", concurrency: int | None = None, threads: int | None = None
@@ -266,11 +289,18 @@ class Host:
         self.request = pb.HostRequest(
             open=pb.HostRequest.Open(types=declarations, client=name or process_name(), concurrency=concurrency)
         )
-        self._running = 0
-        # The newest stream, its invocations, and the `leftover` that it was last sent.
-        self._stream: HostStream | None = None
-        self._invocations: set[_Invocation] = set()
-        self._reported: int | None = None
+        # The open streams, with the newest last, and the invocations of all streams.
+        self._sessions: list[_Session] = []
+        self._running: set[_Invocation] = set()
+        # Those that `request` names.
+        self._announced: dict[_Invocation, str] = {}
+
+    def prepare_request(self) -> None:
+        """For the next stream, all invocations are left over."""
+        named = (each for each in self._running if each.message_id)
+        self._announced = {each: each.message_id for each in itertools.islice(named, _MAX_CONCURRENCY)}
+        self.request.leftover = len(self._running)
+        self.request.leftover_messages[:] = self._announced.values()
 
     def close(self) -> None:
         self._handlers.close()
@@ -278,11 +308,11 @@ class Host:
 
     async def consume(self, stream: HostStream) -> None:
         instances: dict[int, Instance] = {}
-        invocations: set[_Invocation] = set()
-        session = _Session(stream, self._asker, self._handlers, self.passivations)
-        self._stream, self._invocations, self._reported = stream, invocations, None
-        # The number may have changed while the stream was being opened.
-        self._count(0)
+        leftover = self.request.leftover
+        session = _Session(stream, self._asker, self._handlers, self.passivations, leftover, self._announced)
+        self._sessions.append(session)
+        # Some may have ended while the stream was being opened.
+        self._report_leftover(self._announced.keys() - self._running)
         try:
             async for response in stream:
                 session.accepts_partial_results |= response.accepts_partial_results
@@ -298,30 +328,32 @@ class Host:
                         self.passivations.drop(instance)
                     if instance is None or instance.dropped:
                         instance = instances[wire.instance] = Instance(self._types[wire.actor.partition(":")[0]])
-                    self._start(_Invocation(wire, instance, session), instance, invocations)
+                    self._start(_Invocation(wire, instance, session), instance, session)
         finally:
+            self._sessions.remove(session)
             for instance in instances.values():
                 self.passivations.drop(instance)
 
-    def _start(self, invocation: _Invocation, instance: Instance, invocations: set[_Invocation]) -> None:
+    def _start(self, invocation: _Invocation, instance: Instance, session: _Session) -> None:
         def ended() -> None:
-            invocations.remove(invocation)
-            self._count(-1)
+            self._running.remove(invocation)
+            session.running -= 1
+            self._report_leftover([invocation])
             if instance.dropped:
                 self.passivations.drop(instance)
 
-        invocations.add(invocation)
-        self._count(1)
+        self._running.add(invocation)
+        session.running += 1
+        self._report_leftover()
         invocation.start(ended)
 
-    def _count(self, change: int) -> None:
-        self._running += change
-        # For the next stream, all are left over.
-        self.request.leftover = self._running
-        leftover = self._running - len(self._invocations)
-        if self._stream and leftover != self._reported:
-            self._reported = leftover
-            self._stream.send(pb.HostRequest(leftover=leftover))
+    def _report_leftover(self, ended: Collection[_Invocation] = ()) -> None:
+        for session in self._sessions:
+            messages = [session.leftover_messages.pop(each) for each in ended if each in session.leftover_messages]
+            leftover = len(self._running) - session.running
+            if messages or (leftover != session.leftover and session is self._sessions[-1]):
+                session.leftover = leftover
+                session.stream.send(pb.HostRequest(leftover=leftover, ended_messages=messages))
 
 
 def asker_of(connection: Connection) -> Asker:
@@ -331,4 +363,5 @@ def asker_of(connection: Connection) -> Asker:
 async def serve(connection: Connection, host: Host, timeout: Duration | None) -> AsyncService:
     if any(each.inbox_capacity for each in host.request.open.types):
         timeout = await connection.require_version(JOBS_VERSION, "inbox_capacity", timeout)
-    return await start(connection, _HOST, host.request, host.consume, timeout, host.close, host.passivations.finished)
+    finish = host.passivations.finished
+    return await start(connection, _HOST, host.request, host.consume, timeout, host.close, finish, host.prepare_request)

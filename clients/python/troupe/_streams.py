@@ -174,11 +174,14 @@ class AsyncService(Background):
         consume: Callable[[Stream[R]], Awaitable[None]],
         timeout: Duration | None,
         finish: Callable[[], Awaitable[None]] | None = None,
+        prepare: Callable[[], None] = lambda: None,
     ) -> None:
-        """`consume` is called with each stream, and may change `request` for the next. `finish` follows the last.
+        """`prepare` is called before each stream, and `consume` with it. Both may change `request`.
 
-        A worker, whose request has a `drain` field, consumes its old streams too while they drain.
+        `finish` follows the last stream. A worker, whose request has a `drain` field, consumes its old streams too
+        while they drain.
         """
+        self._prepare = prepare
         self._finish = finish
         self._rpc: Rpc[Any] = rpc
         self._request = request
@@ -348,6 +351,7 @@ class AsyncService(Background):
         # The files may have changed while it was connecting.
         identity = credentials.identity if link.pem == credentials.pem else None
         try:
+            self._prepare()
             with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
                 opening = stream.establish(deadline - time.monotonic())
                 await self._connection.while_serving(node, _OPENING_TIME, opening)
@@ -386,9 +390,10 @@ async def start(
     timeout: Duration | None,
     on_end: Callable[[], None] = lambda: None,
     finish: Callable[[], Awaitable[None]] | None = None,
+    prepare: Callable[[], None] = lambda: None,
 ) -> AsyncService:
     """Returns once the first stream is established."""
-    service = AsyncService(connection, rpc, request, consume, timeout, finish)
+    service = AsyncService(connection, rpc, request, consume, timeout, finish, prepare)
     service._task.add_done_callback(lambda _: on_end())
     return await service._started()
 

@@ -111,7 +111,7 @@ export interface DurableContext<State, Names extends string = string> extends Ac
     options: RequestOptions<ReplyTo<Given, Names, never, Context>, Context>,
   ): void;
 
-  /** Replaces the reminder of the same name. */
+  /** Replaces the reminder of the same name. Setting a cron reminder exactly as it is changes nothing. */
   remind<Argument>(
     name: string,
     schedule: Schedule,
@@ -138,7 +138,8 @@ export interface JobContext<State, Names extends string = string> extends Durabl
   readonly attempt: number;
   /**
    * Makes the turn's commit remove the actor's state, reminders and dead letters, also those that the turn sets. Its
-   * reply and messages are delivered. Messages that still wait meet a fresh actor.
+   * reply and messages are delivered. Messages that still wait meet a fresh actor, but the outcomes of its requests so
+   * far are dropped.
    */
   deleteActor(): void;
 }

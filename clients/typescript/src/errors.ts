@@ -99,6 +99,18 @@ export class UndecodableError extends TroupeError {
   }
 }
 
+/** A turn's reply, state or effects cannot be committed, and another attempt is unlikely to change that. */
+class InvalidResultError extends TroupeError {}
+
+/** Runs a step that encodes or checks what a handler has produced. */
+export function checkingResult<T>(step: () => T): T {
+  try {
+    return step();
+  } catch (error) {
+    throw error instanceof TroupeError ? new InvalidResultError(error.code, error.message) : error;
+  }
+}
+
 export function invalid(message: string): never {
   throw new TroupeError("INVALID_ARGUMENT", message);
 }
@@ -140,6 +152,7 @@ interface HandlerFailure {
   retryAfterMs?: number;
   noRetry?: boolean;
   undecodable?: boolean;
+  invalidResult?: boolean;
 }
 
 /** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
@@ -154,6 +167,7 @@ export function handlerFailure(thrown: unknown): HandlerFailure {
     }
     if (thrown instanceof DoNotRetryError) return { ...failure(codeNamed(thrown.code)), noRetry: true };
     if (thrown instanceof UndecodableError) return { ...failure(thrown.code), undecodable: true };
+    if (thrown instanceof InvalidResultError) return { ...failure(thrown.code), invalidResult: true };
     if (thrown instanceof TroupeError && CODES.includes(thrown.code)) return failure(thrown.code);
   } catch {
     // Even `instanceof` throws for a revoked proxy.

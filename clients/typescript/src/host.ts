@@ -41,8 +41,9 @@ interface Session {
   instances: Map<bigint, Hosted>;
   /** Its invocations that run or wait. */
   unfinished: number;
-  /** What the node knows of the invocations of other streams. */
+  /** What the node knows of the invocations of other streams: their number, and the run of each message. */
   leftover: number;
+  leftoverMessages: Map<string, Run | undefined>;
   draining: boolean;
 }
 
@@ -72,6 +73,12 @@ class Dispatcher {
     return this.running.size + this.waiting.size;
   }
 
+  /** The same invocations, by the IDs of their messages. */
+  runsByMessage(): Map<string, Run> {
+    const named = [...this.running, ...this.waiting.keys()].filter(({ messageId }) => messageId !== "");
+    return new Map(named.slice(0, MAX_CONCURRENCY).map((run) => [run.messageId, run]));
+  }
+
   receive(link: Session["link"], response: HostResponse): void {
     const { opened, acceptsPartialResults, acceptsRequests, acceptsJobOptions, passivated, invocations } = response;
     if (opened) this.open(link, acceptsPartialResults);
@@ -92,9 +99,12 @@ class Dispatcher {
 
   private open(link: Session["link"], acceptsPartialResults: boolean): void {
     const instances: Session["instances"] = new Map();
-    const { leftover = 0 } = link.firstRequest;
+    const { leftover = 0, leftoverMessages = [] } = link.firstRequest;
+    // Some may have ended while the stream was being opened.
+    const runs = this.runsByMessage();
+    const known = { leftover, leftoverMessages: new Map(leftoverMessages.map((id) => [id, runs.get(id)])) };
     const host = { ...this.host, acceptsRequests: false, acceptsJobOptions: false };
-    this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, leftover, draining: false });
+    this.sessions.set(link, { link, acceptsPartialResults, host, instances, unfinished: 0, ...known, draining: false });
     onAbort(link.signal, () => {
       this.sessions.delete(link);
       const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
@@ -181,10 +191,21 @@ class Dispatcher {
   private reportLeftover(): void {
     for (const session of this.sessions.values()) {
       const leftover = this.unfinished - session.unfinished;
-      if (session.draining || leftover === session.leftover) continue;
+      const endedMessages = this.takeEnded(session.leftoverMessages);
+      if (endedMessages.length === 0 && (session.draining || leftover === session.leftover)) continue;
       session.leftover = leftover;
-      session.link.send({ leftover });
+      session.link.send({ leftover, endedMessages });
     }
+  }
+
+  private takeEnded(messages: Session["leftoverMessages"]): string[] {
+    const ended = [];
+    for (const [id, run] of messages) {
+      if (run && (this.running.has(run) || this.waiting.has(run))) continue;
+      messages.delete(id);
+      ended.push(id);
+    }
+    return ended;
   }
 }
 
@@ -206,7 +227,7 @@ export async function host(
   const dispatcher = new Dispatcher(types, concurrency, { clientFor, log, awaitPassivation }, hooks, onError);
   const spec = {
     method: HostService.method.host,
-    request: () => ({ open, leftover: dispatcher.unfinished }),
+    request: () => ({ open, leftover: dispatcher.unfinished, leftoverMessages: [...dispatcher.runsByMessage().keys()] }),
     isOpen: (response: HostResponse) => response.opened,
     logAs: `the host of ${types.map(({ name }) => name).join(", ")}`,
   };

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { JOBS_VERSION, needsVersion } from "./cluster-version.js";
-import { handlerFailure, invalid, TroupeError } from "./errors.js";
+import { checkingResult, handlerFailure, invalid, TroupeError } from "./errors.js";
 import {
   type Invocation,
   type Invocation_Turn,
@@ -101,6 +101,11 @@ export class Run {
     this.turn?.abandon();
   }
 
+  /** That of the turn which is running, or is about to. */
+  get messageId(): string {
+    return (this.turn ?? this.invocation.turns[0])?.messageId ?? "";
+  }
+
   get asking(): boolean {
     return this.turn?.asking ?? false;
   }
@@ -125,8 +130,8 @@ export class Run {
     let size = 0;
     const timeUp = () => {
       this.lastStart = 0;
-      // Even without a finished turn, this tells the node which one is running.
-      if (!this.abandoned) sendEarly?.({ id, turns: turns.splice(0), more: true });
+      // Even without a finished turn, or after being abandoned, this tells the node which one is running.
+      sendEarly?.({ id, turns: turns.splice(0), more: true });
     };
     const cancelTimer = sendEarly && invocation.turns.length > 1 ? after(ENOUGH_MS, timeUp) : undefined;
     for (const message of invocation.turns) {
@@ -134,7 +139,7 @@ export class Run {
         if (type.onActivate && !instance.active) await this.activate(message);
         instance.active = true;
         const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
-        size += sizeOf(result);
+        size += checkingResult(() => sizeOf(result));
         this.keepState(result);
         turns.push(result);
         if (result.passivate || result.deletesActor) break;
@@ -185,7 +190,7 @@ export class Run {
   private async runHandler({ method }: Invocation_Turn, turn: Turn) {
     const replyJson = await turn.run();
     const { tells, sends, passivates, deletesActor } = turn;
-    if (tells.length > 0 || deletesActor) checkMayHaveEffects(this.type, method);
+    if (tells.length > 0 || deletesActor) checkingResult(() => checkMayHaveEffects(this.type, method));
     if (passivates || tells.length > 0 || sends.some((send) => send.replyMethod)) {
       checkAccepted(this.host, "a turn with request, tell or passivate");
     }
@@ -209,7 +214,8 @@ export class Run {
   private async runDurable(message: Invocation_Turn): Promise<TurnResult> {
     const before = this.durableState();
     const turn = this.newTurn(message, fromJson(before, "state"));
-    return { ...(await this.runHandler(message, turn)), ...effectsOf(this.type, message.method, turn, before) };
+    const result = await this.runHandler(message, turn);
+    return { ...result, ...checkingResult(() => effectsOf(this.type, message.method, turn, before)) };
   }
 
   private durableState(): string {

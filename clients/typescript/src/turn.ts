@@ -6,7 +6,7 @@ import type { ActorType } from "./actor-type.js";
 import { type CallChain, withChain } from "./call-chain.js";
 import type { Client } from "./client.js";
 import { needsVersion } from "./cluster-version.js";
-import { codeNamed, invalid, TroupeError, UndecodableError } from "./errors.js";
+import { checkingResult, codeNamed, invalid, TroupeError, UndecodableError } from "./errors.js";
 import type {
   Invocation,
   Invocation_Turn,
@@ -35,6 +35,8 @@ export interface Host {
 const MAX_REQUEST_TIMEOUT_MS = 365 * 86_400_000;
 
 const nameOf = (method: string | OwnMethod<never>) => (typeof method === "object" ? method.name : method);
+
+const resultJson = (value: unknown, name: string) => checkingResult(() => toJson(value, name));
 
 export const idOf = (actor: string) => actor.slice(actor.indexOf(":") + 1);
 
@@ -138,7 +140,7 @@ export class Turn implements JobContext<unknown> {
     try {
       const argument = await argumentOf(this.type, this.message);
       this.signal.throwIfAborted();
-      return toJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
+      return resultJson(await withChain(this.chain, () => handler(this, argument as never)), "reply");
     } finally {
       this.returned = true;
       this.chain.actors = [];
@@ -148,7 +150,7 @@ export class Turn implements JobContext<unknown> {
 
   send(actor: string, method: string, argument?: unknown): void {
     if (this.isLate("send")) return;
-    this.sends.push({ actor, method, json: toJson(argument, "argument") });
+    this.sends.push({ actor, method, json: resultJson(argument, "argument") });
   }
 
   request(actor: string, method: string, argument: unknown, options?: RequestOptions<string | OwnMethod<never>>): void {
@@ -158,14 +160,14 @@ export class Turn implements JobContext<unknown> {
     if (!options?.replyTo) invalid("a request needs the option replyTo; use send if no reply is needed");
     const replyMethod = nameOf(options.replyTo);
     if (!replies.includes(replyMethod)) invalid(`replyTo is ${replyMethod}; add it to the replies of ${name}`);
-    const contextJson = toJson(options.context, "context");
+    const contextJson = resultJson(options.context, "context");
     const timeoutMs = BigInt(inRange("timeoutMs", options.timeoutMs, 1, MAX_REQUEST_TIMEOUT_MS) ?? 0);
-    this.sends.push({ actor, method, json: toJson(argument, "argument"), replyMethod, contextJson, timeoutMs });
+    this.sends.push({ actor, method, json: resultJson(argument, "argument"), replyMethod, contextJson, timeoutMs });
   }
 
   tell(actor: string, method: string, argument?: unknown): void {
     if (this.isLate("tell")) return;
-    this.tells.push({ actor, method, json: toJson(argument, "argument") });
+    this.tells.push({ actor, method, json: resultJson(argument, "argument") });
   }
 
   // A handler that starts several asks awaits them one by one, or not at all once the first has failed.
@@ -200,7 +202,7 @@ export class Turn implements JobContext<unknown> {
   remind(name: string, schedule: Schedule, method: string | OwnMethod<never>, argument?: unknown): void {
     if (this.isLate("remind")) return;
     if (!nameOf(method)) invalid("a reminder needs a method; use cancelReminder to remove one");
-    const json = toJson(argument, "argument");
+    const json = resultJson(argument, "argument");
     this.reminders.push({ name, method: nameOf(method), json, ...encodeSchedule(schedule, this.timeMs) });
   }
 

@@ -3,6 +3,7 @@ package troupetest_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -120,5 +121,102 @@ func TestInboxCapacity(t *testing.T) {
 			f.equal(errorOf(accounts.run.Tell(f.Context(), f.Client(), "a", "wait")).Reason, reason)
 		}
 		f.expect(1, "account:a", "add", 1)
+	})
+}
+
+func TestDeletionDropsEarlierOutcomes(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		request := func(turn *turn, context string) { turn.Request("account:b", "add", 1, "replied", context) }
+		var answered atomic.Bool
+		f.hostBoth(scripts{
+			"request": effect(func(turn *turn) { request(turn, "c") }),
+			"delete": func(_ context.Context, turn *turn) error {
+				if !answered.Load() {
+					return troupe.RetryLater(time.Millisecond, nil)
+				}
+				request(turn, "open")
+				turn.DeleteActor()
+				return nil
+			},
+		})
+		f.equal(accounts.run.Tell(f.Context(), f.Client(), "a", "delete"), nil)
+		f.expect(0, "account:a", "run", "request")
+		f.advanceUntil(func() bool { return f.state("b").Balance == 1 })
+		answered.Store(true)
+		f.advanceUntil(func() bool { return f.state("b").Balance == 2 })
+		f.expect(0, "account:a", "run", "request")
+		f.equal(f.state("a"), account{3, []string{"c account:b OK"}})
+	})
+}
+
+func TestReplayedTicksOutlastTheirReminder(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		var runs atomic.Int32
+		f.hostBoth(scripts{
+			"set": effect(func(turn *turn) { turn.RemindAt("bill", turn.Now, "run", "bill") }),
+			"bill": func(_ context.Context, turn *turn) error {
+				switch runs.Add(1) {
+				case 1, 2, 3:
+					return troupe.DoNotRetry(errors.New("broken"))
+				case 4:
+					turn.RemindAt("bill", turn.Now.Add(time.Hour), "run", "bill")
+				default:
+					turn.DeleteActor()
+				}
+				return nil
+			},
+		})
+		for i := range 3 {
+			f.expect(0, "account:a", "run", "set")
+			f.advanceUntil(func() bool { return len(f.DeadLetters("account:a")) > i })
+		}
+		f.equal(f.Replay("account:a"), 3)
+		f.advanceUntil(func() bool { return runs.Load() == 6 })
+	})
+}
+
+func TestInvalidResultHasFiveAttempts(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		var runs atomic.Int32
+		invalid := scripts{
+			"state":    effect(func(turn *turn) { runs.Add(1); turn.State.Notes = []string{"\xff"} }),
+			"large":    effect(func(turn *turn) { runs.Add(1); turn.State.Notes = []string{strings.Repeat("x", 1<<20)} }),
+			"send":     effect(func(turn *turn) { runs.Add(1); turn.Send("account:b", "add", func() {}) }),
+			"reminder": effect(func(turn *turn) { runs.Add(1); turn.RemindAt("r", turn.Now, "missing", nil) }),
+		}
+		actorType := newType("account", invalid)
+		actorType.Retry = troupe.RetryPolicy{MaxAttempts: 9, InitialBackoff: 10 * time.Millisecond, Multiplier: 1}
+		f.Host(actorType)
+		for name := range invalid {
+			f.equal(accounts.run.Tell(f.Context(), f.Client(), name, name), nil)
+			f.advanceUntil(func() bool { return len(f.DeadLetters("account:"+name)) == 1 })
+			f.equal([]any{name, runs.Swap(0)}, []any{name, int32(5)})
+		}
+	})
+}
+
+func TestHungMessageRunsOnce(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		var runs atomic.Int32
+		hung, release := context.WithCancel(f.Context())
+		defer release()
+		actorType := newType("account", scripts{"hang": effect(func(*turn) { runs.Add(1); <-hung.Done() })})
+		actorType.TurnTimeout = 500 * time.Millisecond
+		f.Host(actorType)
+		f.equal(accounts.run.Tell(f.Context(), f.Client(), "a", "hang"), nil)
+		f.advanceUntil(func() bool { return len(f.DeadLetters("account:a")) == 1 })
+		f.equal(runs.Load(), int32(1))
+		time.AfterFunc(100*time.Millisecond, release)
+		f.Replay("account:a")
+		f.advanceUntil(func() bool { return runs.Load() == 2 })
+	})
+}
+
+func TestKeyDoesNotKeepTheRefusalOfAnArgument(t *testing.T) {
+	atBothLevels(t, func(f fixture) {
+		f.hostBoth(nil)
+		key := troupe.WithIdempotencyKey("k")
+		f.expectError(codes.InvalidArgument, "APPLICATION", "account:a", "add", "one", key)
+		f.expect(1, "account:a", "add", 1, key)
 	})
 }

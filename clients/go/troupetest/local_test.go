@@ -29,6 +29,27 @@ func TestClockStopsAtEachTick(t *testing.T) {
 	}
 }
 
+func TestOnlyAnUnchangedCronScheduleKeepsItsWaitingTick(t *testing.T) {
+	for zone, ticks := range map[string]int{"": 1, "UTC": 1, "Asia/Tokyo": 0} {
+		f := fixture{t, troupetest.InProcess(t)}
+		f.hostBoth(scripts{
+			"set":   effect(func(turn *turn) { accounts.run.RemindCron(turn, "r", "@hourly", "", "tick") }),
+			"again": effect(func(turn *turn) { accounts.run.RemindCron(turn, "r", "@hourly", zone, "tick") }),
+			"tick": func(_ context.Context, turn *turn) error {
+				if turn.State.Balance++; turn.Now.UTC().Minute() == 0 {
+					return troupe.RetryLater(time.Minute, nil)
+				}
+				return nil
+			},
+		})
+		f.expect(0, "account:a", "run", "set")
+		f.Advance(f.Reminders("account:a")[0].Due.Sub(f.Now()))
+		f.expect(0, "account:a", "run", "again")
+		f.Advance(time.Minute)
+		f.equal(f.state("a").Balance, ticks)
+	}
+}
+
 func TestDefaultPolicyTriesFiveTimes(t *testing.T) {
 	attempts := make(chan time.Time, 100)
 	failing := newType("account", scripts{"fail": func(_ context.Context, turn *turn) error {

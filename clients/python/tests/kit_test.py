@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 import time
 import unittest
 from unittest import mock
@@ -257,6 +258,65 @@ class Scenarios:
         self.assertEqual((self.kit.state("box:a"), self.kit.state("box:b")), ({"n": 0}, {"n": 1}))
         self.assertEqual((self.kit.reminders("box:a"), self.kit.dead_letters("box:a")), ([], []))
         self.assert_fails("FAILED_PRECONDITION", "APPLICATION", self.do, lambda ctx: ctx.delete_actor(), "cell:a")
+
+    def test_a_deletion_drops_the_outcomes_of_earlier_requests(self):
+        def request(ctx, context):
+            ctx.request("box:b", "add", 1, reply_to="replied", context=context)
+
+        def delete_once_answered(ctx):
+            if not ctx.ask("box:b", "get"):
+                raise troupe.RetryLaterError(0.1)
+            request(ctx, "open")
+            ctx.delete_actor()
+
+        self.do(lambda ctx: ctx.send(ctx.actor, "do", self.turn(delete_once_answered)) or request(ctx, "queued"))
+        self.kit.advance_until(lambda: self.kit.state("box:b") == {"n": 2})
+        self.do(lambda ctx: request(ctx, "new"))
+        self.assertEqual(self.events, [("box:b", troupe.Outcome("new", 3))])
+
+    def test_replayed_ticks_run_whatever_happens_to_their_reminder(self):
+        def bill(ctx):
+            if not repaired:
+                raise troupe.DoNotRetryError("broken")
+            self.events.append(ctx.reminder)
+            changes.pop()(ctx)
+
+        repaired = False
+        changes = [troupe.Context.delete_actor] * 2 + [lambda ctx: ctx.remind("bill", "add", 1, after=86400)]
+        for count in (1, 2, 3):
+            self.do(lambda ctx: ctx.remind("bill", "do", self.turn(bill), after=0))
+            self.kit.advance_until(lambda count=count: len(self.kit.dead_letters("box:a")) == count)
+        repaired = True
+        self.assertEqual(self.kit.replay("box:a"), 3)
+        self.assertEqual(self.events, ["bill"] * 3)
+
+    def test_a_result_that_cannot_be_committed_has_five_attempts(self):
+        retry = troupe.RetryPolicy(max_attempts=9, initial_backoff=0.01, multiplier=1)
+        self.kit.host(self.worker(retry=retry))
+        for actor, result in (
+            ("box:reply", lambda ctx: object()),
+            ("box:state", lambda ctx: ctx.state.update(n="x" * (1 << 20))),
+            ("box:send", lambda ctx: ctx.send("box:b", "add", object())),
+            ("box:reminder", lambda ctx: ctx.remind("r", "missing", after=1)),
+        ):
+            self.kit.tell(actor, "do", self.turn(lambda ctx, end=result: self.events.append(ctx.actor) or end(ctx)))
+            self.kit.advance_until(lambda actor=actor: self.kit.dead_letters(actor))
+            self.assertEqual(self.events.count(actor), 5, actor)
+
+    def test_a_hung_message_runs_once_and_becomes_a_dead_letter(self):
+        released = threading.Event()
+        self.addCleanup(released.set)
+        self.kit.host(self.worker(turn_timeout=0.5))
+        self.kit.tell("box:a", "do", self.turn(lambda ctx: self.events.append(ctx.attempt) or released.wait()))
+        self.kit.advance_until(lambda: self.kit.dead_letters("box:a"))
+        self.assertEqual(self.events, [1])
+        released.set()
+        self.kit.replay("box:a")
+        self.kit.advance_until(lambda: len(self.events) == 2)
+
+    def test_an_idempotency_key_does_not_keep_the_refusal_of_an_argument(self):
+        self.assert_fails("INVALID_ARGUMENT", "APPLICATION", self.kit.ask, "box:a", "add", idempotency_key="k")
+        self.assertEqual(self.kit.ask("box:a", "add", 1, idempotency_key="k"), 1)
 
     def test_a_request_that_times_out_has_one_outcome(self):
         def late(ctx):
@@ -535,6 +595,16 @@ class LocalTest(Scenarios, unittest.TestCase):
         self.kit.tell("box:b", "do", self.failing(*[troupe.InvalidArgumentError("the handler's own")] * 9))
         self.kit.advance(8.5)
         self.assertEqual([len(self.kit.dead_letters(actor)) for actor in ("box:a", "box:b")], [1, 0])
+
+    @needs_cronsim
+    def test_only_an_unchanged_cron_schedule_keeps_its_waiting_tick(self):
+        for actor, zone, ticks in (("box:a", "UTC", 1), ("box:b", "Asia/Tokyo", 0)):
+            tick = self.failing(troupe.RetryLaterError(60))
+            self.do(lambda ctx, tick=tick: ctx.remind("r", "do", tick, cron="@hourly"), actor)
+            self.kit.advance(self.kit.reminders(actor)[0].due - self.kit.now)
+            self.do(lambda ctx, tick=tick, zone=zone: ctx.remind("r", "do", tick, cron="@hourly", zone=zone), actor)
+            self.kit.advance(60)
+            self.assertEqual(self.kit.state(actor), {"n": ticks})
 
     def test_ticks_that_cannot_run_are_merged(self):
         index = self.turn(lambda ctx: self.events.append(ctx.missed_ticks))

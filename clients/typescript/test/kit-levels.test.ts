@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import { connect, durableActor, type Schedule } from "../src/index.js";
+import { connect, durableActor, RetryLaterError, type Schedule } from "../src/index.js";
 import { parseCron } from "../src/testing/cron.js";
 import { startInProcess, startWithNode } from "../src/testing/index.js";
 import { until } from "./fake-socket.js";
@@ -54,6 +54,25 @@ test("the clock stops at each tick, and ticks are merged while there is no worke
   await kit.advance(day);
   assert.equal(String(await kit.state("clock:1")), String([day, 0, 2 * day, 0, 5 * day, 0, 6 * day, 2]));
   await assert.rejects(kit.advance(-1), { code: "INVALID_ARGUMENT" });
+});
+
+test("only an unchanged cron schedule keeps its waiting tick", async (t) => {
+  const type = durableActor({
+    name: "t",
+    state: () => 0,
+    methods: {
+      start: (context, zone?: string) => context.remind("r", { cron: "@hourly", zone }, "tick"),
+      tick: (context) => (context.timeMs > 3_600_000 ? ++context.state : Promise.reject(new RetryLaterError(1000))),
+    },
+  });
+  const kit = await startInProcess([type], { startMs: 0 });
+  t.after(() => kit.close());
+  for (const actor of ["t:1", "t:2"]) await kit.client.actor(actor).ask("start");
+  await kit.advance(3_600_000);
+  await kit.client.actor("t:1").ask("start", "UTC");
+  await kit.client.actor("t:2").ask("start", "Asia/Tokyo");
+  await kit.advance(1000);
+  assert.deepEqual([await kit.state("t:1"), await kit.state("t:2")], [1, undefined]);
 });
 
 test("by default, a message is tried five times in 8.5 s", async (t) => {

@@ -468,3 +468,76 @@ scenario("an inbox has its type's capacity", async ({ kit, definition }) => {
   for (let i = 0; i < 2; i++) await kit.client.actor(type, "1").tell("hold");
   await assert.rejects(kit.client.actor(type, "1").tell("hold"), { reason: "MAILBOX_FULL" });
 });
+
+scenario("a deletion drops the outcomes of earlier requests", async ({ kit, ask, seen, until, definition }) => {
+  const request = { to: "d:2", method: "add", argument: 1 };
+  let answered = false;
+  const close = (context: JobContext<State>) => {
+    if (!answered) throw new RetryLaterError(1);
+    definition.methods.request(context, { ...request, tag: "open" });
+    context.deleteActor();
+  };
+  await kit.deploy([durableActor({ ...definition, methods: { ...definition.methods, close } })]);
+  await kit.client.actor("d:1").tell("close");
+  await ask("d:1", "request", { ...request, tag: "queued" });
+  await until(async () => (await ask("d:2", "get")) === 1);
+  answered = true;
+  await until(async () => (await ask("d:2", "get")) === 2);
+  await ask("d:1", "request", { ...request, tag: "new" });
+  await until(() => seen.length > 0);
+  assert.deepEqual(seen, [["d:2", "new", 3]]);
+});
+
+scenario("replayed ticks run whatever happens to their reminder", async ({ kit, ask, until, definition }) => {
+  let runs = 0;
+  const bill = (context: JobContext<State>) => {
+    if (++runs <= 3) throw new DoNotRetryError("broken");
+    if (runs === 4) context.remind("r", { afterMs: 3_600_000 }, "bill");
+    else context.deleteActor();
+  };
+  await kit.deploy([durableActor({ ...definition, methods: { ...definition.methods, bill } })]);
+  for (const count of [1, 2, 3]) {
+    await ask("d:1", "remind", { when: { afterMs: 1 }, method: "bill" });
+    await until(async () => (await kit.deadLetters("d:1")).length === count);
+  }
+  assert.equal(await kit.client.actor("d:1").replayDeadLetters(), 3);
+  await until(() => runs === 6);
+});
+
+scenario("a result that cannot be committed has five attempts", async ({ kit, seen, until, definition }) => {
+  const results: Record<string, (context: JobContext<State>) => unknown> = {
+    reply: () => NaN,
+    state: ({ state }) => void (state.data = new Map()),
+    large: ({ state }) => void (state.data = "x".repeat(1 << 20)),
+    send: (context) => context.send("t:1", "run", NaN),
+    reminder: (context) => context.remind("r", { afterMs: 1 }, "missing"),
+  };
+  const run = (context: JobContext<State>) => seen.push(context.id) && results[context.id]?.(context);
+  const retry = { ...definition.retry, maxAttempts: 9 };
+  await kit.deploy([durableActor({ name: "t", state: definition.state, retry, methods: { run } })]);
+  for (const id of Object.keys(results)) {
+    await kit.client.actor(`t:${id}`).tell("run");
+    await until(async () => (await kit.deadLetters(`t:${id}`)).length > 0);
+    assert.equal(seen.splice(0).length, 5, id);
+  }
+});
+
+scenario("a hung message runs once, and becomes a dead letter", async ({ kit, until, definition }) => {
+  const runs: (() => void)[] = [];
+  const hang = () => new Promise<void>((resolve) => runs.push(resolve) > 1 && resolve());
+  const { state, retry } = definition;
+  await kit.deploy([durableActor({ name: "t", state, retry, turnTimeoutMs: 500, methods: { hang } })]);
+  await kit.client.actor("t:1").tell("hang");
+  await until(async () => (await kit.deadLetters("t:1")).length > 0);
+  assert.equal(runs.length, 1);
+  await kit.client.actor("t:1").replayDeadLetters();
+  runs[0]?.();
+  await until(() => runs.length === 2);
+});
+
+scenario("an idempotency key does not keep the refusal of an argument", async ({ kit, ask, d }) => {
+  await kit.deploy([{ ...d, decoders: { add: () => assert.fail("too new") } }]);
+  await assert.rejects(ask("d:1", "add", 1, { idempotencyKey: "k" }), { code: "INVALID_ARGUMENT" });
+  await kit.deploy([d]);
+  assert.equal(await ask("d:1", "add", 1, { idempotencyKey: "k" }), 1);
+});

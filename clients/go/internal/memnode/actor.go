@@ -94,6 +94,9 @@ type message struct {
 	reminder             string
 	missedTicks          uint64
 	traceparent          string
+	isOutcome            bool
+	// The reminder with which it is removed. A replayed tick has none.
+	tickOf string
 	// The workers that could not decode the argument in this attempt.
 	refusedBy []*worker
 	// For a request. Without a timeout, the deadline is zero.
@@ -198,15 +201,18 @@ func (a *actor) attemptOf(m *message) uint32 {
 	return 1
 }
 
-// erase keeps the messages that wait, except for the ticks of reminders.
+// erase keeps the messages that wait, except for the ticks of reminders and the outcomes of requests.
 func (a *actor) erase() {
-	a.state, a.schemaVersion, a.reminders, a.deadLetters = "", 0, nil, nil
-	for _, m := range slices.Clone(a.inbox) {
-		if m.reminder != "" {
-			a.removeTicks(m.reminder)
-		}
-	}
+	a.state, a.schemaVersion, a.reminders, a.deadLetters, a.requests = "", 0, nil, nil, nil
+	a.removeQueued(func(m *message) bool { return m.tickOf != "" || m.isOutcome })
 	a.passivate()
+}
+
+func (a *actor) removeQueued(matches func(*message) bool) {
+	if len(a.inbox) > 0 && matches(a.inbox[0]) {
+		a.popFront()
+	}
+	a.inbox = slices.DeleteFunc(a.inbox, matches)
 }
 
 // next gives the older of the first call and the first queued message. Calls pass an inbox that waits for a retry.

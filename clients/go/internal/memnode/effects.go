@@ -105,10 +105,7 @@ func (n *Node) applyEffects(t *turn, outcome *turnResult, reminders []*reminder)
 		a.state, a.schemaVersion = outcome.StateJson, cmp.Or(t.declared.SchemaVersion, 1)
 		clear(a.unreadable)
 	}
-	a.reminders = reminders
-	for _, change := range outcome.Reminders {
-		a.removeTicks(change.Name)
-	}
+	a.setReminders(reminders, outcome.Reminders)
 	messageFor := func(s *send) *message {
 		return &message{
 			method: s.Method, json: s.Json, sender: a.name, traceparent: t.message.traceparent,

@@ -76,6 +76,7 @@ func (s inspectService) ReplayDeadLetters(_ context.Context,
 	response := &actorv1.ReplayDeadLettersResponse{}
 	return response, s.with(request.Actor, func(a *actor) {
 		for _, letter := range a.deadLetters {
+			letter.message.tickOf = ""
 			s.node.deliver(a, letter.message)
 		}
 		response.Count, a.deadLetters = uint32(len(a.deadLetters)), nil

@@ -29,6 +29,9 @@ type reminder struct {
 func (n *Node) remindersAfter(t *turn, changes []*actorv1.InvocationResult_Reminder) ([]*reminder, *failure) {
 	reminders := slices.Clone(t.actor.reminders)
 	for _, change := range changes {
+		if slices.ContainsFunc(reminders, func(r *reminder) bool { return r.isSameCron(change) }) {
+			continue
+		}
 		reminders = slices.DeleteFunc(reminders, func(r *reminder) bool { return r.Name == change.Name })
 		if change.Name == "" || len(change.Name) > maxReminderName {
 			return nil, refusal(malformed, "invalid reminder %.100q: a name has 1 to %d bytes", change.Name, maxReminderName)
@@ -55,6 +58,11 @@ func (n *Node) remindersAfter(t *turn, changes []*actorv1.InvocationResult_Remin
 			t.actor.name, len(reminders), bytes, maxReminders, maxReminderBytes)
 	}
 	return reminders, nil
+}
+
+func (r *reminder) isSameCron(change *actorv1.InvocationResult_Reminder) bool {
+	return r.GetCron() != "" && r.GetCron() == change.GetCron() && r.Zone == cmp.Or(change.Zone, "UTC") &&
+		r.Name == change.Name && r.Method == change.Method && r.Json == change.Json
 }
 
 func (r *reminder) plan(now time.Time) error {
@@ -96,8 +104,8 @@ func (n *Node) fireReminders(a *actor) {
 			return false
 		}
 		r.unsent++
-		if r.next == nil || !slices.ContainsFunc(a.inbox, func(m *message) bool { return m.reminder == r.Name }) {
-			n.deliver(a, &message{method: r.Method, json: r.Json, reminder: r.Name, missedTicks: r.unsent - 1})
+		if r.next == nil || !slices.ContainsFunc(a.inbox, func(m *message) bool { return m.tickOf == r.Name }) {
+			n.deliver(a, &message{method: r.Method, json: r.Json, reminder: r.Name, tickOf: r.Name, missedTicks: r.unsent - 1})
 			r.unsent = 0
 		}
 		if r.next != nil {
@@ -107,9 +115,13 @@ func (n *Node) fireReminders(a *actor) {
 	})
 }
 
-func (a *actor) removeTicks(name string) {
-	if len(a.inbox) > 0 && a.inbox[0].reminder == name {
-		a.popFront()
+// setReminders also removes the waiting ticks of those that the changes have replaced or cancelled.
+func (a *actor) setReminders(reminders []*reminder, changes []*actorv1.InvocationResult_Reminder) {
+	for _, change := range changes {
+		isKept := func(r *reminder) bool { return r.Name == change.Name && slices.Contains(a.reminders, r) }
+		if !slices.ContainsFunc(reminders, isKept) {
+			a.removeQueued(func(m *message) bool { return m.tickOf == change.Name })
+		}
 	}
-	a.inbox = slices.DeleteFunc(a.inbox, func(m *message) bool { return m.reminder == name })
+	a.reminders = reminders
 }

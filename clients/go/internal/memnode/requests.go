@@ -29,6 +29,7 @@ func (n *Node) deliverOutcome(request *message, r result) {
 	text, _ := json.Marshal(outcome) // The SDK has encoded both parts.
 	n.deliver(sender, &message{
 		method: request.replyMethod, json: string(text), sender: request.target, traceparent: request.traceparent,
+		isOutcome: true,
 	})
 }
 

@@ -21,6 +21,8 @@ type turn struct {
 	method   *actorv1.HostRequest_Method
 	// It runs in real time, as the handler does.
 	timeout *time.Timer
+	// It has not been sent, because the worker is still in an abandoned run of its message.
+	held bool
 }
 
 func millis[N uint32 | uint64 | int64](ms N) time.Duration {
@@ -77,6 +79,9 @@ func (n *Node) invoke(w *worker, a *actor, m *message) {
 	n.running++
 	limit := cmp.Or(millis(declared.TurnTimeoutMs), defaultTurnTimeout)
 	t.timeout = time.AfterFunc(limit, func() { n.update(func() { n.timeOut(t, limit) }) })
+	if t.held = w.stillRuns(m); t.held {
+		return
+	}
 	w.send(&actorv1.HostResponse{Invocations: []*actorv1.Invocation{{
 		Id: t.id, Actor: a.name, Instance: a.instance, StateJson: a.state, SchemaVersion: a.schemaVersion,
 		Version: a.version, TimeMs: n.now.UnixMilli(),
@@ -98,10 +103,22 @@ func (n *Node) endTurn(t *turn) {
 
 func (n *Node) timeOut(t *turn, limit time.Duration) {
 	if a := t.actor; a.turn == t {
+		text := "an earlier run of this message is still going"
+		if !t.held {
+			text = fmt.Sprintf("the handler of %s has exceeded its time limit of %v", a.name, limit)
+			a.worker.abandoned[t.id] = t
+		}
 		n.endTurn(t)
 		a.passivate()
-		text := fmt.Sprintf("the handler of %s has exceeded its time limit of %v", a.name, limit)
 		n.fail(t, handlerFailure(codes.DeadlineExceeded, text), nil)
+	}
+}
+
+// endAbandoned lets a turn that was held for this one start afresh.
+func (n *Node) endAbandoned(w *worker, t *turn) {
+	delete(w.abandoned, t.id)
+	if next := t.actor.turn; next != nil && next.held && next.message.id == t.message.id {
+		n.endTurn(next)
 	}
 }
 
@@ -128,7 +145,7 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 		if !a.durable || f.reason == tooLarge {
 			f.delivery = actorv1.CallError_DELIVERED
 		}
-		n.fail(t, f, nil)
+		n.fail(t, f, &turnResult{InvalidResult: true})
 		return
 	}
 	r := result{reply: cmp.Or(outcome.ReplyJson, "null")}
@@ -140,7 +157,7 @@ func (n *Node) complete(t *turn, reported *actorv1.InvocationResult) {
 	n.applyEffects(t, outcome, reminders)
 }
 
-// fail ends a call, or decides when a queued message is tried again. reported is nil unless the worker failed the turn.
+// fail ends a call, or decides when a queued message is tried again. reported has the hints for that, or is nil.
 func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn) {
 	a, retryAfter := t.actor, millis(reported.GetRetryAfterMs())
 	t.message.refusedBy = nil
@@ -148,6 +165,8 @@ func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn
 		a.front.lacks = ""
 	}
 	switch front := &a.front; {
+	case !a.isFront(t.message) && reported.GetUndecodable(): // No handler has run, so the key stays unused.
+		n.answer(a, t.message, result{failure: f})
 	case !a.isFront(t.message):
 		n.finishCall(t, result{failure: f})
 	case retryAfter > 0:
@@ -158,7 +177,8 @@ func (n *Node) fail(t *turn, f *failure, reported *actorv1.InvocationResult_Turn
 		} else {
 			front.retryAt, front.lacks = n.now.Add(time.Second), f.text
 		}
-	case reported.GetNoRetry(), t.message.replyMethod != "" && !f.transient():
+	case reported.GetNoRetry(), t.message.replyMethod != "" && !f.transient(),
+		reported.GetInvalidResult() && front.failures+1 >= defaultAttempts:
 		n.giveUp(a, f)
 	case reported.GetUndecodable():
 		n.countFailure(a, f, nil)

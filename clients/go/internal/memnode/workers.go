@@ -18,6 +18,8 @@ type worker struct {
 	types    map[string]*actorv1.HostRequest_Type
 	turns    map[uint64]*turn
 	draining bool
+	// The turns that were late, until their handlers return.
+	abandoned map[uint64]*turn
 	// Responses are sent outside the node's lock. They are bounded, since an actor has one turn at a time.
 	unsent []*actorv1.HostResponse
 	wake   chan struct{}
@@ -31,6 +33,15 @@ func (w *worker) send(response *actorv1.HostResponse) {
 	}
 }
 
+func (w *worker) stillRuns(m *message) bool {
+	for _, t := range w.abandoned {
+		if t.message.id == m.id {
+			return true
+		}
+	}
+	return false
+}
+
 type hostService struct {
 	actorv1.UnimplementedHostServiceServer
 	node *Node
@@ -42,7 +53,10 @@ func (s hostService) Host(stream actorv1.HostService_HostServer) error {
 		return err
 	}
 	n := s.node
-	w := &worker{types: map[string]*actorv1.HostRequest_Type{}, turns: map[uint64]*turn{}, wake: make(chan struct{}, 1)}
+	w := &worker{
+		types: map[string]*actorv1.HostRequest_Type{}, turns: map[uint64]*turn{}, abandoned: map[uint64]*turn{},
+		wake: make(chan struct{}, 1),
+	}
 	if n.update(func() { err = n.attach(w, first.Open.GetTypes()) }); err != nil {
 		return err
 	}
@@ -129,6 +143,8 @@ func (n *Node) receive(w *worker, request *actorv1.HostRequest) {
 	for _, result := range request.Results {
 		if t := w.turns[result.Id]; t != nil {
 			n.complete(t, result)
+		} else if t := w.abandoned[result.Id]; t != nil {
+			n.endAbandoned(w, t)
 		}
 	}
 	if w.draining = w.draining || request.Drain; w.draining {

@@ -1,7 +1,6 @@
 """Stands in for the Host stream, so that the SDK's own code runs the turns of a LocalKit."""
 
 import asyncio
-import contextlib
 from collections.abc import AsyncIterator
 
 from .._host import Host
@@ -13,13 +12,14 @@ class Link:
         self._host = host
         self._responses: asyncio.Queue[pb.HostResponse | None] = asyncio.Queue()
         self._results: dict[int, asyncio.Future[pb.InvocationResult]] = {}
+        # By message ID: the results of handlers that were late, and are still running.
+        self._abandoned: dict[str, asyncio.Future[pb.InvocationResult]] = {}
         self._responses.put_nowait(pb.HostResponse(opened=True, accepts_requests=True, accepts_job_options=True))
         self._consumer = asyncio.create_task(host.consume(self))
 
     def send(self, request: pb.HostRequest) -> None:
         for result in request.results:
-            if (waiting := self._results.get(result.id)) and not waiting.done():
-                waiting.set_result(result)
+            self._results.pop(result.id).set_result(result)
 
     async def __aiter__(self) -> AsyncIterator[pb.HostResponse]:
         while response := await self._responses.get():
@@ -28,15 +28,22 @@ class Link:
 
     async def invoke(self, invocation: pb.Invocation, timeout: float) -> pb.InvocationResult | None:
         """Returns None if it is late."""
-        self._results[invocation.id] = asyncio.get_running_loop().create_future()
+        result: asyncio.Future[pb.InvocationResult] = asyncio.get_running_loop().create_future()
+        self._results[invocation.id] = result
         self._responses.put_nowait(pb.HostResponse(invocations=[invocation]))
-        try:
-            with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(timeout):
-                    return await self._results[invocation.id]
-            return None
-        finally:
-            del self._results[invocation.id]
+        await asyncio.wait([result], timeout=timeout)
+        if result.done():
+            return result.result()
+        message_id = invocation.turns[0].message_id
+        self._abandoned[message_id] = result
+        result.add_done_callback(lambda _: self._abandoned.pop(message_id, None))
+        return None
+
+    async def still_runs(self, message_id: str, timeout: float) -> bool:
+        """Waits for an abandoned run of the message, if there is one."""
+        if result := self._abandoned.get(message_id):
+            await asyncio.wait([result], timeout=timeout)
+        return message_id in self._abandoned
 
     def passivate(self, instance: int) -> None:
         self._responses.put_nowait(pb.HostResponse(passivated=[instance]))

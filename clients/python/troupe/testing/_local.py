@@ -156,13 +156,13 @@ class _LocalRuntime:
 
     async def dead_letters(self, actor: str) -> list[DeadLetter]:
         letters = self._actor(actor).dead_letters
-        return [DeadLetter(turn.method, parse(turn.json), turn.sender, error) for turn, error in letters]
+        return [DeadLetter(each.turn.method, parse(each.turn.json), each.turn.sender, error) for each, error in letters]
 
     async def replay(self, actor: str) -> int:
         stored = self._actor(actor)
         letters, stored.dead_letters = stored.dead_letters, []
-        for turn, _ in letters:
-            self._enqueue(stored, turn)
+        for letter, _ in letters:
+            self._enqueue(stored, Message(letter.turn, is_outcome=letter.is_outcome))
         return len(letters)
 
     def _actor(self, name: str) -> StoredActor:
@@ -244,7 +244,7 @@ class _LocalRuntime:
             result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
             failure = result.error
             final = not failure or (failure.reason in ("APPLICATION", "TOO_LARGE") and not _rules.is_transient(failure))
-            if final and not reads:
+            if final and not reads and not result.undecodable:
                 self._store_receipt(actor, call, "ask", result)
             return result
 
@@ -254,13 +254,11 @@ class _LocalRuntime:
             self._declared_method(actor, turn)
         if len(actor.inbox) >= (self._declared[type_of(actor.name)].inbox_capacity or MAX_INBOX_CAPACITY):
             raise refusal("MAILBOX_FULL", f"the inbox of {actor.name} is full, with {len(actor.inbox)} messages")
-        self._enqueue(actor, turn)
+        self._enqueue(actor, Message(turn))
 
-    def _enqueue(
-        self, actor: StoredActor, turn: pb.Invocation.Turn, request: pb.InvocationResult.Send | None = None
-    ) -> None:
+    def _enqueue(self, actor: StoredActor, message: Message) -> None:
+        turn, request = message.turn, message.request
         turn.message_id = turn.message_id or _rules.message_id(actor.name, next(self._numbers))
-        message = Message(turn, request)
         actor.inbox.append(message)
         self._queued[actor.name] = actor
         if request:
@@ -270,8 +268,8 @@ class _LocalRuntime:
         """If it is a request, its sender gets the first outcome."""
         if message.request and message in (sender := self._actor(message.turn.sender)).requests:
             _, target = sender.requests.pop(message)
-            outcome = message.outcome(result)
-            self._enqueue(sender, pb.Invocation.Turn(method=message.request.reply_method, json=outcome, sender=target))
+            turn = pb.Invocation.Turn(method=message.request.reply_method, json=message.outcome(result), sender=target)
+            self._enqueue(sender, Message(turn, is_outcome=True))
 
     def _expire_requests(self, actor: StoredActor) -> None:
         for message, (deadline, target) in list(actor.requests.items()):
@@ -281,7 +279,7 @@ class _LocalRuntime:
 
     def _fire_reminders(self, actor: StoredActor) -> None:
         for tick in actor.due_ticks(self._now):
-            self._enqueue(actor, tick)
+            self._enqueue(actor, Message(tick, tick_of=tick.reminder))
 
     def _next_ready(self) -> StoredActor | None:
         self._queued = {name: actor for name, actor in self._queued.items() if actor.inbox}
@@ -323,21 +321,27 @@ class _LocalRuntime:
         return not message.request and not actor.give_up(message, result.error, self._now)
 
     async def _run(self, actor: StoredActor, turn: pb.Invocation.Turn, reply_is_stored: bool) -> Result:
-        effects = pb.InvocationResult.Turn()
         try:
             self._method(actor, turn)
             declared, link = self._declared[type_of(actor.name)], self._hosted[type_of(actor.name)]
             effects = await self._invoke(actor, turn, declared, link)
-            if effects.code:
-                failure = error_for(effects.code, effects.error, "APPLICATION")
-                return Result("", failure, effects.retry_after_ms, effects.no_retry, effects.undecodable)
+        except TroupeError as error:
+            return Result(error=error)
+        if effects.code:
+            failure = error_for(effects.code, effects.error, "APPLICATION")
+            return Result(
+                "", failure, effects.retry_after_ms, effects.no_retry, effects.undecodable, effects.invalid_result
+            )
+        try:
             _rules.check_turn(declared, effects, self._durable)
             _rules.check_turn_size(effects, reply_is_stored)
             if actor.durable and reply_is_stored:
                 actor.commit(effects, max(declared.schema_version, 1), self._now)
         except TroupeError as error:
-            return Result(error=error, sends=effects.sends)
+            return Result(error=error, invalid_result=True, sends=effects.sends)
         self._deliver(actor, effects)
+        if effects.deletes_actor:
+            actor.drop_outcomes()
         if effects.passivate or effects.deletes_actor:
             self._passivate(actor)
         return Result(effects.reply_json or "null")
@@ -348,6 +352,9 @@ class _LocalRuntime:
         suspended = f"{actor.name} is suspended until a program runs that can read its data, which is kept"
         if actor.schema_version > max(declared.schema_version, 1):
             raise refusal("SUSPENDED", f"{suspended}: its schema version is {actor.schema_version}")
+        limit = (declared.turn_timeout_ms or _DEFAULT_TURN_MS) / 1000
+        if await link.still_runs(turn.message_id, limit):
+            raise error_for(Code.DEADLINE_EXCEEDED, "an earlier run of this message is still going", "APPLICATION")
         actor.instance = actor.instance or next(self._numbers)
         actor.idle_at = self._now + (declared.idle_timeout_ms or _DEFAULT_IDLE_MS)
         invocation = pb.Invocation(
@@ -360,7 +367,6 @@ class _LocalRuntime:
             time_ms=self._now,
             turns=[turn],
         )
-        limit = (declared.turn_timeout_ms or _DEFAULT_TURN_MS) / 1000
         result = await link.invoke(invocation, limit)
         if result is None:
             self._passivate(actor)
@@ -374,7 +380,7 @@ class _LocalRuntime:
         self._sent += sent_by(sender.name, effects)
         for send in effects.sends:
             turn = pb.Invocation.Turn(method=send.method, json=send.json, sender=sender.name)
-            self._enqueue(self._actor(send.actor), turn, send if send.reply_method else None)
+            self._enqueue(self._actor(send.actor), Message(turn, send if send.reply_method else None))
         for tell in effects.tells:
             turn = pb.Invocation.Turn(method=tell.method, json=tell.json, sender=sender.name)
             try:

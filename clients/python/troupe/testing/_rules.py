@@ -151,10 +151,12 @@ def _reminder_problem(declared: pb.HostRequest.Type, reminder: pb.InvocationResu
     return ""
 
 
-def retry_pause(policy: pb.RetryPolicy, failures: int, elapsed: int) -> int | None:
+def retry_pause(policy: pb.RetryPolicy, failures: int, elapsed: int, invalid_result: bool) -> int | None:
     """In milliseconds, or None if the message is given up."""
     attempts = policy.max_attempts or (0 if policy.max_duration_ms else _DEFAULT_ATTEMPTS)
     if 0 < attempts <= failures or 0 < policy.max_duration_ms <= elapsed:
+        return None
+    if invalid_result and failures >= _DEFAULT_ATTEMPTS:
         return None
     first = policy.initial_backoff_ms or 100
     longest = policy.max_backoff_ms or max(first, 60_000)

@@ -30,6 +30,7 @@ class Result:
     retry_after: int = 0
     no_retry: bool = False
     undecodable: bool = False
+    invalid_result: bool = False
     timed_out: bool = False
     # What a turn that was undone would have sent.
     sends: Sequence[pb.InvocationResult.Send] = ()
@@ -40,6 +41,9 @@ class Message:
     turn: pb.Invocation.Turn
     # Set if it is a request.
     request: pb.InvocationResult.Send | None = None
+    is_outcome: bool = False
+    # The reminder with which it is removed. A replayed tick has none.
+    tick_of: str = ""
     failures: int = 0
     failing_since: int | None = None
     stalls: int = 0
@@ -70,7 +74,7 @@ class Message:
             self.failing_since = now if self.failing_since is None else self.failing_since
             # A node learns the policy from the result of a turn.
             policy = pb.RetryPolicy() if reason == "UNKNOWN_MESSAGE" or result.undecodable else policy
-            pause = _rules.retry_pause(policy, self.failures, now - self.failing_since)
+            pause = _rules.retry_pause(policy, self.failures, now - self.failing_since, result.invalid_result)
         self.retry_at = now + (pause or 0)
         return pause is not None
 
@@ -91,6 +95,10 @@ class Scheduled:
     reminder: pb.InvocationResult.Reminder
     due: int
     missed: int = 0
+
+    def is_same_cron(self, change: pb.InvocationResult.Reminder) -> bool:
+        old, new = ((each.cron, each.zone or "UTC", each.method, each.json) for each in (self.reminder, change))
+        return bool(change.cron) and old == new
 
 
 def _next_due(reminder: pb.InvocationResult.Reminder, now: int) -> int:
@@ -118,7 +126,7 @@ class StoredActor:
         self.schema_version = self.version = 0
         self.inbox: collections.deque[Message] = collections.deque()
         self.reminders: dict[str, Scheduled] = {}
-        self.dead_letters: list[tuple[pb.Invocation.Turn, str]] = []
+        self.dead_letters: list[tuple[Message, str]] = []
         self.receipts: dict[str, Receipt] = {}
         # Its requests that have no outcome yet, each with its deadline and target.
         self.requests: dict[Message, tuple[float, str]] = {}
@@ -137,17 +145,22 @@ class StoredActor:
         self._change_reminders(turn.reminders, now)
         if turn.deletes_actor:
             self.reminders, self.dead_letters = {}, []
-            self.inbox = collections.deque(each for each in self.inbox if not each.turn.reminder)
+            self.inbox = collections.deque(each for each in self.inbox if not each.tick_of)
         if turn.state_json or turn.deletes_state or turn.deletes_actor:
             self.state, self.schema_version = turn.state_json, schema_version if turn.state_json else 0
         self.version += 1
+
+    def drop_outcomes(self) -> None:
+        """Those of all its requests so far."""
+        self.requests.clear()
+        self.inbox = collections.deque(each for each in self.inbox if not each.is_outcome)
 
     def give_up(self, message: Message, error: TroupeError, now: int) -> bool:
         """Returns False if the message has to stay in the inbox."""
         if len(self.dead_letters) >= _MAX_DEAD_LETTERS:
             message.retry_at = now + _DEAD_LETTERS_FULL_PAUSE
             return False
-        self.dead_letters.append((message.turn, str(error)))
+        self.dead_letters.append((message, str(error)))
         return True
 
     def due_ticks(self, now: int) -> list[pb.Invocation.Turn]:
@@ -161,7 +174,7 @@ class StoredActor:
                 del self.reminders[name]
             else:
                 each.due = _next_due(reminder, now)
-            if name in self.reminders and any(message.turn.reminder == name for message in self.inbox):
+            if name in self.reminders and any(message.tick_of == name for message in self.inbox):
                 each.missed += 1
                 continue
             ticks.append(
@@ -173,6 +186,8 @@ class StoredActor:
     def _change_reminders(self, changes: Iterable[pb.InvocationResult.Reminder], now: int) -> None:
         reminders, names = dict(self.reminders), set()
         for change in changes:
+            if change.name in reminders and reminders[change.name].is_same_cron(change):
+                continue
             names.add(change.name)
             reminders.pop(change.name, None)
             if change.method:
@@ -182,4 +197,4 @@ class StoredActor:
             _rules.check_limit(f"reminders of {self.name}", len(reminders), _MAX_REMINDERS)
             _rules.check_limit(f"bytes of the reminders of {self.name}", size, _MAX_REMINDER_BYTES)
             self.reminders = reminders
-            self.inbox = collections.deque(each for each in self.inbox if each.turn.reminder not in names)
+            self.inbox = collections.deque(each for each in self.inbox if each.tick_of not in names)

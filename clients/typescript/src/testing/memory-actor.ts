@@ -2,7 +2,7 @@ import { setImmediate } from "node:timers/promises";
 
 import type { HostRequest_Type, InvocationResult_Send, InvocationResult_Turn } from "../gen/troupe/actor/v1/host_pb.js";
 import { CallFailure, handlerError } from "./call-failure.js";
-import { type Deadline, Inbox, type Message, type Queued, type RetryHints } from "./memory-inbox.js";
+import { type Deadline, Inbox, isOutcome, type Message, type Queued, type RetryHints } from "./memory-inbox.js";
 import { changeReminders, type StoredReminder } from "./memory-reminders.js";
 import type { MemoryWorker } from "./memory-worker.js";
 import { checkTurn, type Declarations, messageIdOf, methodOf, typeOf } from "./node-rules.js";
@@ -57,6 +57,8 @@ export class MemoryActor {
   private readonly receipts = new Map<string, { call: string; answer: Answer; expiresMs: number }>();
   /** Its requests that have a timeout, and no outcome yet. */
   private readonly pending = new Map<Deadline, InvocationResult_Send>();
+  /** How often it has been deleted. */
+  private generation = 0;
   private instance?: { worker: MemoryWorker; number: bigint; usedMs: number };
   private suspended?: { worker: MemoryWorker; failure: CallFailure };
 
@@ -91,6 +93,7 @@ export class MemoryActor {
 
   /** Takes another actor's send, request or reply. */
   receive(message: Message): void {
+    if (isOutcome(message) && message.generation !== this.generation) return;
     if (message.deadline && !message.replyMethod && !this.pending.delete(message.deadline)) return;
     this.inbox.push(message);
     this.wake();
@@ -132,10 +135,10 @@ export class MemoryActor {
     }
     const attempt = await this.attempt(worker, ask);
     if (!attempt) return;
-    const { answer, turn } = attempt;
+    const { answer, hints, turn } = attempt;
     const decided = typeof answer === "string" || (answer.delivery === "DELIVERED" && answer.final);
     const readOnly = this.type.methods.some(({ name, readOnly }) => name === ask.method && readOnly);
-    if (decided && !readOnly) this.storeReceipt(ask.idempotencyKey, call, answer);
+    if (decided && !readOnly && !hints?.undecodable) this.storeReceipt(ask.idempotencyKey, call, answer);
     ask.answer(answer);
     this.node.onTurn(this, turn);
   }
@@ -151,7 +154,8 @@ export class MemoryActor {
     this.inbox.remove((each) => each === message);
     if (message.sender && message.replyMethod) {
       const json = outcomeJson(message, answer);
-      this.outbox.push({ actor: message.sender, method: message.replyMethod, json, deadline: message.deadline });
+      const { deadline, generation } = message;
+      this.outbox.push({ actor: message.sender, method: message.replyMethod, json, deadline, generation });
     }
     this.node.onTurn(this, turn);
   }
@@ -164,7 +168,7 @@ export class MemoryActor {
   ): Promise<Attempt | undefined> {
     const { name, type, node } = this;
     const { method, sender, reminder, callers, readOnly } = message;
-    let hints;
+    let hints: RetryHints | undefined;
     try {
       const declared = methodOf(name, type, method, Boolean(sender ?? reminder));
       if (readOnly && type.durable && !declared.readOnly) throw this.nestedChange(callers?.at(-1));
@@ -180,6 +184,7 @@ export class MemoryActor {
       const turn = typeof result === "string" ? undefined : result.turns[0];
       if (!turn) this.passivate();
       if (result === "timeout") throw handlerError("DEADLINE_EXCEEDED", `the handler took longer than ${limitMs} ms`);
+      if (result === "held") throw handlerError("DEADLINE_EXCEEDED", "an earlier run of this message is still going");
       if (result === "disconnected") {
         if (type.durable) return undefined;
         throw new CallFailure("CONNECTION_LOST", `the worker that hosts ${name} has disconnected`, "MAYBE_DELIVERED");
@@ -189,7 +194,7 @@ export class MemoryActor {
         this.suspended = { worker, failure: new CallFailure("SUSPENDED", text) };
         return undefined;
       }
-      hints = turn;
+      hints = turn.code === 0 ? { invalidResult: true } : turn;
       node.sendLog.add(name, turn);
       const stored = !declared.readOnly || !message.answer;
       checkTurn(name, turn, stored, node.declarations);
@@ -210,24 +215,31 @@ export class MemoryActor {
   }
 
   private commit(turn: InvocationResult_Turn, timeMs: number): void {
-    this.reminders = changeReminders(this.name, this.reminders, turn.reminders, timeMs);
-    this.inbox.remove(({ reminder }) => turn.reminders.some(({ name }) => name === reminder));
-    if (turn.deletesActor) {
-      this.reminders.clear();
-      this.inbox.remove(({ reminder }) => reminder !== undefined);
-      this.inbox.deadLetters = [];
-    }
+    const before = this.reminders;
+    this.reminders = changeReminders(this.name, before, turn.reminders, timeMs);
+    const isKept = (name: string) => before.has(name) && before.get(name) === this.reminders.get(name);
+    this.inbox.remove(({ tickOf }) => turn.reminders.some(({ name }) => name === tickOf && !isKept(name)));
     for (const send of turn.sends) {
       const { actor, method, json, replyMethod, contextJson, timeoutMs } = send;
       const deadline = timeoutMs > 0n ? { dueMs: timeMs + Number(timeoutMs) } : undefined;
       if (deadline) this.pending.set(deadline, send);
-      this.outbox.push({ actor, method, json, replyMethod, contextJson, deadline });
+      const generation = replyMethod ? this.generation : undefined;
+      this.outbox.push({ actor, method, json, replyMethod, contextJson, deadline, generation });
     }
+    if (turn.deletesActor) this.erase();
     if (turn.stateJson !== "" || turn.deletesState) {
       this.stateJson = turn.stateJson;
       this.schemaVersion = turn.deletesState ? 0 : this.type.schemaVersion || 1;
     }
     this.version++;
+  }
+
+  private erase(): void {
+    this.generation++;
+    this.reminders.clear();
+    this.pending.clear();
+    this.inbox.remove((message) => message.tickOf !== undefined || isOutcome(message));
+    this.inbox.deadLetters = [];
   }
 
   private fireReminders(): void {
@@ -237,9 +249,9 @@ export class MemoryActor {
       for (; reminder.dueMs <= nowMs; reminder.missedTicks++)
         reminder.dueMs = reminder.next?.(reminder.dueMs) ?? Infinity;
       if (!reminder.next) this.reminders.delete(name);
-      else if (this.inbox.messages.some((message) => message.reminder === name)) continue;
+      else if (this.inbox.messages.some((message) => message.tickOf === name)) continue;
       const { method, json } = reminder.set;
-      this.inbox.push({ method, json, reminder: name, missedTicks: BigInt(reminder.missedTicks - 1) });
+      this.inbox.push({ method, json, reminder: name, tickOf: name, missedTicks: BigInt(reminder.missedTicks - 1) });
       reminder.missedTicks = 0;
     }
   }
@@ -248,7 +260,7 @@ export class MemoryActor {
     for (const [deadline, request] of this.pending) {
       if (deadline.dueMs > this.node.nowMs) continue;
       const json = outcomeJson(request, new CallFailure("TIMEOUT", `${request.actor} has not replied in time`));
-      this.receive({ method: request.replyMethod, json, sender: request.actor, deadline });
+      this.receive({ method: request.replyMethod, json, sender: request.actor, deadline, generation: this.generation });
     }
   }
 

@@ -7,13 +7,19 @@ export interface Message {
   json: string;
   sender?: string;
   reminder?: string;
+  /** The reminder with which it is removed. A dead letter has none. */
+  tickOf?: string;
   missedTicks?: bigint;
   /** Only for a request. */
   replyMethod?: string;
   contextJson?: string;
   /** For a request with a timeout, and for its outcomes, of which the sender takes only the first. */
   deadline?: Deadline;
+  /** For a request and its outcomes: how often its sender had been deleted before. */
+  generation?: number;
 }
+
+export const isOutcome = ({ generation, replyMethod }: Message) => generation !== undefined && !replyMethod;
 
 export interface Deadline {
   dueMs: number;
@@ -23,7 +29,9 @@ export interface Deadline {
 export type Queued = Message & { sequence: number; id: number };
 
 /** What a worker has said about retrying a failed turn. */
-export type RetryHints = Partial<Pick<InvocationResult_Turn, "retryAfterMs" | "noRetry" | "undecodable">>;
+export type RetryHints = Partial<
+  Pick<InvocationResult_Turn, "retryAfterMs" | "noRetry" | "undecodable" | "invalidResult">
+>;
 
 const MAX_STALLS = 600;
 const STALL_PAUSE_MS = 1000;
@@ -67,7 +75,7 @@ export class Inbox {
   onFailure(
     message: Queued,
     failure: CallFailure,
-    { retryAfterMs = 0, noRetry = false, undecodable = false }: RetryHints,
+    { retryAfterMs = 0, noRetry = false, undecodable = false, invalidResult = false }: RetryHints,
     policy: RetryPolicy | undefined,
     nowMs: number,
   ) {
@@ -86,10 +94,11 @@ export class Inbox {
       if (Number.isNaN(status.sinceMs)) status.sinceMs = nowMs;
       const applies = failure.why === "UNKNOWN_MESSAGE" || undecodable ? undefined : policy;
       pauseMs = retryPauseMs(applies, ++status.failures, nowMs - status.sinceMs);
+      if (invalidResult && status.failures >= LIMITS.attempts) pauseMs = undefined;
     }
     if (pauseMs === undefined && !message.replyMethod) {
       if (this.deadLetters.length >= LIMITS.deadLetters) pauseMs = DEAD_LETTERS_FULL_PAUSE_MS;
-      else this.deadLetters.push({ ...message, error: failure.text, failedMs: nowMs });
+      else this.deadLetters.push({ ...message, tickOf: undefined, error: failure.text, failedMs: nowMs });
     }
     if (pauseMs !== undefined) status.retryMs = nowMs + pauseMs;
     return pauseMs === undefined;

@@ -21,6 +21,11 @@ function stored(set: InvocationResult_Reminder, nowMs: number): StoredReminder {
   return { set, dueMs: next(nowMs), next, missedTicks: 0 };
 }
 
+function isSameCron(set: InvocationResult_Reminder | undefined, change: InvocationResult_Reminder): boolean {
+  if (set?.schedule.case !== "cron" || set.schedule.value !== change.schedule.value) return false;
+  return (set.zone || "UTC") === (change.zone || "UTC") && set.method === change.method && set.json === change.json;
+}
+
 /** Gives an actor's reminders after a turn's changes, or throws if they would exceed a limit. */
 export function changeReminders(
   actor: string,
@@ -30,6 +35,7 @@ export function changeReminders(
 ): Map<string, StoredReminder> {
   const changed = new Map(reminders);
   for (const change of changes) {
+    if (isSameCron(changed.get(change.name)?.set, change)) continue;
     changed.delete(change.name);
     if (change.method !== "") changed.set(change.name, stored(change, nowMs));
   }

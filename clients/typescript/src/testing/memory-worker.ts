@@ -6,8 +6,8 @@ import { after, onAbort } from "../time.js";
 import { RpcError, type TransportStream } from "../transport.js";
 import { encode } from "../wire.js";
 
-/** Why an invocation has no result. */
-export type Lost = "timeout" | "disconnected";
+/** Why an invocation has no result. It is "held" if an abandoned run of its message has outlasted its time limit. */
+export type Lost = "timeout" | "held" | "disconnected";
 
 /** The node's end of a worker's stream. */
 export class MemoryWorker implements TransportStream {
@@ -15,6 +15,8 @@ export class MemoryWorker implements TransportStream {
   open = true;
   private readonly responses: Uint8Array[] = [];
   private readonly running = new Map<bigint, (result: InvocationResult | Lost) => void>();
+  /** The invocations that were late, until their handlers return. `next` starts the one that is held for it. */
+  private readonly abandoned = new Map<bigint, { messageId?: string; next?: () => void }>();
   private lastId = 0n;
   private ended?: { error?: RpcError };
   private wake?: () => void;
@@ -34,16 +36,26 @@ export class MemoryWorker implements TransportStream {
   /** The time limit counts real time, because that is what a handler waits for. */
   invoke(invocation: MessageInitShape<typeof InvocationSchema>, timeoutMs: number): Promise<InvocationResult | Lost> {
     const id = ++this.lastId;
+    const messageId = invocation.turns?.[0]?.messageId;
+    const earlier = [...this.abandoned.values()].find((each) => each.messageId === messageId);
     return new Promise((resolve) => {
       const complete = (result: InvocationResult | Lost) => {
         cancelTimer();
+        if (earlier) earlier.next = undefined;
+        if (result === "timeout") this.abandoned.set(id, { messageId });
         this.running.delete(id);
         resolve(result);
         if (!this.open && this.running.size === 0) this.finish();
       };
-      const cancelTimer = after(timeoutMs, () => complete("timeout"));
+      let cancelTimer = after(timeoutMs, () => complete("held"));
+      const start = () => {
+        cancelTimer();
+        cancelTimer = after(timeoutMs, () => complete("timeout"));
+        this.respond({ invocations: [{ ...invocation, id }] });
+      };
       this.running.set(id, complete);
-      this.respond({ invocations: [{ ...invocation, id }] });
+      if (earlier) earlier.next = start;
+      else start();
     });
   }
 
@@ -64,7 +76,11 @@ export class MemoryWorker implements TransportStream {
     if (request.length === 0) this.respond({});
     const { results, drain } = fromBinary(HostRequestSchema, request);
     if (drain) this.open = false;
-    for (const result of results) this.running.get(result.id)?.(result);
+    for (const result of results) {
+      this.running.get(result.id)?.(result);
+      this.abandoned.get(result.id)?.next?.();
+      this.abandoned.delete(result.id);
+    }
     if (drain && this.running.size === 0) this.finish();
   }
 

@@ -36,6 +36,30 @@ with client, troupe.trace(sys.argv[1]):
     client.actor("relay", "1").ask("run", timeout=30)
 """
 
+# Appends 60 orders of three customers, kills a process halfway, and prints what each customer's actor has handled.
+ORDERS = """
+import json, os, signal, time, troupe
+
+client = troupe.Client(timeout=30)
+orders = client.topic("orders")
+
+def handled(customer, last):
+    while f"mailer:{customer}" not in client.list_actors("mailer"):
+        time.sleep(0.05)
+    while last not in (client.actor("mailer", customer).status().state or []):
+        time.sleep(0.05)
+    return client.actor("mailer", customer).wait_idle().state
+
+for number in range(60):
+    orders.append(json.dumps({"id": number}), subject="abc"[number % 3])
+    if number == 15:
+        handled("a", 15)
+    if number == 30:
+        os.kill(VICTIM, signal.SIGKILL)
+for last, customer in enumerate("abc", start=57):
+    print(handled(customer, last))
+"""
+
 
 def python_blocks(page: str) -> list[str]:
     return re.findall(r"^```python\n(.*?)^```", node.read_text(page), re.MULTILINE | re.DOTALL)
@@ -125,6 +149,13 @@ class PythonGuideTest(node.NodeTest):
                 done.set()
             for caller in callers:
                 caller.result()
+
+    def test_processes_share_a_topic_in_order_although_one_is_killed(self) -> None:
+        (code,) = [each for each in python_blocks("docs/guides/messaging.md") if "class Mailer" in each]
+        self.output_of("import troupe; troupe.Client().topic('orders').create()")
+        victim, _ = self.start_program(code), self.start_program(code)
+        self.assertEqual(self.output_of(ORDERS.replace("VICTIM", str(victim.pid))),
+                         [str(list(range(first, 60, 3))) for first in range(3)])
 
     def test_one_trace_follows_the_calls_of_handlers(self):
         self.assertEqual(self.start_program(RELAY, f"00-{TRACE}-{SPAN}-01").wait(2 * node.DEADLINE), 0)

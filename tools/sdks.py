@@ -77,7 +77,8 @@ def run_scenarios(job: Job, language: str, directory: Path) -> None:
     for kind in ("", "-sync", "-browser"):
         driver, profile = directory / f"driver{kind}", directory / f"driver{kind}.json"
         if not kind or driver.exists():
-            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name)
+            process_tests("sdk_conformance")(job, language + kind, SDK_DIRECTORY=str(directory), SDK_DRIVER=driver.name,
+                                             SDK_ROOT=str(directory.parent))
         if profile.exists() and (lacks := json.loads(profile.read_text()).get("lacks")):
             print("  not tested, because this SDK does not offer them:", *lacks)
     if (directory / "driver-portable").exists():

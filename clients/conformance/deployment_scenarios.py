@@ -107,6 +107,13 @@ class DeploymentTest(HostingScenario):
                 self.assert_fails(ask, "INVALID_ARGUMENT", reason="APPLICATION")
                 self.assertEqual(self.ask("a", "get"), 1)
 
+    def test_an_idempotency_key_does_not_keep_the_refusal_of_an_old_worker(self) -> None:
+        ask = {"actor": self.actor("a"), "method": "mail", "arg": {"to": "ada", "urgent": True}, "idempotency_key": "k"}
+        self.host(self.peer, typed=True)
+        self.assert_fails(self.sdk.send("ask", **ask), "INVALID_ARGUMENT", reason="APPLICATION")
+        self.host(self.peer, typed=True, extended=True)
+        self.assertEqual([self.sdk.call("ask", **ask)["reply"] for _ in range(2)], [10, 10])
+
     def test_the_turns_around_an_undecodable_one_run_once(self) -> None:
         self.host(self.peer, durable=False, typed=True)
         self.sdk.call("set", key=self.key, value=b"")

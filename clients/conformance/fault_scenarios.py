@@ -6,7 +6,7 @@ import threading
 
 import node
 from scenario import Scenario
-from sdk_profile import PYTHON, SDK
+from sdk_profile import PYTHON, SDK, slow
 
 
 class LostReplyTest(Scenario):
@@ -111,6 +111,15 @@ class NodeKillTest(Scenario):
         self.assertTrue(subscription.event()["gap"])
         self.sdk.call("publish", topic=self.name, data=[b"after"])
         subscription.events_until(lambda event: event.bytes("data") == b"after")
+
+    @slow
+    def test_a_subscriber_that_has_reconnected_counts_once(self) -> None:
+        subscription = self.subscribe(self.start_driver(self.cluster.endpoints(2)), self.name)
+        self.subscribe(self.peer, self.name)
+        self.kill_node(2)
+        self.assertTrue(subscription.event()["gap"])
+        receipt = self.sdk.call("publish_acked", topic=self.name, data=b"m", max_attempts=1)
+        self.assertEqual(receipt["acknowledged"], 2)
 
     def test_a_hosted_counter_counts_exactly_through_kills_of_nodes_and_workers(self):
         def start_worker(first):

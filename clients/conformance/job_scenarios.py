@@ -268,6 +268,33 @@ class JobCleanupTest(JobScenario):
         self.assert_fails(self.send("ask", "a", method="destroy", arg={}), "FAILED_PRECONDITION", "INVALID_ARGUMENT")
 
 
+class DeletedRequesterTest(JobScenario):
+    def setUp(self) -> None:
+        super().setUp()
+        self.worker = self.host(self.peer)
+        self.start_held(self.worker, "b")
+
+    def test_a_job_with_an_open_request_exists_until_it_is_deleted(self) -> None:
+        self.request(self.actor("b"), "add", arg=10)
+        self.assert_status(self.call("wait_idle", "a"), exists=True, idle=True)
+        self.assertTrue(self.call("actor_delete", "a")["deleted"])
+        self.unblock()
+        self.assert_ends_with("b", 11)
+        self.assert_status(self.call("wait_idle", "a"), idle=True)
+
+    def test_a_job_that_starts_again_gets_only_its_own_replies(self) -> None:
+        for delete in (lambda: self.call("actor_delete", "a"), lambda: self.ask("a", "destroy", arg={})):
+            self.request(self.actor("b"), "add", arg=10, context="old")
+            self.request(self.actor("b"), "fail", arg=0, context="old", timeout_ms=HOUR_MS)
+            delete()
+        self.request(self.actor("b"), "add", arg=100, context="new")
+        self.unblock()
+        # Replies keep their order, so the old ones would come first.
+        event = next_step(self.worker, "replied")
+        self.assertEqual((event["context"], event["reply"]), ("new", 121))
+        self.assert_ends_with("a", 1)
+
+
 class JobTimeoutTest(JobScenario):
     def test_a_timeout_is_the_only_outcome_although_the_target_commits(self) -> None:
         worker = self.host(self.peer)

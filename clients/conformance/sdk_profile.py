@@ -1,6 +1,7 @@
 """How to run a driver, how it connects, and which features it lacks. README.md describes driver.json."""
 
 import dataclasses
+import glob
 import json
 import os
 import re
@@ -43,6 +44,13 @@ def installed(driver, program=None):
     declaration = os.path.join(DIRECTORY, driver + ".json")
     declared = json.loads(node.read_text(declaration)) if os.path.exists(declaration) else {}
     return Profile([os.path.join(DIRECTORY, program or driver)], **declared)
+
+
+def other_sdks() -> list[Profile]:
+    """Python from the source tree, and all SDKs that are installed below SDK_ROOT."""
+    root = os.environ.get("SDK_ROOT")
+    drivers = sorted(glob.glob(f"{os.path.abspath(root)}/*/driver")) if root and DIRECTORY else []
+    return [PYTHON, *map(installed, drivers)]
 
 
 def example():

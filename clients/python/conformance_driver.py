@@ -6,12 +6,15 @@ import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
+import decimal
 import functools
 import json
+import math
 import os
 import sys
 import threading
 import time
+import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
@@ -56,6 +59,39 @@ class Mail:
 @dataclasses.dataclass
 class ExtendedMail(Mail):
     urgent: bool = False
+
+
+@dataclasses.dataclass
+class Values:
+    text: str
+    count: int
+    ratio: float
+    note: str | None
+    tags: list[str]
+    totals: dict[str, int]
+    at: datetime.datetime
+    price: decimal.Decimal
+    id: uuid.UUID
+    data: bytes
+
+    def summary(self) -> Json:
+        plain = {"text": self.text, "ratio": self.ratio, "note": self.note, "data": self.data}
+        texts = {"count": str(self.count), "price": str(self.price), "id": str(self.id)}
+        return {**plain, **texts, "items": len(self.tags) + len(self.totals), "at_ms": int(self.at.timestamp() * 1000)}
+
+
+VALUES = Values(
+    text="é<😀>",
+    count=2**53 + 1,
+    ratio=2.0,
+    note=None,
+    tags=[],
+    totals={},
+    at=datetime.datetime(2030, 1, 31, 12, 0, 0, 123456, datetime.UTC),
+    price=decimal.Decimal("1.50"),
+    id=uuid.UUID(int=10),
+    data=b"\xff\xfe",
+)
 
 
 def schedule(order: Json) -> Json:
@@ -140,6 +176,10 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         def tick(self, ctx: troupe.Context, n: int) -> None:
             self._add(ctx, n)
 
+        def spoil(self, ctx: troupe.Context, size: int) -> str | float:
+            c.event(step="spoiled")
+            return "x" * size or math.nan
+
         def clear(self, ctx: troupe.Context) -> None:
             ctx.delete_state()
 
@@ -223,6 +263,12 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
         run = _run_in_thread if blocking else _run_async
         relay = _relay_in_thread if blocking else _relay_async
+
+        if c.get("typed"):
+
+            def exchange(self, ctx: troupe.Context, values: Values) -> Values:
+                c.event(**values.summary())
+                return VALUES
 
         if c.get("hooks"):
 
@@ -495,6 +541,10 @@ class Driver:
     async def do_ask(self, c: Command) -> Json:
         ask, key = self.client.actor(c["actor"]).ask, c.get("idempotency_key", "")
         return {"reply": await self.call(c, ask, c["method"], c.get("arg", ...), idempotency_key=key)}
+
+    async def do_exchange(self, c: Command) -> Json:
+        reply: Values = await self.call(c, self.client.actor(c["actor"]).ask, "exchange", VALUES, reply_type=Values)
+        return reply.summary()
 
     async def do_tell(self, c: Command) -> None:
         await self.call(c, self.client.actor(c["actor"]).tell, c["method"], c.get("arg", ...))

@@ -6,6 +6,8 @@ import 'dart:convert';
 
 import 'package:troupe/troupe.dart';
 
+import 'values.dart';
+
 typedef Json = Map<String, Object?>;
 
 extension type Command(Json json) {
@@ -167,6 +169,8 @@ Future<Json> run(Command c) async {
       return {
         'reply': await actor.ask(c.text('method'), argument: c.get('arg'), idempotencyKey: once, options: options),
       };
+    case 'exchange':
+      return summaryOf(await actor.ask('exchange', argument: ownValues, options: options));
     case 'tell':
       await actor.tell(c.text('method'), argument: c.get('arg'), options: options);
     case 'publish':

@@ -6,7 +6,9 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"math"
 	"os"
+	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -105,6 +107,16 @@ func counterType[S any, Counting interface {
 		add(t, n)
 		return troupe.None{}, nil
 	}, troupe.Internal)
+	troupe.Handle(t, "exchange", func(_ context.Context, _ *troupe.Turn[S], v values) (values, error) {
+		d.emit(c, v.summary())
+		return ownValues, nil
+	})
+	troupe.Handle(t, "spoil", func(_ context.Context, _ *troupe.Turn[S], size int) (any, error) {
+		if d.emit(c, object{"step": "spoiled"}); size == 0 {
+			return math.NaN(), nil
+		}
+		return strings.Repeat("x", size), nil
+	})
 	troupe.Handle(t, "clear", func(_ context.Context, t *troupe.Turn[S], _ troupe.None) (troupe.None, error) {
 		t.DeleteState()
 		return troupe.None{}, nil

@@ -69,6 +69,10 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		var reply json.RawMessage
 		err := client.Ask(ctx, c.Actor, c.Method, optional(c.Arg), &reply, troupe.WithIdempotencyKey(c.IdempotencyKey))
 		return object{"reply": reply}, err
+	case "exchange":
+		var reply values
+		err := client.Ask(ctx, c.Actor, "exchange", ownValues, &reply)
+		return reply.summary(), err
 	case "tell":
 		return nil, client.Tell(ctx, c.Actor, c.Method, optional(c.Arg))
 	case "status", "wait_idle", "actor_delete", "actor_list", "dead_letters", "replay":

@@ -3,6 +3,7 @@ import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import * as troupe from "@troupe/client";
 
 import { abruptly, counterType, describe, wait } from "./counter.js";
+import { type ReceivedValues, summaryOf, VALUES } from "./values.js";
 
 interface Operation {
   op: "get" | "put" | "delete" | "increment";
@@ -294,6 +295,8 @@ const handlers: Record<string, Handler> = {
     const reply = await client.actor(c.actor).ask(c.method, c.arg, { ...options, idempotencyKey: c.idempotency_key });
     return { reply: reply ?? null };
   },
+  exchange: async (c, options) =>
+    summaryOf(await client.actor(c.actor).ask<ReceivedValues>("exchange", VALUES, options)),
   tell: (c, options) => client.actor(c.actor).tell(c.method, c.arg, options),
   status: async (c, options) => statusOf(await client.actor(c.actor).status(options)),
   wait_idle: async (c, options) => statusOf(await client.actor(c.actor).waitIdle(options)),

@@ -1,6 +1,7 @@
 import * as troupe from "@troupe/client";
 
 import type { Command } from "./commands.js";
+import { type ReceivedValues, summaryOf, VALUES } from "./values.js";
 
 interface State {
   count: number;
@@ -134,6 +135,14 @@ export function counterType(command: Command, around: Surroundings): troupe.Acto
     fail(context: Context, n: number) {
       context.state.count += n;
       refuse();
+    },
+    exchange(_context: Context, values: ReceivedValues) {
+      around.emit(summaryOf(values));
+      return VALUES;
+    },
+    spoil(_context: Context, size: number) {
+      around.emit({ step: "spoiled" });
+      return "x".repeat(size) || NaN;
     },
     notify(context: Context, { to, n, fail }: { to: string; n: number; fail?: boolean }) {
       context.tell(to, "add", n);

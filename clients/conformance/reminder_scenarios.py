@@ -1,0 +1,31 @@
+"""Ticks that have been accepted, while their reminder is set again."""
+
+import node
+from job_scenarios import HOUR_MS, ONE_ATTEMPT, JobScenario
+from sdk_profile import slow
+
+
+class AcceptedTickTest(JobScenario):
+    def test_replayed_ticks_run_although_their_reminder_is_set_again(self) -> None:
+        worker = self.host(self.peer, retry=ONE_ATTEMPT)
+        self.block()
+        for count in (1, 2, 3):
+            self.ask("a", "remind", arg={"ms": 1, "method": "run", "arg": {"outage": self.name, "n": 1}})
+            self.await_status("a", "dead_letter_count", count)
+        worker.close()
+        self.unblock()
+        self.tell("a", "remind", {"ms": HOUR_MS, "n": 100})
+        self.assertEqual(self.call("replay", "a")["count"], 3)
+        self.host(self.peer)
+        self.assert_ends_with("a", 3)
+
+    @slow
+    def test_setting_an_unchanged_cron_schedule_keeps_the_waiting_tick(self) -> None:
+        worker = self.host(self.peer)
+        self.block()
+        schedule = {"cron": "* * * * *", "method": "run", "arg": {"outage": self.name, "later_ms": 200, "n": 1}}
+        self.ask("a", "remind", arg=schedule)
+        node.wait_until("the next minute begins", worker.events.qsize, 60 + node.DEADLINE)
+        self.ask("a", "remind", arg=schedule)
+        self.unblock()
+        self.assert_ends_with("a", 1)

@@ -187,7 +187,8 @@ func (h *actorHost) attach(l *link) (*hostLink, error) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
 	h.links = append(h.links, hosting)
-	ended := slices.DeleteFunc(slices.Collect(maps.Keys(leftover)), func(run *invocationRun) bool { return h.running[run] })
+	announced := slices.Collect(maps.Keys(leftover))
+	ended := slices.DeleteFunc(announced, func(run *invocationRun) bool { return h.running[run] })
 	if len(h.running) != count || len(ended) > 0 {
 		h.reportLeftover(hosting, ended...)
 	}

@@ -227,7 +227,11 @@ export async function host(
   const dispatcher = new Dispatcher(types, concurrency, { clientFor, log, awaitPassivation }, hooks, onError);
   const spec = {
     method: HostService.method.host,
-    request: () => ({ open, leftover: dispatcher.unfinished, leftoverMessages: [...dispatcher.runsByMessage().keys()] }),
+    request: () => ({
+      open,
+      leftover: dispatcher.unfinished,
+      leftoverMessages: [...dispatcher.runsByMessage().keys()],
+    }),
     isOpen: (response: HostResponse) => response.opened,
     logAs: `the host of ${types.map(({ name }) => name).join(", ")}`,
   };

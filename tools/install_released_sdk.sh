@@ -24,8 +24,9 @@ if [[ ! -e $release/clients ]]; then
   mkdir -p "$release"/{source,kept}
   git archive "$commit" | tar -x -C "$release/source"
   cp -r "$release"/source/clients/{conformance,python} "$release/kept"
-  # These unit tests say nothing about today's nodes, and a race in one of release 0.4 cannot be corrected any more.
+  # These checks say nothing about today's nodes, and their races cannot be corrected any more.
   sed -i '/^for test in tests\//d' "$release/source/clients/python/check.sh"
+  sed -i -E '/^npm (test|run lint)$/d' "$release/source/clients/typescript/check.sh"
   (cd "$release/source" && "$tools/install_sdk.sh" "$cache" "$2" "$release/installed" 8>&-)
   rm -rf "$release/source"
   mv "$release/kept" "$release/clients"

@@ -1,6 +1,7 @@
 """A write is answered only when it is on disk, as seen from outside in the system calls of a node."""
 
 import os
+import pathlib
 import unittest
 
 import claims
@@ -121,12 +122,13 @@ class BrokenDiskTest(TracedTest):
         self.start_traced("trace=" + call, "inject=" + failure, path=self.WAL)
         self.assertTrue(os.path.exists(os.path.join(self.n1.data_dir, self.WAL)), "RocksDB's log has another name now")
 
-    def set_until_it_fails(self):
+    def set_until_it_fails(self, before_each=lambda: None):
         """Returns what was acknowledged, and the key of the set that was not."""
         acknowledged = {}
         # The start and the first sets make some calls before the first that fails.
         for i in range(1000):
             key = b"k%d" % i
+            before_each()
             try:
                 self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=b"v%d" % i), timeout=node.DEADLINE)
             except grpc.RpcError as error:
@@ -134,6 +136,13 @@ class BrokenDiskTest(TracedTest):
                 return acknowledged, key
             acknowledged[key] = b"v%d" % i
         self.fail("1,000 sets were acknowledged on a disk that fails")
+
+    def test_a_deleted_file_is_rewritten_before_the_exit(self):
+        self.start_with_broken_disk("fdatasync:error=EIO:when=200+")
+        current = pathlib.Path(self.n1.data_dir, "state", "CURRENT")
+        self.set_until_it_fails(lambda: current.unlink(missing_ok=True))
+        self.assertEqual(self.n1.wait(), 1)
+        self.assertTrue(current.exists())
 
     def assert_stops_and_keeps_its_word(self, failure, says):
         self.start_with_broken_disk(failure)

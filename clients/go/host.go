@@ -57,7 +57,7 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 		places:  newPlaces(concurrency),
 		hooks:   newPassivator(c.logger),
 		tap:     tap.From(ctx),
-		running: map[*invocationRun]bool{},
+		running: map[*invocationRun]*hostLink{},
 	}
 	for _, t := range types {
 		declared, err := t.declaration()
@@ -98,7 +98,7 @@ type actorHost struct {
 
 	// Also orders the reports of leftover.
 	mutex   sync.Mutex
-	running map[*invocationRun]bool
+	running map[*invocationRun]*hostLink
 	// More than one is open while the worker moves to new credentials.
 	links []*hostLink
 }
@@ -134,6 +134,7 @@ func (h *actorHost) serve(l *link) error {
 		return err
 	}
 	defer h.detach(hosting)
+	h.nameLeftover(nil)
 	defer context.AfterFunc(l.draining, func() { hosting.stream.send(&actorv1.HostRequest{Drain: true}) })()
 	for {
 		response, err := hosting.stream.recv()
@@ -158,6 +159,7 @@ func (h *actorHost) serve(l *link) error {
 				return err
 			}
 		}
+		h.nameLeftover(hosting)
 	}
 }
 
@@ -188,7 +190,7 @@ func (h *actorHost) attach(l *link) (*hostLink, error) {
 	defer h.mutex.Unlock()
 	h.links = append(h.links, hosting)
 	announced := slices.Collect(maps.Keys(leftover))
-	ended := slices.DeleteFunc(announced, func(run *invocationRun) bool { return h.running[run] })
+	ended := slices.DeleteFunc(announced, func(run *invocationRun) bool { return h.running[run] != nil })
 	if len(h.running) != count || len(ended) > 0 {
 		h.reportLeftover(hosting, ended...)
 	}
@@ -215,6 +217,7 @@ func (h *actorHost) detach(l *hostLink) {
 	for number := range l.instances {
 		h.drop(l, number)
 	}
+	h.nameLeftover(l)
 	if l.draining.Err() != nil {
 		h.hooks.awaitAll(l.ctx)
 	}
@@ -295,7 +298,7 @@ func hasCallers(turn *actorv1.Invocation_Turn) bool { return len(turn.Callers) >
 func (h *actorHost) began(l *hostLink, run *invocationRun) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
-	h.running[run] = true
+	h.running[run] = l
 	l.running++
 	h.reportToOthers(l)
 }
@@ -314,6 +317,30 @@ func (h *actorHost) reportToOthers(l *hostLink, ended ...*invocationRun) {
 		if other != l {
 			h.reportLeftover(other, ended...)
 		}
+	}
+}
+
+// nameLeftover tells the newest link of the messages that others have started since it was opened.
+func (h *actorHost) nameLeftover(besides *hostLink) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	if len(h.links) == 0 || h.links[len(h.links)-1] == besides {
+		return
+	}
+	newest, report := h.links[len(h.links)-1], &actorv1.HostRequest{}
+	for run, owner := range h.running {
+		id, known := run.messageID(), newest.leftover[run]
+		if owner == newest || id == known {
+			continue
+		}
+		if known != "" {
+			report.EndedMessages = append(report.EndedMessages, known)
+		}
+		report.LeftoverMessages = append(report.LeftoverMessages, id)
+		newest.leftover[run] = id
+	}
+	if len(report.LeftoverMessages) > 0 {
+		newest.stream.send(report)
 	}
 }
 

@@ -23,6 +23,7 @@ type workerStream struct {
 	results  chan codes.Code
 	drained  atomic.Bool
 	leftover atomic.Uint32
+	named    atomic.Int32 // leftover messages that have not ended
 	end      chan error
 }
 
@@ -34,6 +35,7 @@ func serveWorker(method, caller string, stream grpc.ServerStream, streams chan<-
 	go func() {
 		for r := new(actorv1.HostRequest); w.hosts && stream.RecvMsg(r) == nil; {
 			w.drained.CompareAndSwap(false, r.Drain)
+			w.named.Add(int32(len(r.LeftoverMessages) - len(r.EndedMessages)))
 			if r.Leftover != nil {
 				w.leftover.Store(*r.Leftover)
 			}
@@ -111,6 +113,20 @@ func forBothWorkers(t *testing.T, test func(t *testing.T, hosts bool)) {
 func (n *secureNode) renew(c *Client, token string) {
 	n.write("token", []byte(token))
 	c.credentials.refresh()
+}
+
+func TestNewStreamLearnsOfAMessageThatTheOldOneStartsLater(t *testing.T) {
+	n := newSecureNode(t)
+	c := n.client(t, "")
+	w := startBlockingWorker(t, c, true, n.workers)
+	n.issue("new")
+	successor := next(t, n.workers).open()
+	await(t, "the old stream drains", w.first.drained.Load)
+	w.first.assign()
+	next(t, w.blocked)
+	await(t, "the message is named", func() bool { return successor.named.Load() == 1 })
+	w.release <- struct{}{}
+	await(t, "its end is reported", func() bool { return successor.named.Load() == 0 })
 }
 
 func TestWorkerMovesToNewCredentialsWithoutLosingWork(t *testing.T) {

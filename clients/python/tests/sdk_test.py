@@ -1383,6 +1383,17 @@ class WorkerStreamTest(ScriptedNode):
         await until(lambda: old.received.results and not new.received.leftover)
         self.assertEqual((old.received.results[0].turns[0].code, new.received.drain), (troupe.Code.OK, False))
 
+    async def test_the_new_stream_learns_of_a_message_that_the_old_one_starts_later(self):
+        _, old = await self.start_host()
+        self.token.write_text("1")
+        new = await self.accept(1)
+        await until(lambda: old.received.drain)
+        late = {"id": 2, "instance": 2, "actor": "a:2", "turns": [{"method": "m", "message_id": "late"}]}
+        old.responses.put_nowait({"invocations": [late]})
+        await until(lambda: new.received.leftover_messages == ["late"])
+        self.proceed.set()
+        await until(lambda: new.received.ended_messages == ["late"])
+
     async def test_stopping_drains_a_stream_that_is_being_opened_and_waits_for_the_old_one(self):
         service, old = await self.start_pool_worker()
         self.token.write_text("1")

@@ -108,6 +108,9 @@ class _Invocation:
         # That of the turn which is running, or is about to.
         self.message_id: str = wire.turns[0].message_id if wire.turns else ""
 
+    def belongs_to(self, session: _Session) -> bool:
+        return self._session is session
+
     def start(self, on_end: Callable[[], None]) -> None:
         def end() -> None:
             if self._early_report:
@@ -313,6 +316,7 @@ class Host:
         self._sessions.append(session)
         # Some may have ended while the stream was being opened.
         self._report_leftover(self._announced.keys() - self._running)
+        self._name_leftover()
         try:
             async for response in stream:
                 session.accepts_partial_results |= response.accepts_partial_results
@@ -329,8 +333,10 @@ class Host:
                     if instance is None or instance.dropped:
                         instance = instances[wire.instance] = Instance(self._types[wire.actor.partition(":")[0]])
                     self._start(_Invocation(wire, instance, session), instance, session)
+                self._name_leftover(besides=session)
         finally:
             self._sessions.remove(session)
+            self._name_leftover()
             for instance in instances.values():
                 self.passivations.drop(instance)
 
@@ -346,6 +352,17 @@ class Host:
         session.running += 1
         self._report_leftover()
         invocation.start(ended)
+
+    def _name_leftover(self, besides: _Session | None = None) -> None:
+        """While streams overlap, one may start messages of which the other's node has not been told."""
+        if not self._sessions or (newest := self._sessions[-1]) is besides:
+            return
+        known = newest.leftover_messages
+        others = (each for each in self._running if not each.belongs_to(newest))
+        if news := {each: each.message_id for each in others if each.message_id != known.get(each, "")}:
+            ended = [known[each] for each in news if each in known]
+            newest.stream.send(pb.HostRequest(leftover_messages=news.values(), ended_messages=ended))
+            known.update(news)
 
     def _report_leftover(self, ended: Collection[_Invocation] = ()) -> None:
         for session in self._sessions:

@@ -89,6 +89,7 @@ class Dispatcher {
     for (const number of passivated) this.passivate(session, number);
     for (const invocation of invocations) this.invoke(session, invocation);
     this.reportLeftover();
+    this.nameLeftover(opened ? undefined : session);
   }
 
   drain(link: Session["link"]): void {
@@ -114,6 +115,7 @@ class Dispatcher {
       }
       instances.clear();
       this.reportLeftover();
+      this.nameLeftover();
     });
   }
 
@@ -195,6 +197,17 @@ class Dispatcher {
       if (endedMessages.length === 0 && (session.draining || leftover === session.leftover)) continue;
       session.leftover = leftover;
       session.link.send({ leftover, endedMessages });
+    }
+  }
+
+  /** While streams overlap, one may start messages of which the other's node has not been told. */
+  private nameLeftover(besides?: Session): void {
+    for (const session of this.sessions.values()) {
+      if (session === besides || session.draining) continue;
+      const known = session.leftoverMessages;
+      const news = [...this.runsByMessage()].filter(([id, run]) => run.host !== session.host && !known.has(id));
+      for (const [id, run] of news) known.set(id, run);
+      if (news.length > 0) session.link.send({ leftoverMessages: news.map(([id]) => id) });
     }
   }
 

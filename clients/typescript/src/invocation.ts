@@ -91,7 +91,7 @@ export class Run {
     private readonly type: ActorType,
     private readonly instance: Instance,
     private readonly invocation: Invocation,
-    private readonly host: Host,
+    readonly host: Host,
   ) {}
 
   /** Starts no further handler. */

@@ -87,6 +87,16 @@ async function start(t: TestContext, kind: "host" | "pool worker") {
   return { node, other, errors, logged, service, held, call, work, pass, renew, finish, sent };
 }
 
+test("a host's new stream learns of a message that the old one starts later", async (t) => {
+  const { call, renew, finish, sent } = await start(t, "host");
+  await renew();
+  const turns = [{ method: "hold", message_id: "late" }];
+  await call(0).reply({ invocations: [{ id: "1", instance: "1", actor: "a:1", turns }] });
+  assert.deepEqual(sent(1, "leftoverMessages"), ["late"]);
+  await finish(0);
+  assert.deepEqual(sent(1, "endedMessages"), ["late"]);
+});
+
 for (const kind of ["host", "pool worker"] as const) {
   test(`a ${kind} moves to new credentials, within its concurrency, and its running handler finishes`, async (t) => {
     const { node, other, errors, held, call, work, pass, renew, finish, sent } = await start(t, kind);

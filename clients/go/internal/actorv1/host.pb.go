@@ -116,9 +116,9 @@ type HostRequest struct {
 	// How many handlers of earlier streams are still running. They count towards `concurrency`. Sent with `open`, and
 	// whenever it changes.
 	Leftover *uint32 `protobuf:"varint,4,opt,name=leftover,proto3,oneof" json:"leftover,omitempty"`
-	// With `open`: the `message_id` of the turn that each of those handlers runs. At most 16,384. The node starts no
-	// second run of these messages, nor of those in the stream's own abandoned invocations. Their next attempt waits at
-	// the node without a place, and fails after the type's turn timeout. Release 0.5 ignores this field and the next.
+	// The `message_id` of the turn that each of those handlers runs, up to 16,384. Each is sent once: with `open`, or
+	// later if the streams overlap. This worker gets no second run of these messages, nor of those in the stream's own
+	// abandoned invocations. Release 0.5 ignores this field and the next.
 	LeftoverMessages []string `protobuf:"bytes,5,rep,name=leftover_messages,json=leftoverMessages,proto3" json:"leftover_messages,omitempty"`
 	// Those of `leftover_messages` whose handlers have returned since the last request.
 	EndedMessages []string `protobuf:"bytes,6,rep,name=ended_messages,json=endedMessages,proto3" json:"ended_messages,omitempty"`

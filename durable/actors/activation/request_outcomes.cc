@@ -8,6 +8,7 @@ void ExpectOutcome(ActorRecord& record, const pb::QueuedMessage& request) {
   // Release 0.4 does not mark its replies as outcomes.
   if (record.settings().cluster_version < kProgressVersion || request.call().actor() == record.name()) return;
   pb::PendingOutcomes& pending = *record.mutable_head().mutable_outcomes();
+  if (pending.count() == 0) pending.set_first(record.head().outbox().last() + 1);
   pending.set_count(pending.count() + 1);
   pending.set_awaited(pending.awaited() + 1);
   pending.set_inbox_last(record.head().inbox().last());
@@ -15,7 +16,8 @@ void ExpectOutcome(ActorRecord& record, const pb::QueuedMessage& request) {
 
 bool SettleOutcome(ActorRecord& record, const pb::QueuedMessage& outcome) {
   const bool wanted = outcome.request() == 0 || outcome.request() > record.head().deleted_requests();
-  if (outcome.sender() == record.name()) return wanted;
+  const bool uncounted = outcome.request() != 0 && outcome.request() < record.head().outcomes().first();
+  if (uncounted || outcome.sender() == record.name()) return wanted;
   if (record.head().outcomes().count() <= 1) {
     record.mutable_head().clear_outcomes();
     return wanted;

@@ -21,8 +21,8 @@ constexpr size_t kFullTurnBatchBytes = 256 << 10;
 // A worker's batch carries a state up to this size in any case, so that each free worker can take it.
 constexpr size_t kSmallStateBytes = 16 << 10;
 
-void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message, uint32_t attempt) {
-  pb::TurnBatch::Turn& turn = *batch.add_turns();
+pb::TurnBatch::Turn TurnOfQueued(const pb::QueuedMessage& message, uint32_t attempt) {
+  pb::TurnBatch::Turn turn;
   *turn.mutable_call() = message.call();
   turn.set_sender(message.sender());
   turn.set_sequence(message.sequence());
@@ -31,6 +31,7 @@ void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message, uint3
   turn.set_attempt(attempt);
   turn.set_request(message.has_tag());
   if (!message.id().empty()) turn.set_id(message.id());
+  return turn;
 }
 
 // The same for all attempts of an ask.
@@ -71,6 +72,7 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
 int ClosenessOf(const pb::TurnResults& refusal) {
   const CallError::Reason reason = refusal.refusal().failure().error().reason();
   if (!refusal.has_refusal()) return 0;
+  if (refusal.has_abandoned_run()) return 5;
   if (reason == CallError::SUSPENDED) return 1;
   if (reason == CallError::UNKNOWN_MESSAGE) return 2;
   return refusal.undecodable() ? 3 : 4;
@@ -137,9 +139,14 @@ TurnRunner::Turn TurnRunner::FirstTurn() const {
   return batch_.turns.empty() ? Turn() : batch_.turns.front();
 }
 
+bool TurnRunner::AwaitsAbandonedRun(Turn turn) const {
+  return refusals_ != nullptr && refusals_->turn == turn && refusals_->awaits_abandoned_run;
+}
+
 void TurnRunner::Describe(pb::TurnBatch& wire, const ActorTime& now) {
   if (refusals_ != nullptr && refusals_->turn != FirstTurn()) refusals_ = nullptr;
   if (refusals_ != nullptr) *wire.mutable_refused_by() = refusals_->hosts;
+  wire.set_awaits_abandoned_run(AwaitsAbandonedRun(FirstTurn()));
   if (has_place()) *wire.mutable_place() = results_.place();
   if (instance_.host != nullptr) *wire.mutable_last_host() = *instance_.host;
   if (const pb::OwnerCall* ask = calls_.DeepestAsk()) {
@@ -216,20 +223,22 @@ void TurnRunner::SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime&
 bool TurnRunner::SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
   if (!record_.commits().IsCommitted(item.batch)) return false;
   const bool suspect = inbox_.IsSuspect(item.message.sequence());
-  if (suspect) {
+  batch.only_waits = batch.turns.empty() && AwaitsAbandonedRun({true, item.message.sequence()});
+  if (suspect && !batch.only_waits) {
     if (!batch.turns.empty() || inbox_.GiveUpSuspect(now)) return false;
     batch.crashes = inbox_.crashes();
     if (!has_place() && !inbox_.start_counted()) {
       batch.purpose = Batch::Purpose::kReservation;
       wire.add_required_messages(item.message.call().message());
+      wire.set_suspect(MessageIdOf(record_.name(), TurnOfQueued(item.message, /*attempt=*/0)));
       return false;
     }
     if (!inbox_.CountStart()) return false;
     wire.set_start_counted(true);
   }
-  AddQueuedTurn(wire, item.message, inbox_.NextAttempt(item.message.sequence()));
+  *wire.add_turns() = TurnOfQueued(item.message, inbox_.NextAttempt(item.message.sequence()));
   batch.turns.push_back({true, item.message.sequence()});
-  return !suspect;
+  return !suspect && !batch.only_waits;
 }
 
 bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, Batch& batch, pb::TurnBatch& wire, const ActorTime& now) {
@@ -267,6 +276,7 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
     if (results_.no_host_left()) return OnNoHostLeft(now);
     phase_ = Phase::kForming;
     if (results_.withdrawn() && !results_.has_place()) inbox_.UncountStart();
+    if (refusals_ != nullptr && refusals_->awaits_abandoned_run) refusals_ = nullptr;
     if (!results_.has_refused_by()) return;
     if (refusals_ == nullptr) refusals_ = std::make_unique<Refusals>(Refusals{.turn = FirstTurn()});
     *refusals_->hosts.Add() = results_.refused_by();
@@ -293,6 +303,16 @@ void TurnRunner::OnAccepted() {
 }
 
 void TurnRunner::OnNoHostLeft(const ActorTime& now) {
+  if (refusals_ != nullptr && refusals_->closest.has_abandoned_run() && !refusals_->awaits_abandoned_run) {
+    // The next batch goes back to that node.
+    HostIds& hosts = refusals_->hosts;
+    const auto is_there = [&](const pb::HostId& host) { return host.node() == refusals_->closest.refused_by().node(); };
+    hosts.erase(std::remove_if(hosts.begin(), hosts.end(), is_there), hosts.end());
+    refusals_->awaits_abandoned_run = true;
+    inbox_.UncountStart();
+    phase_ = Phase::kForming;
+    return;
+  }
   const std::unique_ptr<Refusals> refusals = std::move(refusals_);
   if (batch_.purpose == Batch::Purpose::kStateCheck) return;
   absl::Status error = refusals == nullptr ? absl::OkStatus() : ResultOfOutcome(refusals->closest.refusal()).status();
@@ -408,7 +428,8 @@ void TurnRunner::CheckInvariants() const {
   for (const Turn& turn : batch_.turns) {
     if (turn.queued) {
       CHECK_LT(std::exchange(last_queued, turn.number), turn.number) << "messages run in order";
-      CHECK_EQ(inbox_.IsSuspect(turn.number), inbox_.start_counted()) << "a suspect's start is counted first";
+      CHECK(inbox_.IsSuspect(turn.number) == inbox_.start_counted() || batch_.only_waits)
+          << "a suspect's start is counted first";
     } else {
       CHECK(ask != calls_.asks().end() && ask->number == turn.number) << "a batch has the first asks";
       ++ask;

@@ -100,6 +100,7 @@ class TurnRunner {
     uint64_t state_before = 0;
     uint32_t priority = 0;
     uint32_t crashes = 0;
+    bool only_waits = false;  // for an abandoned run of its queued message
     bool begun = false;
     bool withdrawn = false;  // since the last request
     bool inbox_is_first() const { return turns.empty() || turns.front().queued; }
@@ -109,9 +110,11 @@ class TurnRunner {
     Turn turn;
     HostIds hosts = {};
     pb::TurnResults closest = {};
+    bool awaits_abandoned_run = false;
   };
 
   bool has_place() const { return phase_ == Phase::kForming && results_.has_place(); }
+  bool AwaitsAbandonedRun(Turn turn) const;
   void SelectTurns(Batch& batch, pb::TurnBatch& wire, const ActorTime& now);
   // These return false if the batch takes no further turn.
   bool SelectQueued(const MessageQueue::Item& item, Batch& batch, pb::TurnBatch& wire, const ActorTime& now);

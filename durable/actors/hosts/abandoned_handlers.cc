@@ -4,10 +4,11 @@
 
 namespace troupe::durable {
 
-void AbandonedHandlers::Add(uint64_t invocation, const pb::TurnBatch& batch, std::optional<int> turn) {
+void AbandonedHandlers::Add(HostProcess worker, uint64_t invocation, const pb::TurnBatch& batch,
+                            std::optional<int> turn) {
   std::vector<AbandonedRuns::Run>& candidates = invocations_[invocation];
   for (int i = 0; i < batch.turns_size(); ++i) {
-    if (turn.value_or(i) == i) candidates.push_back(runs_.Add(MessageIdOf(batch.actor(), batch.turns(i))));
+    if (turn.value_or(i) == i) candidates.push_back(runs_.Add(worker, MessageIdOf(batch.actor(), batch.turns(i))));
   }
 }
 
@@ -19,11 +20,10 @@ bool AbandonedHandlers::OnResult(const actor::v1::InvocationResult& result) {
   return false;
 }
 
-void AbandonedHandlers::UpdateLeftover(const actor::v1::HostRequest& request) {
+void AbandonedHandlers::UpdateLeftover(HostProcess worker, const actor::v1::HostRequest& request) {
   if (request.has_leftover()) leftover_ = request.leftover();
   for (const std::string& id : request.leftover_messages()) {
-    if (request.has_open() && leftover_messages_.size() < kMaxInvocations)
-      leftover_messages_.emplace(id, runs_.Add(id));
+    if (leftover_messages_.size() < kMaxInvocations) leftover_messages_.emplace(id, runs_.Add(worker, id));
   }
   for (const std::string& id : request.ended_messages()) leftover_messages_.extract(id);
   if (leftover_ == 0) leftover_messages_.clear();

@@ -20,10 +20,10 @@ class AbandonedHandlers {
   explicit AbandonedHandlers(AbandonedRuns& runs) : runs_(runs) {}
 
   // Without `turn`, any of the batch's turns may be running, until a partial result says which.
-  void Add(uint64_t invocation, const pb::TurnBatch& batch, std::optional<int> turn);
+  void Add(HostProcess worker, uint64_t invocation, const pb::TurnBatch& batch, std::optional<int> turn);
   // Returns whether the result frees a place.
   bool OnResult(const actor::v1::InvocationResult& result);
-  void UpdateLeftover(const actor::v1::HostRequest& request);
+  void UpdateLeftover(HostProcess worker, const actor::v1::HostRequest& request);
 
   size_t size() const { return invocations_.size() + leftover_; }
   bool contains(uint64_t invocation) const { return invocations_.contains(invocation); }

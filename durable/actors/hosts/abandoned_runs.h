@@ -1,13 +1,13 @@
 // The messages whose handlers are still running in this node's hosts, although their turns were given up.
 //
 // A handler need not heed its cancellation. If each attempt started another, one hung message would take all places. So
-// the next attempt waits here, without a place. Its time limit runs, so the message becomes a dead letter in the end.
-// If the earlier run ends in time, the owner forms the batch again, which costs no attempt.
+// the next attempt goes to another worker. If there is none, it waits here, without a place. Its time limit runs, so
+// the message becomes a dead letter in the end. If an earlier run ends in time, the owner forms the batch again, which
+// costs no attempt.
 #ifndef TROUPE_DURABLE_ACTORS_HOSTS_ABANDONED_RUNS_H_
 #define TROUPE_DURABLE_ACTORS_HOSTS_ABANDONED_RUNS_H_
 
 #include <atomic>
-#include <cstddef>
 #include <memory>
 #include <string>
 #include <unordered_map>
@@ -15,6 +15,7 @@
 
 #include "actor/base/mutex.h"
 #include "durable/actors/hosts/batch_progress.h"
+#include "durable/actors/hosts/run_queue.h"
 
 namespace troupe::durable {
 
@@ -24,19 +25,20 @@ class AbandonedRuns {
   // Its host releases it when the handler has returned.
   using Run = std::shared_ptr<void>;
 
-  Run Add(const std::string& message_id);
-  // Whether this turn of the batch must not start. Only a durable actor's turns are ever repeated.
-  bool Blocks(const pb::TurnBatch& batch, int turn = 0) const;
-  // Ends the batch once its first turn is no longer blocked.
+  Run Add(HostProcess host, const std::string& message_id);
+  // The hosts that must not start this turn of the batch. Only a durable actor's turns are ever repeated.
+  HostProcesses HostsOf(const pb::TurnBatch& batch, int turn = 0) const;
+  bool Blocks(HostProcess host, const pb::TurnBatch& batch, int turn = 0) const;
+  // Ends the batch once a run of its first turn has ended.
   void Await(const std::shared_ptr<BatchProgress>& progress);
 
  private:
   struct Message {
-    size_t runs = 0;  // workers can bring one each from other nodes
+    HostProcesses hosts;
     std::vector<std::shared_ptr<BatchProgress>> waiting;
   };
 
-  void Remove(const std::string& message_id);
+  void Remove(HostProcess host, const std::string& message_id);
 
   std::atomic<bool> empty_ = true;
   mutable Mutex mutex_;

@@ -18,6 +18,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "actor/message/future.h"
+#include "durable/actors/hosts/run_queue.h"
 #include "durable/actors/wire_messages.h"
 
 namespace troupe::durable {
@@ -75,6 +76,9 @@ class BatchProgress {
   uint64_t worker() const { return placed() ? worker_.load() : 0; }
   const std::stop_source& stop() const { return stop_; }
   uint64_t id() const { return handle_.id(); }
+
+  // For the scheduler, under its mutex: the hosts that had an abandoned run of the first turn when the batch came.
+  HostProcesses excluded_hosts;
 
  private:
   static constexpr uint64_t kUnplaced = UINT64_MAX;

@@ -79,10 +79,10 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
       std::make_shared<BatchProgress>(std::move(batch), HandleOf(node_, ++last_id_), std::move(reply), now);
   const pb::TurnBatch& work = progress->batch();
   batches_.emplace(work.actor(), progress);
-  if (abandoned_runs_.Blocks(work)) {
-    if (auto rules = directory_.RulesOf(TypeOfActor(work.actor())))
-      return AwaitAbandonedRun(progress, std::move(rules));
-  }
+  const HostProcesses& still_running = progress->excluded_hosts = abandoned_runs_.HostsOf(work);
+  for (const HostProcess host : still_running) *needs.add_refused_by() = HostIdOf(node_, host);
+  const bool blocked = !still_running.empty() && (needs.type().empty() || queue_.HostsFor(needs).empty());
+  if (blocked || work.awaits_abandoned_run()) return OnBlocked(progress, /*in_workers=*/!needs.type().empty());
   if (!needs.type().empty() && needs.bound_to() != 0 && queue_.HostsFor(needs).empty()) needs.clear_bound_to();
   const HostProcesses hosts = stopping_ && work.crashes() != 0 ? HostProcesses() : queue_.HostsFor(needs);
   if (work.has_request()) {
@@ -107,12 +107,23 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   progress->Fail(Undelivered(CallError::OVERLOADED, "the host of " + work.actor() + " is behind: retry later"));
 }
 
-void BatchScheduler::AwaitAbandonedRun(const Batch& progress, std::shared_ptr<const TurnRules> rules) {
-  if (const pb::BatchHandle& place = progress->batch().place(); place.node() == node_) Claim(place.id(), {});
-  progress->Begin(std::move(rules), executor_.Now());
+void BatchScheduler::OnBlocked(const Batch& progress, bool in_workers) {
+  const pb::TurnBatch& work = progress->batch();
+  if (work.place().node() == node_) Claim(work.place().id(), {});
   Dispatch();
   const MutexUnlock unlock(mutex_);
-  abandoned_runs_.Await(progress);
+  // A handler in the node may hold a thread, which other nodes should not lose too.
+  const bool waits = !work.turns().empty() && (work.awaits_abandoned_run() || !in_workers);
+  if (auto rules = directory_.RulesOf(TypeOfActor(work.actor())); rules != nullptr && waits) {
+    if (progress->Begin(std::move(rules), executor_.Now())) abandoned_runs_.Await(progress);
+    return;
+  }
+  pb::TurnResults results;
+  *results.mutable_refusal() = OutcomeOf(Undelivered(
+      CallError::HOST_UNAVAILABLE, "an earlier run of this message to " + work.actor() + " is still going"));
+  *results.mutable_refused_by() = HostIdOf(node_, 0);
+  results.set_has_abandoned_run(true);
+  progress->Finish(results);
 }
 
 std::vector<BatchScheduler::Batch> BatchScheduler::BatchesOf(std::string_view actor) const {
@@ -216,9 +227,10 @@ void BatchScheduler::Grant(BatchProgress& request, HostPlace place) {
   const Instant now = executor_.Now();
   if (request.ended()) return queue_.Release(place, "", now);
   const pb::PlaceRequest& wanted = request.batch().request();
+  const Duration kept = wanted.needs().crashes() == 0 ? kLongestReservation : kLongestSuspectReservation;
   pb::TurnResults results;
   for (; place.host != 0; place = queue_.Take(wanted.needs(), queue_.HostsFor(wanted.needs()), 0, "", now)) {
-    reserved_[++last_id_] = {place, now + kLongestReservation};
+    reserved_[++last_id_] = {place, now + kept};
     results.mutable_places()->add_ids(last_id_);
     if (std::cmp_greater_equal(results.places().ids_size(), wanted.batches())) break;
   }
@@ -274,16 +286,17 @@ void BatchScheduler::OnEnded(const Batch& progress, HostPlace place) {
 
 void BatchScheduler::SweepAbandoned(const std::vector<Batch>& all) {
   std::map<HostProcess, Address<WorkerHost>> cancelling;
-  std::vector<Batch> blocked;
+  std::vector<Batch> outdated;
   ReleasableMutexLock lock(mutex_);
   for (const Batch& progress : all) {
     if (progress->stopped() && workers_.contains(progress->worker()))
       cancelling.insert(*workers_.find(progress->worker()));
-    if (!progress->placed() && abandoned_runs_.Blocks(progress->batch())) blocked.push_back(progress);
+    if (!progress->placed() && abandoned_runs_.HostsOf(progress->batch()) != progress->excluded_hosts)
+      outdated.push_back(progress);
   }
   lock.Unlock();
   for (const auto& [id, worker] : cancelling) worker.Tell(WorkerTick{});
-  for (const Batch& progress : blocked) progress->Withdraw();
+  for (const Batch& progress : outdated) progress->Withdraw();
 }
 
 void BatchScheduler::Tick() {

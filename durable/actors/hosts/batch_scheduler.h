@@ -68,17 +68,17 @@ class BatchScheduler {
 
   pb::BatchNeeds NeedsOf(const pb::TurnBatch& batch) const;
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
-  void AwaitAbandonedRun(const Batch& progress, std::shared_ptr<const TurnRules> rules) TROUPE_REQUIRES(mutex_);
   // Ends a reservation. Gives its place if that is at one of `hosts`.
   HostPlace Claim(uint64_t id, const HostProcesses& hosts) TROUPE_REQUIRES(mutex_);
   void RequestPlaces(const pb::BatchNeeds& needs) TROUPE_EXCLUDES(mutex_);
   // These release the mutex for a while.
+  void OnBlocked(const Batch& progress, bool in_workers) TROUPE_REQUIRES(mutex_);
   void Grant(BatchProgress& request, HostPlace place) TROUPE_REQUIRES(mutex_);
   void Deliver(const Batch& progress, HostPlace place) TROUPE_REQUIRES(mutex_);
   void Dispatch() TROUPE_REQUIRES(mutex_);
   void OnEnded(const Batch& progress, HostPlace place);
   void Tick();
-  // Has workers cancel the handlers of stopped batches, and takes batches out of the queue that such handlers block.
+  // Has workers cancel the handlers of stopped batches, and withdraws waiting batches whose excluded hosts changed.
   void SweepAbandoned(const std::vector<Batch>& all) TROUPE_EXCLUDES(mutex_);
   void CheckInvariants() const TROUPE_REQUIRES(mutex_);
 

@@ -146,7 +146,7 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(BatchProgress&
     instance = nullptr;
   }
   if (batch.durable() && !batch.has_load() && instance == nullptr) return nullptr;
-  if (hosted_.abandoned_runs->Blocks(batch)) return nullptr;
+  if (hosted_.abandoned_runs->Blocks(kThisProcess, batch)) return nullptr;
   const bool is_new = instance == nullptr;
   if (is_new) instance = std::make_shared<ActorInstance>(batch.owner());
   if (absl::Status prepared = instance->Prepare(*hosted_.type, batch, *hosted_.services); !prepared.ok()) {
@@ -233,7 +233,7 @@ void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {
   ActorInstance& instance = **instances_.Find(actor);
   if (const std::shared_ptr<BatchProgress> running = instance.running; running != nullptr && hosted_.type->durable) {
     // Only a batch's first handler may wait.
-    instance.abandoned_run = hosted_.abandoned_runs->Add(MessageIdOf(actor, running->batch().turns(0)));
+    instance.abandoned_run = hosted_.abandoned_runs->Add(kThisProcess, MessageIdOf(actor, running->batch().turns(0)));
     running->Abandon("has replaced its instance");
   }
   Drop(actor, reason);

@@ -46,7 +46,7 @@ WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
 
 void WorkerHost::Handle(WorkerRequest message, Context& context) {
   actor::v1::HostRequest& request = message.request;
-  abandoned_.UpdateLeftover(request);
+  abandoned_.UpdateLeftover(context.self().id().value, request);
   if (types_.empty()) return Open(std::move(*request.mutable_open()), context);
   if (request.has_open()) return End(absl::InvalidArgumentError("a worker declares its types only once"), context);
   draining_ |= request.drain();
@@ -137,7 +137,7 @@ WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, 
     found = nullptr;
   }
   if (batch.durable() && !batch.has_load() && found == nullptr) return nullptr;
-  if (env_.batches->abandoned_runs().Blocks(batch)) return nullptr;
+  if (env_.batches->abandoned_runs().Blocks(progress.worker(), batch)) return nullptr;
   if (found == nullptr) {
     ++type.stats.activations;
     ++type.stats.active;
@@ -165,9 +165,10 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
     if (concurrency_ == 0 && invocation.turns_size() == instance.max_turns) break;
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
-    if (!invocation.turns().empty() && env_.batches->abandoned_runs().Blocks(batch, invocation.turns_size())) break;
+    const int position = invocation.turns_size();
+    if (position > 0 && env_.batches->abandoned_runs().Blocks(progress.worker(), batch, position)) break;
     if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
-      spans.emplace(invocation.turns_size(), std::move(span));
+      spans.emplace(position, std::move(span));
     }
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
@@ -321,7 +322,8 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   if (!instance.has_value()) return;
   if (const auto running = running_.extract(instance->invocation)) {
     BatchProgress& progress = *running.mapped().hosted.progress;
-    if (concurrency_ != 0 && self_) abandoned_.Add(running.key(), progress.batch(), running.mapped().current);
+    if (concurrency_ != 0 && self_)
+      abandoned_.Add(progress.worker(), running.key(), progress.batch(), running.mapped().current);
     progress.Abandon("has replaced its instance");
     UpdateCapacity();
     // A worker looks at `passivated` first, so it must have had the instance's last invocation.

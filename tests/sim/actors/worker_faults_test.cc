@@ -192,6 +192,24 @@ TEST_F(WorkerFaultsTest, AHungJobCostsOnePlaceAndAWorkerWithoutAnyIsReported) {
   EXPECT_EQ(Call("job:a", "add", "1"), "1");
 }
 
+TEST_F(WorkerFaultsTest, AHungJobIsTriedOnceOnEachWorker) {
+  std::vector<const FakeWorker*> workers;
+  for (const char* node : {"n1", "n2", "n2"}) workers.push_back(&Connect(node, Job("turn_timeout_ms: 1000", 2)));
+  ASSERT_EQ(Tell(MethodCall("job:a", "sleep", "9000000")), "accepted");
+  EXPECT_TRUE(cluster_.Eventually([&] { return Head("job:a").dead_letters() == 1; }));
+  for (const FakeWorker* worker : workers) EXPECT_EQ(worker->running(), 1U);
+}
+
+TEST_F(WorkerFaultsTest, AHungSuspectThatHoldsTheOnlyPlaceBecomesADeadLetter) {
+  FakeWorker& crashing = Connect("n2", Job("turn_timeout_ms: 5000", 1));
+  ASSERT_EQ(Tell(MethodCall("job:a", "sleep", "9000000")), "accepted");
+  ASSERT_TRUE(cluster_.Eventually([&] { return crashing.running() == 1; }));
+  crashing.Kill();
+  const FakeWorker& worker = Connect("n2", Job("turn_timeout_ms: 1000", 1));
+  EXPECT_TRUE(cluster_.Eventually([&] { return Head("job:a").dead_letters() == 1; }));
+  EXPECT_EQ(worker.invocations, 1);
+}
+
 TEST_F(WorkerFaultsTest, AWorkerWhoseHandlersAreAllStuckIsPassedOver) {
   Connect("n2", Job("turn_timeout_ms: 1000", 1));
   EXPECT_EQ(Call("job:stuck", "sleep", "9000000"), "APPLICATION DELIVERED");

@@ -3,8 +3,8 @@
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
 # Run it once for each new format, and once with the programs of each release:
 #
-#   ./run build && tests/process/make_format.sh 12
-#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.4
+#   ./run build && tests/process/make_format.sh 13
+#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.5
 #
 # The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
 # An old directory is never made again: it stands for those that users have.
@@ -118,6 +118,7 @@ start n1
 "$bin/troupe" auth user add bob >/dev/null
 "$bin/troupe" auth token create alice >/dev/null
 for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$work/auth.jsonl"
+"$bin/troupe" -c 'keyspace create deleted; keyspace delete deleted' >/dev/null
 "$bin/troupe" backup "$work/backup" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill_node

@@ -96,6 +96,15 @@ class FormatsTest(node.NodeTest):
     def test_format_12_resolves_the_transactions_that_a_kill_left_unfinished(self):
         self.assert_resolves_transactions(*self.unpack(12))
 
+    def test_format_13_keeps_the_same_and_the_revision_of_a_deleted_keyspace(self):
+        n1, root = self.unpack(13)
+        self.assert_keeps_coordination(n1.start(), root)
+        self.assert_has_counters(n1)
+        self.assertEqual(json.loads(self.troupe(n1, "-o", "json", "keyspace", "create", "deleted"))["revision"], "3")
+
+    def test_format_13_resolves_the_transactions_that_a_kill_left_unfinished(self):
+        self.assert_resolves_transactions(*self.unpack(13))
+
     def test_a_directory_of_release_0_4_keeps_all_through_an_upgrade(self):
         self.assert_upgrades("release-0.4")
 

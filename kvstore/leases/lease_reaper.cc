@@ -1,5 +1,6 @@
 #include "kvstore/leases/lease_reaper.h"
 
+#include <algorithm>
 #include <utility>
 #include <vector>
 
@@ -74,6 +75,16 @@ Duration LeaseReaper::UntilOverdue(const Record& lease_row, uint64_t clock) cons
   return absl::Milliseconds(lease.IsLiveFor(host_.table.cluster_id()) ? lease.MsUntilOverdue(clock) : 0);
 }
 
+std::optional<std::string> LeaseReaper::Extension(ShardId shard, const Record& lease_row, uint64_t clock) const {
+  StoredLease lease = DecodeLease(lease_row.value);
+  if (!lease.IsLiveFor(host_.table.cluster_id())) return std::nullopt;
+  const auto led_ms = static_cast<uint64_t>(absl::ToInt64Milliseconds(host_.agenda.LedFor(shard)));
+  LeaseExpiry expiry = lease.expiry();
+  if (!expiry.ExtendFor(clock - std::min(clock, led_ms))) return std::nullopt;
+  lease.extended_to = expiry.time;
+  return EncodeLease(lease);
+}
+
 Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   const std::string key = LeaseRowKey(job.lease);
   const absl::StatusOr<KeyReading> row = co_await host_.table.Read(key, deadline);
@@ -82,12 +93,14 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
     host_.agenda.Add(job, left);
     co_return absl::OkStatus();
   }
+  const std::optional<std::string> extended = Extension(job.shard, *row->record, row->clock);
   // The version makes a renewal win. Writing locally keeps a deposed leader from ignoring its successor's grace period.
-  WriteKeys removal = OneWrite(LeaseRowWrite(key, std::nullopt, Condition::IfVersion(row->record->version)));
+  WriteKeys change = OneWrite(LeaseRowWrite(key, extended, Condition::IfVersion(row->record->version)));
+  change.adds_data = false;
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
-      co_await host_.table.router().WriteLocally(std::move(removal), deadline - host_.table.Now());
+      co_await host_.table.router().WriteLocally(std::move(change), deadline - host_.table.Now());
   // If the row has changed, the agenda has heard of it.
-  if (!outcomes.ok() || !outcomes->front().condition_held) co_return outcomes.status();
+  if (!outcomes.ok() || !outcomes->front().condition_held || extended.has_value()) co_return outcomes.status();
   ++host_.expired;
   job.kind = ReaperJob::kCleanUp;
   host_.agenda.Add(job, absl::ZeroDuration());

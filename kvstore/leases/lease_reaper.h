@@ -11,6 +11,7 @@
 #include <atomic>
 #include <cstdint>
 #include <optional>
+#include <string>
 
 #include "absl/status/status.h"
 #include "actor/actor.h"
@@ -54,6 +55,8 @@ class LeaseReaper : public Actor<LeaseReaper> {
   // `last_lease` is that of the last lease row before this one.
   void Schedule(ShardId shard, const KeyRecord& row, uint64_t clock, uint64_t& last_lease);
   Duration UntilOverdue(const Record& lease_row, uint64_t clock) const;
+  // The new value of an overdue row, if its holder has not had enough time under this leader.
+  std::optional<std::string> Extension(ShardId shard, const Record& lease_row, uint64_t clock) const;
 
   const ReaperHost host_;
   std::optional<TimerId> timer_;

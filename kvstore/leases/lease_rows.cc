@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/replica/commands/requests.h"
+#include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/lease_rows.pb.h"
 
 namespace troupe::leases {
@@ -18,6 +19,14 @@ template <typename Number>
 bool ParseWhole(std::string_view text, int base, Number& number) {
   const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
   return error == std::errc() && stop == text.data() + text.size();
+}
+
+internal::v1::LeaseRow RowOfTerms(const LeaseTerms& terms) {
+  internal::v1::LeaseRow row;
+  row.set_ttl_ms(terms.ttl_ms);
+  row.set_owner(terms.owner);
+  row.set_cluster_id(terms.cluster_id);
+  return row;
 }
 
 }  // namespace
@@ -46,20 +55,28 @@ std::optional<LeaseRowName> ParseLeaseRowKey(std::string_view key) {
   return ParseWhole(last_part, 10, name.recorded_shard) ? std::optional(name) : std::nullopt;
 }
 
-std::string EncodeLeaseTerms(const LeaseTerms& terms) {
-  internal::v1::LeaseRow row;
-  row.set_ttl_ms(terms.ttl_ms);
-  row.set_owner(terms.owner);
-  row.set_cluster_id(terms.cluster_id);
-  return row.SerializeAsString();
+std::string EncodeLeaseTerms(const LeaseTerms& terms) { return RowOfTerms(terms).SerializeAsString(); }
+
+std::string EncodeLease(const StoredLease& lease) {
+  internal::v1::LeaseRow row = RowOfTerms(lease.terms);
+  row.set_extended_to(lease.extended_to);
+  std::string stamp;
+  AppendBigEndian(stamp, lease.renewed_at, kStampBytes);
+  return stamp + row.SerializeAsString();
+}
+
+LeaseExpiry StoredLease::expiry() const {
+  return {
+      .ttl_ms = terms.ttl_ms, .time = std::max(renewed_at + terms.ttl_ms, extended_to), .extended = extended_to != 0};
 }
 
 uint64_t StoredLease::RemainingMs(uint64_t clock) const {
-  return terms.ttl_ms - std::min(terms.ttl_ms, std::max(clock, renewed_at) - renewed_at);
+  const uint64_t end = expiry().time;
+  return end - std::min(end, std::max(clock, renewed_at));
 }
 
 uint64_t StoredLease::MsUntilOverdue(uint64_t clock) const {
-  const uint64_t overdue_at = renewed_at + terms.ttl_ms + kClocksDiffer;
+  const uint64_t overdue_at = expiry().time + kClocksDiffer;
   return overdue_at - std::min(overdue_at, clock);
 }
 
@@ -67,11 +84,9 @@ StoredLease DecodeLease(std::string_view value) {
   internal::v1::LeaseRow row;
   const int row_bytes = static_cast<int>(value.size()) - kStampBytes;
   if (row_bytes < 0 || !row.ParseFromArray(value.data() + kStampBytes, row_bytes)) return {};
-  StoredLease lease{.terms = {row.ttl_ms(), row.owner(), row.cluster_id()}};
-  for (const char byte : value.substr(0, kStampBytes)) {
-    lease.renewed_at = lease.renewed_at << 8 | static_cast<uint8_t>(byte);
-  }
-  return lease;
+  return {.terms = {row.ttl_ms(), row.owner(), row.cluster_id()},
+          .renewed_at = ReadBigEndian(value.substr(0, kStampBytes)),
+          .extended_to = row.extended_to()};
 }
 
 }  // namespace troupe::leases

@@ -17,6 +17,7 @@
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/leases/lease_expiry.h"
 
 namespace troupe::leases {
 
@@ -50,16 +51,20 @@ struct StoredLease {
   bool IsLiveFor(std::string_view cluster_id, std::string_view owner = {}) const {
     return terms.cluster_id == cluster_id && (owner.empty() || terms.owner == owner);
   }
-  // What is left of the TTL when the shard's clock shows `clock`.
+  LeaseExpiry expiry() const;
+  // What is left of the TTL or its extension when the shard's clock shows `clock`.
   uint64_t RemainingMs(uint64_t clock) const;
   // The same with the margin between two leaders' clocks. At 0 the lease may be expired.
   uint64_t MsUntilOverdue(uint64_t clock) const;
 
   LeaseTerms terms;
   uint64_t renewed_at = 0;
+  uint64_t extended_to = 0;  // 0 unless a new leader has extended it since the renewal
 };
 // A malformed value gives a lease of no cluster, which has therefore ended.
 StoredLease DecodeLease(std::string_view value);
+// The value with its stamp.
+std::string EncodeLease(const StoredLease& lease);
 
 }  // namespace troupe::leases
 

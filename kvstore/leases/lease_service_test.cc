@@ -302,6 +302,25 @@ TEST_F(LeaseServiceTest, ANewLeaderAllowsAGracePeriod) {
   EXPECT_TRUE(absl::IsNotFound(Describe(abandoned).status()));
 }
 
+TEST_F(LeaseServiceTest, LeasesGetHalfTheirTtlAfterEachOutageButNoMoreFromFurtherLeaders) {
+  const uint64_t renewed = Grant(Seconds(24)), abandoned = Grant(Seconds(24));
+  disk_room_ = DiskRoom::kLow;
+  for (const int outage_seconds : {18, 26}) {
+    for (ShardId shard = 0; shard < kShards; ++shard) leases_.listener()->OnLeadershipLost(shard);
+    simulator_.RunFor(Seconds(outage_seconds));
+    for (int leaders = 0; leaders < 2; ++leaders) {
+      ChangeLeaders();
+      simulator_.RunFor(Seconds(5));
+    }
+    EXPECT_TRUE(Describe(abandoned).ok());
+  }
+  EXPECT_TRUE(KeepAlive(renewed).ok());
+  ChangeLeaders();
+  simulator_.RunFor(Seconds(4));
+  EXPECT_TRUE(Describe(renewed).ok());
+  EXPECT_TRUE(absl::IsNotFound(Describe(abandoned).status()));
+}
+
 TEST_F(LeaseServiceTest, ANewLeaderFinishesAnInterruptedRevoke) {
   const uint64_t lease = Grant();
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(Set(absl::StrCat("key", i), lease).ok());

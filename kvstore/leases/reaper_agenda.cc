@@ -33,6 +33,11 @@ void ReaperAgenda::OnLeadershipLost(ShardId shard) {
   Update([shard](ReaperSchedule& schedule, Instant) { schedule.Resign(shard); });
 }
 
+// Holders could not renew meanwhile, just as if there had been no leader.
+void ReaperAgenda::OnClockJumped(ShardId shard) {
+  Update([shard](ReaperSchedule& schedule, Instant now) { schedule.Lead(shard, now); });
+}
+
 void ReaperAgenda::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
   if (write.kind != SystemKind::kLease) return;
   const std::optional<LeaseRowName> name = ParseLeaseRowKey(write.key);
@@ -42,7 +47,8 @@ void ReaperAgenda::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
   Duration delay = kVerifyDelay;
   if (is_lease && write.value.has_value()) {
     const StoredLease lease = DecodeLease(*write.value);
-    delay = absl::Milliseconds(lease.MsUntilOverdue(lease.renewed_at));
+    // An extension keeps the old stamp, so only the job's read can tell how much is left.
+    delay = absl::Milliseconds(lease.extended_to == 0 ? lease.MsUntilOverdue(lease.renewed_at) : 0);
   }
   Update([&](ReaperSchedule& schedule, Instant now) {
     schedule.Remove(job);
@@ -76,6 +82,11 @@ void ReaperAgenda::Finish(const ReaperSchedule::StartedJob& started, bool succee
   Update([&](ReaperSchedule& schedule, Instant now) {
     succeeded ? schedule.Finish(started) : schedule.Retry(started, now);
   });
+}
+
+Duration ReaperAgenda::LedFor(ShardId shard) const {
+  MutexLock lock(mutex_);
+  return schedule_.LedFor(shard, executor_.Now());
 }
 
 size_t ReaperAgenda::leases() const {

@@ -24,6 +24,7 @@ class ReaperAgenda final : public ShardListener {
 
   void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override;
   void OnLeadershipLost(ShardId shard) override;
+  void OnClockJumped(ShardId shard) override;
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override;
 
   // For each incarnation of the reaper. `wake` must not block. It is called at most once after each Idle, when a job
@@ -36,6 +37,7 @@ class ReaperAgenda final : public ShardListener {
   void Add(const ReaperJob& job, Duration delay);
   std::optional<ReaperSchedule::StartedJob> Start();
   void Finish(const ReaperSchedule::StartedJob& started, bool succeeded);
+  Duration LedFor(ShardId shard) const;
   size_t leases() const;
 
  private:

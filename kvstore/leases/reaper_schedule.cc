@@ -30,6 +30,11 @@ void ReaperSchedule::Resign(ShardId shard) {
   }
 }
 
+Duration ReaperSchedule::LedFor(ShardId shard, Instant now) const {
+  const auto since = led_since_.find(shard);
+  return since == led_since_.end() ? absl::ZeroDuration() : now - since->second;
+}
+
 void ReaperSchedule::AbandonStarted(Instant now) {
   for (JobQueue& queue : queues_) queue.running = 0;
   for (const auto& [shard, since] : led_since_) Add({ReaperJob::kLoad, shard}, now, now);

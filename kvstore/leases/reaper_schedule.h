@@ -16,6 +16,7 @@
 
 #include "actor/base/time.h"
 #include "kvstore/keyspace/ids.h"
+#include "kvstore/leases/lease_expiry.h"
 
 namespace troupe::leases {
 
@@ -38,8 +39,7 @@ struct ReaperJob {
 
 class ReaperSchedule {
  public:
-  // A new leader expires nothing for this long, so that holders who were cut off by the election can renew.
-  static constexpr Duration kGracePeriod = absl::Seconds(3);
+  static constexpr Duration kGracePeriod = absl::Milliseconds(kGracePeriodMs);
   static constexpr Duration kMinReloadInterval = absl::Seconds(5);
   static constexpr size_t kMaxJobsPerKind = 100'000;
 
@@ -47,6 +47,8 @@ class ReaperSchedule {
 
   void Lead(ShardId shard, Instant now);
   void Resign(ShardId shard);
+  // Zero if the shard is not led here.
+  Duration LedFor(ShardId shard, Instant now) const;
   // The jobs that were started will never finish.
   void AbandonStarted(Instant now);
 

@@ -48,6 +48,9 @@ class ShardListeners final : public ShardListener {
   void OnLeadershipLost(ShardId shard) override {
     for (const auto& listener : listeners_) listener->OnLeadershipLost(shard);
   }
+  void OnClockJumped(ShardId shard) override {
+    for (const auto& listener : listeners_) listener->OnClockJumped(shard);
+  }
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override {
     for (const auto& listener : listeners_) listener->OnSystemRowWritten(shard, write);
   }

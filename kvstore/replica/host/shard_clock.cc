@@ -50,14 +50,17 @@ void ShardClock::Follow(const raft::Log& log, uint64_t applied, raft::Term led, 
   base_.index = log.last_index();
 }
 
-void ShardClock::Merge(const ClockReading& reading, Instant now) {
+Duration ShardClock::Merge(const ClockReading& reading, Instant now) {
   MutexLock lock(mutex_);
-  if (!reading.Covers(base_.term, base_.index)) return;
+  if (!reading.Covers(base_.term, base_.index)) return absl::ZeroDuration();
+  const Duration uptime = node_clock_->Uptime(now);
+  const uint64_t before = TimeAt(uptime);
   if (reading.provisional == base_.provisional) {
-    Advance(reading.time, node_clock_->Uptime(now));
+    Advance(reading.time, uptime);
   } else if (std::exchange(base_.provisional, false)) {
-    Set(reading.time, node_clock_->Uptime(now));
+    Set(reading.time, uptime);
   }
+  return absl::Milliseconds(std::max(base_.time, before) - before);
 }
 
 void ShardClock::SkipLag(Instant now) {

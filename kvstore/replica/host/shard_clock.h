@@ -60,8 +60,8 @@ class ShardClock {
   // To be called after the log has changed, before the next stamp or Merge. `applied` is the stamp that the state has
   // reached. `led` is the term that this replica leads, or 0: the entries of that term were stamped by this clock.
   void Follow(const raft::Log& log, uint64_t applied, raft::Term led, Instant now);
-  // Advances to a peer's reading, if that is valid for the log here.
-  void Merge(const ClockReading& reading, Instant now);
+  // Advances to a peer's reading, if that is valid for the log here. Returns by how much.
+  Duration Merge(const ClockReading& reading, Instant now);
   // Removes the lag. This breaks the invariant, so the caller must know that no deadline depends on it.
   void SkipLag(Instant now);
 

@@ -28,6 +28,10 @@ class LeadershipNotifier {
     return lost;
   }
 
+  void OnClockJumped() const {
+    if (listener_ != nullptr && led_ != raft::Term()) listener_->OnClockJumped(shard_);
+  }
+
   void OnApplied(const std::vector<KeyWrite>& writes) const {
     if (listener_ == nullptr || led_ == raft::Term()) return;
     for (const KeyWrite& write : writes) {

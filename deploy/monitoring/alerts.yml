@@ -77,6 +77,48 @@ groups:
         annotations:
           summary: "The p99 latency of set is {{ $value | humanizeDuration }}."
           description: "Compare troupe_log_round_seconds across nodes to find a slow disk."
+      - alert: TroupeEtcdCallsFail
+        # Calls that wait normally end with a deadline or a restart. UNKNOWN is etcd's code for a lost election.
+        expr: >
+          sum by (job, method) (rate(troupe_etcd_requests_total{method!~"Watch|LeaseKeepAlive|Lock|Campaign|Observe",code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|INTERNAL|DATA_LOSS"}[5m]))
+          > 0.01 * sum by (job, method) (rate(troupe_etcd_requests_total[5m]))
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "More than 1% of the {{ $labels.method }} calls of etcd's API are failing."
+          description: "Run troupe status, and compare sizes and quotas in troupe keyspace list."
+      - alert: TroupeEtcdWritesSlow
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(troupe_etcd_request_seconds_bucket{method=~"Put|Txn"}[5m]))) > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The p99 latency of etcd's Put and Txn is {{ $value | humanizeDuration }}."
+          description: "Compare troupe_log_round_seconds across nodes to find a slow disk."
+      - alert: TroupeKeyspaceNearQuota
+        expr: max by (job, keyspace) (troupe_keyspace_bytes / troupe_keyspace_quota_bytes) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} uses {{ $value | humanizePercentage }} of its quota."
+          description: "Delete keys and compact with etcdctl, or run troupe keyspace set {{ $labels.keyspace }} --quota=SIZE."
+      - alert: TroupeKeyspaceFull
+        expr: max by (job, keyspace) (troupe_keyspace_bytes / troupe_keyspace_quota_bytes) >= 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} has reached its quota, and rejects puts."
+          description: "Run troupe keyspace set {{ $labels.keyspace }} --quota=SIZE, or delete keys and compact with etcdctl."
+      - alert: TroupeKeyspaceClosed
+        expr: max by (job, keyspace) (troupe_keyspace_closed) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Keyspace {{ $labels.keyspace }} is closed, and serves no clients."
+          description: "Unless its restore, import or deletion is still running, repeat that. See troupe status."
       - alert: TroupeCopyBehind
         expr: max by (job, shard) (troupe_raft_entries_behind) > 10000
         for: 10m

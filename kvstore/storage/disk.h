@@ -2,6 +2,9 @@
 #ifndef TROUPE_KVSTORE_STORAGE_DISK_H_
 #define TROUPE_KVSTORE_STORAGE_DISK_H_
 
+#include <atomic>
+#include <cstdint>
+
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/log_writer.h"
 #include "kvstore/storage/state_store.h"
@@ -13,7 +16,8 @@ struct Disk {
   LogStore& logs;
   LogWriter& writer;
   StateStore& states;
-  const LogWriter::Exit& exit;  // ends the process when the disk cannot be trusted
+  const LogWriter::Exit& exit;                            // ends the process when the disk cannot be trusted
+  const std::atomic<uint64_t>* usable_reserve = nullptr;  // the least UsableReserve of its volumes, if it has any
 };
 
 }  // namespace troupe

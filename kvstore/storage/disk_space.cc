@@ -23,6 +23,11 @@ uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve) {
   return std::max(reserve.bytes, use.total / 100 * reserve.percent);
 }
 
+uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve) {
+  const uint64_t wanted = ReservedBytes(use, reserve);
+  return std::clamp(use.free - std::min(use.free, use.pending), wanted / 4, wanted) - wanted / 4;
+}
+
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before) {
   const uint64_t left = use.free - std::min(use.free, use.pending);
   const uint64_t wanted = ReservedBytes(use, reserve);

@@ -43,6 +43,9 @@ struct DiskReport {
 
 uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
 
+// How much of the reserve deletions may still use before DiskRoom::kNone.
+uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve);
+
 // A disk that was low is so until it has a quarter more than the reserve: otherwise a file that comes and goes would
 // change the leaders all the time.
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before);

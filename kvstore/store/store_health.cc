@@ -204,15 +204,16 @@ void StoreHealth::LookAtWorkers() {
 void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
   const std::string node = cluster_.self().name;
   if (disk.room == DiskRoom::kLow || disk.room == DiskRoom::kNone) {
-    cluster_.health().Report(Now(), "disk room",
-                             {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
-                              .remedy = disk.room == DiskRoom::kNone
-                                            ? "enlarge it, or remove other files from it; the node resumes by itself"
-                                            : "free space on it, or remove keys; the node resumes by itself",
-                              .details = disk.room == DiskRoom::kNone ? "it takes no writes at all"
-                                                                      : "it takes no writes that need more space",
-                              .own = true},
-                             kLasts);
+    cluster_.health().Report(
+        Now(), "disk room",
+        {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
+         .remedy = disk.room == DiskRoom::kNone
+                       ? "enlarge it, or remove other files from it; the node resumes by itself"
+                       : "free space on it, or remove keys and compact any etcd keyspaces; the node resumes by itself",
+         .details =
+             disk.room == DiskRoom::kNone ? "it takes no writes at all" : "it takes no writes that need more space",
+         .own = true},
+        kLasts);
   }
   looks_at_slow_disk_ = disk.slow ? std::min(looks_at_slow_disk_ + 1, kLooksUntilDisksCompare) : 0;
   if (looks_at_slow_disk_ == kLooksUntilDisksCompare) {

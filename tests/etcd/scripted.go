@@ -9,7 +9,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-const maxTxnOperations = 128
+// etcd runs with this --max-txn-ops.
+const maxTxnOperations = 4096
 
 // Covers what the random requests are too small or too quick for.
 func compareScripted(p *pair) {
@@ -91,7 +92,7 @@ func compareLargeRange(p *pair, count, valueBytes int) {
 	p.call(&pb.LeaseGrantRequest{ID: lease, TTL: 86_400})
 	for i := 0; i < count; {
 		puts := &pb.TxnRequest{}
-		for ; i < count && len(puts.Success) < min(maxTxnOperations, 1<<20/valueBytes); i++ {
+		for ; i < count && len(puts.Success) < min(128, 1<<20/valueBytes); i++ {
 			value := fmt.Appendf(nil, "%0*d", valueBytes, i*7919%count)
 			put := &pb.PutRequest{Key: key(i), Value: value, Lease: int64(i % 2 * lease)}
 			puts.Success = append(puts.Success, operation(put))

@@ -129,7 +129,7 @@ class RandomClient {
     const uint64_t choice = random_.Below(100);
     if (choice < 25) return Put(SharedKey(), 0);
     if (choice < 45) return CompareAndPut();
-    if (choice < 48) return DeleteSharedKeys();
+    if (choice < 48) return random_.PerMille(500) ? DeleteSharedKeys() : DeleteSharedKeysAndPut();
     if (choice < 51 && may_compact) return Compact();
     if (choice < 70) return List();
     if (lease_ == 0) return Grant();
@@ -252,6 +252,22 @@ class RandomClient {
       ExpectRange(revision, "k", "l", "", 0);
       if (deleted > 0) ExpectRange(revision - 1, "k", "l", EtcdHistory::Text(response.prev_kvs()), deleted);
     });
+  }
+
+  void DeleteSharedKeysAndPut() {
+    const std::string value = absl::StrCat(++last_id_);
+    pb::TxnRequest txn;
+    pb::DeleteRangeRequest& range = *txn.add_success()->mutable_request_delete_range();
+    range.set_key("k");
+    range.set_range_end("kz");
+    pb::PutRequest& put = *txn.add_success()->mutable_request_put();
+    put.set_key("kz");
+    put.set_value(value);
+    const auto check = [this, value](const pb::TxnResponse& response) {
+      ExpectWrittenAt(value, response.header().revision());
+      ExpectRange(response.header().revision(), "k", "kz", "", 0);
+    };
+    Call(&EtcdService::Txn, txn, check, value);
   }
 
   // Continues the last list at its revision, as Kubernetes does, or begins another.

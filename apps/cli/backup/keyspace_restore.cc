@@ -7,11 +7,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup/backup_system_rows.h"
+#include "apps/cli/commands/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
+#include "kvstore/etcd/model/limits.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
+#include "troupe/internal/v1/etcd_rows.pb.h"
 
 namespace troupe {
 namespace {
@@ -26,10 +29,21 @@ uint64_t CreationIdOf(const BackupApi::SystemRow& head) {
 }
 
 // No cluster knows which revisions an earlier restore of this keyspace has used, and a watcher that resumed at one of
-// them would miss events. The time in microseconds grows faster than any revision, and fits a JSON number.
-int64_t RevisionFloor(const Invocation& invocation) {
-  const auto now = static_cast<uint64_t>(absl::ToUnixMicros(absl::Now()));
-  return static_cast<int64_t>(std::max(now, invocation.NumberOf("--above-revision", 0)));
+// them would miss events. So the floor is a time, in steps that are shorter than a write takes on average.
+//
+// Lua's JSON encoder keeps 14 digits, which steps of 10 microseconds since 2026 fill in 2057. A keyspace that is beyond
+// them, because release 0.5 has restored it, stays with that release's floor.
+int64_t RevisionFloor(int64_t known_revision) {
+  constexpr int64_t kFifteenDigits = 100'000'000'000'000;
+  const absl::Time now = absl::Now(), epoch = absl::FromCivil(absl::CivilYear(2026), absl::UTCTimeZone());
+  const int64_t time =
+      known_revision < kFifteenDigits ? (now - epoch) / absl::Microseconds(10) : absl::ToUnixMicros(now);
+  return std::max(time, std::min(known_revision, etcd::kMaxLoadedRevision));
+}
+
+int64_t RevisionOfHead(const BackupApi::SystemRow& row) {
+  internal::v1::EtcdHead head;
+  return head.ParseFromString(row.value) ? head.revision() : 0;
 }
 
 }  // namespace
@@ -60,6 +74,9 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
         absl::StrCat("the backup has etcd keyspaces, which need cluster version ", kKeyspacesVersion,
                      "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`", or_skip));
   }
+  if (call_.invocation.NumberOf("--above-revision", 0) > uint64_t{etcd::kMaxLoadedRevision})
+    return absl::AlreadyExistsError("--above-revision is at most 2^62 for keyspaces; nothing was restored");
+  if (call_.invocation.Has("--replace")) return RequireVersion(cluster_version, kMigrationVersion, "--replace");
   const auto existing = patience_.Repeat([&](absl::Duration timeout) { return call_.keyspaces->List("", timeout); });
   if (!existing.ok()) return existing.status();
   for (const keyspace::v1::Keyspace& info : *existing) {
@@ -68,12 +85,13 @@ absl::Status KeyspaceRestore::CheckCluster(uint32_t cluster_version, bool again)
     if (info.creation_id() != CreationIdOf(head->second) || info.state() == keyspace::v1::Keyspace::DELETING) {
       return absl::AlreadyExistsError(absl::StrCat(
           "the cluster has its own keyspace ", info.name(), "; nothing was restored; restore into a new cluster, ",
-          "or discard its keys with `troupe keyspace delete ", info.name(), "`", or_skip));
+          "or discard its keys with ",
+          cluster_version < kMigrationVersion ? "`troupe keyspace delete " + info.name() + "`" : "--replace", or_skip));
     }
     if (!again) {
-      return absl::AlreadyExistsError(
-          absl::StrCat("the cluster has keyspace ", info.name(),
-                       " from this backup already; to resume an interrupted restore, add --again"));
+      return absl::AlreadyExistsError(absl::StrCat(
+          "the cluster has keyspace ", info.name(),
+          " from this backup already; to resume an interrupted restore, add --again; to roll it back, add --replace"));
     }
     if (info.state() == keyspace::v1::Keyspace::OPEN) kept_ += heads_.erase(info.name());
   }
@@ -86,26 +104,33 @@ absl::Status KeyspaceRestore::CreateClosed() {
     request.set_name(name);
     request.set_creation_id(CreationIdOf(head));
     request.set_loading(true);
+    if (call_.invocation.Has("--replace")) request.set_replacement_id(NewCreationId());
     const auto made = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Create(request, left); });
     if (!made.ok()) return made.status();
+    cluster_revisions_[name] = made->revision();
   }
   return absl::OkStatus();
 }
 
 absl::Status KeyspaceRestore::WriteAndOpen() {
   if (heads_.empty()) return absl::OkStatus();
+  for (const auto& head : heads_) {
+    absl::Status emptied = patience_.Try([&] { return AwaitKeyspaceRemoval(call_, head.first); });
+    if (!emptied.ok()) return emptied;
+  }
   progress_.Count("row of keyspaces", "rows of keyspaces");
   for (const BackupFile& file : backup_.manifest().keyspaces().files()) {
     auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     if (absl::Status written = WriteFile(*std::move(rows)); !written.ok()) return written;
   }
+  const auto above = static_cast<int64_t>(call_.invocation.NumberOf("--above-revision", 0));
   for (const auto& [name, head] : heads_) {
     keyspace::v1::OpenKeyspaceRequest request;
     request.set_name(name);
     request.set_creation_id(CreationIdOf(head));
     request.set_head(head.value);
-    request.set_revision(RevisionFloor(call_.invocation));
+    request.set_revision(RevisionFloor(std::max({above, RevisionOfHead(head), cluster_revisions_.at(name)})));
     const auto opened = patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Open(request, left); });
     if (!opened.ok()) return opened.status();
   }

@@ -1,5 +1,6 @@
 // Restores a backup's etcd keyspaces. Each stays closed until it is complete, and records which backup it came from.
 // A repeated restore therefore fills the closed ones again, and leaves the open ones, which clients may have changed.
+// With --replace, it discards whatever else has their names.
 #ifndef TROUPE_APPS_CLI_BACKUP_KEYSPACE_RESTORE_H_
 #define TROUPE_APPS_CLI_BACKUP_KEYSPACE_RESTORE_H_
 
@@ -46,6 +47,7 @@ class KeyspaceRestore {
   Patience& patience_;
   ProgressLine& progress_;
   std::map<std::string, BackupApi::SystemRow, std::less<>> heads_;  // of the keyspaces to write, by name
+  std::map<std::string, int64_t> cluster_revisions_;                // what each name had reached in this cluster
   size_t kept_ = 0;
 };
 

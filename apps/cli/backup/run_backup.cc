@@ -455,6 +455,8 @@ Command DefineBackup() {
 static ExitCode RunRestore(CommandCall call) {
   const std::string& source = call.invocation.arguments[0].text;
   if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
+  if (call.invocation.Has("--replace") && call.invocation.Has("--skip-keyspaces"))
+    return UsageError(call, "--replace and --skip-keyspaces exclude each other");
   if (call.invocation.Has("--keyspace")) return RestoreOnlyKeyspaces(call, source);
   // An archive may take hours to arrive, so this is also checked first.
   if (source == "-") {
@@ -485,6 +487,7 @@ Command DefineRestore() {
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                 {"--skip-keyspaces", "", "keep the cluster's etcd keyspaces instead of restoring the backup's"},
                 {"--keyspace", "NAME", "restore only this etcd keyspace, also into a cluster in use; repeatable"},
+                {"--replace", "", "discard the cluster's etcd keyspaces that have the restored ones' names"},
                 {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
@@ -494,11 +497,11 @@ Command DefineRestore() {
           "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
           "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
           "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
-          "An etcd keyspace must not exist yet. It opens when complete, and its watchers must list again.\n"
+          "An etcd keyspace that exists needs --replace. It opens when complete, and watchers must list again.\n"
           "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
           "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
-      .examples = "restore /srv/backup"};
+      .examples = "restore /srv/backup\nrestore /srv/backup --keyspace=default --replace"};
 }
 
 }  // namespace troupe

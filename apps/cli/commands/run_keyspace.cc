@@ -134,7 +134,8 @@ absl::Status AwaitKeyspaceRemoval(CommandCall call, const std::string& name) {
   // A shard that cannot commit also fails this read, which bounds the wait.
   while (!call.print.interrupted()) {
     const auto found = call.keyspaces->List(name, call.invocation.settings.patience);
-    if (!found.ok() || found->empty() || found->front().state() != Keyspace::DELETING) return found.status();
+    if (!found.ok() || found->empty()) return found.status();
+    if (found->front().state() != Keyspace::DELETING && !found->front().replacing()) return absl::OkStatus();
     const uint64_t bytes = found->front().bytes();
     if (absl::Now() > quiet_until) {
       progress.Show(absl::StrCat("deleting keyspace ", name, bytes == 0 ? "" : ": " + SizeText(bytes) + " left"));

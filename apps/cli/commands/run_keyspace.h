@@ -1,4 +1,4 @@
-// What the command keyspace shares with import.
+// What the command keyspace shares with import and restore.
 #ifndef TROUPE_APPS_CLI_COMMANDS_RUN_KEYSPACE_H_
 #define TROUPE_APPS_CLI_COMMANDS_RUN_KEYSPACE_H_
 
@@ -9,7 +9,7 @@
 
 namespace troupe {
 
-// Waits while the keyspace is being deleted, and shows how much is left.
+// Waits while the keyspace is being deleted or emptied for its replacement, and shows how much is left.
 absl::Status AwaitKeyspaceRemoval(CommandCall call, const std::string& name);
 
 }  // namespace troupe

@@ -20,8 +20,6 @@ namespace {
 using keyspace::v1::Keyspace;
 using keyspace::v1::LoadKeyspaceRequest;
 
-// Leaves room for the gaps of further restores.
-constexpr int64_t kMaxLoadedRevision = int64_t{1} << 62;
 // Keeps a response within a client's 8 MiB.
 constexpr size_t kMaxListedKeyspaces = 50'000;
 
@@ -38,6 +36,7 @@ Keyspace DescribeKeyspace(const std::string& name, ShardId shard, const EtcdHead
   info.mutable_settings()->set_quota_bytes(head.quota_bytes());
   info.mutable_settings()->set_history_ms(head.history_ms());
   info.set_creation_id(head.creation_id());
+  info.set_replacing(head.replacing());
   return info;
 }
 
@@ -101,7 +100,8 @@ absl::Status CheckLoad(const LoadKeyspaceRequest& request) {
     if (absl::Status valid = CheckImportedKey(key); !valid.ok()) return valid;
     bytes += 2 * key.key().size() + key.value().size();
   }
-  if (std::cmp_less_equal(request.rows_size() + request.keys_size(), kMaxBatchKeys) && bytes <= kMaxPageBytes) {
+  const int items = request.rows_size() + request.keys_size() + request.leases_size();
+  if (std::cmp_less_equal(items, kMaxBatchKeys) && bytes <= kMaxPageBytes) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
@@ -117,6 +117,7 @@ struct ListedKeyspaces {
       const std::string name(KeyspaceOfRow(row.key));
       EtcdHead head;
       if (!head.ParseFromString(row.record.value)) return absl::DataLossError("keyspace " + name + " is damaged");
+      if (head.closed() == EtcdHead::DELETED) continue;
       if (by_name.size() == kMaxListedKeyspaces) return absl::OutOfRangeError("there are too many keyspaces to list");
       by_name[name] = DescribeKeyspace(name, shard, head);
     }
@@ -143,8 +144,14 @@ void KeyspaceAdmin::Create(const keyspace::v1::CreateKeyspaceRequest& request, D
                            Done<Keyspace> done) const {
   if (request.loading() && request.creation_id() == 0)
     return done(absl::InvalidArgumentError("loading needs a creation_id"));
+  if (request.replacement_id() != 0) {
+    if (!request.loading()) return done(absl::InvalidArgumentError("a replacement_id needs loading"));
+    const absl::Status possible = router_.CheckClusterVersion(kMigrationVersion, "replacing a keyspace");
+    if (!possible.ok()) return done(possible);
+  }
   EtcdAdminChange change = AdminChange(EtcdAdminChange::CREATE, request.creation_id());
   change.set_loading(request.loading());
+  change.set_replacement_id(request.replacement_id());
   if (absl::Status valid = AddSettings(request.settings(), change); !valid.ok()) return done(valid);
   SendChange(router_, request.name(), std::move(change), timeout, std::move(done));
 }
@@ -165,6 +172,10 @@ void KeyspaceAdmin::Delete(const keyspace::v1::DeleteKeyspaceRequest& request, D
 void KeyspaceAdmin::Load(const keyspace::v1::LoadKeyspaceRequest& request, Duration timeout,
                          Done<Keyspace> done) const {
   if (absl::Status valid = CheckLoad(request); !valid.ok()) return done(valid);
+  if (!request.leases().empty()) {
+    const absl::Status possible = router_.CheckClusterVersion(kMigrationVersion, "importing leases");
+    if (!possible.ok()) return done(possible);
+  }
   EtcdAdminChange change = AdminChange(EtcdAdminChange::LOAD, request.creation_id());
   for (const LoadKeyspaceRequest::Row& row : request.rows()) {
     etcdserverpb::KeyValue& out = *change.add_rows();
@@ -178,6 +189,12 @@ void KeyspaceAdmin::Load(const keyspace::v1::LoadKeyspaceRequest& request, Durat
     out.set_create_revision(key.create_revision());
     out.set_mod_revision(key.mod_revision());
     out.set_version(key.version());
+    out.set_lease(key.lease());
+  }
+  for (const LoadKeyspaceRequest::Lease& lease : request.leases()) {
+    internal::v1::EtcdLease& out = *change.add_leases();
+    out.set_id(lease.id());
+    out.set_ttl_seconds(lease.ttl_seconds());
   }
   SendChange(router_, request.name(), std::move(change), timeout, std::move(done));
 }

@@ -130,7 +130,19 @@ absl::StatusOr<EtcdOutcome> Evaluator::Put(const etcdserverpb::PutRequest& reque
 
 absl::StatusOr<EtcdOutcome> Evaluator::Txn(const etcdserverpb::TxnRequest& request) {
   EtcdOutcome outcome;
-  return ResultIfOk(Serve([&](RowDraft& draft) { return EvaluateTxn(request, draft, outcome); }), outcome);
+  const etcdserverpb::DeleteRangeRequest* staged = nullptr;
+  const auto evaluate = [&](RowDraft& draft) { return EvaluateTxn(request, staged, draft, outcome); };
+  absl::Status status = Serve(evaluate);
+  if (status.ok() || status != kRequestTooLarge()) return ResultIfOk(status, outcome);
+
+  status = Serve([&](RowDraft& draft) {
+    staged = LargestDeletion(request, draft);
+    return staged == nullptr || draft.IsTooLarge() ? kRequestTooLarge() : absl::OkStatus();
+  });
+  outcome.Clear();
+  if (status.ok()) status = Serve(evaluate);
+  if (status.ok() && !batch_.adds_data) batch_.adds_data = !FitsDiskReserve(batch_.head.staged());
+  return ResultIfOk(status, outcome);
 }
 
 absl::StatusOr<EtcdOutcome> Evaluator::DeleteRange(const etcdserverpb::DeleteRangeRequest& request) {
@@ -157,13 +169,22 @@ absl::StatusOr<EtcdOutcome> Evaluator::Revoke(int64_t lease) {
 absl::StatusOr<EtcdOutcome> Evaluator::Delete(const internal::v1::EtcdDeletion& deletion) {
   EtcdOutcome outcome;
   const absl::Status status = Serve([&](RowDraft& draft) {
-    const auto too_large = [&] { return draft.IsTooLarge(); };
+    const auto too_large = [&] { return draft.ExceedsOneStep(); };
     return RunDeletion(deletion, too_large, draft, outcome).has_value() ? kRequestTooLarge() : absl::OkStatus();
   });
   if (status.ok() || status != kRequestTooLarge()) return ResultIfOk(status, outcome);
   *batch_.head.mutable_staged() = deletion;
   batch_.changed = true;
+  // Leases must expire on a full disk too.
+  batch_.adds_data |= deletion.lease() == 0 && !FitsDiskReserve(deletion);
   return EtcdOutcome();
+}
+
+bool Evaluator::FitsDiskReserve(const internal::v1::EtcdDeletion& deletion) {
+  RowDraft draft(source_, batch_);
+  // The rows go to the log and to the state.
+  const size_t bytes = 2 * MeasureDeletion({deletion.next_key(), deletion.end()}, draft).row_bytes;
+  return draft.rows().status().ok() && !draft.IsTooLarge() && bytes <= source_.limits.reserve_bytes;
 }
 
 absl::StatusOr<EtcdOutcome> Evaluator::ContinueDeletion() {
@@ -271,19 +292,34 @@ absl::Status Evaluator::Load(Change change) {
   return status;
 }
 
+absl::Status Evaluator::ImportLease(int64_t lease, int64_t ttl_seconds) {
+  if (lease == 0 || ttl_seconds > kMaxLeaseSeconds)
+    return absl::InvalidArgumentError("a lease needs an ID, and a TTL of at most 9 billion seconds");
+  return Load([&](RowDraft& draft) {
+    if (draft.rows().Lease(lease).has_value()) return absl::OkStatus();
+    if (draft.head().leases() >= source_.limits.leases)
+      return absl::OutOfRangeError(absl::StrCat("a keyspace has at most ", source_.limits.leases, " leases"));
+    draft.AddLease(lease, std::max(ttl_seconds, kMinLeaseSeconds));
+    return absl::OkStatus();
+  });
+}
+
 absl::Status Evaluator::Import(const etcdserverpb::KeyValue& item) {
   return Load([&](RowDraft& draft) {
     if (const KeyMetadata stored = draft.rows().Metadata(draft.keys().Latest(item.key())); stored.live()) {
       const bool retried = stored.position.revision == item.mod_revision() && stored.version == item.version() &&
-                           stored.create_revision == item.create_revision() &&
+                           stored.create_revision == item.create_revision() && stored.lease == item.lease() &&
                            draft.rows().Value(stored) == item.value();
       if (retried) return absl::OkStatus();
       return absl::InvalidArgumentError(absl::StrCat("the input has the key ", KeyForPeople(item.key()), " twice"));
     }
+    if (item.lease() != 0 && !draft.rows().Lease(item.lease()).has_value())
+      return absl::InvalidArgumentError(absl::StrCat("the key ", KeyForPeople(item.key()), " precedes its lease"));
     // The count of keys sets apart those that share a revision.
     const KeyMetadata metadata{.position = {item.mod_revision(), static_cast<uint32_t>(draft.head().keys())},
                                .create_revision = item.create_revision(),
                                .version = item.version(),
+                               .lease = item.lease(),
                                .value_bytes = static_cast<uint32_t>(item.value().size())};
     draft.Insert(item.key(), metadata, item.value());
     draft.mutable_head().set_revision(std::max(draft.head().revision(), item.mod_revision()));

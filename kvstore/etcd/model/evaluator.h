@@ -40,6 +40,7 @@ class Evaluator {
 
   // Clients' requests, from here to Compact, fail with kKeyspaceClosed unless the head is open.
   absl::StatusOr<EtcdOutcome> Put(const etcdserverpb::PutRequest& request);
+  // If this exceeds one commit, it stages its largest deletion. The outcome counts once the head has no `staged`.
   absl::StatusOr<EtcdOutcome> Txn(const etcdserverpb::TxnRequest& request);
   // If these two exceed one commit, they only set the head's `staged`, and the outcome comes from ContinueDeletion.
   absl::StatusOr<EtcdOutcome> DeleteRange(const etcdserverpb::DeleteRangeRequest& request);
@@ -63,8 +64,9 @@ class Evaluator {
   // One step of discarding the history below `revision`, or below the compacted revision if that is lower.
   absl::Status Purge(int64_t revision);
 
-  // These fill a closed keyspace, whatever its quota, and may be repeated. Import keeps the revisions and the version,
-  // but no lease. Restore takes any row of a backup but the head, and restarts a lease's TTL.
+  // These fill a closed keyspace, whatever its quota, and may be repeated. Import keeps all of a key's metadata, and
+  // its lease must come first. Restore takes any row of a backup but the head, and restarts a lease's TTL.
+  absl::Status ImportLease(int64_t lease, int64_t ttl_seconds);
   absl::Status Import(const etcdserverpb::KeyValue& item);
   absl::Status Restore(const std::string& row_key, std::string_view value);
   // Ends a restore, an import or a recovery: adds `gap` to the revision, and compacts to that.
@@ -82,6 +84,8 @@ class Evaluator {
   // The same for a part of a restore or an import.
   absl::Status Load(Change change);
   absl::StatusOr<EtcdOutcome> Delete(const internal::v1::EtcdDeletion& deletion);
+  // The first stage is irrevocable, so a full disk must refuse a range whose tombstones could use up its reserve.
+  bool FitsDiskReserve(const internal::v1::EtcdDeletion& deletion);
 
   const RowSource source_;
   RowBatch& batch_;

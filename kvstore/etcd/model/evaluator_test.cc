@@ -99,7 +99,7 @@ TEST_F(EvaluatorTest, ARequestBeyondALimitChangesNothing) {
   const std::string deletion =
       "success {request_put {key: 'a'}} success {request_delete_range {key: 'k' range_end: 'l' prev_kv: true}}";
   for (const WorkLimits& limits :
-       {WorkLimits{.commit_bytes = 999}, {.read_rows = 9}, {.read_bytes = 99}, {.reply_bytes = 99}}) {
+       {WorkLimits{.commit_bytes = 99}, {.read_rows = 9}, {.read_bytes = 99}, {.reply_bytes = 99}}) {
     limits_ = limits;
     EXPECT_EQ(Txn(deletion), kRequestTooLarge());
   }
@@ -109,6 +109,45 @@ TEST_F(EvaluatorTest, ARequestBeyondALimitChangesNothing) {
   EXPECT_EQ(evaluator().Grant(1, 5).status(), kTooManyRequests());
   EXPECT_EQ(evaluator().Grant(1, kMaxLeaseSeconds + 1).status(), kLeaseTtlTooLarge());
   EXPECT_FALSE(keyspace_.batch.changed);
+}
+
+TEST_F(EvaluatorTest, ATxnCountsTombstonesApartFromKeys) {
+  Fill(21);
+  ASSERT_TRUE(Delete("key: 'k' range_end: 'k120'").ok());
+  const std::string txn =
+      "compare {key: 'k' range_end: 'l' version: 1} success {request_delete_range {key: 'k' range_end: 'l'}}";
+  limits_ = {.tombstones = 39};
+  EXPECT_EQ(Txn(txn), kRequestTooLarge());
+  limits_ = {.read_rows = 2, .read_bytes = 200, .tombstones = 40};
+  EXPECT_TRUE(Txn(txn).ok());
+  EXPECT_EQ(head_.keys(), 0U);
+}
+
+TEST_F(EvaluatorTest, ATxnStagesItsLargestDeletionUnlessALaterWriteOverlapsIt) {
+  Fill(50);
+  limits_.commit_bytes = 4000;
+  const auto remove = [](const std::string& key, const std::string& end) {
+    return "success {request_delete_range {key: '" + key + "' range_end: '" + end + "'}} ";
+  };
+  EXPECT_EQ(Txn(remove("k", "k125") + remove("k125", "l")), kRequestTooLarge());
+  EXPECT_EQ(Txn(remove("k", "l") + remove("k125", "")), kRequestTooLarge());
+  EXPECT_FALSE(keyspace_.batch.changed);
+  ASSERT_TRUE(Txn(remove("k", "k107") + remove("k107", "k149") + remove("k149", "")).ok());
+  EXPECT_EQ(head_.staged().next_key(), "k107");
+}
+
+TEST_F(EvaluatorTest, AStagedDeletionNeedsFreeSpaceOnlyIfItExceedsTheReserve) {
+  Fill(50);
+  const RowBatch filled = keyspace_.batch;
+  for (const bool fits : {false, true}) {
+    limits_ = {.commit_bytes = 4000, .reserve_bytes = fits ? 50'000U : 30'000U};
+    for (const bool in_txn : {false, true}) {
+      keyspace_.batch = filled;
+      const std::string range = "key: 'k' range_end: 'l'";
+      ASSERT_TRUE((in_txn ? Txn("success {request_delete_range {" + range + "}}") : Delete(range)).ok());
+      EXPECT_EQ(keyspace_.batch.adds_data, !fits);
+    }
+  }
 }
 
 TEST_F(EvaluatorTest, AFullKeyspaceRefusesOnlyPutsAndGrants) {
@@ -205,9 +244,7 @@ TEST(EtcdValidationTest, Transactions) {
   };
   const auto nested = [](const std::string& txn) { return "success {request_txn {" + txn + "}} "; };
   std::string half;
-  for (int i = 0; i < kMaxTxnOperations / 2; ++i) half += "compare {key: 'a'} ";
-  std::string wide;
-  for (int i = 0; i < kMaxTxnOperations / 2; ++i) wide += nested(half);
+  for (size_t i = 1; i < kMaxNestedTxnSteps / 2; ++i) half += "compare {key: 'a'} ";
   const std::pair<std::string, absl::Status> cases[] = {
       {"compare {}", kKeyNotProvided()},
       {"failure {}", kKeyNotFound()},
@@ -215,9 +252,8 @@ TEST(EtcdValidationTest, Transactions) {
       {"failure {request_put {key: 'a' value: 'v' ignore_value: true}}", kValueProvided()},
       {"failure {request_put {key: 'a' lease: 1 ignore_lease: true}}", kLeaseProvided()},
       {"failure {request_put {key: '" + std::string(kMaxEtcdKeyBytes + 1, 'k') + "'}}", kRequestTooLarge()},
-      {wide, kTooManyOperations()},
-      {half + nested(half), {}},
-      {half + nested(half + "compare {key: 'a'}"), kTooManyOperations()},
+      {nested(half) + nested(half), {}},
+      {nested(half) + nested(half + "compare {key: 'a'}"), kTooManyOperations()},
       {"failure" + put + "failure" + put, kDuplicateKey()},
       {nested("success" + put + "failure" + put), {}},
       {nested("failure" + put) + "success" + put, kDuplicateKey()},

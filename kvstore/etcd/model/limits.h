@@ -15,13 +15,15 @@ inline constexpr absl::Duration kDefaultHistory = absl::Hours(24);
 
 inline constexpr size_t kMaxEtcdRequestBytes = 1536 << 10;
 inline constexpr size_t kMaxEtcdKeyBytes = 4000;
-inline constexpr int kMaxTxnOperations = 128;       // in one list
 inline constexpr size_t kMaxNestedTxnSteps = 4096;  // comparisons and operations at all depths
 // An event's row. With `ignore_value`, its key and value still came in one request.
 inline constexpr size_t kMaxRowValueBytes = kMaxEtcdRequestBytes + 128;
 
 // Up to this size, a key's latest value is also in its `k` row. Larger ones would slow down the scans that only count.
 inline constexpr size_t kMaxInlineValueBytes = 256;
+
+// Leaves room for the gaps of further restores.
+inline constexpr int64_t kMaxLoadedRevision = int64_t{1} << 62;
 
 inline constexpr int64_t kMinLeaseSeconds = 2;
 inline constexpr int64_t kMaxLeaseSeconds = 9'000'000'000;
@@ -34,8 +36,10 @@ inline constexpr size_t kItemOverheadBytes = 64;
 struct WorkLimits {
   size_t commit_bytes = 3 << 20;  // as RequestBytes counts, without the head
   size_t page_rows = 10'000;      // visited for one page
-  size_t read_rows = 100'000;     // read by one Txn, or one stage of a deletion or purge
+  size_t read_rows = 100'000;     // read by one stage of a deletion or purge; a Txn counts only live keys
   size_t read_bytes = 64 << 20;
+  size_t tombstones = 10'000'000;  // skipped by one Txn, which holds up the keyspace's other writes
+  uint64_t reserve_bytes = 0;      // what a staged deletion may take of a full disk's reserve
   size_t reply_bytes = 256 << 20;  // the previous values of one write
   size_t purge_events = 1000;
   size_t leases = 100'000;

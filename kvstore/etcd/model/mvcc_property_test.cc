@@ -146,9 +146,7 @@ class MvccTrial {
     } else if (choice < 75) {
       const pb::TxnRequest txn = RandomTxn(2);
       expected.Txn(txn);
-      // Four changes may exceed a commit.
-      if (Validate(txn).ok() && expected.changes.size() < 4)
-        Check(expected, [&] { return real_.evaluator().Txn(txn); });
+      if (Validate(txn).ok()) Check(expected, [&] { return real_.evaluator().Txn(txn); });
     } else if (choice < 81) {
       const auto range = RandomRange<pb::DeleteRangeRequest>();
       expected.Delete(range);
@@ -187,6 +185,7 @@ class MvccTrial {
   }
 
   int stages() const { return stages_; }
+  int txn_stages() const { return txn_stages_; }
 
  private:
   int64_t Below(int64_t bound) { return static_cast<int64_t>(random_.Below(bound)); }
@@ -249,11 +248,15 @@ class MvccTrial {
       real_.Commit();
       outcome = evaluate();
     }
-    for (; real_.batch.head.has_staged(); ++stages_) {
+    const bool is_txn = !expected.succeeded.empty();
+    // Four changes may exceed a commit, and only one deletion can be staged.
+    if (is_txn && expected.changes.size() >= 4 && outcome.status() == kRequestTooLarge()) return;
+    for (; real_.batch.head.has_staged(); ++(is_txn ? txn_stages_ : stages_)) {
       real_.Commit();
       if (random_.PerMille(500)) CheckReads();
-      outcome = real_.evaluator().ContinueDeletion();
-      ASSERT_TRUE(outcome.ok()) << outcome.status();
+      const absl::StatusOr<EtcdOutcome> stage = real_.evaluator().ContinueDeletion();
+      ASSERT_TRUE(stage.ok()) << stage.status();
+      if (!is_txn) outcome = stage;
     }
     if (expected.lost_key) expected.status.Update(kKeyNotFound());
     ASSERT_EQ(outcome.status(), expected.status);
@@ -364,10 +367,11 @@ class MvccTrial {
   std::vector<std::pair<EtcdRangeQuery, Items>> unread_;  // outcomes are read after later writes
   int64_t checked_revision_ = 0;                          // no unread outcome needs what lies below
   int stages_ = 0;
+  int txn_stages_ = 0;
 };
 
 TEST(MvccPropertyTest, TwoKeyspacesInOneStateEachMatchTheNaiveModel) {
-  int stages = 0;
+  int stages = 0, txn_stages = 0;
   // --gtest_shuffle with --gtest_repeat tries further seeds.
   const uint64_t first = GTEST_FLAG_GET(shuffle) ? 10 * ::testing::UnitTest::GetInstance()->random_seed() : 0;
   for (uint64_t seed = first; seed < first + 5 && !HasFailure(); ++seed) {
@@ -378,9 +382,11 @@ TEST(MvccPropertyTest, TwoKeyspacesInOneStateEachMatchTheNaiveModel) {
     for (MvccTrial& trial : trials) {
       trial.Finish();
       stages += trial.stages();
+      txn_stages += trial.txn_stages();
     }
   }
   EXPECT_GT(stages, 0);
+  EXPECT_GT(txn_stages, 0);
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "kvstore/etcd/model/operations.h"
 
+#include <algorithm>
 #include <compare>
 #include <string>
 #include <vector>
@@ -8,6 +9,9 @@
 
 namespace troupe::etcd {
 namespace {
+
+constexpr size_t kRowsPerTombstone = 3;
+constexpr size_t kTombstoneRowBytes = 128;  // besides the key
 
 // As in etcd, an unknown target is equal, and an unknown relation holds.
 std::strong_ordering OrderOf(const etcdserverpb::Compare& compare, const KeyMetadata& metadata, RowReader& rows) {
@@ -91,9 +95,12 @@ absl::Status ChoosePath(const etcdserverpb::TxnRequest& txn, RowDraft& draft, Et
 // Runs checked operations in order.
 class OperationRunner {
  public:
-  OperationRunner(RowDraft& draft, EtcdOutcome& outcome) : draft_(draft), outcome_(outcome) {}
+  OperationRunner(RowDraft& draft, EtcdOutcome& outcome, const etcdserverpb::DeleteRangeRequest* staged = nullptr)
+      : draft_(draft), outcome_(outcome), staged_(staged) {}
 
   absl::Status Run(const etcdserverpb::RequestOp& operation) {
+    if (draft_.head().has_staged() && WritesStagedKeys(operation)) return kRequestTooLarge();
+    if (&operation.request_delete_range() == staged_) return Stage(*staged_);
     if (operation.has_request_put()) return Put(operation.request_put());
     if (operation.has_request_delete_range()) return Delete(operation.request_delete_range());
     const int64_t revision = operation.request_range().revision();
@@ -124,15 +131,36 @@ class OperationRunner {
     return Finish(before, draft_.next().index - before.index);
   }
 
+  absl::Status Stage(const etcdserverpb::DeleteRangeRequest& range) {
+    const Position before = draft_.next();
+    const KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
+    const DeletionSize size = MeasureDeletion(bounds, draft_);
+    if (range.prev_kv()) reply_bytes_ += size.previous_value_bytes;
+    draft_.StageDeletion(bounds, size.keys);
+    return Finish(before, size.keys);
+  }
+
+  // Such an operation would have to wait for the last stage.
+  bool WritesStagedKeys(const etcdserverpb::RequestOp& operation) const {
+    const KeyBounds staged = BoundsOfRange(staged_->key(), staged_->range_end());
+    if (operation.has_request_put()) return InBounds(staged, operation.request_put().key());
+    if (!operation.has_request_delete_range()) return false;
+    const etcdserverpb::DeleteRangeRequest& range = operation.request_delete_range();
+    const KeyBounds deleted = BoundsOfRange(range.key(), range.range_end());
+    const std::string& first = std::max(staged.begin, deleted.begin);
+    return staged.EndsAfter(first) && deleted.EndsAfter(first);
+  }
+
   absl::Status Finish(Position before, int64_t count) {
     if (draft_.IsTooLarge() || reply_bytes_ > draft_.limits().reply_bytes) return kRequestTooLarge();
-    draft_.FinishRevision();
+    if (staged_ == nullptr) draft_.FinishRevision();
     AddOperation(draft_, before, count, outcome_);
     return absl::OkStatus();
   }
 
   RowDraft& draft_;
   EtcdOutcome& outcome_;
+  const etcdserverpb::DeleteRangeRequest* const staged_;
   size_t reply_bytes_ = 0;
 };
 
@@ -151,11 +179,41 @@ absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draf
   return OperationRunner(draft, outcome).Put(request);
 }
 
-absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, RowDraft& draft, EtcdOutcome& outcome) {
+DeletionSize MeasureDeletion(const KeyBounds& bounds, RowDraft& draft) {
+  DeletionSize size;
+  draft.rows().VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+    if (latest.live()) {
+      ++size.keys;
+      size.row_bytes += kRowsPerTombstone * (key.size() + kTombstoneRowBytes);
+      size.previous_value_bytes += PreviousValueBytes(key, latest);
+    }
+    return !draft.IsTooLarge();
+  });
+  return size;
+}
+
+const etcdserverpb::DeleteRangeRequest* LargestDeletion(const etcdserverpb::TxnRequest& request, RowDraft& draft) {
+  EtcdOutcome outcome;
+  std::vector<const etcdserverpb::RequestOp*> path;
+  if (!ChoosePath(request, draft, outcome, path).ok()) return nullptr;
+  const etcdserverpb::DeleteRangeRequest* largest = nullptr;
+  size_t most_bytes = 0;
+  for (const etcdserverpb::RequestOp* operation : path) {
+    if (!operation->has_request_delete_range()) continue;
+    const etcdserverpb::DeleteRangeRequest& range = operation->request_delete_range();
+    const size_t bytes = MeasureDeletion(BoundsOfRange(range.key(), range.range_end()), draft).row_bytes;
+    if (bytes > most_bytes) largest = &range;
+    most_bytes = std::max(most_bytes, bytes);
+  }
+  return largest;
+}
+
+absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserverpb::DeleteRangeRequest* staged,
+                         RowDraft& draft, EtcdOutcome& outcome) {
   outcome.set_revision(draft.revision());
   std::vector<const etcdserverpb::RequestOp*> path;
   if (absl::Status chosen = ChoosePath(request, draft, outcome, path); !chosen.ok()) return chosen;
-  OperationRunner runner(draft, outcome);
+  OperationRunner runner(draft, outcome, staged);
   for (const etcdserverpb::RequestOp* operation : path) {
     if (absl::Status ran = runner.Run(*operation); !ran.ok()) return ran;
   }

@@ -13,7 +13,19 @@
 namespace troupe::etcd {
 
 absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draft, EtcdOutcome& outcome);
-absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, RowDraft& draft, EtcdOutcome& outcome);
+// If `staged` is one of the request's deletions, its keys are only counted, and its last stage completes the revision.
+absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserverpb::DeleteRangeRequest* staged,
+                         RowDraft& draft, EtcdOutcome& outcome);
+
+// These two change nothing, and their results count only while the draft is not too large.
+struct DeletionSize {
+  uint32_t keys = 0;
+  size_t row_bytes = 0;  // roughly
+  size_t previous_value_bytes = 0;
+};
+DeletionSize MeasureDeletion(const KeyBounds& bounds, RowDraft& draft);
+// Of those that the request would run. Null if it deletes nothing.
+const etcdserverpb::DeleteRangeRequest* LargestDeletion(const etcdserverpb::TxnRequest& request, RowDraft& draft);
 
 // Records an operation that has just ended.
 void AddOperation(const RowDraft& draft, Position before, int64_t count, EtcdOutcome& outcome);

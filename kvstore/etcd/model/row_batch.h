@@ -14,7 +14,7 @@ struct RowBatch {
   RowWrites rows = {};     // without the head; see IsStampedRow
   size_t bytes = 0;        // at least the RequestBytes of `rows`
   bool changed = false;    // whether the rows or the head need a commit
-  bool adds_data = false;  // whether it has a put, a grant, or restored or imported rows
+  bool adds_data = false;  // whether it has a put, a grant, loaded rows, or too many tombstones for a full disk
 };
 
 }  // namespace troupe::etcd

@@ -22,13 +22,19 @@ RowDraft::RowDraft(const RowSource& source, RowBatch& batch)
 EtcdHead& RowDraft::mutable_head() { return head_.has_value() ? *head_ : head_.emplace(batch_.head); }
 
 bool RowDraft::IsTooLarge() const {
+  const RowReader::VisitedKeys& visited = rows_.visited();
+  return bytes_ > limits_.commit_bytes || visited.live > limits_.read_rows || visited.tombstones > limits_.tombstones ||
+         rows_.bytes_read() - visited.tombstone_bytes > limits_.read_bytes;
+}
+
+bool RowDraft::ExceedsOneStep() const {
   return bytes_ > limits_.commit_bytes || rows_.rows_read() > limits_.read_rows ||
          rows_.bytes_read() > limits_.read_bytes;
 }
 
 // The last eighth is for the key that crosses the line.
 bool RowDraft::ShouldYield() const {
-  return IsTooLarge() || writes_.size() >= kRowsPerStep || batch_.bytes + bytes_ >= limits_.commit_bytes / 8 * 7;
+  return ExceedsOneStep() || writes_.size() >= kRowsPerStep || batch_.bytes + bytes_ >= limits_.commit_bytes / 8 * 7;
 }
 
 void RowDraft::FinishRevision() {
@@ -52,6 +58,14 @@ void RowDraft::Put(std::string_view key, const KeyMetadata& latest, std::string_
 
 void RowDraft::Delete(std::string_view key, const KeyMetadata& latest) {
   Supersede(key, latest, {.position = next_}, {});
+}
+
+void RowDraft::StageDeletion(const KeyBounds& bounds, uint32_t count) {
+  internal::v1::EtcdDeletion& deletion = *mutable_head().mutable_staged();
+  deletion.set_next_key(bounds.begin);
+  deletion.set_end(bounds.end);
+  deletion.set_deleted(next_.index);
+  next_.index += count;
 }
 
 void RowDraft::Supersede(std::string_view key, const KeyMetadata& latest, const KeyMetadata& metadata,

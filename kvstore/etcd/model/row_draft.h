@@ -30,6 +30,8 @@ class RowDraft {
   bool adds_data() const { return adds_data_; }
   // Whether it has read or written more than one request may.
   bool IsTooLarge() const;
+  // The same for work that can be staged, which counts all rows.
+  bool ExceedsOneStep() const;
   // Whether work that can continue in a later batch should stop here.
   bool ShouldYield() const;
 
@@ -42,6 +44,8 @@ class RowDraft {
 
   void Put(std::string_view key, const KeyMetadata& latest, std::string_view value, int64_t lease);
   void Delete(std::string_view key, const KeyMetadata& latest);
+  // Leaves the next `count` positions to a staged deletion of these keys.
+  void StageDeletion(const KeyBounds& bounds, uint32_t count);
   // Adds a key without history, at the position in `metadata`.
   void Insert(std::string_view key, const KeyMetadata& metadata, std::string_view value) {
     Supersede(key, {}, metadata, value);

@@ -174,11 +174,15 @@ std::map<int64_t, LeaseRecord> RowReader::Leases() {
 }
 
 void RowReader::VisitKeys(const KeyBounds& bounds, KeyVisitor visit) {
+  const std::string prefix = keys_.Prefix(RowKeys::kLatest);
   const auto decode = [&](std::string_view key, std::string_view row) {
     const std::optional<LatestRow> latest = DecodeLatest(row);
-    return Expect(latest.has_value()) && visit(key, *latest);
+    if (!Expect(latest.has_value())) return false;
+    ++(latest->live() ? visited_.live : visited_.tombstones);
+    if (!latest->live()) visited_.tombstone_bytes += prefix.size() + key.size() + row.size();
+    return visit(key, *latest);
   };
-  if (!IsSingleKey(bounds)) return Visit(keys_.Prefix(RowKeys::kLatest), bounds, decode);
+  if (!IsSingleKey(bounds)) return Visit(prefix, bounds, decode);
   if (const std::optional<std::string> row = Get(keys_.Latest(bounds.begin))) decode(bounds.begin, *row);
 }
 

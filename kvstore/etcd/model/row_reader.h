@@ -50,8 +50,15 @@ class RowReader {
   const absl::Status& status() const { return status_; }
   size_t rows_read() const { return rows_read_; }
   size_t bytes_read() const { return bytes_read_; }
+  // The part of those that VisitKeys has read.
+  struct VisitedKeys {
+    size_t live = 0;
+    size_t tombstones = 0;
+    size_t tombstone_bytes = 0;
+  };
+  const VisitedKeys& visited() const { return visited_; }
 
-  // The stored head, or none if the keyspace does not exist. Fails if the state was dropped, which reads as empty.
+  // The stored head, if any, which may be DELETED. Fails if the state was dropped, which reads as empty.
   std::optional<EtcdHead> Head(uint64_t* row_version = nullptr);
   // A `k` or `o` row. All zeros if it is missing.
   KeyMetadata Metadata(const std::string& row_key);
@@ -87,6 +94,7 @@ class RowReader {
   absl::Status status_;
   size_t rows_read_ = 0;
   size_t bytes_read_ = 0;
+  VisitedKeys visited_;
 };
 
 }  // namespace troupe::etcd

@@ -146,11 +146,24 @@ std::optional<LeaseRecord> DecodeLeaseRecord(std::string_view row) {
   return lease;
 }
 
-EtcdHead EmptyHead() {
+EtcdHead EmptyHead(int64_t first_revision) {
   EtcdHead head;
   head.set_revision(1);
   head.set_quota_bytes(kDefaultQuotaBytes);
   head.set_history_ms(absl::ToInt64Milliseconds(kDefaultHistory));
+  if (first_revision == 0) return head;
+  head.set_first_revision(first_revision);
+  head.set_revision(first_revision);
+  head.set_compacted(first_revision);
+  head.set_purge_floor(first_revision);
+  *head.mutable_purged() = Position::After(first_revision).ToProto();
+  return head;
+}
+
+EtcdHead DeletedHead(int64_t first_revision) {
+  EtcdHead head;
+  head.set_closed(EtcdHead::DELETED);
+  head.set_first_revision(first_revision);
   return head;
 }
 

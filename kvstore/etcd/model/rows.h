@@ -1,7 +1,7 @@
 // The rows of an etcd keyspace, which are system rows of one shard. This module reads and changes them synchronously,
 // and knows nothing of leaders or links. Read pages.h next for reads, and evaluator.h for writes.
 //
-//   h{NAME}                          EtcdHead
+//   h{NAME}                          EtcdHead; it outlasts a deletion, so that no revision is used twice
 //   k{NAME} key                      LatestRow: metadata, and the value if it has at most 256 bytes
 //   o{NAME} length(2) key position   the key's older KeyMetadata
 //   e{NAME} position                 EventRow: metadata, the key's preceding position or zeros, key, value
@@ -33,6 +33,8 @@ using ::troupe::internal::v1::EtcdOutcome;
 using ::troupe::internal::v1::EtcdPosition;
 using ::troupe::internal::v1::EtcdRangePage;
 using ::troupe::internal::v1::EtcdRangeQuery;
+using ::troupe::internal::v1::EtcdSnapshotPage;
+using ::troupe::internal::v1::EtcdSnapshotQuery;
 
 // A change, and its place in its revision. A read at a position sees the changes before it.
 struct Position {
@@ -111,8 +113,10 @@ std::optional<LeaseRecord> DecodeLeaseRecord(std::string_view row);
 // What one change adds to the head's `bytes`: its event, and its `k` or `o` row without an inline value.
 inline uint64_t ChangeBytes(size_t key_bytes, size_t value_bytes) { return 2 * key_bytes + value_bytes + 128; }
 
-// An empty keyspace with the default settings and no IDs.
-EtcdHead EmptyHead();
+// An empty keyspace with the default settings and no IDs. The revisions below `first_revision` count as compacted.
+EtcdHead EmptyHead(int64_t first_revision = 0);
+// Stands for a keyspace that does not exist.
+EtcdHead DeletedHead(int64_t first_revision);
 
 // The keys that a request's `key` and `range_end` select.
 KeyBounds BoundsOfRange(std::string_view key, std::string_view range_end);

@@ -79,26 +79,23 @@ size_t CountSteps(const etcdserverpb::TxnRequest& txn) {
   return steps;
 }
 
-absl::Status ValidateLists(const etcdserverpb::TxnRequest& txn, int max_operations);
+absl::Status ValidateLists(const etcdserverpb::TxnRequest& txn);
 
-absl::Status ValidateOperation(const etcdserverpb::RequestOp& operation, int max_operations) {
+absl::Status ValidateOperation(const etcdserverpb::RequestOp& operation) {
   if (operation.has_request_range()) return Validate(operation.request_range());
   if (operation.has_request_put()) return Validate(operation.request_put());
   if (operation.has_request_delete_range()) return Validate(operation.request_delete_range());
-  if (operation.has_request_txn()) return ValidateLists(operation.request_txn(), max_operations);
+  if (operation.has_request_txn()) return ValidateLists(operation.request_txn());
   return kKeyNotFound();
 }
 
-// A nested Txn gets what its parent's longest list leaves of the limit.
-absl::Status ValidateLists(const etcdserverpb::TxnRequest& txn, int max_operations) {
-  const int left = max_operations - std::max({txn.compare_size(), txn.success_size(), txn.failure_size()});
-  if (left < 0) return kTooManyOperations();
+absl::Status ValidateLists(const etcdserverpb::TxnRequest& txn) {
   for (const etcdserverpb::Compare& compare : txn.compare()) {
     if (compare.key().empty()) return kKeyNotProvided();
   }
   for (const auto* branch : {&txn.success(), &txn.failure()}) {
     for (const etcdserverpb::RequestOp& operation : *branch) {
-      if (absl::Status valid = ValidateOperation(operation, left); !valid.ok()) return valid;
+      if (absl::Status valid = ValidateOperation(operation); !valid.ok()) return valid;
     }
   }
   return absl::OkStatus();
@@ -126,7 +123,7 @@ absl::Status Validate(const etcdserverpb::DeleteRangeRequest& request) {
 
 absl::Status Validate(const etcdserverpb::TxnRequest& request) {
   if (CountSteps(request) > kMaxNestedTxnSteps) return kTooManyOperations();
-  if (absl::Status valid = ValidateLists(request, kMaxTxnOperations); !valid.ok()) return valid;
+  if (absl::Status valid = ValidateLists(request); !valid.ok()) return valid;
   if (!BranchWrites().Collect(request.success()) || !BranchWrites().Collect(request.failure())) return kDuplicateKey();
   return CheckRequestSize(request);
 }

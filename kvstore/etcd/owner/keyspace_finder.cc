@@ -19,8 +19,12 @@ absl::StatusOr<ScanResult> ScanHeads(const Disk& disk, ShardId shard) {
   return (*view)->Scan({0, kSlots - 1}, {.prefix = std::string(1, RowKeys::kHead),
                                          .max_entries = SIZE_MAX,
                                          .max_bytes = SIZE_MAX,
-                                         .keys_only = true,
                                          .kind = SystemKind::kEtcd});
+}
+
+bool IsDeletedHead(const KeyRecord& row) {
+  EtcdHead head;
+  return head.ParseFromString(row.record.value) && head.closed() == EtcdHead::DELETED;
 }
 
 }  // namespace
@@ -30,7 +34,9 @@ void KeyspaceFinder::Handle(FindKeyspaces find, Context& context) {
   auto scan = [disk = disk_, shard = find.shard] { return ScanHeads(disk, shard); };
   context.RunBlocking(scan, [context, find = std::move(find)](const absl::StatusOr<ScanResult>& heads) mutable {
     if (heads.ok()) {
-      for (const KeyRecord& head : heads->entries) find.found(std::string(KeyspaceOfRow(head.key)));
+      for (const KeyRecord& head : heads->entries) {
+        if (!IsDeletedHead(head)) find.found(std::string(KeyspaceOfRow(head.key)));
+      }
       context.Stop();
     } else {
       context.After(kRescanDelay, std::move(find));

@@ -66,6 +66,12 @@ void KeyspaceHost::OnLeadershipLost(ShardId shard) {
   for (const auto& [name, keyspace] : lost.mapped().keyspaces) keyspace.owner.Tell(ResignKeyspace{});
 }
 
+void KeyspaceHost::OnClockJumped(ShardId shard) {
+  MutexLock lock(mutex_);
+  if (!shards_.contains(shard)) return;
+  for (const auto& [name, keyspace] : shards_.at(shard).keyspaces) keyspace.owner.Tell(FenceKeyspace{});
+}
+
 KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::string& keyspace) {
   HostedShard& led = shards_.at(shard);
   HostedKeyspace& hosted = led.keyspaces[keyspace];
@@ -78,6 +84,7 @@ KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::strin
           .shard = shard,
           .term = led.term,
           .source = {.store = &disk_.states, .keyspace = keyspace, .limits = options_.limits},
+          .usable_reserve = disk_.usable_reserve,
           .purge_delay = options_.purge_delay,
           .seed = random_.Next(),
           .on_finished = [this, shard, term = led.term, keyspace] { OnOwnerFinished(shard, term, keyspace); }});
@@ -96,7 +103,8 @@ void KeyspaceHost::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
   if (write.kind != SystemKind::kEtcd || !write.key.starts_with(RowKeys::kHead)) return;
   const std::string keyspace(KeyspaceOfRow(write.key));
   auto head = std::make_shared<EtcdHead>();
-  if (!write.value.has_value() || !head->ParseFromString(*write.value)) head = nullptr;
+  if (!write.value.has_value() || !head->ParseFromString(*write.value) || head->closed() == EtcdHead::DELETED)
+    head = nullptr;
   MutexLock lock(mutex_);
   if (!shards_.contains(shard)) return;
   std::erase_if(shards_.at(shard).polls, [&](const LongPoll& poll) {

@@ -47,6 +47,7 @@ class KeyspaceHost final : public ShardListener {
 
   void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override;
   void OnLeadershipLost(ShardId shard) override;
+  void OnClockJumped(ShardId shard) override;
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override;
   void OnCall(ShardId shard, const ConfirmedState* confirmed, ListenerCall& call,
               Reply<ListenerAnswer>& reply) override;

@@ -8,9 +8,19 @@
 #include "kvstore/store/raise_revision.h"
 
 namespace troupe::etcd {
+namespace {
+
+void KeepLoader(const EtcdHead& from, EtcdHead& head) {
+  head.set_closed(EtcdHead::LOADING);
+  head.set_creation_id(from.creation_id());
+  head.set_replacement_id(from.replacement_id());
+  head.clear_replacing();
+}
+
+}  // namespace
 
 void KeyspaceLifecycle::PrepareHead() {
-  head_ = EmptyHead();
+  head_ = EmptyHead(head_.first_revision());
   head_.set_id(KeyspaceId(env_.cluster_id, env_.source.keyspace));
   head_.set_incarnation(NewId());
   head_.set_cluster_id(env_.cluster_id);
@@ -22,6 +32,7 @@ absl::Status KeyspaceLifecycle::Change(const EtcdAdminChange& change, bool exist
   if (!exists) {
     if (change.action() != EtcdAdminChange::CREATE) return absl::NotFoundError(it("does not exist"));
     head_.set_creation_id(change.creation_id());
+    head_.set_replacement_id(change.replacement_id());
     head_.set_closed(change.loading() ? EtcdHead::LOADING : EtcdHead::OPEN);
     return Configure(change);
   }
@@ -29,6 +40,7 @@ absl::Status KeyspaceLifecycle::Change(const EtcdAdminChange& change, bool exist
   const bool by_creator = change.creation_id() != 0 && change.creation_id() == head_.creation_id();
   switch (change.action()) {
     case EtcdAdminChange::CREATE:
+      if (change.replacement_id() != 0 && change.replacement_id() != head_.replacement_id()) return Replace(change);
       if (deleting) return absl::AlreadyExistsError(it("is still being deleted"));
       return by_creator ? absl::OkStatus() : absl::AlreadyExistsError(it("already exists"));
     case EtcdAdminChange::UPDATE:
@@ -36,19 +48,18 @@ absl::Status KeyspaceLifecycle::Change(const EtcdAdminChange& change, bool exist
       return Configure(change);
     case EtcdAdminChange::DELETE:
       if (change.creation_id() != 0 && (open || !by_creator)) break;
-      head_.set_closed(EtcdHead::DELETING);
-      head_.clear_staged();
-      writes_.changed = true;
+      Close(EtcdHead::DELETING);
       return absl::OkStatus();
     case EtcdAdminChange::LOAD:
-      if (deleting || open || !by_creator) break;
+      if (IsErasing(head_) || open || !by_creator) break;
       return Load(change);
     case EtcdAdminChange::OPEN:
-      if (deleting || !by_creator) break;
+      if (IsErasing(head_) || !by_creator) break;
       return open ? absl::OkStatus() : FinishLoading(change);
     default:
       return absl::UnimplementedError("the keyspace's owner does not know this change");
   }
+  if (head_.replacing()) return absl::FailedPreconditionError(it("is being emptied for its replacement"));
   return absl::FailedPreconditionError(it(deleting ? "is being deleted" : "is not being loaded by this caller"));
 }
 
@@ -59,6 +70,35 @@ absl::Status KeyspaceLifecycle::Configure(const EtcdAdminChange& change) {
   return absl::OkStatus();
 }
 
+absl::Status KeyspaceLifecycle::Replace(const EtcdAdminChange& change) {
+  // An earlier caller with this ID may still be loading, and would not notice that its rows were erased.
+  if (head_.closed() != EtcdHead::LOADING || head_.creation_id() != change.creation_id()) Close(EtcdHead::LOADING);
+  head_.set_creation_id(change.creation_id());
+  head_.set_replacement_id(change.replacement_id());
+  return Configure(change);
+}
+
+void KeyspaceLifecycle::Close(EtcdHead::Closed reason) {
+  // A watcher that has seen everything resumes at the next revision, so that one must be compacted too.
+  if (head_.closed() == EtcdHead::OPEN) head_.set_first_revision(head_.revision() + 2);
+  head_.set_closed(reason);
+  head_.set_replacing(reason == EtcdHead::LOADING);
+  head_.clear_staged();
+  writes_.changed = true;
+}
+
+void KeyspaceLifecycle::FinishErasing() {
+  const EtcdHead erased = head_;
+  if (!erased.replacing()) {
+    head_ = DeletedHead(env_.keeps_deleted_head ? erased.first_revision() : 0);
+    return;
+  }
+  PrepareHead();
+  KeepLoader(erased, head_);
+  head_.set_quota_bytes(erased.quota_bytes());
+  head_.set_history_ms(erased.history_ms());
+}
+
 absl::Status KeyspaceLifecycle::Load(const EtcdAdminChange& change) {
   // Opening has begun, so this is a repetition, which would bring back the keys that were deleted since.
   if (head_.has_staged()) return absl::OkStatus();
@@ -66,6 +106,9 @@ absl::Status KeyspaceLifecycle::Load(const EtcdAdminChange& change) {
   absl::Status status;
   for (const etcdserverpb::KeyValue& row : change.rows()) {
     if (status.ok()) status = evaluator_.Restore(row.key(), row.value());
+  }
+  for (const internal::v1::EtcdLease& lease : change.leases()) {
+    if (status.ok()) status = evaluator_.ImportLease(lease.id(), lease.ttl_seconds());
   }
   for (const etcdserverpb::KeyValue& key : change.keys()) {
     if (status.ok()) status = evaluator_.Import(key);
@@ -81,8 +124,8 @@ absl::Status KeyspaceLifecycle::FinishLoading(const EtcdAdminChange& change) {
     const EtcdHead own = std::exchange(head_, change.head());
     head_.set_id(own.id());
     head_.set_incarnation(own.incarnation());
-    head_.set_creation_id(own.creation_id());
-    head_.set_closed(own.closed());
+    head_.set_first_revision(own.first_revision());
+    KeepLoader(own, head_);
     writes_.changed = true;
   }
   if (head_.has_staged()) {
@@ -94,8 +137,8 @@ absl::Status KeyspaceLifecycle::FinishLoading(const EtcdAdminChange& change) {
 }
 
 absl::Status KeyspaceLifecycle::Open(int64_t above_revision) {
-  const int64_t gap =
-      static_cast<int64_t>(kRevisionGap) + std::max(above_revision, head_.revision()) - head_.revision();
+  const int64_t highest = std::max({above_revision, head_.revision(), head_.first_revision()});
+  const int64_t gap = static_cast<int64_t>(kRevisionGap) + highest - head_.revision();
   if (absl::Status opened = evaluator_.Open(env_.cluster_id, NewId(), gap); !opened.ok()) return opened;
   head_.set_id(KeyspaceId(env_.cluster_id, env_.source.keyspace));
   head_.set_opened_ms(env_.clock);

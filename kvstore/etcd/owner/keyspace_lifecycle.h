@@ -1,4 +1,4 @@
-// Creates, configures, loads, opens and closes a keyspace, as part of one batch.
+// Creates, configures, loads, opens, replaces and deletes a keyspace, as part of one batch.
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_LIFECYCLE_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_LIFECYCLE_H_
 
@@ -23,9 +23,13 @@ class KeyspaceLifecycle {
   bool unfinished() const { return unfinished_; }
   // Begins a new incarnation, after a restore, an import or a recovery.
   absl::Status Open(int64_t above_revision);
+  // Once only the head remains: ends the deletion, or lets the replacement be loaded.
+  void FinishErasing();
 
  private:
   absl::Status Configure(const EtcdAdminChange& change);
+  absl::Status Replace(const EtcdAdminChange& change);
+  void Close(EtcdHead::Closed reason);
   absl::Status Load(const EtcdAdminChange& change);
   absl::Status FinishLoading(const EtcdAdminChange& change);
   uint64_t NewId() { return 1 + random_.Below(UINT64_MAX); }

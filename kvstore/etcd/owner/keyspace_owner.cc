@@ -30,6 +30,11 @@ void KeyspaceOwner::Handle(ResignKeyspace, Context& context) {
   Advance(context);
 }
 
+void KeyspaceOwner::Handle(FenceKeyspace, Context& context) {
+  core_.FenceAgain();
+  Advance(context);
+}
+
 void KeyspaceOwner::Handle(MaintainKeyspace, Context& context) {
   timer_due_ = Instant::Never();
   Advance(context);
@@ -71,6 +76,9 @@ void KeyspaceOwner::Evaluate(std::shared_ptr<const BatchPlan> plan, Context& con
                .clock = confirmed_.running_clock->Now(context.Now()),
                .seed = random_.Next()};
   env.source.state = confirmed_.state;
+  if (assignment_.usable_reserve != nullptr) env.source.limits.reserve_bytes = *assignment_.usable_reserve;
+  if (IsErasing(plan->head))
+    env.keeps_deleted_head = assignment_.router.CheckClusterVersion(kMigrationVersion, "a deleted head").ok();
   if (plan->kind == BatchPlan::Kind::kRequests) {
     absl::StatusOr<BatchResult> result = EvaluateFrom(StateStore::ReadFrom::kMemory, *plan, env, executor);
     if (result.ok()) return Commit(*std::move(result), context);

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_OWNER_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_KEYSPACE_OWNER_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -20,13 +21,17 @@ struct KeyspaceAssignment {
   Router& router;
   ShardId shard = 0;
   raft::Term term;
-  RowSource source;  // without its state
+  RowSource source;                                       // without its state
+  const std::atomic<uint64_t>* usable_reserve = nullptr;  // as in Disk
   Duration purge_delay;
   uint64_t seed = 0;
   std::function<void()> on_finished;
 };
 
 struct ResignKeyspace {
+  static constexpr bool kControl = true;
+};
+struct FenceKeyspace {
   static constexpr bool kControl = true;
 };
 struct MaintainKeyspace {};
@@ -40,6 +45,7 @@ class KeyspaceOwner : public Actor<KeyspaceOwner> {
   void Started(Context& context) { Advance(context); }
   void Handle(Batch<OwnerRequest>& requests, Context& context);
   void Handle(ResignKeyspace, Context& context);
+  void Handle(FenceKeyspace, Context& context);
   void Handle(MaintainKeyspace, Context& context);
 
  private:

@@ -1,11 +1,13 @@
 #include "kvstore/etcd/owner/owner_batch.h"
 
 #include <algorithm>
+#include <map>
 
 #include "actor/base/random.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/etcd/owner/keyspace_lifecycle.h"
+#include "kvstore/etcd/owner/lease_takeovers.h"
 
 namespace troupe::etcd {
 namespace {
@@ -31,8 +33,8 @@ class BatchEvaluation {
     if (version != result_.head_version) return NotOwner();
     if (!status.ok() && !IsDeferred(status)) return status;
 
-    if (result_.deletes_head || (!exists() && !writes_.changed)) {
-      head_ = EmptyHead();
+    if (!existed_ && !writes_.changed) {
+      head_ = DeletedHead(head_.first_revision());
     } else if (head_.closed() == EtcdHead::OPEN) {
       result_.until_compaction = UntilCompaction();
       result_.needs_adoption = head_.cluster_id() != env_.cluster_id;
@@ -41,13 +43,11 @@ class BatchEvaluation {
   }
 
  private:
-  bool exists() const { return result_.head_version != 0; }
-
   Duration Since(uint64_t time) const { return absl::Milliseconds(env_.clock - std::min(env_.clock, time)); }
 
-  // Negative once the TTL has passed. Opening a keyspace restarts it.
+  // Negative once the TTL has passed.
   Duration TimeLeft(const LeaseRecord& lease) const {
-    return absl::Seconds(lease.ttl_seconds) - Since(std::max(lease.renewed_ms.value_or(env_.clock), head_.opened_ms()));
+    return absl::Milliseconds(ExpiryTime(lease, env_.clock, head_)) - absl::Milliseconds(env_.clock);
   }
   Duration UntilExpiry(const LeaseRecord& lease) const { return TimeLeft(lease) + absl::Milliseconds(kClocksDiffer); }
 
@@ -58,16 +58,19 @@ class BatchEvaluation {
 
   absl::Status Fence() {
     RowReader reader(env_.source);
-    head_ = reader.Head(&result_.head_version).value_or(EmptyHead());
-    writes_.changed = exists();
-    if (exists() && head_.closed() == EtcdHead::OPEN) {
-      for (const auto& [id, lease] : reader.Leases()) result_.leases.emplace_back(id, UntilExpiry(lease));
+    head_ = reader.Head(&result_.head_version).value_or(DeletedHead(0));
+    existed_ = head_.closed() != EtcdHead::DELETED;
+    writes_.changed = existed_;
+    if (head_.closed() == EtcdHead::OPEN) {
+      const std::map<int64_t, LeaseRecord> all_leases = reader.Leases();
+      RecordTakeover(all_leases, env_.clock, head_);
+      for (const auto& [id, lease] : all_leases) result_.leases.emplace_back(id, UntilExpiry(lease));
     }
     return reader.status();
   }
 
   absl::Status ServeAndMaintain() {
-    if (!exists()) lifecycle_.PrepareHead();
+    if (!existed_) lifecycle_.PrepareHead();
     result_.requests.resize(plan_.requests.size());
     for (size_t i = 0; i < plan_.requests.size(); ++i) {
       const EtcdWrite& request = plan_.requests[i];
@@ -89,8 +92,7 @@ class BatchEvaluation {
     absl::Status status = Dispatch(request, answer);
     if (IsStoreFailure(status)) return status;
     const bool staging = !was_staged && head_.has_staged() && !request.has_admin();
-    // The tombstones of so many keys could use up a full disk's reserve, and the first stage is irrevocable.
-    result = {.adds_data = writes_.adds_data || (staging && request.has_delete_range()), .staged = staging};
+    result = {.adds_data = writes_.adds_data, .staged = staging};
     if (IsDeferred(status) || (request.has_admin() && status.ok() && lifecycle_.unfinished())) return absl::OkStatus();
     if (request.has_admin()) *answer.mutable_head() = head_;
     answer.mutable_head()->set_revision(head_.revision());
@@ -103,8 +105,8 @@ class BatchEvaluation {
       if (outcome.ok()) answer.mutable_outcome()->Swap(&*outcome);
       return outcome.status();
     };
-    if (request.has_admin()) return lifecycle_.Change(request.admin(), exists());
-    if (!exists() && env_.source.keyspace != kDefaultKeyspace) return kNoKeyspace();
+    if (request.has_admin()) return lifecycle_.Change(request.admin(), existed_);
+    if (!existed_ && env_.source.keyspace != kDefaultKeyspace) return kNoKeyspace();
     if (head_.closed() != EtcdHead::OPEN) return kKeyspaceClosed();
     switch (request.request_case()) {
       case EtcdWrite::kPut:
@@ -162,7 +164,7 @@ class BatchEvaluation {
   }
 
   absl::Status Maintain() {
-    if (head_.closed() == EtcdHead::DELETING) return Erase();
+    if (IsErasing(head_)) return Erase();
     if (head_.has_staged()) return ContinueDeletion();
     if (head_.cluster_id() != env_.cluster_id) return lifecycle_.Open(/*above_revision=*/0);
     if (absl::Status compacted = CompactIfDue(); !compacted.ok()) return compacted;
@@ -174,7 +176,8 @@ class BatchEvaluation {
 
   absl::Status Erase() {
     const absl::StatusOr<bool> only_head = evaluator_.Erase();
-    result_.deletes_head = only_head.value_or(false);
+    if (only_head.value_or(false)) lifecycle_.FinishErasing();
+    result_.deletes_head = head_.closed() == EtcdHead::DELETED && head_.first_revision() == 0;
     writes_.changed = true;
     return only_head.status();
   }
@@ -212,6 +215,7 @@ class BatchEvaluation {
   BatchResult result_;
   RowBatch& writes_ = result_.writes;
   EtcdHead& head_ = writes_.head;
+  bool existed_ = head_.closed() != EtcdHead::DELETED;  // before this batch
   Random random_{env_.seed};
   Evaluator evaluator_{env_.source, writes_};
   KeyspaceLifecycle lifecycle_{env_, evaluator_, writes_, random_};

@@ -25,7 +25,7 @@ struct BatchPlan {
 
   Kind kind = Kind::kFence;
   EtcdHead head = {};
-  uint64_t head_version = 0;             // of its row; 0 if the keyspace does not exist
+  uint64_t head_version = 0;             // of its row; 0 if there is none
   std::vector<EtcdWrite> requests = {};  // renewals come first, and at most they accompany an EtcdAdminChange
   std::vector<int64_t> due_leases = {};
   int64_t purge_below = 0;
@@ -34,8 +34,9 @@ struct BatchPlan {
 struct BatchEnv {
   RowSource source;
   std::string cluster_id;
-  uint64_t clock = 0;  // the shard's
-  uint64_t seed = 0;   // for new IDs
+  bool keeps_deleted_head = false;  // whether the cluster version allows that
+  uint64_t clock = 0;               // the shard's
+  uint64_t seed = 0;                // for new IDs
   // Once this is false, further requests are deferred, so that costly ones cannot hold up the next renewals.
   std::function<bool()> has_time = [] { return true; };
 };
@@ -43,7 +44,7 @@ struct BatchEnv {
 struct RequestResult {
   std::optional<absl::StatusOr<EtcdWriteResult>> answer = std::nullopt;  // none if it was deferred
   bool adds_data = false;
-  bool staged = false;  // it began a staged deletion, so its outcome comes with the last stage
+  bool staged = false;  // it began a staged deletion, so its answer waits for the last stage
 };
 
 struct BatchResult {
@@ -63,6 +64,9 @@ absl::StatusOr<BatchResult> EvaluateBatch(const BatchPlan& plan, const BatchEnv&
 
 // Moves the rows into a request. Its first write is that of the head, which guards all others.
 WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result);
+
+// Whether maintenance must erase the rows.
+inline bool IsErasing(const EtcdHead& head) { return head.closed() == EtcdHead::DELETING || head.replacing(); }
 
 inline absl::Status NotOwner() { return absl::UnavailableError("the keyspace's owner has changed; nothing was done"); }
 

@@ -47,11 +47,11 @@ void OwnerCore::RejectWaiting(const absl::Status& error) {
 }
 
 bool OwnerCore::finished() const {
-  return plan_ == nullptr && (resigned_ || (fenced_ && head_version_ == 0 && !has_requests()));
+  return plan_ == nullptr && (resigned_ || (fenced_ && !exists() && !has_requests()));
 }
 
 Instant OwnerCore::MaintenanceDue() const {
-  if (!fenced_ || holds_writes() || head_.closed() == EtcdHead::DELETING) return paused_until_;
+  if (!fenced_ || holds_writes() || IsErasing(head_)) return paused_until_;
   if (!is_open()) return Instant::Never();
   if (NeedsPurge(head_, purge_below_)) return paused_until_;
   const Instant expiry = expiries_.empty() ? Instant::Never() : expiries_.begin()->first;
@@ -62,6 +62,7 @@ Instant OwnerCore::NextDue() const { return plan_ != nullptr || resigned_ ? Inst
 
 std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
   if (plan_ != nullptr || resigned_) return nullptr;
+  if (std::exchange(fence_wanted_, false)) fenced_ = false;
   SchedulePurge(now);
   const bool due = MaintenanceDue() <= now;
   if (!due && (!has_requests() || holds_writes())) return nullptr;
@@ -111,7 +112,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
   const bool fence = plan_->kind == BatchPlan::Kind::kFence;
   const bool replaced = head_.incarnation() != result.writes.head.incarnation();
   // A keyspace that was just opened has leases which were never loaded.
-  fenced_ = fence || !replaced || head_version_ == 0;
+  fenced_ = fence || !replaced || !exists();
   head_ = std::move(result.writes.head);
   head_version_ = result.deletes_head ? 0 : head_version;
   needs_adoption_ = result.needs_adoption;
@@ -129,7 +130,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
 
   if (result.finished_deletion.has_value()) {
     EtcdWriteResult deleted;
-    *deleted.mutable_outcome() = *std::move(result.finished_deletion);
+    *deleted.mutable_outcome() = std::exchange(txn_outcome_, std::nullopt).value_or(*result.finished_deletion);
     deleted.mutable_head()->set_revision(head_.revision());
     Answer(deleter_, std::move(deleted));
   }
@@ -138,6 +139,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
     if (!answer.has_value()) continue;
     if (result.requests[i].staged) {
       deleter_ = std::move(taken_[i].reply);
+      txn_outcome_ = plan_->requests[i].has_txn() ? std::optional((*answer)->outcome()) : std::nullopt;
     } else if (!answer->ok()) {
       taken_[i].reply(FinalError(answer->status()));
     } else {

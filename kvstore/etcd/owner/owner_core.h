@@ -11,10 +11,10 @@
 //
 //   Lease expiry     up to 1,000 in a commit, by the shard's clock
 //   Large deletions  are staged at the next revision, which the last commit publishes. Only other leases' renewals
-//                    proceed meanwhile. A full disk refuses such a DeleteRange before it begins.
+//                    proceed meanwhile. A full disk refuses one before it begins, unless its tombstones fit.
 //   Compaction       once in each history period, up to the previous period's revision
 //   Purge            1,000 events in a commit
-//   Removal          the head is closed first, and deleted last
+//   Removal          the head is closed first, and in the end keeps only a revision, or begins the replacement
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 
@@ -51,6 +51,8 @@ class OwnerCore {
   void Add(OwnerRequest request, Reply<ListenerAnswer> reply);
   // Refuses what waits. The batch in progress is still answered.
   void Resign();
+  // After an outage within this term: the next batch is a fence, which gives the leases time to be renewed.
+  void FenceAgain() { fence_wanted_ = true; }
 
   // The next batch, or null. It must end with one of the two calls below, and is not valid after that.
   std::shared_ptr<const BatchPlan> Begin(Instant now);
@@ -70,7 +72,8 @@ class OwnerCore {
     Reply<ListenerAnswer> reply;
   };
 
-  bool is_open() const { return head_version_ != 0 && head_.closed() == EtcdHead::OPEN; }
+  bool exists() const { return head_.closed() != EtcdHead::DELETED; }
+  bool is_open() const { return head_.closed() == EtcdHead::OPEN; }
   bool holds_writes() const { return is_open() && (head_.has_staged() || needs_adoption_); }
   bool has_requests() const { return !renewals_.empty() || !writes_.empty(); }
   Instant MaintenanceDue() const;
@@ -86,20 +89,22 @@ class OwnerCore {
   const uint64_t term_;
   const Duration purge_delay_;
   bool resigned_ = false;
+  bool fence_wanted_ = false;
 
   std::deque<WaitingRequest> renewals_;
   std::deque<WaitingRequest> writes_;
   size_t waiting_bytes_ = 0;
-  std::shared_ptr<BatchPlan> plan_;    // the batch in progress
-  std::vector<WaitingRequest> taken_;  // its requests, whose writes are in the plan
-  Reply<ListenerAnswer> deleter_;      // waits for the last stage of its deletion
+  std::shared_ptr<BatchPlan> plan_;         // the batch in progress
+  std::vector<WaitingRequest> taken_;       // its requests, whose writes are in the plan
+  Reply<ListenerAnswer> deleter_;           // waits for the last stage of its deletion
+  std::optional<EtcdOutcome> txn_outcome_;  // the deleter's, if it sent a Txn
   bool maintained_last_ = false;
   std::optional<size_t> retried_writes_;  // the next batch repeats one that a full disk refused, and takes no more
   Instant paused_until_;                  // for the owner's own work, after a failure
 
   // As of the last commit. Valid while `fenced_`.
   bool fenced_ = false;
-  EtcdHead head_;
+  EtcdHead head_ = DeletedHead(0);
   uint64_t head_version_ = 0;
   bool needs_adoption_ = false;
   std::map<int64_t, Instant> expiry_of_;

@@ -1,3 +1,4 @@
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/owner/keyspace_client.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
+#include "kvstore/etcd/owner/lease_takeovers.h"
 #include "kvstore/etcd/owner/owner_core.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
@@ -109,6 +111,16 @@ TEST_F(OwnerCoreTest, ResigningRefusesOnlyWhatHasNotBegun) {
   Succeed(*plan);
   EXPECT_TRUE(begun->ok());
   EXPECT_TRUE(core_.finished());
+}
+
+TEST_F(OwnerCoreTest, FencesOnRequestAfterTheBatchInProgress) {
+  Add(PutOf("a"));
+  const auto plan = core_.Begin(now_);
+  core_.FenceAgain();
+  Succeed(*plan);
+  const auto next = core_.Begin(now_);
+  ASSERT_NE(next, nullptr);
+  EXPECT_EQ(next->kind, BatchPlan::Kind::kFence);
 }
 
 TEST_F(OwnerCoreTest, RenewalsPassAFullQueue) {
@@ -270,6 +282,53 @@ TEST_F(KeyspaceHostTest, ANewOwnerGrantsAGracePeriod) {
   EXPECT_EQ(Head().leases(), 1);
   simulator_.RunFor(absl::Seconds(1));
   EXPECT_EQ(Head().leases(), 0);
+}
+
+TEST_F(KeyspaceHostTest, LeasesGetHalfTheirTtlAfterEachOutageButNoMoreFromFurtherOwners) {
+  for (const int lease : {1, 2}) ASSERT_TRUE(Write(GrantOf(lease, 24)).ok());
+  for (const int outage_seconds : {18, 26}) {
+    host_->OnLeadershipLost(0);
+    simulator_.RunFor(absl::Seconds(outage_seconds));
+    for (int owners = 0; owners < 2; ++owners) {
+      ReplaceOwner();
+      simulator_.RunFor(absl::Seconds(5));
+    }
+    EXPECT_EQ(Head().leases(), 2);
+  }
+  EXPECT_EQ(Write(RenewalOf(1)).value().ttl(), 24);
+  ReplaceOwner();
+  simulator_.RunFor(absl::Seconds(4));
+  EXPECT_EQ(Head().leases(), 1);
+}
+
+TEST(LeaseTakeoversTest, AllLeasesExpireAlthoughEachTakeoverExtendsAnother) {
+  EtcdHead head;
+  std::map<int64_t, LeaseRecord> alive;
+  for (uint64_t now = 0; now < 3'000'000; now += 2000) {
+    alive[static_cast<int64_t>(now)] = {.ttl_seconds = 200, .renewed_ms = now};
+    RecordTakeover(alive, now, head);
+    ASSERT_LE(head.takeovers_ms_size(), 16);
+    std::erase_if(alive, [&](const auto& lease) { return ExpiryTime(lease.second, now, head) <= now; });
+    ASSERT_LE(now - *alive.begin()->second.renewed_ms, 300'000U);
+  }
+}
+
+TEST_F(KeyspaceHostTest, AReplacementOutlastsItsOwnerAndIsNotRepeated) {
+  SetClusterVersion(kMigrationVersion);
+  for (int i = 0; i < 100; ++i) ASSERT_TRUE(Write(PutOf(absl::StrCat("k", i))).ok());
+  EtcdWrite replace = ChangeOf(EtcdAdminChange::CREATE), open = ChangeOf(EtcdAdminChange::OPEN);
+  for (EtcdWrite* write : {&replace, &open}) write->mutable_admin()->set_creation_id(7);
+  replace.mutable_admin()->set_replacement_id(8);
+  ASSERT_TRUE(Write(replace).value().head().replacing());
+  ReplaceOwner();
+  for (int attempt = 0; !Write(open).ok(); ++attempt) {
+    ASSERT_EQ(Write(PutOf("a")).status(), kKeyspaceClosed());
+    ASSERT_LT(attempt, 100);
+  }
+  EXPECT_EQ(Write(DeletionOf("a", "z")).value().outcome().operations(0).count(), 0);
+  EXPECT_GT(Write(PutOf("a")).value().head().revision(), (int64_t{1} << 32) + 101);
+  ASSERT_TRUE(Write(replace).ok());
+  EXPECT_EQ(Head().keys(), 1);
 }
 
 TEST_F(KeyspaceHostTest, AStagedDeletionIsOneRevision) {

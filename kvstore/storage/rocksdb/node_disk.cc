@@ -62,12 +62,15 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   std::vector<Volume> volumes =
       MeasureVolumes(directory_, stores_.logs->pending_bytes(), stores_.states->pending_bytes());
   DiskRoom room = DiskRoom::kEnough;
+  uint64_t usable_reserve = UINT64_MAX;
   rooms_.resize(volumes.size(), DiskRoom::kEnough);
   for (size_t i = 0; i < volumes.size(); ++i) {
     volumes[i].reserved_bytes = ReservedBytes(volumes[i].use, reserve);
     rooms_[i] = RoomOf(volumes[i].use, reserve, rooms_[i]);
     room = std::max(room, rooms_[i]);
+    usable_reserve = std::min(usable_reserve, UsableReserve(volumes[i].use, reserve));
   }
+  usable_reserve_ = usable_reserve;
   {
     MutexLock lock(mutex_);
     report_.volumes = std::move(volumes);

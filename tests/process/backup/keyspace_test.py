@@ -1,5 +1,7 @@
 """`troupe keyspace`, and the backup, restore and import of etcd keyspaces on single nodes."""
 
+import time
+
 import claims
 import etcd_api
 import grpc
@@ -36,6 +38,23 @@ class CommandTest(KeyspaceCase):
         self.assertEqual(list(self.keyspaces(n1)), ["blue"])
         client.Put(key=b"b")
         self.assertEqual((client.items(), list(client.LeaseLeases().leases)), ({b"b": b""}, []))
+
+    def test_a_keyspace_continues_above_the_revisions_of_a_deleted_one(self):
+        n1, client = self.serve()
+        last = [client.Put(key=b"a") for _ in range(5)][-1].header.revision
+        self.troupe(n1, "keyspace", "delete", "default")
+        n1.kill()
+        client = etcd_api.connect(self, n1.start(etcd_api.LISTEN))
+        empty, watch = revision(client), client.watch(key=b"a")
+        self.assertGreater(empty, last)
+        self.assertEqual(client.DeleteRange(key=b"a").header.revision, empty)
+        self.assertEqual(self.keyspaces(n1), {})
+        for expected in (empty + 1, empty + 2):
+            self.assertEqual(next(client.watch(key=b"a", start_revision=last + 1)).compact_revision, empty)
+            self.assertEqual(client.Put(key=b"a").header.revision, expected)
+            self.assertEqual(next(watch).events[0].kv.mod_revision, expected)
+        self.troupe(n1, "keyspace", "delete", "default")
+        self.assertGreater(int(self.summary(n1, "keyspace", "create", "default")["revision"]), empty + 2)
 
     def test_only_its_loader_writes_to_a_keyspace_and_only_while_it_is_closed(self):
         n1, client = self.serve()
@@ -144,7 +163,7 @@ class BackupTest(KeyspaceCase):
             self.troupe(self.source, "backup", f"{directory}/")
             self.assertEqual(directory.stat().st_mode & 0o777, mode)
 
-    def test_an_existing_keyspace_is_never_replaced_but_a_deleted_one_comes_back_alone(self):
+    def test_an_existing_keyspace_is_not_replaced_unasked_but_a_deleted_one_comes_back_alone(self):
         saved, restore = contents(self.client), (self.source, "restore", self.backup)
         for flag in ("--again", "--mix", "--keyspace=default"):
             self.assertIn("has its own keyspace", self.troupe(*restore, flag, code=REFUSED))
@@ -166,6 +185,48 @@ class BackupTest(KeyspaceCase):
         self.assertTrue(next(self.client.watch(key=b"a", start_revision=seen + 1)).canceled)
         restore(f"--above-revision={1 << 60}")
         self.assert_continues_above(self.client, 1 << 60)
+        seen = revision(self.client)
+        restore()
+        self.assert_continues_above(self.client, seen)
+
+    def test_restored_revisions_have_14_digits_unless_they_had_more(self):
+        (first, first_client), (second, second_client) = self.serve("first"), self.serve("second")
+        for target in (first, second):
+            self.troupe(target, "restore", self.backup)
+        self.assertLess(revision(first_client), revision(second_client))
+        self.assertLess(revision(second_client), 10**14)
+        self.troupe(first, "restore", self.backup, "--replace", f"--above-revision={10**14}")
+        self.troupe(first, "backup", self.backup.with_name("long"))
+        microseconds = time.time_ns() // 1000
+        self.troupe(second, "restore", self.backup.with_name("long"), "--replace")
+        self.assert_continues_above(second_client, microseconds)
+
+    def test_replace_swaps_a_keyspace_without_a_gap(self):
+        saved, restore = contents(self.client), (self.source, "restore", self.backup, "--keyspace=default")
+        for method, resume in (("CreateKeyspace", "--again"), ("LoadKeyspace", "--replace")):
+            seen = self.client.Put(key=b"later", lease=self.client.LeaseGrant(TTL=600).ID).header.revision
+            watch = self.client.watch(key=b"a")
+            self.assertIn("--replace", self.troupe(*restore, code=REFUSED))
+            self.kill_after(method, 1, *restore, "--replace")
+            self.assert_closed(self.client)
+            self.assertTrue(next(watch).canceled)
+            self.troupe(self.source, "backup", self.backup, code=6)
+            self.troupe(*restore, resume)
+            self.assertEqual(contents(self.client), saved)
+            self.assertEqual([lease.ID for lease in self.client.LeaseLeases().leases], [-5])
+            self.assert_continues_above(self.client, seen)
+
+    def test_a_refused_replacement_discards_nothing(self):
+        saved, replace = contents(self.client), ("restore", self.backup, "--keyspace=default", "--replace")
+        self.unpack("keyspaces-12.tgz")
+        old = self.node(data_dir="fixture/n1").start()
+        self.assertIn("troupe upgrade finalize", self.troupe(old, *replace, code=REFUSED))
+        self.assertEqual(self.keyspaces(old)["default"]["state"], "open")
+        self.troupe(self.source, *replace, f"--above-revision={1 << 63}", code=REFUSED)
+        [file] = self.backup.glob("*.rows")
+        file.write_bytes(file.read_bytes()[:-1])
+        self.troupe(self.source, *replace, code=DAMAGED)
+        self.assertEqual(contents(self.client), saved)
 
     def test_an_incremental_backup_follows_changes_and_replaces_a_damaged_file(self):
         [first] = self.backup.glob("*.rows")
@@ -196,6 +257,16 @@ class BackupTest(KeyspaceCase):
 
 
 class ImportTest(KeyspaceCase):
+    def test_an_import_reuses_no_revision_of_its_rehearsal(self):
+        n1, client = self.serve()
+        self.troupe(n1, *self.import_words([entry(b"a")]))
+        seen = client.Put(key=b"a").header.revision
+        self.troupe(n1, "keyspace", "delete", "default")
+        self.kill_after("LoadKeyspace", 1, n1, *self.import_words([entry(b"a", mod_revision=1 << 60)]))
+        self.troupe(n1, *self.import_words([entry(b"a")]))
+        self.assert_continues_above(client, seen)
+        self.assertLess(revision(client), 1 << 60, "no client has seen the unfinished import")
+
     def test_keys_keep_their_revisions_and_a_killed_import_leaves_nothing_behind(self):
         n1, client = self.serve()
         self.kill_after("LoadKeyspace", 1, n1, *self.import_words([entry(b"stale")]))

@@ -67,13 +67,15 @@ class ProgramsTest(node.NodeTest):
         self.assertEqual(done.returncode, code, f"{command}: {done.stdout}{done.stderr}")
         return done.stderr if code else done.stdout
 
-    def start_etcd(self):
-        """Returns the address of a real etcd, which may still be starting."""
+    def start_etcd(self, *restore, find=tool):
+        """Returns the address of a real etcd, which may still be starting. `restore` is a snapshot and its flags."""
         address, peer = node.lasting_address(), "http://" + node.lasting_address()
-        self.spawn(tool("etcd"), f"--data-dir={self.directory}/etcd-{address}", "--unsafe-no-fsync",
-                   "--log-level=error", "--listen-client-urls=http://" + address,
-                   "--advertise-client-urls=http://" + address, "--listen-peer-urls=" + peer,
-                   "--initial-advertise-peer-urls=" + peer, "--initial-cluster=default=" + peer)
+        member = [f"--data-dir={self.directory}/etcd-{address}", "--initial-advertise-peer-urls=" + peer,
+                  "--initial-cluster=default=" + peer]
+        if restore:
+            self.run_program(find("etcdutl"), "snapshot", "restore", *restore, *member)
+        self.spawn(find("etcd"), *member, "--unsafe-no-fsync", "--log-level=error", "--listen-peer-urls=" + peer,
+                   "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address)
         return address
 
     def start_troupe(self):

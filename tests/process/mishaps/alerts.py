@@ -8,7 +8,7 @@ import node
 
 RULES = dict(re.findall(r"- alert: (\w+)\n +expr: (.*)", node.read_text("deploy/monitoring/alerts.yml")))
 AGGREGATIONS = {"max": max, "sum": sum}
-COMPARISONS = {">": operator.gt, "<": operator.lt, "==": operator.eq}
+COMPARISONS = {">": operator.gt, ">=": operator.ge, "<": operator.lt, "==": operator.eq}
 
 
 def scrape(target):
@@ -26,7 +26,7 @@ def evaluate(expression, series):
     if match := re.fullmatch(r"(.+) unless (.+)", expression):
         left, right = evaluate(match[1], series), evaluate(match[2], series)
         return {labels: left[labels] for labels in left.keys() - right.keys()}
-    if match := re.fullmatch(r"(.+) (>|<|==) ([\d.]+)", expression):
+    if match := re.fullmatch(r"(.+) (>=?|<|==) ([\d.]+)", expression):
         compare, limit = COMPARISONS[match[2]], float(match[3])
         return {labels: value for labels, value in evaluate(match[1], series).items() if compare(value, limit)}
     if match := re.fullmatch(r"(\w+) < (\d+) \* (\w+)", expression):
@@ -35,7 +35,7 @@ def evaluate(expression, series):
     if match := re.fullmatch(r"(\w+) / (\w+)", expression):
         left, right = evaluate(match[1], series), evaluate(match[2], series)
         return {labels: left[labels] / right[labels] for labels in left}
-    if match := re.fullmatch(r"(max|sum) by \(([\w, ]+)\) \((\S+)\)", expression):
+    if match := re.fullmatch(r"(max|sum) by \(([\w, ]+)\) \((\S+|\w+ / \w+)\)", expression):
         groups = collections.defaultdict(list)
         for labels, value in evaluate(match[3], series).items():
             groups[frozenset(label for label in labels if label[0] in match[2].split(", "))].append(value)

@@ -11,13 +11,15 @@ outcomes.py explains a row's fields. A link leads to a report of the same mishap
 import os
 
 import claims
+import etcd_api
 import node
 import outcomes
 from outcomes import Row
 from steps import (
-    add_node_in_place_of, change_address, fill_volume, follow, free_volume, freeze, hang_disks, kill, kill_worker,
-    leak_connections, loses_locks, loses_recent_writes, mount_volume, refuses_writes, release_disks, restart, rewrites,
-    run, serves_no_data, sh, start, start_fails, start_worker, status_says, stop, stranger_fails, swap_addresses, told,
+    add_node_in_place_of, change_address, etcd_puts, etcd_watch_must_list_again, fill_volume, follow, free_volume,
+    freeze, hang_disks, interrupt, kill, kill_worker, leak_connections, loses_locks, loses_recent_writes, mount_volume,
+    put_into_keyspace, refuses_writes, release_disks, restart, rewrites, run, serves_no_data, sh, start, start_fails,
+    start_worker, status_says, stop, stranger_fails, swap_addresses, told,
 )
 
 ALL = "n1 n2 n3"
@@ -26,6 +28,11 @@ JUMPING_CLOCK = node.clean_environment(LD_PRELOAD=os.path.join(node.RUNFILES, "t
 
 REINITIALIZE_N3 = [start_fails("n3", "--reinitialize"), start("n3", "--reinitialize")]
 BACK_UP = follow("troupe backup", DIR="saved")
+SMALL_KEYSPACE = [restart("n3", etcd_api.LISTEN), run("troupe keyspace create default --quota=100kB")]
+RAISE_QUOTA = [follow("troupe keyspace set"), put_into_keyspace("n3", 1)]
+SAVED_KEYSPACE = [restart("n2", etcd_api.LISTEN), run("troupe status --wait=balanced"), etcd_puts("a", then_lists="a"),
+                  run("troupe backup saved"), etcd_puts("b", then_lists="a b")]
+ROLL_BACK = "troupe restore saved --keyspace=default"
 
 TABLE = [
     # Files change under a running node.
@@ -142,6 +149,22 @@ TABLE = [
     Row("clocks_jump", [restart(ALL, env=JUMPING_CLOCK)]),
     # https://github.com/hashicorp/consul/issues/907
     Row("client_leaks_connections", [leak_connections("n3", 600)], given=[restart("n3", descriptors=512)]),
+
+    # An etcd keyspace is rolled back while its client runs.
+    Row("default_keyspace_deleted",
+        [run("troupe keyspace delete default"), etcd_watch_must_list_again(), etcd_puts("c", then_lists="c"),
+         run(ROLL_BACK, codes=(5,))], given=SAVED_KEYSPACE,
+        remedy=[told("--replace"), run(ROLL_BACK + " --replace"), etcd_puts("d", then_lists="a d")]),
+    Row("keyspace_replacement_interrupted", [interrupt(ROLL_BACK + " --replace", after="CreateKeyspace")],
+        given=SAVED_KEYSPACE, cause="keyspace default is closed", alert="TroupeKeyspaceClosed",
+        remedy=[told("repeat it"), run(ROLL_BACK + " --replace"), etcd_watch_must_list_again(),
+                etcd_puts("d", then_lists="a d")]),
+
+    # A keyspace outgrows its quota.
+    Row("keyspace_runs_low", [put_into_keyspace("n3", 85_000)], given=SMALL_KEYSPACE,
+        cause="keyspace default .* quota", alert="TroupeKeyspaceNearQuota", remedy=RAISE_QUOTA),
+    Row("keyspace_fills", [put_into_keyspace("n3", 100_000)], given=SMALL_KEYSPACE,
+        cause="keyspace default .* quota", alert="TroupeKeyspaceFull", remedy=RAISE_QUOTA),
 
     # A deployment of workers goes wrong.
     Row("no_worker_left", [kill_worker(), run("troupe tell mail:a send")], given=[start_worker("pass")],

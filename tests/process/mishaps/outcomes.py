@@ -45,6 +45,7 @@ class OutcomeTest(remedies.RemedyTest):
         self.addresses = {each.name: each.address for each in self.create_cluster(3, shards=SHARDS)}
         self.volumes = {}
         self.worker = None
+        self.etcd_revision = 0  # the last that a client has seen
         self.printed = ""  # what the operator has read since the fault
         self.application = application.Application(self)
 

@@ -6,9 +6,11 @@ import shutil
 import socket
 import subprocess
 
+import etcd_api
 import node
 import python_worker
 import remedies
+from fencing_test import Relay
 from full_disk_test import SmallDisk
 
 
@@ -169,6 +171,29 @@ def leak_connections(test, member, count):
         test.enterContext(socket.create_connection(tuple(member.address.split(":")), node.DEADLINE))
 
 
+# A client of etcd's API, which n2 must serve
+
+
+@step
+def etcd_puts(test, key, then_lists):
+    client = etcd_api.connect(test, test.named("n2"))
+    revision = client.Put(key=key.encode()).header.revision
+    test.assertGreater(revision, test.etcd_revision)
+    test.etcd_revision = revision
+    test.assertEqual(list(client.items()), then_lists.encode().split())
+
+
+@step
+def etcd_watch_must_list_again(test):
+    watch = etcd_api.connect(test, test.named("n2")).watch(key=b"a", start_revision=test.etcd_revision + 1)
+    test.assertGreater(next(watch).compact_revision, test.etcd_revision)
+
+
+@node_step
+def put_into_keyspace(test, member, size):
+    etcd_api.connect(test, member).Put(key=b"a", value=bytes(size))
+
+
 # Commands, and what they print
 
 
@@ -176,6 +201,21 @@ def leak_connections(test, member, count):
 def run(test, command, codes=(0,)):
     """A command that no message spells out."""
     test.printed += test.execute(command.split(), test.named("n2"), codes)
+
+
+@step
+def interrupt(test, command, after):
+    """Kills the CLI when a node has handled its call of the method `after`."""
+
+    def handled(method):
+        if method == after:
+            cli.kill()
+            cli.wait()
+
+    words = [node.CLI, "--endpoint=" + Relay(test, test.named("n2"), handled).address, "--endpoints-only"]
+    cli = subprocess.Popen([*words, *command.split()[1:]], cwd=test.directory, env=node.clean_environment())
+    test.addCleanup(cli.kill)
+    test.assertEqual(cli.wait(node.DEADLINE), -9)
 
 
 @step

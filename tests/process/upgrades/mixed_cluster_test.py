@@ -469,6 +469,25 @@ class Release05Test(Release04Test):
             self.assert_appends_once(member, count)
             self.assert_actors_become_idle(member, count)
 
+    def test_the_old_release_finishes_a_staged_transaction_and_finds_no_deleted_keyspace(self) -> None:
+        n1 = self.start_seed(NEW)
+        self.troupe(n1, "-c", "keyspace create blue; keyspace delete blue")
+        client = etcd_api.connect(self, n1)
+        for first in range(0, 2000, 100):
+            client.Txn(success=[{"request_put": {"key": b"%04000d" % i}} for i in range(first, first + 100)])
+        n1.stop()
+        client = etcd_api.connect(self, n1.start(etcd_api.LISTEN, sync_ms=300))
+        size = client.Status().dbSize
+        writes = [{"request_delete_range": {"key": b"0", "range_end": b"1"}}, {"request_put": {"key": b"a"}}]
+        call = etcd_api.stubs.KVStub(client.channel).Txn.future(etcd_api.pb.TxnRequest(success=writes))
+        node.wait_until("the put is staged", lambda: client.Status().dbSize > size)
+        n1.kill()
+        call.cancel()
+        client = etcd_api.connect(self, self.start(n1, OLD))
+        self.assertEqual(client.Put(key=b"b").header.revision, 23)
+        self.assertEqual(list(client.items()), [b"a", b"b"])
+        self.assertNotIn("blue", self.troupe(n1, "keyspace", "list"))
+
     def assert_keyspace_counts(self, member: node.Node, count: int) -> None:
         """Overwrites a leased etcd key. Its history must have each earlier call's write."""
         client = etcd_api.connect(self, member)

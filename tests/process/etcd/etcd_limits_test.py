@@ -1,0 +1,121 @@
+"""Large transactions and deletions in a keyspace, and leases during an outage."""
+
+import contextlib
+import os
+import time
+
+import claims
+import etcd_api
+import grpc
+import node
+from full_disk_test import SmallDisk
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc
+
+QUEUE = {"key": b"queue/", "range_end": b"queue0"}
+
+
+def puts(keys):
+    return [{"request_put": {"key": key}} for key in keys]
+
+
+def fill(client, count, key_bytes=12):
+    keys = [(b"queue/%06d" % i).ljust(key_bytes, b".") for i in range(count)]
+    for first in range(0, count, 128):
+        client.Txn(success=puts(keys[first : first + 128]))
+    return keys
+
+
+def succeeds(call, *arguments, **fields):
+    try:
+        call(*arguments, **fields)
+    except grpc.RpcError:
+        return False
+    return True
+
+
+class TransactionTest(node.NodeTest):
+    def setUp(self):
+        super().setUp()
+        self.client = etcd_api.connect(self, self.start_node(etcd_api.LISTEN, "--shards=1"))
+
+    def test_one_list_may_have_all_operations(self):
+        self.assertEqual(len(self.client.Txn(success=puts(b"%064d" % i for i in range(4096))).responses), 4096)
+        self.assertEqual(len(self.client.items()), 4096)
+
+    def test_a_large_deletion_is_one_revision_with_the_other_writes(self):
+        keys = fill(self.client, 12_000, key_bytes=95)
+        watch = self.client.watch(**etcd_api.ALL_KEYS)
+        count = {"request_range": {**etcd_api.ALL_KEYS, "count_only": True}}
+        deletion = {"request_delete_range": {**QUEUE, "prev_kv": True}}
+        done = self.client.Txn(success=[*puts([b"z"]), count, deletion, *puts([b"a"]), count])
+        self.assertEqual([done.responses[i].response_range.count for i in (1, 4)], [12_001, 2])
+        self.assertTrue([kv.key for kv in done.responses[2].response_delete_range.prev_kvs] == keys)
+        events = [(event.kv.key, event.kv.mod_revision) for event in next(watch).events]
+        self.assertTrue(events == [(key, done.header.revision) for key in (b"z", *keys, b"a")])
+
+    def test_deleted_keys_do_not_count(self):
+        fill(self.client, 104_500)
+        self.assertEqual(self.client.DeleteRange(**QUEUE).deleted, 104_500)
+        self.client.Put(key=b"queue/last")
+        done = self.client.Txn(compare=[{**QUEUE, "version": 1}], success=[{"request_delete_range": QUEUE}])
+        self.assertEqual(done.responses[0].response_delete_range.deleted, 1)
+
+
+class ReserveTest(node.NodeTest):
+    def test_a_full_disk_admits_the_deletions_whose_tombstones_fit(self):
+        n1 = self.node()
+        disk = SmallDisk(self, os.path.join(self.directory, "disk"), size=400 << 20)
+        n1.data_dir = os.path.join(self.directory, "disk", "data")
+        n1.start(etcd_api.LISTEN, "--shards=1", "--disk-reserve=128MiB", tracer=disk.enter)
+        client = etcd_api.connect(self, n1)
+        fill(client, 9900)
+        for first in range(0, 4200, 100):
+            client.Txn(success=puts(b"%04000d" % i for i in range(first, first + 100)))
+        disk.fill(leave=120 << 20)
+        node.wait_until("puts are refused", lambda: not succeeds(client.Put, key=b"probe"))
+        full = "RESOURCE_EXHAUSTED", "mvcc: database space exceeded"
+        etcd_api.assert_error(self, *full, client.DeleteRange, **etcd_api.ALL_KEYS)
+        self.assertEqual(client.DeleteRange(**QUEUE).deleted, 9900)
+
+
+class OutageTest(node.NodeTest):
+    def test_holders_have_a_third_of_the_ttl_after_an_outage(self):
+        self.check_outage(leader_survives=True)
+
+    def test_the_same_if_the_leader_is_paused_and_learns_the_time_from_a_follower(self):
+        self.check_outage(leader_survives=False)
+
+    def check_outage(self, leader_survives):
+        ttl = 30
+        nodes = self.start_cluster(flags=[etcd_api.LISTEN, "--shards=1"])
+        self.await_copies(nodes[0])
+        n1, *others = sorted(nodes, key=lambda each: each.metric("troupe_raft_leaders"), reverse=leader_survives)
+        client, native = etcd_api.connect(self, n1), coordination_pb2_grpc.LeaseServiceStub(n1.channel)
+        client.Put(key=b"a", lease=client.LeaseGrant(TTL=ttl).ID)
+        lease = native.Grant(coordination_pb2.GrantLeaseRequest(ttl_ms=ttl * 1000), node.DEADLINE).lease
+        for each in others:
+            each.pause()
+        time.sleep(ttl + 2)
+        resumed = time.monotonic()
+        for each in others:
+            each.resume()
+
+        def native_has_expired():
+            listed = native.List(coordination_pb2.ListLeasesRequest(), node.DEADLINE).leases
+            return lease not in [each.lease for each in listed]
+
+        checks, lasted = {"etcd": lambda: not client.items(), "native": native_has_expired}, {}
+
+        def both_have_expired():
+            for kind, has_expired in checks.items():
+                with contextlib.suppress(grpc.RpcError):
+                    if has_expired():
+                        lasted.setdefault(kind, time.monotonic() - resumed)
+            return len(lasted) == len(checks)
+
+        node.wait_until("nobody renews, so both expire", both_have_expired, ttl + node.DEADLINE)
+        self.assertGreater(min(lasted.values()), ttl / 3, lasted)
+
+
+if __name__ == "__main__":
+    claims.main()

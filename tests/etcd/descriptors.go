@@ -6,10 +6,12 @@ import (
 	"log"
 
 	"github.com/google/go-cmp/cmp"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
+	_ "go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
@@ -45,20 +47,19 @@ func (s schema) addMessage(message protoreflect.MessageDescriptor) string {
 	return name
 }
 
-// The file may leave out methods, but no field of those that it has.
+// The files may leave out methods, but no field of those that they have.
 func compareDescriptors(input io.Reader) {
-	var file descriptorpb.FileDescriptorProto
-	check(proto.Unmarshal(must(io.ReadAll(input)), &file))
-	services := must(protodesc.NewFile(&file, nil)).Services()
+	var files descriptorpb.FileDescriptorSet
+	check(proto.Unmarshal(must(io.ReadAll(input)), &files))
 	ours, theirs := schema{}, schema{}
-	for i := range services.Len() {
-		service := services.Get(i)
-		for j := range service.Methods().Len() {
-			method := service.Methods().Get(j)
-			ours.addMethod(method)
-			original := pb.File_rpc_proto.Services().ByName(service.Name())
-			if original != nil && original.Methods().ByName(method.Name()) != nil {
-				theirs.addMethod(original.Methods().ByName(method.Name()))
+	for file := range must(protodesc.NewFiles(&files)).RangeFiles {
+		for i := range file.Services().Len() {
+			methods := file.Services().Get(i).Methods()
+			for j := range methods.Len() {
+				ours.addMethod(methods.Get(j))
+				if original, err := protoregistry.GlobalFiles.FindDescriptorByName(methods.Get(j).FullName()); err == nil {
+					theirs.addMethod(original.(protoreflect.MethodDescriptor))
+				}
 			}
 		}
 	}

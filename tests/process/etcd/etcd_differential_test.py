@@ -3,7 +3,7 @@
 Repeat the random requests with --test_arg=--seed=N.
 
 It ignores IDs and terms in headers, the order of leases and their keys, and how revisions are grouped into watch
-responses.
+responses. It also ignores the leases that etcd 3.7 leaves out with `keys_only`.
 """
 
 import argparse
@@ -13,6 +13,7 @@ import subprocess
 import claims
 import etcd_api
 from etcd_programs import ProgramsTest, tool
+from google.protobuf import descriptor_pb2
 
 ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
 ARGUMENTS.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
@@ -29,7 +30,10 @@ class DifferentialTest(ProgramsTest):
         return done.stderr
 
     def test_descriptors(self):
-        ours = etcd_api.pb.DESCRIPTOR.serialized_pb
+        files = descriptor_pb2.FileDescriptorSet()
+        for module in (etcd_api.pb, etcd_api.lock_pb2, etcd_api.election_pb2):
+            files.file.add().ParseFromString(module.DESCRIPTOR.serialized_pb)
+        ours = files.SerializeToString()
         subprocess.run([tool("driver"), "descriptors"], input=ours, check=True)
         planted = subprocess.run([tool("driver"), "descriptors"], input=ours.replace(b"grantedTTL", b"grantedTtl"),
                                  capture_output=True)

@@ -12,13 +12,20 @@ import queue
 import grpc
 import node
 from standard.health.v1 import health_pb2, health_pb2_grpc
+from troupe.etcd.v3 import election_pb2, election_pb2_grpc, lock_pb2, lock_pb2_grpc
 from troupe.etcd.v3 import etcd_pb2 as pb
 from troupe.etcd.v3 import etcd_pb2_grpc as stubs
 
 LISTEN = "--etcd-listen=127.0.0.1:0"
 ALL_KEYS = {"key": b"\0", "range_end": b"\0"}
 
-METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}
+# The classes of each method's stub and request.
+METHODS = {
+    method.name: (getattr(services, service.name + "Stub"), getattr(messages, method.input_type.name))
+    for messages, services in [(pb, stubs), (lock_pb2, lock_pb2_grpc), (election_pb2, election_pb2_grpc)]
+    for service in messages.DESCRIPTOR.services_by_name.values()
+    for method in service.methods
+}
 
 
 class Stream:
@@ -53,14 +60,14 @@ class Client:
     def __getattr__(self, name):
         if name not in METHODS:
             raise AttributeError(name)
-        method = getattr(getattr(stubs, METHODS[name].containing_service.name + "Stub")(self.channel), name)
-        request_type = getattr(pb, METHODS[name].input_type.name)
+        stub, request_type = METHODS[name]
+        method = getattr(stub(self.channel), name)
 
-        def call(timeout=node.DEADLINE, metadata=(), **fields):
+        def call(timeout=node.DEADLINE, metadata=(), future=False, **fields):
             options = {"timeout": timeout, "metadata": (*self._metadata, *metadata)}
             if isinstance(method, grpc.StreamStreamMultiCallable):
                 return Stream(method, request_type, **options)
-            return method(request_type(**fields), **options)
+            return (method.future if future else method)(request_type(**fields), **options)
 
         return call
 
@@ -71,6 +78,10 @@ class Client:
     def items(self):
         """All keys with their values."""
         return {kv.key: kv.value for kv in self.Range(**ALL_KEYS).kvs}
+
+    def await_count(self, count):
+        """Waits until the keyspace has so many keys."""
+        node.wait_until(f"there are {count} keys", lambda: self.Range(**ALL_KEYS, count_only=True).count == count)
 
     def watch(self, timeout=node.DEADLINE, metadata=(), **fields):
         """A stream with one watch, whose `created` has been read."""

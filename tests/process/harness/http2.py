@@ -18,6 +18,10 @@ def headers(stream, method):
     path = method if method.startswith(b"/") else b"/troupe.kv.v1.KvService/" + method
     fields = ((b":method", b"POST"), (b":scheme", b"http"), (b":path", path),
               (b":authority", b"x"), (b"te", b"trailers"), (b"content-type", b"application/grpc"))
+    return header_frame(stream, fields)
+
+
+def header_frame(stream, fields):
     block = b"".join(b"\0" + bytes([len(name)]) + name + bytes([len(value)]) + value for name, value in fields)
     return frame(1, 4, stream, block)
 

@@ -137,7 +137,7 @@ class GrpcGuard::Stream final : public RpcStream {
 };
 
 absl::Status GrpcGuard::Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) {
-  if (path.starts_with(kEtcdPathPrefix)) {
+  if (IsEtcdPath(path)) {
     return absl::UnimplementedError(
         "this port serves Troupe's native API; start the node with --etcd-listen=HOST:PORT, and connect to that port");
   }

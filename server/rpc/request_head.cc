@@ -33,7 +33,7 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     post_ = value == "POST";
   } else if (name == "content-type") {
     grpc_content_ = IsGrpcContentType(value);
-  } else if (name == "authorization" || (name == "token" && path_.starts_with(kEtcdPathPrefix))) {
+  } else if (name == "authorization" || (name == "token" && IsEtcdPath(path_))) {
     authorization_ = value;
   } else if (name == "troupe-cluster") {
     cluster_ = value.substr(0, kMaxClusterIdBytes);

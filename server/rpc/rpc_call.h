@@ -22,8 +22,10 @@ namespace troupe {
 class EventLoop;
 struct RemotePeer;
 
-// The paths of etcd's services begin with this.
-inline constexpr std::string_view kEtcdPathPrefix = "/etcdserverpb.";
+// Whether a call is for one of etcd's services.
+inline bool IsEtcdPath(std::string_view path) {
+  return path.starts_with("/etcdserverpb.") || path.starts_with("/v3lockpb.") || path.starts_with("/v3electionpb.");
+}
 
 // One call under way. Any thread may call any function. When the caller has gone, nothing happens any more.
 class RpcCall {

@@ -9,6 +9,7 @@
 
 #include "proto/rpc_status.h"
 #include "server/rpc/gunzip.h"
+#include "server/rpc/method_stats.h"
 #include "server/rpc/overload_errors.h"
 #include "server/rpc/response_headers.h"
 #include "server/rpc/rpc_wire.h"
@@ -54,8 +55,11 @@ int RpcConnection::Callbacks::OnBeginHeaders(nghttp2_session* session, const ngh
   // The final GOAWAY tells the client that this call was not started, and it may still be in nghttp2's queue.
   if (connection.goaway_.finished()) return 0;
   const int32_t id = frame->hd.stream_id;
-  auto call = std::make_shared<Call>(connection.shared_from_this(), id,
-                                     EventLoop::Now() + connection.server_.limits_.request_patience);
+  const RpcServer& server = connection.server_;
+  const Instant now = EventLoop::Now();
+  auto call = std::make_shared<Call>(connection.shared_from_this(), id, now + server.limits_.request_patience);
+  if (server.any_authority_) call->rules.emplace();
+  if (server.stats_ != nullptr) call->arrived = now;
   nghttp2_session_set_stream_user_data(session, id, call.get());
   connection.calls_.emplace(id, std::move(call));
   connection.WatchSoon();
@@ -66,8 +70,17 @@ int RpcConnection::Callbacks::OnHeader(nghttp2_session* session, const nghttp2_f
                                        size_t name_size, const uint8_t* value, size_t value_size, uint8_t, void*) {
   Call* call = CallOf(session, frame->hd.stream_id);
   if (call == nullptr || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-  call->head.Add({reinterpret_cast<const char*>(name), name_size}, {reinterpret_cast<const char*>(value), value_size});
+  const std::string_view name_text(reinterpret_cast<const char*>(name), name_size);
+  const std::string_view value_text(reinterpret_cast<const char*>(value), value_size);
+  if (call->rules.has_value()) call->rules->Add(name_text, value_text);
+  call->head.Add(name_text, value_text);
   return 0;
+}
+
+bool RpcConnection::Callbacks::IsMalformed(const Call& call, const nghttp2_frame& frame) {
+  if (!call.rules.has_value() || frame.hd.type != NGHTTP2_HEADERS) return false;
+  const bool trailers = frame.headers.cat != NGHTTP2_HCAT_REQUEST;
+  return trailers ? (frame.hd.flags & NGHTTP2_FLAG_END_STREAM) == 0 : !call.rules->hold();
 }
 
 int RpcConnection::Callbacks::OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
@@ -77,6 +90,9 @@ int RpcConnection::Callbacks::OnFrame(nghttp2_session* session, const nghttp2_fr
   if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
   Call* call = CallOf(session, frame->hd.stream_id);
   if (call == nullptr) return 0;
+  if (IsMalformed(*call, *frame)) {
+    return nghttp2_submit_rst_stream(session, NGHTTP2_FLAG_NONE, call->id, NGHTTP2_PROTOCOL_ERROR);
+  }
   if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
     call->given_timeout = call->head.timeout();
     Begin(*call);
@@ -344,6 +360,7 @@ void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
 void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
+  if (end) CountEnd(call, *end);
   if (call.has_gone || call.ended || connection.session_ == nullptr) return;
   if (call.out.empty()) {
     call.out = std::move(bytes);
@@ -353,8 +370,7 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
   call.not_taken = call.out.size() - call.out_sent;
   if (end) {
     call.ended = true;
-    const RpcServer::ErrorTranslation translate = connection.server_.translate_;
-    call.status = end->ok() || translate == nullptr ? *end : translate(*end);
+    call.status = connection.server_.Translated(*end);
     connection.ReconnectIfCutOff(call);
   }
   // Each answer must be taken in time, whatever is sent after it.
@@ -401,6 +417,14 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   return now == 0 ? static_cast<ssize_t>(NGHTTP2_ERR_DEFERRED) : static_cast<ssize_t>(now);
 }
 
+void RpcConnection::Callbacks::CountEnd(Call& call, const absl::Status& status) {
+  const std::optional<Instant> arrived = std::exchange(call.arrived, std::nullopt);
+  if (!arrived.has_value()) return;
+  const RpcServer& server = call.connection->server_;
+  const absl::StatusCode code = call.has_gone ? status.code() : server.Translated(status).code();
+  server.stats_->Count(call.head.path(), code, EventLoop::Now() - *arrived);
+}
+
 void RpcConnection::Callbacks::Gone(Call& call) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
@@ -411,6 +435,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
     connection.peer_stream_ = nullptr;
   }
   if (connection.waiting_reads_.erase(call.id) > 0) call.answered = true;  // no handler ever sees it
+  if (!call.counted || call.answered) CountEnd(call, absl::CancelledError());
   std::string().swap(call.out);
   call.out_sent = 0;
   call.not_taken = 0;

@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
+#include "server/rpc/header_rules.h"
 #include "server/rpc/message_reader.h"
 #include "server/rpc/request_head.h"
 #include "server/rpc/rpc_connection.h"
@@ -77,6 +78,9 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   std::atomic<bool> has_gone{false};
   absl::Duration given_timeout = absl::InfiniteDuration();  // fixed before a handler sees the call
 
+  std::optional<HeaderRules> rules;  // unless nghttp2 checks the headers
+  std::optional<Instant> arrived;    // until the call is in the server's MethodStats, if it has any
+
   RequestHead head;                   // constant once a handler sees the call
   const RpcMethod* method = nullptr;  // null while the headers come, and if the call is refused
   CallBudget::Share* budget = nullptr;
@@ -137,6 +141,7 @@ struct RpcConnection::Callbacks {
   static ssize_t Read(nghttp2_session* session, int32_t stream, uint8_t* buffer, size_t size, uint32_t* flags,
                       nghttp2_data_source* source, void* user_data);
 
+  static bool IsMalformed(const Call& call, const nghttp2_frame& frame);
   // The headers are whole.
   static void Begin(Call& call);
   static void BeginPeerStream(Call& call, const RpcMethod& method);
@@ -157,6 +162,7 @@ struct RpcConnection::Callbacks {
   static void GiveBack(Call& call, Held kind, size_t at_most = SIZE_MAX);
   // Ends a call's answer, or adds to it.
   static void Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end);
+  static void CountEnd(Call& call, const absl::Status& status);
   static void Gone(Call& call);
   // Takes the place of a read that lasts too long, and ends a call that has waited for too long.
   static void LookAt(Call& call, Instant now);

@@ -69,6 +69,7 @@ void RpcConnection::Begin(const std::string& first_bytes) {
     CHECK_EQ(nghttp2_option_new(&option), 0);
     // Streams that are closed are of no use here.
     nghttp2_option_set_no_closed_streams(option, 1);
+    nghttp2_option_set_no_http_messaging(option, server_.any_authority_ ? 1 : 0);
     CHECK_EQ(nghttp2_session_server_new2(&session_, callbacks, this, option), 0);
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {

@@ -29,6 +29,7 @@
 
 namespace troupe {
 
+class MethodStats;
 class RpcConnection;
 
 struct RpcLimits {
@@ -91,6 +92,11 @@ class RpcServer {
   // Replaces each error before it is sent, for clients that expect other errors than the server's own.
   using ErrorTranslation = absl::Status (*)(const absl::Status& error);
   void SetErrorTranslation(ErrorTranslation translation) { translate_ = translation; }
+  // Counts each call when it ends, whoever ends it. If its caller leaves first, a unary call counts with its handler's
+  // status, and any other as CANCELLED. `stats` must outlive the server.
+  void SetStats(MethodStats& stats) { stats_ = &stats; }
+  // Serves requests whose :authority is not a host and port. See header_rules.h.
+  void AcceptAnyAuthority() { any_authority_ = true; }
 
   // Takes over the socket of a caller, which has said `first_bytes`. Must be called on the loop's thread.
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
@@ -123,6 +129,9 @@ class RpcServer {
   std::set<std::shared_ptr<RpcConnection>> Connections();
   absl::Status Admit(const std::string& path, const RpcCall& call) const;
   void ReportRefusal(const std::string& path, absl::StatusCode code) const;
+  absl::Status Translated(const absl::Status& status) const {
+    return status.ok() || translate_ == nullptr ? status : translate_(status);
+  }
   absl::Status CheckCluster(const std::string& meant) const;
 
   const RpcLimits limits_;
@@ -131,6 +140,8 @@ class RpcServer {
   Admission admission_;
   RefusalObserver refusal_observer_;
   ErrorTranslation translate_ = nullptr;
+  MethodStats* stats_ = nullptr;
+  bool any_authority_ = false;
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};

@@ -11,6 +11,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/rows.h"
+#include "server/rpc/method_stats.h"
 #include "server/rpc/rpc_server.h"
 #include "tests/fuzz/targets.h"
 #include "troupe/internal/v1/remote.pb.h"
@@ -77,7 +78,8 @@ void RunOnLoop(EventLoop& loop, const std::function<void()>& task) {
   done.get_future().wait();
 }
 
-bool RunRpc(const std::string& input) {
+// With `as_etcd_port`, the server checks the headers itself.
+bool RunServer(const std::string& input, bool as_etcd_port) {
   if (input.empty()) return false;
   static const auto loop = std::make_shared<EventLoop>();
   const size_t split = 1 + (input.size() - 1) * static_cast<unsigned char>(input[0]) / 256;
@@ -88,7 +90,13 @@ bool RunRpc(const std::string& input) {
   shutdown(client, SHUT_WR);
 
   int received = 0;
+  MethodStats stats;
+  stats.Add("/t/Unary", /*timed=*/true);
   RpcServer server(kRpcLimits, EchoMethods(received));
+  if (as_etcd_port) {
+    server.AcceptAnyAuthority();
+    server.SetStats(stats);
+  }
   RunOnLoop(*loop, [&] { server.Serve(fds[0], kPreface + input.substr(1, split - 1), loop); });
   // Without a request for events, this waits for the hangup alone. libFuzzer's timeout catches a server that stays.
   for (pollfd hangup = {.fd = client}; poll(&hangup, 1, -1) != 1;) {
@@ -97,6 +105,11 @@ bool RunRpc(const std::string& input) {
   close(client);
   CHECK(server.AwaitNone(absl::ZeroDuration())) << "a call outlives its connection";
   return received > 0;
+}
+
+bool RunRpc(const std::string& input) {
+  const bool served = RunServer(input, /*as_etcd_port=*/false);
+  return RunServer(input, /*as_etcd_port=*/true) && served;
 }
 
 enum FrameType : char { kData, kHeaders, kPriority, kReset, kSettings, kPing = 6, kGoAway, kWindow, kContinuation };
@@ -162,6 +175,13 @@ std::vector<std::string> RpcSeeds() {
       Http2Frame(kHeaders, kEndHeaders, 3, RequestHeaders("/t/Unary")),
       Http2Frame(kData, kEndStream, 3, GrpcMessage("!error")), Http2Frame(kPriority, 0, 1, Number(3, 4) + "\x01"), end,
       Http2Frame(kReset, 0, 1, Number(8, 4)), Http2Frame(kGoAway, 0, 0, Number(0, 8))));
+  // An old Go client's :authority, and trailers.
+  seeds.push_back(absl::StrCat(start, Http2Frame(kHeaders, kEndHeaders, 1, headers), Http2Frame(kData, 0, 1, hello),
+                               Http2Frame(kHeaders, kEndHeaders, 3,
+                                          FromHex("8386") + Header(":authority", "#initially=[a:1]") +
+                                              Header(":path", "/t/Unary") + Header("content-type", "application/grpc")),
+                               Http2Frame(kData, 0, 3, hello),
+                               Http2Frame(kHeaders, kEndHeaders | kEndStream, 3, Header("a", "b")), end));
   return seeds;
 }
 

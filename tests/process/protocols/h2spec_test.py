@@ -1,10 +1,11 @@
-"""Runs the HTTP/2 conformance suite h2spec against a node's gRPC port. Start it with: ./run gate --only=h2spec"""
+"""Runs the HTTP/2 conformance suite h2spec against a node's gRPC ports. Start it with: ./run gate --only=h2spec"""
 
 import os
 import subprocess
 from xml.etree import ElementTree
 
 import claims
+import etcd_api
 import node
 
 CASES = 146
@@ -61,7 +62,14 @@ class H2specTest(node.NodeTest):
 
     def test_every_applicable_case_passes(self):
         n1 = self.start_node()
-        cases = self.run_h2spec(n1.address)
+        self.assert_conforms(n1, n1.address)
+
+    def test_so_it_does_on_etcds_port_which_checks_headers_itself(self):
+        n1 = self.start_node(etcd_api.LISTEN)
+        self.assert_conforms(n1, n1.etcd_address)
+
+    def assert_conforms(self, n1, address):
+        cases = self.run_h2spec(address)
         self.assertEqual(len(cases), CASES)
         exempt = {name for names in EXEMPT.values() for name in names}
         self.assertEqual(exempt - cases.keys(), set(), "these exemptions name no case")

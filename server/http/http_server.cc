@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <future>
 #include <optional>
@@ -60,6 +61,23 @@ size_t AffordableConnections(bool relayed) {
   return std::max<size_t>(HttpLimits().connections, descriptors.rlim_cur / 4 / (relayed ? 3 : 1));
 }
 
+// Calls back at the first event on the socket of a suspended connection, which the library does not watch.
+class OneShotWatcher final : public EventLoop::Watcher {
+ public:
+  OneShotWatcher(EventLoop& loop, int fd, std::function<void()> then) : loop_(loop), fd_(fd), then_(std::move(then)) {}
+
+  void OnReady(bool, bool) override {
+    const std::function<void()> then = std::move(then_);
+    loop_.Unwatch(fd_);
+    then();
+  }
+
+ private:
+  EventLoop& loop_;
+  const int fd_;
+  std::function<void()> then_;
+};
+
 }  // namespace
 
 std::string HttpRequest::Header(const std::string& lower_case) const {
@@ -72,10 +90,19 @@ std::string HttpRequest::Query(const std::string& name) const {
   return found == query.end() ? "" : found->second;
 }
 
+bool HttpRequest::HasParameter(const std::string& name, const std::string& value) const {
+  const auto matches = [&](const auto& parameter) { return parameter.first == name && parameter.second == value; };
+  return std::ranges::any_of(query, matches) || std::ranges::any_of(repeated_parameters, matches);
+}
+
 std::string Unescaped(std::string_view text) {
   std::string bytes(text);
   bytes.resize(MHD_http_unescape(bytes.data()));
   return bytes;
+}
+
+std::string HttpStream::Chunk(const std::string& text) {
+  return absl::StrCat(absl::Hex(text.size()), "\r\n", text, "\r\n");
 }
 
 bool HttpStream::Send(std::string_view text) {
@@ -104,6 +131,18 @@ void HttpStream::WhenTaken(std::function<void()> then) {
 
 void HttpStream::Wake() {
   if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
+}
+
+void HttpStream::WriteTo(int fd) {
+  if (gone_ || waiting_.empty()) return;
+  const ssize_t sent = send(fd, waiting_.data(), waiting_.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+  if (sent >= 0) {
+    waiting_.erase(0, static_cast<size_t>(sent));
+    return;
+  }
+  // Unread input would end each wait for room at once. No request can follow on this connection.
+  std::array<char, 4096> dropped;
+  gone_ = (errno != EAGAIN && errno != EINTR) || recv(fd, dropped.data(), dropped.size(), MSG_DONTWAIT) == 0;
 }
 
 // Everything but the constructor, Serve and Stop runs on the loop's thread.
@@ -163,8 +202,8 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   class Listener;
   class Pump;
 
-  static MHD_Result OnRequest(void* self, MHD_Connection* connection, const char*, const char* method, const char*,
-                              const char* data, size_t* size, void** context);
+  static MHD_Result OnRequest(void* self, MHD_Connection* connection, const char*, const char* method,
+                              const char* version, const char* data, size_t* size, void** context);
   static void* OnFirstLine(void* self, const char* uri, MHD_Connection* connection);
   static void OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode);
   static void OnConnection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode what);
@@ -175,6 +214,15 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
 
   MHD_Result Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data);
   void Ask(MHD_Connection* connection, const ExchangePtr& exchange);
+  // See HttpRequest::hold.
+  bool Hold(MHD_Connection* connection, std::function<void()> on_hang_up);
+  void ReportIfHungUp(MHD_Connection* connection);
+  void EndHold(MHD_Connection* connection);
+  // Suspends the connection until the stream has more to send, or the socket has room for the rest.
+  void Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream);
+  bool HasRoomForStream() const {
+    return streams_.size() + held_.size() < std::min(limits_.streams, limits_.connections * 3 / 4);
+  }
   MHD_Result Send(MHD_Connection* connection, const HttpAnswer& answer);
   void Listen(int listener);
   void Accept(int listener);
@@ -200,6 +248,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   int daemon_events_ = -1;
   std::map<MHD_Connection*, Connection> connections_;
   std::map<MHD_Connection*, std::shared_ptr<HttpStream>> streams_;
+  std::map<MHD_Connection*, std::function<void()>> held_;  // with their `on_hang_up`
   std::vector<int> refused_;  // closed at the next look, so that their callers can read why
   const std::shared_ptr<void> reservation_ = std::make_shared<bool>();  // shared with each upgraded connection
 };
@@ -297,7 +346,8 @@ void HttpServer::Impl::Look() {
     // The library waits for the rest of a body, also from a caller who is gone. After this it finds the connection
     // ended.
     const bool cut_off = !about.whole && HasHungUp(about.fd);
-    const bool late = !about.streams && now - about.since > kMaxTime + about.earned;
+    ReportIfHungUp(connection);
+    const bool late = !about.streams && !held_.contains(connection) && now - about.since > kMaxTime + about.earned;
     if (cut_off || left_behind || late) shutdown(about.fd, SHUT_RDWR);
   }
   if (relays_ != nullptr) relays_->CheckDeadlines();
@@ -407,6 +457,8 @@ void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection*
 void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode) {
   auto& server = *static_cast<Impl*>(self);
   if (const auto about = server.connections_.find(connection); about != server.connections_.end()) {
+    server.loop_.Unwatch(about->second.fd);
+    server.held_.erase(connection);
     about->second.RestartClock();
     about->second.whole = about->second.streams = false;
     about->second.idle = true;
@@ -423,10 +475,11 @@ void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** cont
 }
 
 MHD_Result HttpServer::Impl::OnRequest(void* self, MHD_Connection* connection, const char*, const char* method,
-                                       const char*, const char* data, size_t* size, void** context) {
+                                       const char* version, const char* data, size_t* size, void** context) {
   // A copy, since the end of the request may come in between.
   const ExchangePtr exchange = *static_cast<ExchangePtr*>(*context);
   exchange->request.method = method;
+  exchange->request.accepts_chunks = std::string_view(version) != MHD_HTTP_VERSION_1_0;
   return static_cast<Impl*>(self)->Take(connection, exchange, {data, std::exchange(*size, 0)});
 }
 
@@ -478,11 +531,13 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
   // From here on, the handler limits what it keeps.
   Buffer(*exchange, 0);
   const bool reads = exchange->request.Reads();
+  exchange->request.hold = std::bind_front(&Impl::Hold, this, connection);
   handler_(std::move(exchange->request), [weak = weak_from_this(), exchange, reads](std::function<HttpAnswer()> make) {
     const auto self = weak.lock();
     if (self == nullptr) return;
     self->loop_.Post([self, exchange, reads, make = std::move(make)] {
       if (exchange->suspended == nullptr) return;  // the connection has ended
+      self->EndHold(exchange->suspended);
       exchange->answer = make();
       if (!self->Buffer(*exchange, exchange->answer->body.size()))
         exchange->answer.emplace(reads ? BuffersFull() : ResponseDropped());
@@ -492,16 +547,53 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
   });
 }
 
+bool HttpServer::Impl::Hold(MHD_Connection* connection, std::function<void()> on_hang_up) {
+  if (!HasRoomForStream()) return false;
+  held_[connection] = std::move(on_hang_up);
+  // If the client sends more first, Look finds its end.
+  const int fd = connections_[connection].fd;
+  loop_.Watch(fd, std::make_shared<OneShotWatcher>(loop_, fd, [this, connection] { ReportIfHungUp(connection); }));
+  return true;
+}
+
+void HttpServer::Impl::ReportIfHungUp(MHD_Connection* connection) {
+  const auto held = held_.find(connection);
+  if (held != held_.end() && HasHungUp(connections_[connection].fd)) std::exchange(held->second, [] {})();
+}
+
+void HttpServer::Impl::EndHold(MHD_Connection* connection) {
+  if (held_.erase(connection) == 0) return;
+  loop_.Unwatch(connections_[connection].fd);
+  connections_[connection].RestartClock();
+}
+
+void HttpServer::Impl::Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream) {
+  const int fd = connections_[connection].fd;
+  if (!stream->drained()) {
+    loop_.Watch(fd, std::make_shared<OneShotWatcher>(loop_, fd, [stream] { stream->Wake(); }));
+    loop_.AwaitWritable(fd);
+  } else if (stream->when_taken_ != nullptr) {
+    loop_.Post(std::exchange(stream->when_taken_, nullptr));
+  }
+  MHD_suspend_connection(connection);
+  stream->go_on_ = [this, connection, fd] {
+    loop_.Unwatch(fd);
+    MHD_resume_connection(connection);
+    RunSoon();
+  };
+}
+
 ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size) {
   const auto& [server, connection, stream] = *static_cast<StreamReader*>(reader);
+  const bool own_chunks = stream->chunks_ == HttpStream::Chunks::kOwn;
+  if (own_chunks) {
+    // The library has sent the headers by now, and adds only the final, empty chunk.
+    stream->WriteTo(server.connections_[connection].fd);
+    if (stream->gone_) return MHD_CONTENT_READER_END_WITH_ERROR;  // perhaps within a chunk
+  }
   if (stream->gone_ || (stream->finishing_ && stream->waiting_.empty())) return MHD_CONTENT_READER_END_OF_STREAM;
-  if (stream->waiting_.empty()) {
-    if (stream->when_taken_ != nullptr) server.loop_.Post(std::exchange(stream->when_taken_, nullptr));
-    MHD_suspend_connection(connection);
-    stream->go_on_ = [&server = server, connection = connection] {
-      MHD_resume_connection(connection);
-      server.RunSoon();
-    };
+  if (own_chunks || stream->waiting_.empty()) {
+    server.Pause(connection, stream);
     return 0;
   }
   const size_t count = std::min(size, stream->waiting_.size());
@@ -529,7 +621,7 @@ void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, con
 }
 
 MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
-  if (answer.stream != nullptr && streams_.size() >= std::min(limits_.streams, limits_.connections * 3 / 4)) {
+  if (answer.stream != nullptr && !HasRoomForStream()) {
     answer.stream->End();
     return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
   }
@@ -555,7 +647,8 @@ MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& 
   for (const auto& [name, value] : answer.headers) MHD_add_response_header(response, name.c_str(), value.c_str());
   // Clients that retry on their connections must not keep probes out.
   const bool crowded = connections_.size() > limits_.connections - limits_.connections / 16;
-  if (crowded && answer.upgrade == nullptr) MHD_add_response_header(response, "Connection", "close");
+  const bool drops_input = answer.stream != nullptr && answer.stream->chunks_ == HttpStream::Chunks::kOwn;
+  if ((crowded && answer.upgrade == nullptr) || drops_input) MHD_add_response_header(response, "Connection", "close");
   const MHD_Result queued = MHD_queue_response(connection, static_cast<unsigned>(answer.code), response);
   MHD_destroy_response(response);
   return queued;

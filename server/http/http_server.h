@@ -34,13 +34,19 @@ struct HttpRequest {
   std::map<std::string, std::string> query;
   std::map<std::string, std::string> headers;  // by their names in lower case; repeated lines are joined by commas
   std::string body;
-  std::set<std::string> repeated_parameters;  // `query` has their last values
+  std::multimap<std::string, std::string> repeated_parameters;  // their values but the last, which `query` has
   RemotePeer peer;
+  bool accepts_chunks = false;  // false for HTTP/1.0
+  // Only the handler may call it, before it returns. The answer may then take any time, and the request counts as a
+  // stream until then. Returns false if there are too many. After `on_hang_up`, the request still needs an answer.
+  std::function<bool(std::function<void()> on_hang_up)> hold = nullptr;
 
   bool Reads() const { return method == "GET" || method == "HEAD"; }
   // Both return an empty text if there is none.
   std::string Header(const std::string& lower_case) const;
   std::string Query(const std::string& name) const;
+  // Also finds the earlier values of a repeated parameter.
+  bool HasParameter(const std::string& name, const std::string& value) const;
 };
 
 // Replaces escapes such as %2F by the bytes that they stand for.
@@ -50,6 +56,13 @@ std::string Unescaped(std::string_view text);
 class HttpStream {
  public:
   static constexpr size_t kMaxWaiting = 4 << 20;
+
+  // The library cuts a stream into chunks wherever it likes, and cannot make a large one. With kOwn, which needs a
+  // request that accepts chunks, Send takes the results of Chunk, whole or in pieces.
+  enum class Chunks { kAutomatic, kOwn };
+  explicit HttpStream(Chunks chunks = Chunks::kAutomatic) : chunks_(chunks) {}
+  // `text` must not be empty.
+  static std::string Chunk(const std::string& text);
 
   // Returns false when the caller has gone, or does not take what it is sent.
   bool Send(std::string_view text);
@@ -65,7 +78,10 @@ class HttpStream {
  private:
   friend class HttpServer;
   void Wake();
+  // Writes as much as the socket takes.
+  void WriteTo(int fd);
 
+  const Chunks chunks_;
   std::string waiting_;
   std::function<void()> go_on_;  // set while the connection waits for more
   std::function<void()> when_taken_;

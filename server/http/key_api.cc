@@ -158,7 +158,7 @@ absl::Status CheckParameters(const HttpRequest& request) {
   }
   if (request.Reads()) return absl::OkStatus();
   if (!request.repeated_parameters.empty()) {
-    return Wrong(Quoted(*request.repeated_parameters.begin()), "given more than once; give each parameter once");
+    return Wrong(Quoted(request.repeated_parameters.begin()->first), "given more than once; give each parameter once");
   }
   if (request.query.contains("key") && request.Query("key") != KeyIn(request)) {
     return absl::InvalidArgumentError("the path and ?key= name different keys; use one of them");

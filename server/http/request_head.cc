@@ -24,9 +24,9 @@ MHD_Result AddHeader(void* request, MHD_ValueKind, const char* name, size_t name
 MHD_Result AddParameter(void* to, MHD_ValueKind, const char* name, size_t name_size, const char* value,
                         size_t value_size) {
   auto& request = *static_cast<HttpRequest*>(to);
-  const auto [parameter, is_first] =
-      request.query.insert_or_assign({name, name_size}, value == nullptr ? "" : std::string(value, value_size));
-  if (!is_first) request.repeated_parameters.insert(parameter->first);
+  const auto [parameter, is_first] = request.query.try_emplace(std::string(name, name_size));
+  if (!is_first) request.repeated_parameters.insert(*parameter);
+  parameter->second = value == nullptr ? "" : std::string(value, value_size);
   return MHD_YES;
 }
 

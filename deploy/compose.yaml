@@ -20,6 +20,7 @@ x-node: &node
     - --tls-ca=/etc/troupe/tls/ca.crt
     - --http=0.0.0.0:7301
     - --metrics-listen=0.0.0.0:7401
+    - --etcd-listen=0.0.0.0:2379
   depends_on:
     certs:
       condition: service_completed_successfully
@@ -57,7 +58,8 @@ services:
       TROUPE_NAME: n1
       TROUPE_TLS_CERT: /etc/troupe/tls/n1.crt
       TROUPE_TLS_KEY: /etc/troupe/tls/n1.key
-    ports: ["127.0.0.1:7101:7101", "127.0.0.1:7301:7301"]
+      TROUPE_ETCD_ADVERTISE: 127.0.0.1:12379
+    ports: ["127.0.0.1:7101:7101", "127.0.0.1:7301:7301", "127.0.0.1:12379:2379"]
     volumes: ["n1:/var/lib/troupe", "tls:/etc/troupe/tls:ro"]
 
   n2:
@@ -67,7 +69,8 @@ services:
       TROUPE_NAME: n2
       TROUPE_TLS_CERT: /etc/troupe/tls/n2.crt
       TROUPE_TLS_KEY: /etc/troupe/tls/n2.key
-    ports: ["127.0.0.1:7102:7101", "127.0.0.1:7302:7301"]
+      TROUPE_ETCD_ADVERTISE: 127.0.0.1:22379
+    ports: ["127.0.0.1:7102:7101", "127.0.0.1:7302:7301", "127.0.0.1:22379:2379"]
     volumes: ["n2:/var/lib/troupe", "tls:/etc/troupe/tls:ro"]
 
   n3:
@@ -77,7 +80,8 @@ services:
       TROUPE_NAME: n3
       TROUPE_TLS_CERT: /etc/troupe/tls/n3.crt
       TROUPE_TLS_KEY: /etc/troupe/tls/n3.key
-    ports: ["127.0.0.1:7103:7101", "127.0.0.1:7303:7301"]
+      TROUPE_ETCD_ADVERTISE: 127.0.0.1:32379
+    ports: ["127.0.0.1:7103:7101", "127.0.0.1:7303:7301", "127.0.0.1:32379:2379"]
     volumes: ["n3:/var/lib/troupe", "tls:/etc/troupe/tls:ro"]
 
   # The command-line client, as admin. `up` does not start it.

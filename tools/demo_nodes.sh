@@ -37,7 +37,7 @@ nodes_launch() {
   rm -f "$nodes_directory/$name.killed"
   # The node gets a session of its own, so that Ctrl-C at the prompt reaches the CLI alone. Variables that no flag here
   # outranks are unset: they are meant for the user's own nodes.
-  env -u TROUPE_CONFIG -u TROUPE_JOIN -u TROUPE_ADVERTISE -u TROUPE_ETCD_LISTEN \
+  env -u TROUPE_CONFIG -u TROUPE_JOIN -u TROUPE_ADVERTISE -u TROUPE_ETCD_LISTEN -u TROUPE_ETCD_ADVERTISE \
     setsid "$nodes_directory/troupe-node" "${flags[@]}" \
     </dev/null >"$nodes_directory/$name.out" 2>>"$nodes_directory/$name.log" 9>&- &
   echo $! >"$nodes_directory/$name.pid"

@@ -17,6 +17,9 @@ spec:
     - name: metrics
       port: 7401
       targetPort: metrics
+    - name: etcd
+      port: 2379
+      targetPort: etcd
 ---
 # For clients. It leads only to ready pods.
 apiVersion: v1
@@ -35,3 +38,6 @@ spec:
     - name: https
       port: 7301
       targetPort: https
+    - name: etcd
+      port: 2379
+      targetPort: etcd

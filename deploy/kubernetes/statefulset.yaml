@@ -66,6 +66,7 @@ spec:
             - --bootstrap-expect=3
             - --http=0.0.0.0:7301
             - --metrics-listen=0.0.0.0:7401
+            - --etcd-listen=0.0.0.0:2379
             - --stop-timeout=30s
             - --log-format=json
           env:
@@ -97,6 +98,8 @@ spec:
               containerPort: 7301
             - name: metrics
               containerPort: 7401
+            - name: etcd
+              containerPort: 2379
           startupProbe:
             httpGet:
               path: /livez

@@ -81,6 +81,7 @@ const std::vector<SettingInfo>& Settings() {
       {"etcd-listen", "TROUPE_ETCD_LISTEN", "HOST:PORT", &NodeConfig::etcd_listen},
       {"peer-transport", "TROUPE_PEER_TRANSPORT", "tcp", &NodeConfig::peer_transport},
       {"keep-cluster", "TROUPE_KEEP_CLUSTER", "ID", &NodeConfig::keep_cluster},
+      {"etcd-advertise", "TROUPE_ETCD_ADVERTISE", "HOST:PORT", &NodeConfig::etcd_advertise},
   };
   return *settings;
 }
@@ -311,6 +312,7 @@ std::string AdvertisedAddress(const NodeConfig& config, const std::string& liste
 
 std::string AdvertisedEtcdAddress(const NodeConfig& config, const std::string& listening,
                                   const std::string& advertised) {
+  if (!config.etcd_advertise.empty()) return config.etcd_advertise;
   const std::string host = HostOf(config.etcd_listen);
   return absl::StrCat(IsWildcard(host) || host == HostOf(config.listen) ? HostOf(advertised) : host, ":",
                       PortOf(listening));

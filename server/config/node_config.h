@@ -103,6 +103,8 @@ struct NodeConfig {
   std::string peer_transport = "grpc";
   // The ID of a cluster that this node has bootstrapped on purpose. It then serves even if another cluster claims it.
   std::string keep_cluster;
+  // HOST:PORT in etcd's member list. Empty derives it from etcd_listen.
+  std::string etcd_advertise;
 };
 
 // A setting as it is in force, with its origin.
@@ -146,8 +148,8 @@ std::string PrintNodeConfig(const ParsedConfig& parsed);
 // that stands for every address of the machine, such as 0.0.0.0, cannot be called: `machine_name` takes its place.
 std::string AdvertisedAddress(const NodeConfig& config, const std::string& listening, const std::string& machine_name);
 
-// The HOST:PORT at which clients reach etcd's API, which has taken `listening`. The host is that of `advertised`,
-// unless the API listens on one of its own.
+// The HOST:PORT at which clients reach etcd's API, which has taken `listening`. Without etcd_advertise, the host
+// is that of `advertised`, unless the API listens on one of its own.
 std::string AdvertisedEtcdAddress(const NodeConfig& config, const std::string& listening,
                                   const std::string& advertised);
 

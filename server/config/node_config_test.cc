@@ -75,17 +75,17 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   EXPECT_THAT(
       parsed->origins,
       ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
-                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("etcd-listen", "default"),
-                  Pair("gossip-period", "default"), Pair("http", "default"), Pair("join", "default"),
-                  Pair("keep-cluster", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
-                  Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
-                  Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"),
-                  Pair("otlp-headers-file", "default"), Pair("peer-transport", "default"),
-                  Pair("pin-threads", "default"), Pair("replace-after", "default"), Pair("replicas", "default"),
-                  Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
-                  Pair("storage", "default"), Pair("suspect-timeout", "default"), Pair("threads", "default"),
-                  Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
-                  Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
+                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
+                  Pair("etcd-advertise", "default"), Pair("etcd-listen", "default"), Pair("gossip-period", "default"),
+                  Pair("http", "default"), Pair("join", "default"), Pair("keep-cluster", "default"),
+                  Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
+                  Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
+                  Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
+                  Pair("peer-transport", "default"), Pair("pin-threads", "default"), Pair("replace-after", "default"),
+                  Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
+                  Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("suspect-timeout", "default"),
+                  Pair("threads", "default"), Pair("tls-ca", "default"), Pair("tls-cert", "default"),
+                  Pair("tls-key", "default"), Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
                   Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
@@ -168,7 +168,8 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "pin-threads = \"off\"         # default\n"
             "etcd-listen = \"\"            # default\n"
             "peer-transport = \"grpc\"     # default\n"
-            "keep-cluster = \"\"           # default\n");
+            "keep-cluster = \"\"           # default\n"
+            "etcd-advertise = \"\"         # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -307,6 +308,14 @@ TEST(NodeConfigTest, EtcdListenIsAnAddressOrOff) {
   EXPECT_THAT(Machine().Error({"--etcd-listen=http://127.0.0.1:2379"}), HasSubstr("is neither HOST:PORT"));
 }
 
+TEST(NodeConfigTest, EtcdAdvertiseIsAReachableAddressAndNeedsThePort) {
+  for (const std::string wrong : {"a", "a:0", "0.0.0.0:2379", "https://a:2379"}) {
+    EXPECT_THAT(Machine().Error({"--etcd-advertise=" + wrong}), HasSubstr("that clients can connect to"));
+  }
+  EXPECT_THAT(Machine().Error({"--etcd-advertise=a:2379"}), HasSubstr("also needs --etcd-listen"));
+  EXPECT_TRUE(Machine().Parse({"--etcd-advertise=a:2379", "--etcd-listen=off"}).ok());
+}
+
 TEST(NodeConfigTest, TheEtcdApiHasTheAdvertisedHostUnlessItListensOnAnother) {
   const auto advertised = [](const std::string& host) {
     return AdvertisedEtcdAddress({.listen = "10.0.0.1:7101", .etcd_listen = host + ":0"}, host + ":2379", "a:7101");
@@ -377,7 +386,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
-            "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster");
+            "suspect-timeout, pin-threads, etcd-listen, peer-transport, keep-cluster, etcd-advertise");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -183,6 +183,9 @@ std::optional<std::string> ProductionSettingError(const std::string& name, const
   }
   if (name == "metrics-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 0.0.0.0:7401, nor off";
   if (name == "etcd-listen" && !IsHostPort(value, 0)) return "is neither HOST:PORT, such as 127.0.0.1:2379, nor off";
+  if (name == "etcd-advertise" && (!IsHostPort(value, 1) || IsWildcard(HostOf(value)))) {
+    return "is not a HOST:PORT that clients can connect to, such as db1.example.com:2379";
+  }
   if (name == "threads" && !IsNumberUpTo(value, NodeConfig::kMaxThreads)) {
     return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxThreads);
   }
@@ -228,6 +231,13 @@ absl::Status CheckHttpExposure(const NodeConfig& config, const GivenSetting& htt
       http.place, ": ", QuotedValue(http.value),
       " is not on loopback, and anyone could use it unless TLS is required (see --help=security); to expose only "
       "metrics and probes, use --metrics-listen"));
+}
+
+// An explicit --etcd-listen=off turns the port off for one start, whatever else is configured.
+absl::Status CheckEtcdCombination(const GivenSettings& settings) {
+  const GivenSetting& advertise = settings.at("etcd-advertise");
+  if (advertise.value.empty() || settings.at("etcd-listen").origin != "default") return absl::OkStatus();
+  return absl::InvalidArgumentError(advertise.place + ": also needs --etcd-listen, which opens the port");
 }
 
 }  // namespace
@@ -291,6 +301,7 @@ absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& set
   status.Update(CheckHttpExposure(config, settings.at("http")));
   status.Update(CheckClusterCombination(config));
   status.Update(CheckGossipCombination(config, settings.at("suspect-timeout")));
+  status.Update(CheckEtcdCombination(settings));
   status.Update(CheckOtlpCombination(config, settings));
   return status;
 }

@@ -37,6 +37,7 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--trace-sample-ratio",
                                        "--pin-threads",
                                        "--etcd-listen",
+                                       "--etcd-advertise",
                                        "--peer-transport",
                                        "--keep-cluster",
                                        "--reinitialize"};

@@ -97,6 +97,7 @@ class FlagTest(ProcessTest):
             ("etcd-listen", "", "default"),
             ("peer-transport", "grpc", "default"),
             ("keep-cluster", "", "default"),
+            ("etcd-advertise", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

@@ -126,7 +126,7 @@ def scrape_node(programs: Path, directory: Path, names: set[str]) -> str:
     output_of(programs / "troupe", "certs", ".", "n1", directory=directory)
     flags = "--listen=127.0.0.1:0 --metrics-listen=127.0.0.1:0 --http=off --shards=1 --replicas=1 --disk-reserve=1MiB"
     tls = "--tls-ca=ca.crt --tls-cert=n1.crt --tls-key=n1.key"
-    command = [str(programs / "troupe-node"), *flags.split(), *tls.split()]
+    command = [str(programs / "troupe-node"), *flags.split(), "--etcd-listen=127.0.0.1:0", *tls.split()]
     log = directory / "log"
     deadline = time.monotonic() + TIMEOUT_SECONDS
     with log.open("w") as out, subprocess.Popen(command, cwd=directory, env={}, stdout=out, stderr=out) as node:

@@ -18,9 +18,12 @@
 #include "server/etcd/gateway.h"
 #include "server/etcd/members.h"
 #include "server/etcd/method_guard.h"
+#include "server/etcd/probes.h"
+#include "server/etcd/recipe.h"
 #include "server/grpc/health_service.h"
 #include "server/node/node.h"
 #include "server/rpc/client_methods.h"
+#include "server/rpc/method_stats.h"
 
 namespace troupe::etcd {
 namespace {
@@ -28,6 +31,8 @@ namespace {
 constexpr Duration kTickInterval = absl::Milliseconds(500);
 // Time for clients to hang up after their last replies.
 constexpr Duration kHangUpTime = absl::Milliseconds(200);
+// Time for the interrupted calls of Lock and Campaign to delete their keys.
+constexpr Duration kWithdrawalTime = absl::Seconds(1);
 constexpr Duration kOverloadReportTime = absl::Seconds(10);
 
 // The errors of RpcServer itself, as etcd's clients know them.
@@ -44,6 +49,8 @@ class EtcdServer::Impl {
  public:
   explicit Impl(EtcdServerOptions options) : options_(std::move(options)) {
     options_.limits.message_bytes = kMaxEtcdRequestBytes;
+    for (const auto& [path, method] : EtcdMethods())
+      stats_.Add(path, /*timed=*/method.options.kind == RpcMethod::Kind::kUnary);
     while (loops_.size() < options_.loops) loops_.push_back(std::make_shared<EventLoop>());
   }
   ~Impl() {
@@ -52,8 +59,9 @@ class EtcdServer::Impl {
 
   absl::Status Listen(const std::string& host_port);
   const std::string& address() const { return port_.address(); }
+  const MethodStats& stats() const { return stats_; }
   absl::Status Serve(const ApiBackend& api, const std::string& advertised);
-  void AnnounceStop() { health_.SetNoneServing(); }
+  void AnnounceStop();
   bool Shutdown(Duration timeout);
 
  private:
@@ -67,10 +75,14 @@ class EtcdServer::Impl {
   std::vector<std::shared_ptr<EventLoop>> loops_ = {std::make_shared<EventLoop>()};  // the first has the port
   NodePort port_{loops_.front(), options_.tls, NodePort::ClientProtocols::kGrpcAndHttp1};
   HealthService health_{std::set<std::string>{""}};
+  MethodStats stats_;
+  std::optional<RecipeRunner> recipes_{loops_.front()};  // until Shutdown
+  std::atomic<bool> stop_announced_ = false;
   bool stopped_ = false;
 
   // Serve sets these, and `serving_` last.
   std::optional<EtcdGuard> guard_;
+  std::shared_ptr<EtcdProbes> probes_;
   ClientMethods methods_;
   std::optional<RpcServer> rpc_;
   std::optional<JsonGateway> gateway_;
@@ -103,13 +115,17 @@ void EtcdServer::Impl::Take(AcceptedConnection connection) {
 
 absl::Status EtcdServer::Impl::Serve(const ApiBackend& api, const std::string& advertised) {
   if (absl::Status announced = AnnounceEtcdMember(api.node, advertised); !announced.ok()) return announced;
-  methods_.by_path = guard_.emplace(api).Bind();
+  methods_.by_path = guard_.emplace(api, *recipes_).Bind();
   methods_.admit = std::bind_front(&EtcdGuard::Admit, &*guard_);
   health_.AddTo(methods_.by_path);
   rpc_.emplace(options_.limits, methods_.by_path);
   rpc_->SetAdmission(methods_.admit);
   rpc_->SetErrorTranslation(TranslateServerError);
-  gateway_.emplace(methods_, options_.http_buffer_bytes);
+  rpc_->SetStats(stats_);
+  // Go's client 3.4 sends a URL, and 3.5.0 sends "#initially=[host:port]".
+  rpc_->AcceptAnyAuthority();
+  probes_ = std::make_shared<EtcdProbes>(api.node, *guard_);
+  gateway_.emplace(methods_, *probes_, stats_, options_.http_buffer_bytes);
   Tick(api);
   serving_ = true;
   return absl::OkStatus();
@@ -119,7 +135,9 @@ void EtcdServer::Impl::Tick(const ApiBackend& api) {
   const ReconnectRounds& rounds = api.reconnect_rounds;
   const bool upgraded = api.node.kv().router().CheckClusterVersion(kKeyspacesVersion, "etcd's API").ok();
   const bool serves = api.node.health().store_serves() && !api.node.quarantine().active();
-  health_.SetServing("", upgraded && serves && !rounds.cut_off());
+  const bool ready = upgraded && serves && !rounds.cut_off() && !stop_announced_;
+  health_.SetServing("", ready);
+  probes_->SetNodeReady(ready);
   rpc_->SetCutOff(rounds.cut_off());
   if (rounds.DueSince(reconnect_round_)) {
     reconnect_round_ = rounds.current();
@@ -143,11 +161,18 @@ void EtcdServer::Impl::ReportOverload(TroupeNode& node) {
   node.health().Report(node.system().executor().Now(), "etcd calls", std::move(problem), kOverloadReportTime);
 }
 
+void EtcdServer::Impl::AnnounceStop() {
+  stop_announced_ = true;
+  health_.SetNoneServing();
+  if (serving_) probes_->SetNodeReady(false);
+}
+
 bool EtcdServer::Impl::Shutdown(Duration timeout) {
   stopped_ = true;
   port_.Close();
   const bool finished = !serving_ || DrainClients(timeout);
   for (const std::shared_ptr<EventLoop>& loop : loops_) loop->Stop();
+  recipes_.reset();
   return finished;
 }
 
@@ -159,6 +184,7 @@ bool EtcdServer::Impl::DrainClients(Duration timeout) {
   gateway_->Stop(deadline);
   const bool finished = rpc_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));
   rpc_->Close(finished ? kHangUpTime : absl::ZeroDuration());
+  recipes_->AwaitNone(std::min(kWithdrawalTime, deadline - EventLoop::Now()));
   return finished;
 }
 
@@ -167,6 +193,7 @@ EtcdServer::~EtcdServer() = default;
 
 absl::Status EtcdServer::Listen(const std::string& host_port) { return impl_->Listen(host_port); }
 const std::string& EtcdServer::address() const { return impl_->address(); }
+const MethodStats& EtcdServer::stats() const { return impl_->stats(); }
 absl::Status EtcdServer::Serve(const ApiBackend& api, const std::string& advertised) {
   return impl_->Serve(api, advertised);
 }

@@ -42,6 +42,9 @@ class EtcdServer {
   // The host:port that was taken.
   const std::string& address() const;
 
+  // The calls over both protocols. Any thread may read them.
+  const MethodStats& stats() const;
+
   // `advertised` is the host:port for the member list. `api` must outlive Shutdown.
   absl::Status Serve(const ApiBackend& api, const std::string& advertised);
 

@@ -8,7 +8,9 @@
 #include "kvstore/etcd/model/errors.h"
 #include "server/etcd/gateway_exchange.h"
 #include "server/etcd/gateway_routes.h"
+#include "server/etcd/probes.h"
 #include "server/http/answers.h"
+#include "server/rpc/method_stats.h"
 
 namespace troupe::etcd {
 namespace {
@@ -37,8 +39,10 @@ absl::Status CheckBodyLength(const GatewayRoute& route, const HttpRequest& reque
 
 }  // namespace
 
-JsonGateway::JsonGateway(const ClientMethods& methods, size_t buffer_bytes)
+JsonGateway::JsonGateway(const ClientMethods& methods, EtcdProbes& probes, MethodStats& stats, size_t buffer_bytes)
     : methods_(methods),
+      probes_(probes),
+      stats_(stats),
       ledger_(NewGatewayLedger(buffer_bytes)),
       server_(HttpServer::WithoutPort({.connections = kGatewayConnections,
                                        .buffered_bytes = buffer_bytes,
@@ -75,19 +79,26 @@ std::optional<HttpAnswer> JsonGateway::Screen(const HttpRequest& request) const 
     return GatewayFailure(absl::PermissionDeniedError("web pages may not use etcd's API; send no Origin header"));
   }
   const GatewayRoute* route = FindGatewayRoute(request.path);
-  if (route == nullptr && request.path.starts_with("/v3/")) {
+  if (route == nullptr && CanonicalGatewayPath(request.path).starts_with("/v3/")) {
     return GatewayFailure(absl::UnimplementedError(
-        "Troupe does not serve this path; see `troupe auth`, `troupe backup`, `troupe members` and `troupe lock`"));
+        "Troupe does not serve this path; see `troupe auth`, `troupe members` and `troupe verify`"));
   }
-  if (route == nullptr) return GatewayFailure(absl::NotFoundError("this port serves only /v3/, /version and /health"));
+  if (route == nullptr) {
+    return GatewayFailure(absl::NotFoundError("this port serves only /v3/, /version, /health, /livez and /readyz"));
+  }
   if (route->uses_get() ? !request.Reads() : request.method != "POST") {
     return MethodNotAllowed(route->uses_get() ? "GET, HEAD" : "POST", "Method Not Allowed");
   }
-  absl::Status status = stopping_ ? kNoLeader() : CheckBodyLength(*route, request);
+  absl::Status status = stopping_ && route->rpc != nullptr ? kNoLeader() : CheckBodyLength(*route, request);
   if (status.ok() && route->rpc != nullptr)
     status = methods_.admit(route->rpc, request.peer, request.Header("authorization"));
   if (status.ok()) return std::nullopt;
-  return route->Failure(status);
+  return Refuse(*route, status);
+}
+
+HttpAnswer JsonGateway::Refuse(const GatewayRoute& route, const absl::Status& status) const {
+  if (route.rpc != nullptr) stats_.Count(route.rpc, status.code(), absl::ZeroDuration());
+  return route.Failure(status);
 }
 
 std::optional<HttpAnswer> JsonGateway::Start(const HttpRequest& request, const HttpServer::Respond& respond) {
@@ -95,12 +106,16 @@ std::optional<HttpAnswer> JsonGateway::Start(const HttpRequest& request, const H
   if (std::optional<HttpAnswer> refusal = Screen(request)) return refusal;
   const GatewayRoute& route = *FindGatewayRoute(request.path);
   if (route.kind == GatewayRoute::Kind::kVersion) return GatewayVersion();
+  if (route.kind == GatewayRoute::Kind::kProbe) {
+    probes_.Serve(request, respond);
+    return std::nullopt;
+  }
   const uint64_t id = ++last_id_;
   auto caller = std::make_shared<WebSocketCaller>(ledger_, request.peer, request.Header("authorization"),
                                                   [this, id] { loop_.Post([this, id] { Advance(id); }); });
-  auto exchange = std::make_unique<GatewayExchange>(route, std::move(caller), respond);
+  auto exchange = std::make_unique<GatewayExchange>(route, std::move(caller), respond, stats_);
   const absl::Status started = exchange->Start(methods_.by_path.at(route.rpc), request);
-  if (!started.ok()) return route.Failure(started);
+  if (!started.ok()) return Refuse(route, started);
   exchanges_[id] = std::move(exchange);
   return std::nullopt;
 }

@@ -22,14 +22,16 @@ struct WebSocketLedger;
 
 namespace troupe::etcd {
 
+class EtcdProbes;
 class GatewayExchange;
+struct GatewayRoute;
 
 // Works on a thread of its own. Its functions may be called on any other.
 class JsonGateway {
  public:
-  // `methods` must outlive it. `buffer_bytes` limits each of: HTTP bodies, running requests, and queued responses.
-  // One call may have half. The service limits what watches hold.
-  JsonGateway(const ClientMethods& methods, size_t buffer_bytes);
+  // The first three must outlive it. `buffer_bytes` limits each of: HTTP bodies, running requests, and queued
+  // responses. One call may have half. The service limits what watches hold.
+  JsonGateway(const ClientMethods& methods, EtcdProbes& probes, MethodStats& stats, size_t buffer_bytes);
   ~JsonGateway();
 
   void Serve(AcceptedConnection connection);
@@ -42,11 +44,14 @@ class JsonGateway {
   std::optional<HttpAnswer> Screen(const HttpRequest& request) const;
   // Returns the response if the request does not become a call.
   std::optional<HttpAnswer> Start(const HttpRequest& request, const HttpServer::Respond& respond);
+  HttpAnswer Refuse(const GatewayRoute& route, const absl::Status& status) const;
   void Advance(uint64_t id);
   // Finds the clients that have left or stalled, once a second.
   void Sweep();
 
   const ClientMethods& methods_;
+  EtcdProbes& probes_;
+  MethodStats& stats_;
   const std::shared_ptr<WebSocketLedger> ledger_;
   // Only the server's thread uses these three.
   std::map<uint64_t, std::unique_ptr<GatewayExchange>> exchanges_;

@@ -60,12 +60,14 @@ class GatewayCall final : public WebSocketCall {
 };
 
 GatewayExchange::GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller,
-                                 HttpServer::Respond respond)
-    : route_(route), caller_(std::move(caller)), respond_(std::move(respond)) {}
+                                 HttpServer::Respond respond, MethodStats& stats)
+    : route_(route), caller_(std::move(caller)), respond_(std::move(respond)), stats_(stats) {}
 
 GatewayExchange::~GatewayExchange() {
   caller_->Disconnect();
-  if (call_ != nullptr) call_->MarkGone();
+  if (call_ == nullptr) return;
+  call_->MarkGone();
+  stats_.Count(route_.rpc, outcome_, EventLoop::Now() - started_);
 }
 
 absl::Status GatewayExchange::Start(const RpcMethod& method, const HttpRequest& request) {
@@ -73,9 +75,13 @@ absl::Status GatewayExchange::Start(const RpcMethod& method, const HttpRequest& 
   if (!share.Take(Held::kCalls, 1) || !share.Take(Held::kRequestBytes, request.body.size())) return kTooManyRequests();
   const absl::StatusOr<std::vector<std::string>> messages = route_.ParseRequests(request.body);
   if (!messages.ok()) return messages.status();
-  call_ = std::make_shared<GatewayCall>(caller_, method, request);
-  call_->Begin(route_.streams() ? absl::InfiniteDuration() : kGatewayCallTimeout);
-  if (route_.streams()) {
+  const auto call = std::make_shared<GatewayCall>(caller_, method, request);
+  const auto cancel = [call] { call->Fail(absl::CancelledError("the client has closed its connection")); };
+  if (route_.waits() && !request.hold(cancel)) return kTooManyRequests();
+  if (request.accepts_chunks) chunks_ = HttpStream::Chunks::kOwn;
+  call_ = call;
+  call_->Begin(route_.streams() || route_.waits() ? absl::InfiniteDuration() : kGatewayCallTimeout);
+  if (route_.takes_many()) {
     rpc_stream_ = method.open(call_);
     for (const std::string& message : *messages) rpc_stream_->Take(message);
     rpc_stream_->CallerEnded();
@@ -89,12 +95,13 @@ bool GatewayExchange::Advance() {
   caller_->TakeReady();
   const Duration waited = EventLoop::Now() - waiting_since_;
   if (http_stream_ == nullptr) {
-    if (waited >= kGatewayResponseTimeout) call_->Fail(kTimedOut());
+    if (!route_.waits() && waited >= kGatewayResponseTimeout) call_->Fail(kTimedOut());
   } else if (http_stream_->gone() || !http_stream_->drained()) {
     if (waited >= HttpServer::kMaxTime) http_stream_->End();
     return !http_stream_->gone();
   }
   while (!SendPiece()) {
+    caller_->share().Give(Held::kAnswerBytes, std::exchange(line_charge_, 0));
     if (when_sent_ != nullptr) std::exchange(when_sent_, nullptr)();
     std::optional<WebSocketCall::Output> output = call_->Next(/*window_open=*/true);
     if (!output.has_value()) return true;
@@ -115,17 +122,27 @@ bool GatewayExchange::Advance() {
 
 void GatewayExchange::Drain() {
   if (route_.kind == GatewayRoute::Kind::kWatch) rpc_stream_->Drain();
+  if (route_.waits()) call_->Fail(absl::UnavailableError("this node is stopping"));
 }
 
 absl::Status GatewayExchange::Append(const std::string& serialized) {
   absl::StatusOr<std::string> line = route_.PrintResponse(serialized);
   if (!line.ok()) return line.status();
-  if (route_.kind == GatewayRoute::Kind::kWatch) {
-    call_->SetLine(*std::move(line));
+  if (route_.kind == GatewayRoute::Kind::kServerStream && line->size() > kGatewayPieceBytes) {
+    // Only for watches does the service limit the unread bytes.
+    if (!caller_->share().Take(Held::kAnswerBytes, line->size())) return kTooManyRequests();
+    line_charge_ = line->size();
+  }
+  if (route_.goes_on()) {
+    call_->SetLine(Framed(*line));
   } else {
     json_ = std::move(json_) + *std::move(line);
   }
   return absl::OkStatus();
+}
+
+std::string GatewayExchange::Framed(const std::string& line) const {
+  return chunks_ == HttpStream::Chunks::kOwn ? HttpStream::Chunk(line) : line;
 }
 
 bool GatewayExchange::SendPiece() {
@@ -133,7 +150,7 @@ bool GatewayExchange::SendPiece() {
   if (piece.empty()) return false;
   if (http_stream_ == nullptr) {
     HttpAnswer answer = GatewaySuccess("");
-    answer.stream = http_stream_ = std::make_shared<HttpStream>();
+    answer.stream = http_stream_ = std::make_shared<HttpStream>(chunks_);
     SendAnswer(std::move(answer));
   }
   http_stream_->Send(piece);
@@ -143,6 +160,7 @@ bool GatewayExchange::SendPiece() {
 }
 
 void GatewayExchange::Finish(const absl::Status& status) {
+  outcome_ = status.code();
   if (call_->is_mid_line()) return http_stream_->End();
   if (!status.ok()) {
     HttpAnswer failure = route_.Failure(status);
@@ -150,7 +168,7 @@ void GatewayExchange::Finish(const absl::Status& status) {
     json_ += failure.body;
   }
   if (http_stream_ == nullptr) return SendAnswer(GatewaySuccess(std::move(json_)));
-  http_stream_->Send(json_);
+  if (!json_.empty()) http_stream_->Send(Framed(json_));
   http_stream_->Finish();
 }
 

@@ -9,6 +9,7 @@
 
 #include "server/etcd/gateway_routes.h"
 #include "server/http/http_server.h"
+#include "server/rpc/method_stats.h"
 #include "server/websocket/websocket_call.h"
 
 namespace troupe::etcd {
@@ -19,7 +20,8 @@ class GatewayCall;
 class GatewayExchange {
  public:
   // The `wake` of `caller` must schedule Advance.
-  GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller, HttpServer::Respond respond);
+  GatewayExchange(const GatewayRoute& route, std::shared_ptr<WebSocketCaller> caller, HttpServer::Respond respond,
+                  MethodStats& stats);
   ~GatewayExchange();
 
   // After an error, the method was not called, and nothing is sent.
@@ -30,6 +32,8 @@ class GatewayExchange {
 
  private:
   absl::Status Append(const std::string& serialized);
+  // Some clients parse each HTTP chunk as one response.
+  std::string Framed(const std::string& line) const;
   // Returns false if no part of a watch's response is waiting.
   bool SendPiece();
   void Finish(const absl::Status& status);
@@ -38,11 +42,16 @@ class GatewayExchange {
   const GatewayRoute& route_;
   const std::shared_ptr<WebSocketCaller> caller_;
   const HttpServer::Respond respond_;
+  MethodStats& stats_;
+  const Instant started_ = EventLoop::Now();
+  absl::StatusCode outcome_ = absl::StatusCode::kCancelled;
+  HttpStream::Chunks chunks_ = HttpStream::Chunks::kAutomatic;
   std::shared_ptr<GatewayCall> call_;
   std::unique_ptr<RpcStream> rpc_stream_;
-  std::shared_ptr<HttpStream> http_stream_;   // of a watch, from its first message on
-  Instant waiting_since_ = EventLoop::Now();  // for the response to begin, or for the client to take a piece
+  std::shared_ptr<HttpStream> http_stream_;  // of a watch, from its first message on
+  Instant waiting_since_ = started_;         // for the response to begin, or for the client to take a piece
   std::string json_;
+  size_t line_charge_ = 0;  // of the caller's share, for the line that is being sent
   // The method releases a message's memory in this callback, so it must wait until the JSON is sent.
   std::function<void()> when_sent_;
 };

@@ -3,7 +3,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "grpc/health/v1/health.pb.h"
 #include "server/etcd/version.h"
 #include "server/http/answers.h"
 #include "server/websocket/json_frames.h"
@@ -33,8 +32,19 @@ constexpr GatewayRoute kGatewayRoutes[] = {
     {"/v3/maintenance/status", "/etcdserverpb.Maintenance/Status"},
     {"/v3/maintenance/alarm", "/etcdserverpb.Maintenance/Alarm"},
     {"/v3/maintenance/defragment", "/etcdserverpb.Maintenance/Defragment"},
+    {"/v3/maintenance/snapshot", "/etcdserverpb.Maintenance/Snapshot", GatewayRoute::Kind::kServerStream},
     {"/v3/auth/authenticate", "/etcdserverpb.Auth/Authenticate", GatewayRoute::Kind::kLogin},
-    {"/health", "/grpc.health.v1.Health/Check", GatewayRoute::Kind::kHealth},
+    {"/v3/auth/status", "/etcdserverpb.Auth/AuthStatus"},
+    {"/v3/lock/lock", "/v3lockpb.Lock/Lock", GatewayRoute::Kind::kQueue},
+    {"/v3/lock/unlock", "/v3lockpb.Lock/Unlock"},
+    {"/v3/election/campaign", "/v3electionpb.Election/Campaign", GatewayRoute::Kind::kQueue},
+    {"/v3/election/proclaim", "/v3electionpb.Election/Proclaim"},
+    {"/v3/election/resign", "/v3electionpb.Election/Resign"},
+    {"/v3/election/leader", "/v3electionpb.Election/Leader"},
+    {"/v3/election/observe", "/v3electionpb.Election/Observe", GatewayRoute::Kind::kServerStream},
+    {"/health", nullptr, GatewayRoute::Kind::kProbe},
+    {"/livez", nullptr, GatewayRoute::Kind::kProbe},
+    {"/readyz", nullptr, GatewayRoute::Kind::kProbe},
     {"/version", nullptr, GatewayRoute::Kind::kVersion},
 };
 
@@ -63,18 +73,10 @@ JsonObject StatusAsJson(const absl::Status& status) {
   return JsonObject().Number("code", static_cast<uint64_t>(status.code())).Text("message", ErrorTextOf(status));
 }
 
-absl::StatusOr<std::string> PrintHealth(const std::string& serialized) {
-  grpc::health::v1::HealthCheckResponse health;
-  if (!health.ParseFromString(serialized) || health.status() != grpc::health::v1::HealthCheckResponse::SERVING) {
-    return absl::UnavailableError("this node is not ready; see `troupe status`");
-  }
-  return JsonObject().Text("health", "true").Text("reason", "").ToString() + "\n";
-}
-
 }  // namespace
 
 absl::StatusOr<std::vector<std::string>> GatewayRoute::ParseRequests(const std::string& body) const {
-  absl::StatusOr<std::vector<std::string>> messages = SplitJsonValues(body, streams() ? kMaxMessagesInBody : 1);
+  absl::StatusOr<std::vector<std::string>> messages = SplitJsonValues(body, takes_many() ? kMaxMessagesInBody : 1);
   if (!messages.ok()) return messages;
   for (std::string& message : *messages) {
     absl::StatusOr<std::string> serialized = MessageFromJson(FindMethodTypes(rpc).value().request, message);
@@ -86,16 +88,12 @@ absl::StatusOr<std::vector<std::string>> GatewayRoute::ParseRequests(const std::
 }
 
 absl::StatusOr<std::string> GatewayRoute::PrintResponse(const std::string& serialized) const {
-  if (kind == Kind::kHealth) return PrintHealth(serialized);
   absl::StatusOr<std::string> json = MessageToJson(FindMethodTypes(rpc).value().response, serialized);
   if (!json.ok()) return json;
   return streams() ? absl::StrCat(R"({"result":)", *json, "}\n") : *std::move(json) + "\n";
 }
 
 HttpAnswer GatewayRoute::Failure(const absl::Status& status) const {
-  if (kind == Kind::kHealth) {
-    return JsonWithCode(503, JsonObject().Text("health", "false").Text("reason", ErrorTextOf(status)));
-  }
   if (!streams()) return GatewayFailure(status);
   // Clients of etcd 3.5 and earlier read these two fields.
   const int code = GatewayCodeOf(status);
@@ -104,9 +102,15 @@ HttpAnswer GatewayRoute::Failure(const absl::Status& status) const {
   return JsonWithCode(code, JsonObject().Raw("error", error.ToString()));
 }
 
+std::string CanonicalGatewayPath(std::string_view path) {
+  constexpr std::string_view kBeta = "/v3beta/";
+  return path.starts_with(kBeta) ? absl::StrCat("/v3/", Absl(path.substr(kBeta.size()))) : std::string(path);
+}
+
 const GatewayRoute* FindGatewayRoute(std::string_view path) {
+  const std::string canonical = CanonicalGatewayPath(path);
   for (const GatewayRoute& route : kGatewayRoutes) {
-    if (route.path == path) return &route;
+    if (route.path == canonical) return &route;
   }
   return nullptr;
 }

@@ -1,5 +1,6 @@
 #include "server/etcd/method_guard.h"
 
+#include <functional>
 #include <string_view>
 #include <tuple>
 #include <utility>
@@ -86,8 +87,17 @@ absl::Status EtcdGuard::Admit(const std::string& path, const RemotePeer& peer, c
   return backend_.access.mode() == TlsMode::kOff ? absl::OkStatus() : Authorize(*row, peer, authorization).status();
 }
 
+absl::StatusOr<std::string> EtcdGuard::KeyspaceOfProbe(const RemotePeer& peer, const std::string& authorization) const {
+  if (!peer.certificate.has_value() && authorization.empty()) return kDefaultKeyspace;
+  const GuardedOperation probe{"GET /health", AccessRule(AccessRule::Who::kGranted, AccessRule::Audit::kDenials)};
+  const absl::StatusOr<Principal> principal = backend_.access.Admit(probe, peer, BearerToken(authorization));
+  if (absl::IsUnavailable(principal.status())) return kNoLeader();
+  return principal.ok() ? KeyspaceOfCaller(*principal) : kDefaultKeyspace;
+}
+
 EtcdCall EtcdGuard::CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) const {
-  return {backend_, rpc, OperationOf(row.first, row.second), principal, KeyspaceOfCaller(principal), pending_renewals_};
+  return {backend_,          rpc,     OperationOf(row.first, row.second), principal, KeyspaceOfCaller(principal),
+          pending_renewals_, recipes_};
 }
 
 std::map<std::string, RpcMethod> EtcdGuard::Bind() {
@@ -97,15 +107,21 @@ std::map<std::string, RpcMethod> EtcdGuard::Bind() {
     method.request_too_large = kRequestTooLarge();
     if (row.second.open != nullptr) {
       method.open = [this, &row](const std::shared_ptr<RpcCall>& rpc) { return Open(row, rpc); };
-      continue;
+    } else {
+      method.handle = std::bind_front(&EtcdGuard::Handle, this, std::cref(row));
     }
-    method.handle = [this, &row](const std::shared_ptr<RpcCall>& rpc, const std::string& request) {
-      const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
-      if (!principal.ok()) return rpc->Finish(principal.status());
-      row.second.serve(CallOf(row, rpc, *principal), request);
-    };
   }
   return methods;
+}
+
+void EtcdGuard::Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const std::string& request) {
+  const absl::StatusOr<Principal> principal = Authorize(row, rpc->peer(), rpc->authorization());
+  if (!principal.ok()) return rpc->Finish(principal.status());
+  if (!row.second.options.waits()) return row.second.serve(CallOf(row, rpc, *principal), request);
+  const auto state = std::make_shared<Admitted>(row, rpc);
+  Track(state, *principal);
+  // The state lives for as long as the handler holds the call.
+  row.second.serve(CallOf(row, std::shared_ptr<RpcCall>(state, rpc.get()), *principal), request);
 }
 
 std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc) {
@@ -115,12 +131,14 @@ std::unique_ptr<RpcStream> EtcdGuard::Open(const TableRow& row, const std::share
     state->End(principal.status());
     return std::make_unique<Stream>(state, nullptr);
   }
-  state->keyspace = KeyspaceOfCaller(*principal);
-  {
-    MutexLock lock(mutex_);
-    streams_.push_back(state);
-  }
+  Track(state, *principal);
   return std::make_unique<Stream>(state, row.second.open(CallOf(row, rpc, *principal)));
+}
+
+void EtcdGuard::Track(const std::shared_ptr<Admitted>& stream, const Principal& principal) {
+  stream->keyspace = KeyspaceOfCaller(principal);
+  MutexLock lock(mutex_);
+  streams_.push_back(stream);
 }
 
 std::vector<std::shared_ptr<EtcdGuard::Admitted>> EtcdGuard::OpenStreams() {

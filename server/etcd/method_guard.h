@@ -15,13 +15,17 @@
 
 namespace troupe::etcd {
 
-// Thread-safe. It must outlive the use of its methods, and so must the backend.
+// Thread-safe. It must outlive the use of its methods, and so must its arguments. A call that waits counts as a stream.
 class EtcdGuard {
  public:
-  explicit EtcdGuard(const ApiBackend& backend) : backend_(backend) {}
+  EtcdGuard(const ApiBackend& backend, RecipeRunner& recipes) : backend_(backend), recipes_(recipes) {}
 
   // For RpcServer::SetAdmission. Takes any path that a client sends.
   absl::Status Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) const;
+
+  // Anybody may send a probe. It is about the default keyspace, unless its credentials are those of a user with
+  // another.
+  absl::StatusOr<std::string> KeyspaceOfProbe(const RemotePeer& peer, const std::string& authorization) const;
 
   // The table's methods, each with its check.
   std::map<std::string, RpcMethod> Bind();
@@ -39,11 +43,14 @@ class EtcdGuard {
   absl::StatusOr<Principal> Authorize(const TableRow& row, const RemotePeer& peer,
                                       const std::string& authorization) const;
   EtcdCall CallOf(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const Principal& principal) const;
+  void Handle(const TableRow& row, const std::shared_ptr<RpcCall>& rpc, const std::string& request);
   std::unique_ptr<RpcStream> Open(const TableRow& row, const std::shared_ptr<RpcCall>& rpc);
+  void Track(const std::shared_ptr<Admitted>& stream, const Principal& principal);
   // Also forgets those that are over.
   std::vector<std::shared_ptr<Admitted>> OpenStreams();
 
   const ApiBackend& backend_;
+  RecipeRunner& recipes_;
   const std::shared_ptr<std::atomic<size_t>> pending_renewals_ = std::make_shared<std::atomic<size_t>>(0);
   Mutex mutex_;
   std::vector<std::weak_ptr<Admitted>> streams_ TROUPE_GUARDED_BY(mutex_);

@@ -9,6 +9,9 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/keyspace/limits.h"
+#include "server/api/call_sink.h"
+#include "server/etcd/alarm.h"
+#include "server/etcd/lock_methods.h"
 #include "server/etcd/members.h"
 #include "server/etcd/streams.h"
 #include "server/etcd/version.h"
@@ -23,18 +26,6 @@ namespace {
 constexpr Duration kTimeoutWhileCutOff = absl::Seconds(2);
 // How long a member list waits for the keyspace's ID and term, before it takes the last known ones.
 constexpr Duration kOptionalHeaderTimeout = absl::Milliseconds(500);
-
-// A call without a deadline gets the longest time, because Kubernetes sets none for its largest lists.
-Duration TimeoutFor(const EtcdCall& call) {
-  return std::min(call.rpc->timeout(), call.backend.reconnect_rounds.cut_off() ? kTimeoutWhileCutOff : kMaxTimeout);
-}
-
-// Finishes the call if it returns false.
-bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
-  if (request.ParseFromString(bytes)) return true;
-  call.rpc->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
-  return false;
-}
 
 auto ReplyTo(std::shared_ptr<RpcCall> rpc) {
   return [rpc = std::move(rpc)](const auto& response) {
@@ -103,6 +94,8 @@ void ServeStatus(const EtcdCall& call, const std::string& /*request*/) {
     status->set_version(kEtcdVersion);
     status->set_storageversion(kEtcdVersion);
     status->mutable_downgradeinfo();
+    if (HasNoSpace(*status))
+      status->add_errors(absl::StrCat("memberID:", status->header().member_id(), " alarm:NOSPACE"));
     // etcdctl divides by the size.
     status->set_dbsize(std::max<int64_t>(status->dbsize(), 1));
     status->set_dbsizeinuse(status->dbsize());
@@ -120,14 +113,24 @@ void ServeAlarm(const EtcdCall& call, const std::string& bytes) {
   etcdserverpb::AlarmRequest request;
   if (!ParseRequest(call, bytes, request)) return;
   if (request.action() == etcdserverpb::AlarmRequest::ACTIVATE) {
-    return call.rpc->Finish(absl::UnimplementedError("Troupe has no alarms; `troupe status` reports problems"));
+    return call.rpc->Finish(
+        absl::UnimplementedError("a client cannot raise an alarm; `troupe status` reports problems"));
   }
-  const auto reply = [rpc = call.rpc](const absl::StatusOr<etcdserverpb::StatusResponse>& status) {
+  const bool lists = request.action() == etcdserverpb::AlarmRequest::GET && request.alarm() != etcdserverpb::CORRUPT;
+  const auto reply = [rpc = call.rpc, lists](const absl::StatusOr<etcdserverpb::StatusResponse>& status) {
     etcdserverpb::AlarmResponse response;
-    if (status.ok()) *response.mutable_header() = status->header();
-    rpc->Finish(status.status(), &response);
+    if (lists && status.ok() && HasNoSpace(*status)) {
+      etcdserverpb::AlarmMember& alarm = *response.add_alarms();
+      alarm.set_memberid(status->header().member_id());
+      alarm.set_alarm(etcdserverpb::NOSPACE);
+    }
+    ReplyWithHeader(rpc, std::move(response))(status);
   };
   call.backend.node.etcd().Status(call.keyspace, {}, TimeoutFor(call), reply);
+}
+
+void ServeSnapshot(const EtcdCall& call, const std::string& /*request*/) {
+  call.rpc->KeepUntilOver(call.backend.node.etcd().Snapshot(call.keyspace, std::make_shared<CallSink>(call.rpc)));
 }
 
 void ServeDefragment(const EtcdCall& call, const std::string& /*request*/) {
@@ -148,12 +151,21 @@ void ServeAuthenticate(const EtcdCall& call, const std::string& bytes) {
   call.rpc->Finish(status, &response);
 }
 
+void ServeAuthStatus(const EtcdCall& call, const std::string& /*request*/) {
+  etcdserverpb::AuthStatusResponse response;
+  response.set_enabled(call.backend.access.mode() != TlsMode::kOff);
+  response.set_authrevision(1);
+  call.backend.node.etcd().Status(call.keyspace, {}, TimeoutFor(call), ReplyWithHeader(call.rpc, std::move(response)));
+}
+
 std::map<std::string, EtcdMethod> MakeEtcdMethods() {
   constexpr AccessKind kRead = AccessKind::kReadKeyspace;
   constexpr AccessKind kWrite = AccessKind::kWriteKeyspace;
   const RpcMethod listing{.answers_may_be_large = true};
   const RpcMethod writing{.reply_dropped = kTimedOut()};
   const RpcMethod operating{.for_operators = true};
+  const RpcMethod queuing{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
+  const RpcMethod observing{.kind = RpcMethod::Kind::kSubscription};
   const RpcMethod renewing{.kind = RpcMethod::Kind::kStream, .counts_as_subscription = true};
   const RpcMethod watching{.kind = RpcMethod::Kind::kStream,
                            .counts_as_subscription = true,
@@ -174,13 +186,32 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
       {"/etcdserverpb.Cluster/MemberList", {kRead, ServeMemberList}},
       {"/etcdserverpb.Maintenance/Status", {kRead, ServeStatus}},
       {"/etcdserverpb.Maintenance/Alarm", {kRead, ServeAlarm}},
+      {"/etcdserverpb.Maintenance/Snapshot", {kRead, ServeSnapshot, nullptr, {.kind = RpcMethod::Kind::kSubscription}}},
       {"/etcdserverpb.Maintenance/Defragment", {kWrite, ServeDefragment}},
       // Anybody may call it, so it must not use the budget of the other calls.
       {"/etcdserverpb.Auth/Authenticate", {std::nullopt, ServeAuthenticate, nullptr, operating}},
+      {"/etcdserverpb.Auth/AuthStatus", {kRead, ServeAuthStatus}},
+      {"/v3lockpb.Lock/Lock", {kWrite, ServeLock, nullptr, queuing}},
+      {"/v3lockpb.Lock/Unlock", {kWrite, ServeUnlock}},
+      {"/v3electionpb.Election/Campaign", {kWrite, ServeCampaign, nullptr, queuing}},
+      {"/v3electionpb.Election/Proclaim", {kWrite, ServeProclaim}},
+      {"/v3electionpb.Election/Resign", {kWrite, ServeResign}},
+      {"/v3electionpb.Election/Leader", {kRead, ServeLeader, nullptr, listing}},
+      {"/v3electionpb.Election/Observe", {kRead, ServeObserve, nullptr, observing}},
   };
 }
 
 }  // namespace
+
+bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request) {
+  if (request.ParseFromString(bytes)) return true;
+  call.rpc->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
+  return false;
+}
+
+Duration TimeoutFor(const EtcdCall& call) {
+  return std::min(call.rpc->timeout(), call.backend.reconnect_rounds.cut_off() ? kTimeoutWhileCutOff : kMaxTimeout);
+}
 
 const std::map<std::string, EtcdMethod>& EtcdMethods() {
   static const auto* const methods = new std::map<std::string, EtcdMethod>(MakeEtcdMethods());
@@ -199,13 +230,10 @@ absl::Status UnsupportedMethod(const std::string& path) {
       {"/etcdserverpb.Cluster/MemberRemove", "`troupe decommission`"},
       {"/etcdserverpb.Cluster/MemberUpdate", "`troupe-node --advertise`"},
       {"/etcdserverpb.Cluster/", "`troupe-node --join`"},
-      {"/etcdserverpb.Maintenance/Snapshot", "`troupe backup`"},
       {"/etcdserverpb.Maintenance/Hash", "`troupe verify`"},
       {"/etcdserverpb.Maintenance/MoveLeader", "`troupe drain`"},
       {"/etcdserverpb.Maintenance/Downgrade", "`troupe upgrade`"},
       {"/etcdserverpb.Auth/", "`troupe auth`"},
-      {"/v3lockpb.", "`etcdctl lock`, a client's own locks, or `troupe lock`"},
-      {"/v3electionpb.", "`etcdctl elect`, a client's own elections, or `troupe elect`"},
   };
   for (const auto& [prefix, remedy] : kRemedies) {
     if (!path.starts_with(prefix)) continue;

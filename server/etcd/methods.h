@@ -10,10 +10,13 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "server/api/api.h"
 
 namespace troupe::etcd {
+
+class RecipeRunner;
 
 // An admitted call. It is valid until the handler returns.
 struct EtcdCall {
@@ -24,7 +27,23 @@ struct EtcdCall {
   std::string keyspace;
   // Counts the queued renewals of all the node's KeepAlive streams.
   const std::shared_ptr<std::atomic<size_t>>& pending_renewals;
+  RecipeRunner& recipes;
 };
+
+// Finishes the call if it returns false.
+bool ParseRequest(const EtcdCall& call, const std::string& bytes, google::protobuf::MessageLite& request);
+
+// A call without a deadline gets the longest time, because Kubernetes sets none for its largest lists.
+Duration TimeoutFor(const EtcdCall& call);
+
+// A callback for EtcdService that finishes the call with `response` under the result's header, or with its error.
+template <typename Response>
+auto ReplyWithHeader(std::shared_ptr<RpcCall> rpc, Response response) {
+  return [rpc = std::move(rpc), response = std::move(response)](const auto& result) mutable {
+    if (result.ok()) *response.mutable_header() = result->header();
+    rpc->Finish(result.status(), &response);
+  };
+}
 
 struct EtcdMethod {
   std::optional<AccessKind> needs;  // without it, anyone may call

@@ -18,6 +18,7 @@
 #include "kvstore/watch/watch_service.h"
 #include "server/http/metrics.h"
 #include "server/http/metrics_text.h"
+#include "server/rpc/method_stats.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -49,6 +50,24 @@ void AddRequests(const RequestStats& stats, MetricsText& page) {
     CoarseHistogram micros;
     stats.AddMicros(operation, micros);
     page.Seconds("troupe_kv_request_seconds", "Latency of client requests, in seconds.", {{"op", name}}, micros);
+  }
+}
+
+void AddEtcdRequests(const MethodStats& stats, MetricsText& page) {
+  for (const auto& [path, method] : stats.by_path()) {
+    const std::string name = path.substr(path.rfind('/') + 1);
+    for (size_t code = 0; code < method.by_code.size(); ++code) {
+      const auto status = static_cast<absl::StatusCode>(code);
+      const uint64_t count = method.by_code[code];
+      if (count == 0 && std::ranges::count(kCodesFromZero, status) == 0) continue;
+      page.Counter("troupe_etcd_requests_total", "Calls and streams of etcd's API that have ended, over gRPC or JSON.",
+                   {{"method", name}, {"code", absl::StatusCodeToString(status)}}, static_cast<double>(count));
+    }
+    if (!method.timed) continue;
+    CoarseHistogram micros;
+    method.micros.AddTo(micros);
+    page.Seconds("troupe_etcd_request_seconds", "Latency of etcd's API, without streams, Lock and Campaign.",
+                 {{"method", name}}, micros);
   }
 }
 
@@ -167,6 +186,8 @@ void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {
   page.Gauge("troupe_etcd_watches", "Open watches of etcd's API.", {}, static_cast<double>(counts.watches));
   page.Counter("troupe_etcd_watch_events_total", "Events sent to watches of etcd's API.", {},
                static_cast<double>(counts.events_sent));
+  page.Counter("troupe_etcd_watch_scanned_events_total", "Events that leaders scanned for this node's lagging watches.",
+               {}, static_cast<double>(counts.events_scanned));
   for (const etcd::OwnedKeyspace& owned : service.host().Owned()) {
     const auto gauge = [&](const char* name, const char* help, uint64_t value) {
       page.Gauge(name, help, {{"keyspace", owned.name}, {"shard", absl::StrCat(owned.shard)}},
@@ -240,6 +261,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddTransactions(parts.node.transactions().counters(), states, page);
   AddRaft(states, parts.disk.writer, parts.node.health().events(), page);
   AddPlacement(parts.node, states, page);
+  if (parts.etcd_requests != nullptr) AddEtcdRequests(*parts.etcd_requests, page);
   AddKeyspaces(parts.node.etcd(), page);
   AddRocksDb(parts.disk.logs.counts(), "log", page);
   AddRocksDb(parts.disk.states.counts(), "state", page);

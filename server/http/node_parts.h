@@ -13,6 +13,7 @@
 namespace troupe {
 
 class AuditLog;
+class MethodStats;
 class TlsContext;
 class WebSocketServer;
 struct ApiBackend;
@@ -29,6 +30,7 @@ struct NodeParts {
   WebSocketServer& websocket;
   const OtlpStats& otlp;
   const ApiBackend& api;
+  const MethodStats* etcd_requests;  // null if etcd's API is off
 };
 
 }  // namespace troupe

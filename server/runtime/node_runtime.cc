@@ -331,8 +331,10 @@ absl::Status NodeRuntime::Serve() {
     limit_monitor_.emplace(*node_, *websocket_);
   }
   const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
-  const NodeParts parts{*node_,     transport_,      executor_,   files_.disk->disk(), disk_report,
-                        tls_.get(), access_.audit(), *websocket_, tracing_.stats(),    *api_};
+  const MethodStats* etcd_requests = etcd_ == nullptr ? nullptr : &etcd_->stats();
+  const NodeParts parts{*node_,           transport_, executor_,       files_.disk->disk(),
+                        disk_report,      tls_.get(), access_.audit(), *websocket_,
+                        tracing_.stats(), *api_,      etcd_requests};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   if (etcd_ == nullptr) return absl::OkStatus();

@@ -3,17 +3,25 @@
 import http.client
 import json
 import socket
+import subprocess
 import time
 
 import claims
 import etcd_api
 import grpc
 import http2
+import https_client
 import node
 from etcd_api import assert_error, pb
 
 WATCH = "/etcdserverpb.Watch/Watch"
 HEADERS, RST_STREAM, PING = 1, 3, 6
+
+
+def probes(target):
+    """The statuses of the two liveness probes, and of the two that need a quorum."""
+    paths = ("/health?serializable=true", "/livez", "/readyz", "/health")
+    return [https_client.plain(target.etcd_address, path)[0] for path in paths]
 
 
 class EtcdEndpointTest(node.NodeTest):
@@ -120,6 +128,71 @@ class EtcdEndpointTest(node.NodeTest):
         assert_error(self, "UNAVAILABLE", "no leader", etcd.Put, key=b"a", timeout=None)
         self.assertFalse(etcd.healthy())
         self.assertEqual(members(), expected)
+        self.assertEqual(probes(n2), [200, 200, 503, 503])
+
+    def test_probes_fail_when_only_other_shards_have_a_quorum(self):
+        nodes = self.start_cluster(5, [etcd_api.LISTEN, "--shards=16"])
+        etcd_api.connect(self, nodes[0]).Put(key=b"a")
+        balanced = [node.CLI, "--endpoint=" + nodes[0].address, "status", "--wait=balanced", "--timeout=120s"]
+        subprocess.run(balanced, check=True, env=node.clean_environment())
+        [keyspace] = nodes[0].api("keyspaces")["keyspaces"]
+        [holders] = [each["copies"] for each in nodes[0].api("shards")["shards"] if each["id"] == keyspace["shard"]]
+        survivors = [each for each in nodes if each.name not in holders[:2]]
+        for each in set(nodes) - set(survivors):
+            each.kill()
+        for each in survivors:
+            self.assertEqual(probes(each), [200, 200, 503, 503])
+        node.wait_until("other shards serve", lambda: any(each.http("/readyz")[0] == 200 for each in survivors))
+
+    def test_waiting_for_a_lock_has_no_time_limit_and_does_not_poll(self):
+        etcd = self.start()
+        leases = [etcd.LeaseGrant(TTL=600).ID for _ in range(257)]
+        etcd.Lock(name=b"a", lease=leases[0])
+        over_json = http.client.HTTPConnection(self.n1.etcd_address, timeout=node.DEADLINE)
+        self.addCleanup(over_json.close)
+        over_json.request("POST", "/v3/lock/lock", json.dumps({"name": "YQ==", "lease": str(leases[1])}))
+        etcd.await_count(2)
+        waiters = [etcd.Lock(name=b"a", lease=lease, future=True, timeout=None) for lease in leases[2:]]
+        node.wait_until("all wait", lambda: self.n1.metric("troupe_etcd_watches") == 2 * 256)
+
+        def work():
+            samples = https_client.samples(self.n1.http("/metrics")[2])
+            return sum(samples[f'troupe_shard_{kind}_total{{shard="0"}}'] for kind in ("reads", "writes"))
+
+        before = work()
+        time.sleep(35)
+        print("reads and writes while waiting:", waited := work() - before)
+        self.assertLess(waited, 256)
+        etcd.LeaseRevoke(ID=leases[0])
+        self.assertEqual(over_json.getresponse().status, 200)
+        self.assertFalse(any(waiter.done() for waiter in waiters))
+
+    def test_waiters_survive_a_failover_and_leave_the_queue_after_an_outage(self):
+        nodes = self.start_cluster(3, [etcd_api.LISTEN, "--shards=1"])
+        self.await_copies(nodes[0])
+        leader = node.wait_until("one leads", lambda: [n for n in nodes if n.metric("troupe_raft_leaders")])[0]
+        serving, other = (each for each in nodes if each is not leader)
+        etcd = etcd_api.connect(self, serving)
+        calls = []
+        for lease in (1, 2, 3):
+            etcd.LeaseGrant(ID=lease, TTL=600)
+            calls.append(etcd.Lock(name=b"a", lease=lease, future=True, timeout=None))
+            etcd.await_count(lease)
+        observer = etcd.Observe(name=b"a", timeout=4 * node.DEADLINE)
+        self.assertEqual(next(observer).kv.key, b"a/1")
+
+        def await_quorum():
+            node.wait_until("the keyspace serves", lambda: probes(serving) == [200] * 4)
+
+        leader.kill()
+        await_quorum()
+        etcd.Unlock(key=b"a/1")
+        self.assertEqual((calls[1].result(node.DEADLINE).key, next(observer).kv.key), (b"a/2", b"a/2"))
+        other.kill()
+        self.assertIn("cut off", calls[2].exception(node.DEADLINE).details())
+        other.start(listen=other.address)
+        await_quorum()
+        etcd.await_count(1)
 
 
 if __name__ == "__main__":

@@ -84,12 +84,10 @@ class EtcdMethodsTest(node.NodeTest):
 
     def test_other_methods_and_wrong_ports_name_the_remedy(self):
         for path, remedy in [
-            ("etcdserverpb.Maintenance/Snapshot", "troupe backup"),
             ("etcdserverpb.Maintenance/HashKV", "troupe verify"),
             ("etcdserverpb.Cluster/MemberAdd", "--join"),
             ("etcdserverpb.Auth/UserAdd", "troupe auth"),
             ("etcdserverpb.KV/RangeStream", "use Range"),
-            ("v3lockpb.Lock/Lock", "etcdctl lock"),
         ]:
             call = self.etcd.channel.unary_unary("/" + path)
             self.assert_refused(grpc.StatusCode.UNIMPLEMENTED, call, b"", says=remedy)
@@ -123,7 +121,7 @@ class EtcdMethodsTest(node.NodeTest):
             "INVALID_ARGUMENT",
             "too many operations in txn request",
             self.etcd.Txn,
-            success=[{"request_put": {"key": b"%d" % i}} for i in range(129)],
+            success=[{"request_put": {"key": b"%d" % i}} for i in range(4097)],
         )
         self.assert_refused(grpc.StatusCode.INVALID_ARGUMENT, put, b"\xff", says="cannot parse")
         self.assertEqual(self.etcd.Put(key=b"a", value=bytes(1535 << 10)).header.revision, 2)
@@ -143,7 +141,9 @@ class EtcdUnavailableTest(node.NodeTest):
     def test_it_is_off_by_default_and_the_native_port_says_so(self):
         n1 = self.start_node("--shards=1")
         self.assertIsNone(n1.etcd_address)
-        self.assert_refused(grpc.StatusCode.UNIMPLEMENTED, etcd_api.Client(n1.channel).Status, says="--etcd-listen")
+        native = etcd_api.Client(n1.channel)
+        for call in (native.Status, native.Lock, native.Leader):
+            self.assert_refused(grpc.StatusCode.UNIMPLEMENTED, call, says="--etcd-listen")
 
     def test_a_node_that_has_not_joined_closes_connections(self):
         n2 = self.node("n2")
@@ -160,6 +160,8 @@ class EtcdUnavailableTest(node.NodeTest):
         for call in (etcd.Put, etcd.Range, etcd.watch):
             self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, key=b"a", says="troupe upgrade finalize")
         self.assertFalse(etcd.healthy())
+        added = run(node.CLI, "--endpoint=" + n1.address, "auth", "user", "add", "system:etcd-client")
+        self.assertIn("needs cluster version 13", added.stderr)
         node.wait_until(
             "the upgrade is finalized",
             lambda: run(node.CLI, "--endpoint=" + n1.address, "upgrade", "finalize").returncode == 0,

@@ -1,5 +1,7 @@
 """etcd's JSON gateway, on the port that it shares with gRPC."""
 
+import base64
+import hashlib
 import http.client
 import json
 import socket
@@ -75,7 +77,7 @@ class GatewayTest(GatewayCase):
         self.assertEqual(self.post("kv/put", {"key": KEY, "lease": 1}, 404),
                          {"code": 5, "message": text, "error": text})
         self.assertEqual(self.post("auth/authenticate", {"name": "a", "password": "b"}, 400)["code"], 9)
-        self.assertIn("troupe backup", self.post("maintenance/snapshot", {}, 501)["message"])
+        self.assertIn("troupe verify", self.post("maintenance/hash", {}, 501)["message"])
         self.post("kv/put", {"key": KEY}, 403, Origin="http://" + self.n1.etcd_address)
         self.assertEqual(https_client.plain(self.n1.etcd_address, "/v3/kv/put")[0], 405)
         self.assertEqual(self.post("kv/put", bytes((3 << 20) + 1), 400)["error"], "etcdserver: request is too large")
@@ -91,6 +93,75 @@ class GatewayTest(GatewayCase):
             self.post("kv/put", {"key": KEY, "value": value})
             self.assertTrue(json.loads(stream.readline())["result"]["events"][0]["kv"]["value"] == value)
         self.assertEqual(self.n1.stop()[0], 0)
+
+    def test_each_response_of_a_watch_is_one_chunk(self):
+        raw = self.watch().fp
+        self.assertEqual(raw.readline(), b"\r\n")  # the end of the first chunk
+
+        def next_chunk():
+            chunk = raw.read(int(raw.readline(), 16))
+            self.assertEqual(raw.readline(), b"\r\n")
+            return chunk
+
+        # Together they exceed the sockets' buffers.
+        sizes = [1, 30_000, *[1_200_000] * 5, 1]
+        for size in sizes:
+            self.post("kv/put", {"key": KEY, "value": b64(bytes(size))})
+        events = []
+        while len(events) < len(sizes):
+            events += json.loads(next_chunk())["result"]["events"]
+        self.assertEqual([len(base64.b64decode(event["kv"]["value"])) for event in events], sizes)
+        self.assertEqual(self.n1.stop()[0], 0)
+        self.assertIn("stopping", json.loads(next_chunk())["error"]["message"])
+        self.assertEqual(next_chunk(), b"")
+
+    def test_a_watch_over_http_1_0_has_no_chunks(self):
+        body = json.dumps({"create_request": {"key": KEY}}).encode()
+        with socket.create_connection(self.n1.etcd_address.split(":"), node.DEADLINE) as client:
+            client.sendall(b"POST /v3/watch HTTP/1.0\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body))
+            with http.client.HTTPResponse(client) as response:
+                response.begin()
+                self.assertFalse(response.chunked)
+                self.assertTrue(json.loads(response.readline())["result"]["created"])
+
+    def test_v3beta_is_v3(self):
+        for path, status in [("kv/put", 200), ("auth/status", 200), ("auth/enable", 501)]:
+            answer = https_client.plain(self.n1.etcd_address, "/v3beta/" + path, "POST", json.dumps({"key": KEY}))
+            self.assertEqual(answer[0], status, path)
+        self.assertEqual(self.post("kv/range", {"key": KEY})["count"], "1")
+
+    def test_a_snapshot_is_a_stream_that_ends(self):
+        self.post("kv/put", {"key": KEY, "value": b64(bytes(1 << 20))})
+        lines = self.send("maintenance/snapshot", {}).read().splitlines()
+        file = b"".join(base64.b64decode(json.loads(line)["result"]["blob"]) for line in lines)
+        self.assertEqual(hashlib.sha256(file[:-32]).digest(), file[-32:])
+
+    def test_a_lock_waits_and_a_client_that_hangs_up_leaves_the_queue(self):
+        etcd = etcd_api.connect(self, self.n1)
+        held = self.post("lock/lock", {"name": KEY})
+        leaving, staying, last = waiters = [self.connection() for _ in range(3)]
+        for count, waiter in enumerate(waiters, start=2):
+            waiter.request("POST", "/v3/lock/lock", json.dumps({"name": KEY}))
+            etcd.await_count(count)
+        leaving.close()
+        etcd.await_count(3)
+        self.post("lock/unlock", {"key": held["key"]})
+        self.assertIn(base64.b64decode(json.load(staying.getresponse())["key"]), etcd.items())
+        self.assertIn("lease not found", self.post("lock/lock", {"name": KEY, "lease": 1}, 404)["error"])
+        self.assertEqual(self.n1.stop()[0], 0)
+        self.assertEqual(last.getresponse().status, 503)
+
+    def test_an_election(self):
+        observer = self.connection()
+        observer.request("POST", "/v3/election/observe", json.dumps({"name": KEY}))
+        leader = self.post("election/campaign", {"name": KEY, "value": b64(b"1")})["leader"]
+        stream = observer.getresponse()
+        self.post("election/proclaim", {"leader": leader, "value": b64(b"2")})
+        for value in (b"1", b"2"):
+            self.assertEqual(json.loads(stream.readline())["result"]["kv"]["value"], b64(value))
+        self.assertEqual(self.post("election/leader", {"name": KEY})["kv"]["key"], leader["key"])
+        self.post("election/resign", {"leader": leader})
+        self.assertEqual(self.post("election/leader", {"name": KEY}, 500)["error"], "election: no leader")
 
     def test_more_watches_are_served_than_on_the_http_port(self):
         streams = [self.watch() for _ in range(50)]
@@ -108,7 +179,28 @@ class GatewayTest(GatewayCase):
                 self.assertRegex(client.recv(100), expected)
 
 
+class GatewayLimitTest(GatewayCase):
+    def test_waiters_leave_connections_for_the_unlock(self):
+        self.n1 = self.start_node(etcd_api.LISTEN, "--shards=1", descriptors=512)  # enough for 64 connections
+        held = self.post("lock/lock", {"name": KEY})
+        for _ in range(48):
+            self.connection().request("POST", "/v3/lock/lock", json.dumps({"name": KEY}))
+        etcd_api.connect(self, self.n1).await_count(49)
+        self.post("lock/lock", {"name": KEY}, 429)
+        self.post("lock/unlock", {"key": held["key"]})
+
+
 class GatewayTlsTest(https_client.HttpsCase, GatewayCase):
+    def test_health_is_that_of_the_callers_keyspace(self):
+        self.n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
+        self.address = self.n1.etcd_address
+        node.wait_until("a stranger's probe passes", lambda: self.https("/health", certificate="alice")[0] == 200)
+        self.admin(self.n1, "keyspace", "create", "blue", "--quota=100kB")
+        self.admin(self.n1, "auth", "user", "add", "alice", "--keyspace=blue")
+        self.post("kv/put", {"key": KEY, "value": b64(bytes(100_000))}, certificate="alice")
+        self.assertEqual([self.https("/health", certificate=name)[0] for name in ("alice", "admin", None)],
+                         [503, 200, 200])
+
     def test_the_user_selects_the_keyspace_and_whether_it_may_write(self):
         self.n1 = self.start_tls_node(etcd_api.LISTEN, "--shards=1")
         self.address = self.n1.etcd_address

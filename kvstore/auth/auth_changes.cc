@@ -17,16 +17,29 @@ using internal::v1::TokenRow;
 using internal::v1::UserRow;
 using RepeatedStrings = google::protobuf::RepeatedPtrField<std::string>;
 
-// The error does not quote the name, which may be a token that was pasted in the wrong place.
-absl::Status CheckName(const char* kind, const std::string& name) {
+// These errors do not quote the name, which may be a token that was pasted in the wrong place.
+absl::Status CheckRoleName(const std::string& name) {
   if (IsAuthName(name)) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat(
-      "a ", kind, " name has 1 to 64 letters, digits and the characters . _ - @, and starts with a letter or a digit"));
+  return absl::InvalidArgumentError(
+      "a role name has 1 to 64 letters, digits and the characters . _ - @, and starts with a letter or a digit");
 }
 
-absl::Status CheckChangeable(const char* kind, const std::string& name, bool built_in) {
-  if (!built_in) return CheckName(kind, name);
+absl::Status CheckUserName(const std::string& name) {
+  if (IsUserName(name)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "a user name has 1 to 64 printable characters, with no hyphen first and no space at either end");
+}
+
+absl::Status BuiltIn(const char* kind, const std::string& name) {
   return absl::InvalidArgumentError(absl::StrCat(kind, " ", name, " is built in, and cannot be changed"));
+}
+
+absl::Status CheckChangeableRole(const std::string& name) {
+  return IsBuiltInRole(name) ? BuiltIn("role", name) : CheckRoleName(name);
+}
+
+absl::Status CheckChangeableUser(const std::string& name) {
+  return name == kAdminUser ? BuiltIn("user", name) : CheckUserName(name);
 }
 
 absl::Status NoSuch(const char* kind, const std::string& name) {
@@ -116,7 +129,7 @@ absl::Status ChangeKeyspace(const v1::UpdateUserRequest& request, UserRow& user)
   // Replacing it would silently point the user's running clients at other data.
   if (!user.keyspace().empty() && user.keyspace() != granted.name()) {
     return absl::FailedPreconditionError(
-        absl::StrCat("a user has only one keyspace; first run `troupe auth user revoke ", request.name(),
+        absl::StrCat("a user has only one keyspace; first run `troupe auth user revoke ", UserArgument(request.name()),
                      " --keyspace=", user.keyspace(), user.keyspace_read_only() ? ":read" : "", "`"));
   }
   user.set_keyspace(granted.name());
@@ -146,7 +159,7 @@ size_t BytesOfRows(const std::map<std::string, std::string>& values) {
 absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
   const std::string& name = request.name();
   const v1::Permissions &granted = request.grant(), &revoked = request.revoke();
-  absl::Status status = CheckChangeable("role", name, IsBuiltInRole(name));
+  absl::Status status = CheckChangeableRole(name);
   status.Update(CheckExistence("role", name, rows.roles.contains(name), request.create()));
   for (const PrefixKind& kind : kPrefixKinds) {
     status.Update(CheckListSizes({&(granted.*kind.in_message)(), &(revoked.*kind.in_message)()}));
@@ -162,12 +175,12 @@ absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
 }
 
 absl::Status DeleteRole(AuthRows& rows, const std::string& name) {
-  if (absl::Status status = CheckChangeable("role", name, IsBuiltInRole(name)); !status.ok()) return status;
+  if (absl::Status status = CheckChangeableRole(name); !status.ok()) return status;
   if (rows.roles.erase(name) + rows.unreadable.erase(kRoleKeyPrefix + name) == 0) return NoSuch("role", name);
   for (const auto& [user_name, user] : rows.users) {
     if (!HasRole(user, name)) continue;
     return absl::FailedPreconditionError(absl::StrCat("user ", user_name, " still has role ", name,
-                                                      "; first run `troupe auth user revoke ", user_name,
+                                                      "; first run `troupe auth user revoke ", UserArgument(user_name),
                                                       " --role=", name, "`"));
   }
   return absl::OkStatus();
@@ -175,13 +188,13 @@ absl::Status DeleteRole(AuthRows& rows, const std::string& name) {
 
 absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request) {
   const std::string& name = request.name();
-  absl::Status status = CheckChangeable("user", name, name == kAdminUser);
+  absl::Status status = CheckChangeableUser(name);
   status.Update(CheckExistence("user", name, rows.users.contains(name), request.create()));
   status.Update(CheckListSizes({&request.grant_roles(), &request.revoke_roles()}));
   if (!status.ok()) return status;
-  for (const std::string& role : request.revoke_roles()) status.Update(CheckName("role", role));
+  for (const std::string& role : request.revoke_roles()) status.Update(CheckRoleName(role));
   for (const std::string& role : request.grant_roles()) {
-    status.Update(CheckName("role", role));
+    status.Update(CheckRoleName(role));
     if (rows.FindRole(role) == nullptr) status.Update(NoSuch("role", role));
   }
   if (!status.ok()) return status;
@@ -199,7 +212,7 @@ absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request) {
 }
 
 absl::Status DeleteUser(AuthRows& rows, const std::string& name) {
-  if (absl::Status status = CheckChangeable("user", name, name == kAdminUser); !status.ok()) return status;
+  if (absl::Status status = CheckChangeableUser(name); !status.ok()) return status;
   if (rows.users.erase(name) + rows.unreadable.erase(kUserKeyPrefix + name) == 0) return NoSuch("user", name);
   RevokeTokensOf(rows, name);
   return absl::OkStatus();
@@ -211,7 +224,7 @@ absl::Status CreateToken(AuthRows& rows, const v1::CreateTokenRequest& request, 
     return absl::InvalidArgumentError(
         "the built-in user admin has no tokens; create one for another user: `troupe auth user add NAME --role=admin`");
   }
-  if (absl::Status status = CheckName("user", request.user()); !status.ok()) return status;
+  if (absl::Status status = CheckUserName(request.user()); !status.ok()) return status;
   if (!rows.users.contains(request.user())) return NoSuch("user", request.user());
   TokenRow row;
   row.set_user(request.user());

@@ -145,10 +145,17 @@ TEST_F(AuthChangesTest, MistakesAreRefused) {
   for (const char* ttl : {"", "seconds: -1", "seconds: 9223372036854775807"}) {
     EXPECT_THAT(Token(absl::StrCat("user: 'alice' ttl {", ttl, "}"), 2), FailsWith(Code::kInvalidArgument, "TTL"));
   }
-  for (const std::string& name : std::vector<std::string>{"", "-a", "a b", "a/b", "a\\n", std::string(65, 'a')}) {
+  for (const std::string& name :
+       std::vector<std::string>{"", "-a", " a", "a ", "a\\n", "a\\033", std::string(65, 'a')}) {
     EXPECT_THAT(User("create: true name: '" + name + "'"), FailsWith(Code::kInvalidArgument, "1 to 64")) << name;
   }
   EXPECT_THAT(User("create: true name: 'a.b_c-d@example.org'"), IsOk());
+  for (const std::string name : {"a b", "a/b", "system:a", "*.b", "Zürich"}) {
+    EXPECT_THAT(Role("create: true name: '" + name + "'"), FailsWith(Code::kInvalidArgument, "1 to 64")) << name;
+    EXPECT_THAT(User("create: true grant_roles: 'app' name: '" + name + "'"), IsOk()) << name;
+    EXPECT_NE(Rows().ToPolicy().FindUser(name), nullptr) << name;
+  }
+  EXPECT_THAT(Remove(DeleteRole, "app"), FailsWith(Code::kFailedPrecondition, "revoke '*.b' --role=app"));
 }
 
 TEST_F(AuthChangesTest, OnlyTheExactTokenIsAccepted) {

@@ -5,16 +5,18 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/str_replace.h"
 #include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
 #include "kvstore/keyspace/keyspace_name.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
 
 bool IsValidRow(const std::string& name, const internal::v1::UserRow& user) {
   if (!user.keyspace().empty() && !IsKeyspaceName(user.keyspace())) return false;
-  return IsAuthName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
+  return IsUserName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
 }
 
 bool IsValidRow(const std::string& name, const internal::v1::RoleRow&) {
@@ -22,7 +24,7 @@ bool IsValidRow(const std::string& name, const internal::v1::RoleRow&) {
 }
 
 bool IsValidRow(const std::string& id, const internal::v1::TokenRow& token) {
-  return IsTokenId(id) && IsAuthName(token.user()) && token.sha256().size() == kTokenHashBytes;
+  return IsTokenId(id) && IsUserName(token.user()) && token.sha256().size() == kTokenHashBytes;
 }
 
 // Returns false if the row has another prefix, or is invalid.
@@ -50,6 +52,17 @@ bool IsAuthName(std::string_view name) {
   const auto allowed = [](char c) { return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@'; };
   return !name.empty() && name.size() <= kMaxNameBytes && absl::ascii_isalnum(name[0]) &&
          std::ranges::all_of(name, allowed);
+}
+
+bool IsUserName(std::string_view name) {
+  constexpr int kMaxCharacters = 64;  // as in RFC 5280
+  const auto begins_character = [](char c) { return (c & 0xc0) != 0x80; };
+  return !name.empty() && std::ranges::count_if(name, begins_character) <= kMaxCharacters && Harmless(name) == name &&
+         !name.starts_with('-') && !name.starts_with(' ') && !name.ends_with(' ');
+}
+
+std::string UserArgument(const std::string& name) {
+  return IsAuthName(name) ? name : "'" + absl::StrReplaceAll(name, {{"'", "'\\''"}}) + "'";
 }
 
 bool IsBuiltInRole(std::string_view name) { return name == kAdminRole || name == kMonitorRole; }

@@ -24,8 +24,12 @@ inline constexpr char kTokenKeyPrefix[] = "{auth}token/";
 inline constexpr char kAdminRole[] = "admin";
 inline constexpr char kMonitorRole[] = "monitor";
 
-// Whether a user or a role may have this name.
+// Whether a role may have this name. Before kMigrationVersion, users have such names too.
 bool IsAuthName(std::string_view name);
+// A user may have any printable common name of a certificate.
+bool IsUserName(std::string_view name);
+// The name as an argument of a shell command.
+std::string UserArgument(const std::string& name);
 bool IsBuiltInRole(std::string_view name);
 absl::Time ExpiryOf(const internal::v1::TokenRow& token);
 

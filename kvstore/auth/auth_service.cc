@@ -183,6 +183,11 @@ void AuthService::ListUsers(const auth::v1::ListUsersRequest&, Duration timeout,
 }
 
 void AuthService::UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done) {
+  if (request.create() && IsUserName(request.name()) && !IsAuthName(request.name())) {
+    // Nodes of earlier releases would take the row for unreadable.
+    const absl::Status supported = router_.CheckClusterVersion(kMigrationVersion, "a user name with these characters");
+    if (!supported.ok()) return done(supported);
+  }
   if (request.has_grant_keyspace()) {
     const absl::Status supported = router_.CheckClusterVersion(kProgressVersion, "granting a keyspace");
     if (!supported.ok()) return done(supported);

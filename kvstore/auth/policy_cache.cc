@@ -26,8 +26,10 @@ constexpr char kPolicyLimitSubject[] = "access policy limit";
 
 std::string RemedyForUnreadable(const std::string& key) {
   const std::string name = key.substr(key.find('/') + 1);
+  if (key.starts_with(kUserKeyPrefix) && IsUserName(name)) {
+    return "run `troupe auth user remove " + UserArgument(name) + "`, or add the user again";
+  }
   if (IsAuthName(name)) {
-    if (key.starts_with(kUserKeyPrefix)) return "run `troupe auth user remove " + name + "`, or add the user again";
     if (key.starts_with(kRoleKeyPrefix))
       return "run `troupe auth role remove " + name + "` once no user has it, or add the role again";
     if (key.starts_with(kTokenKeyPrefix)) return "run `troupe auth token revoke " + name + "`";

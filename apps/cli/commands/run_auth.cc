@@ -1,4 +1,5 @@
 // auth: manages users, roles and tokens.
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -73,6 +74,33 @@ void NoteSurprisingPrefixes(CommandCall call) {
   }
 }
 
+bool HasKeyPrefixes(const auth::v1::Permissions& permissions) {
+  return !permissions.read().empty() || !permissions.write().empty();
+}
+
+// In etcd, such a role would confine the user.
+void NoteUnlimitedKeyspace(CommandCall call, const auth::v1::User& user, const auth::v1::Role& role) {
+  const bool has_role = std::find(user.roles().begin(), user.roles().end(), role.name()) != user.roles().end();
+  if (!has_role || !user.has_keyspace() || !HasKeyPrefixes(role.permissions())) return;
+  call.print.Note(absl::StrCat("note: the prefixes of role ", Escaped(role.name()),
+                               " apply to native keys, and do not limit ", Escaped(user.name()), " in keyspace ",
+                               Escaped(user.keyspace().name()), "; use a keyspace for each prefix"));
+}
+
+// These two follow a change that has succeeded, so they ignore errors.
+void NoteUnlimitedKeyspaces(CommandCall call, const auth::v1::Role& role) {
+  const auto users = call.auth->ListUsers(call.invocation.settings.timeout);
+  if (!users.ok()) return;
+  for (const auth::v1::User& user : users->users()) NoteUnlimitedKeyspace(call, user, role);
+}
+
+void NoteUnlimitedKeyspaces(CommandCall call, const auth::v1::User& user) {
+  if (!user.has_keyspace() || user.roles().empty()) return;
+  const auto roles = call.auth->ListRoles(call.invocation.settings.timeout);
+  if (!roles.ok()) return;
+  for (const auth::v1::Role& role : roles->roles()) NoteUnlimitedKeyspace(call, user, role);
+}
+
 ExitCode AuthUpdateRole(CommandCall call) {
   auth::v1::UpdateRoleRequest request;
   request.set_name(AuthName(call.invocation));
@@ -94,6 +122,7 @@ ExitCode AuthUpdateRole(CommandCall call) {
     const auto role = call.auth->UpdateRole(request, call.invocation.settings.timeout);
     if (role.ok()) PrintChangedRole(call.print, *role);
     if (role.ok() && request.has_grant()) NoteSurprisingPrefixes(call);
+    if (role.ok() && !request.create() && HasKeyPrefixes(request.grant())) NoteUnlimitedKeyspaces(call, *role);
     return role.status();
   });
 }
@@ -132,6 +161,7 @@ ExitCode AuthUpdateUser(CommandCall call) {
   return ChangeAuth(call, "user", [&] {
     const auto user = call.auth->UpdateUser(request, call.invocation.settings.timeout);
     if (user.ok()) PrintChangedUser(call.print, *user);
+    if (user.ok() && !action.ends_with("revoke")) NoteUnlimitedKeyspaces(call, *user);
     return user.status();
   });
 }

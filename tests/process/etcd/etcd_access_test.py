@@ -1,5 +1,7 @@
 """etcd's API with TLS: who reaches which keyspace, and what is audited."""
 
+import subprocess
+
 import claims
 import etcd_api
 import grpc
@@ -60,6 +62,11 @@ class EtcdAccessTest(tls_cluster.TlsTest):
             reader.Compact,
             reader.LeaseGrant,
             reader.LeaseRevoke,
+            reader.Lock,
+            reader.Unlock,
+            reader.Campaign,
+            reader.Proclaim,
+            reader.Resign,
             lambda: next(reader.LeaseKeepAlive()),
         ):
             assert_error(self, *DENIED, call)
@@ -96,6 +103,44 @@ class EtcdAccessTest(tls_cluster.TlsTest):
         for stream in (watch, renewals):
             assert_error(self, "UNAUTHENTICATED", "invalid auth token", stream.__next__)
         assert_error(self, *DENIED, lambda: next(moved))
+
+    def test_a_deleted_user_leaves_the_queue_and_stops_observing(self):
+        admin = etcd_api.connect(self, self.n1, "admin")
+        bob = etcd_api.connect(self, self.n1, token=self.token_of_new_user("bob", "--keyspace=default"))
+        admin.Campaign(name=b"e")
+        waiter, observer = bob.Campaign(name=b"e", future=True), bob.Observe(name=b"e")
+        next(observer)
+        admin.await_count(2)
+        self.admin(self.n1, "auth", "user", "remove", "bob")
+        for call in (waiter.result, observer.__next__):
+            assert_error(self, "UNAUTHENTICATED", "invalid auth token", call)
+        admin.await_count(1)
+
+    def test_any_common_name_can_be_a_user(self):
+        for name in ("system:etcd-client", "Etcd Client", "*.db.test"):
+            issue = "openssl req -x509 -newkey rsa:2048 -noenc -CA ca.crt -CAkey ca.key -keyout x.key -out x.crt"
+            subprocess.run([*issue.split(), "-subj", "/CN=" + name], cwd=self.certs, check=True, capture_output=True)
+            client = etcd_api.connect(self, self.n1, "x")
+            assert_error(self, *DENIED, client.Put, key=b"a")
+            token = self.token_of_new_user(name, "--keyspace=default")
+            client.Put(key=b"a")
+            self.assertTrue(client.AuthStatus().enabled)
+            self.anonymous.Authenticate(name=name, password=token)
+            self.admin(self.n1, "auth", "user", "remove", name)
+
+    def test_a_grant_says_that_prefixes_do_not_limit_a_keyspace(self):
+        for command, noted in [
+            ("role add app --read=app/", False),
+            ("role add jobs --call=job:", False),
+            ("user add a --role=app --keyspace=default", True),
+            ("user add b --role=app", False),
+            ("user grant b --keyspace=default", True),
+            ("user add c --role=jobs --keyspace=default", False),
+            ("user grant c --role=app", True),
+            ("role grant jobs --write=jobs/", True),
+        ]:
+            done = self.run_cli("--endpoint=" + self.n1.address, *self.tls_flags("admin"), "auth", *command.split())
+            self.assertEqual("do not limit" in done.stderr, noted, command)
 
 
 class EtcdTransitionalTest(tls_cluster.TlsTest):

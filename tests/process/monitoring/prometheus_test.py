@@ -8,6 +8,7 @@ import urllib.parse
 import urllib.request
 
 import claims
+import etcd_api
 import node
 import tls_cluster
 
@@ -72,6 +73,24 @@ class PrometheusTest(tls_cluster.TlsTest):
                   for subject, alert in alerts.items()]
         self.assert_firing(series, "subject", firing, after="13h")
 
+    def test_etcds_api_alerts_on_errors_latency_and_quotas_but_not_on_waiting(self):
+        values = {
+            'etcd_requests_total{job="failing",method="Range",code="OK"}': "0+100000x30",
+            'etcd_requests_total{job="failing",method="Put",code="RESOURCE_EXHAUSTED"}': "0+37x30",
+            'etcd_requests_total{job="well",method="Lock",code="DEADLINE_EXCEEDED"}': "0+9x30",
+            'etcd_requests_total{job="well",method="Leader",code="UNKNOWN"}': "0+9x30",
+            'etcd_request_seconds_bucket{job="slow",method="Txn",le="0.5"}': "0+0x30",
+            'etcd_request_seconds_bucket{job="slow",method="Txn",le="+Inf"}': "0+9x30",
+        }
+        for job, size in {"well": 79, "near": 81, "full": 100}.items():
+            values[f'keyspace_bytes{{job="{job}"}}'] = f"{size}+0x30"
+            values[f'keyspace_quota_bytes{{job="{job}"}}'] = "100+0x30"
+        firing = [{"labels": f'{{alertname="Troupe{alert}",job="{job}"}}', "value": 1} for alert, job in (
+            ("EtcdCallsFail", "failing"), ("EtcdWritesSlow", "slow"), ("KeyspaceNearQuota", "near"),
+            ("KeyspaceNearQuota", "full"), ("KeyspaceFull", "full"))]
+        series = [{"series": "troupe_" + name, "values": each} for name, each in values.items()]
+        self.assert_firing(series, "job", firing)
+
     def assert_firing(self, series, label, firing, after="20m"):
         check = {"expr": f'count by (alertname, {label}) (ALERTS{{alertstate="firing"}})', "eval_time": after,
                  "exp_samples": firing}
@@ -84,7 +103,8 @@ class PrometheusTest(tls_cluster.TlsTest):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_it_takes_our_metrics_and_an_alert_fires_when_a_node_is_killed(self):
-        nodes = self.start_tls_cluster("--metrics-listen=127.0.0.1:0")
+        nodes = self.start_tls_cluster("--metrics-listen=127.0.0.1:0", etcd_api.LISTEN)
+        etcd_api.connect(self, nodes[0], "admin").Put(key=b"a")
         targets = [re.search(r"^ +metrics +http://(\S+)/metrics$", each.output(), re.MULTILINE).group(1) for each in nodes]
         with urllib.request.urlopen("http://%s/metrics" % targets[0], timeout=node.DEADLINE) as page:
             self.check("metrics", input=page.read().decode())
@@ -117,13 +137,13 @@ class PrometheusTest(tls_cluster.TlsTest):
         node.wait_until("the shards lack a replica", lambda: "TroupeUnderReplicated" in firing())
         # Each curve of the dashboard is one that Prometheus can draw.
         with open(os.path.join(OPS, "grafana.json")) as file:
-            queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]
+            queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel.get("targets", [])]
         self.assertGreater(len(queries), 20)
         for query in queries:
             self.assertIsNotNone(ask("query", query=query.replace("$__rate_interval", "1m")), query)
             # Dead letters are told apart by their reasons, and there may be none yet.
             for name in set(re.findall(r"(?:troupe|process)_\w+", query)) - {"troupe_actor_dead_letters_total"}:
-                self.assertTrue(ask("query", query="count(%s)" % name)["result"], "%s in the dashboard is not there" % name)
+                node.wait_until(f"{name} of the dashboard is there", lambda name=name: value(f"count({name})"))
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-// Fuzz targets for the code that reads bytes from clients and peers.
+// Fuzz targets for the code that reads bytes from clients, peers and imported files.
 //
 // Read next: cluster_run.h, which supplies the seeds of the peer protocols, and fuzz_main.cc, which runs libFuzzer.
 #ifndef TROUPE_TESTS_FUZZ_TARGETS_H_
@@ -23,13 +23,15 @@ struct Target {
 
 // The gRPC server, on the bytes of one connection.
 Target RpcTarget();
+// The reader of etcd's database files.
+Target EtcdSnapshotTarget();
 // Decoders and pure state machines on their own: thousands of inputs a second.
 std::vector<Target> DecoderTargets();
 // Simulated nodes that get one fuzzed frame: slower, but the frame reaches all the code behind the decoder.
 std::vector<Target> ClusterTargets();
 
 inline std::vector<Target> AllTargets() {
-  std::vector<Target> targets = {RpcTarget()};
+  std::vector<Target> targets = {EtcdSnapshotTarget(), RpcTarget()};
   for (const std::vector<Target>& more : {DecoderTargets(), ClusterTargets()}) {
     targets.insert(targets.end(), more.begin(), more.end());
   }

@@ -16,7 +16,8 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxShownEtcdBytes = 60;
-constexpr char kEtcdCommand[] = "; --format=etcd reads the output of: etcdctl get --prefix PREFIX -w json";
+constexpr char kEtcdCommand[] =
+    "; --format=etcd reads a snapshot, or the output of: etcdctl get --prefix PREFIX -w json";
 
 // etcdctl prints 64-bit integers as numbers, and etcd's HTTP gateway as strings.
 bool IsNonZero(const JsonField& field) { return field.text.find_first_not_of('0') != std::string::npos; }

@@ -29,6 +29,7 @@ struct ImportRecord {
   int64_t create_revision = 0;
   int64_t mod_revision = 0;
   int64_t version = 0;
+  int64_t lease = 0;  // only from a snapshot, which also has the lease's TTL
 };
 
 // Errors: INVALID_ARGUMENT for a malformed line, OUT_OF_RANGE for a key, value or TTL that the server would refuse.

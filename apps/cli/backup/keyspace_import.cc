@@ -3,14 +3,31 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/run_keyspace.h"
 #include "clients/cpp/internal/calls/keyspace_calls.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
 
 namespace troupe {
 
+absl::Status KeyspaceImport::WriteLeases(const etcd::LeaseTtls& leases) {
+  if (leases.empty()) return absl::OkStatus();
+  // A node of release 0.5 would ignore them, and keep their keys forever.
+  const auto cluster = patience_.Repeat([&](absl::Duration left) { return call_.api.GetStatus(left); });
+  if (!cluster.ok()) return cluster.status();
+  absl::Status status = RequireVersion(cluster->cluster_version, kMigrationVersion, "importing leases");
+  for (auto next = leases.begin(); status.ok() && next != leases.end();) {
+    keyspace::v1::LoadKeyspaceRequest request;
+    for (; next != leases.end() && std::cmp_less(request.leases_size(), kMaxBatchKeys); ++next) {
+      keyspace::v1::LoadKeyspaceRequest::Lease& lease = *request.add_leases();
+      lease.set_id(static_cast<int64_t>(next->first));
+      lease.set_ttl_seconds(next->second);
+    }
+    status = Load(std::move(request));
+  }
+  return status;
+}
+
 absl::Status KeyspaceImport::Write(const std::vector<ImportRecord>& keys) {
-  if (absl::Status made = CreateOnce(); !made.ok()) return made;
   keyspace::v1::LoadKeyspaceRequest request;
-  request.set_name(name_);
-  request.set_creation_id(creation_id_);
   for (const ImportRecord& record : keys) {
     keyspace::v1::LoadKeyspaceRequest::Key& key = *request.add_keys();
     key.set_key(record.key);
@@ -18,7 +35,15 @@ absl::Status KeyspaceImport::Write(const std::vector<ImportRecord>& keys) {
     key.set_create_revision(record.create_revision);
     key.set_mod_revision(record.mod_revision);
     key.set_version(record.version);
+    key.set_lease(record.lease);
   }
+  return Load(std::move(request));
+}
+
+absl::Status KeyspaceImport::Load(keyspace::v1::LoadKeyspaceRequest request) {
+  if (absl::Status made = CreateOnce(); !made.ok()) return made;
+  request.set_name(name_);
+  request.set_creation_id(creation_id_);
   return patience_.Repeat([&](absl::Duration left) { return call_.keyspaces->Load(request, left); }).status();
 }
 

@@ -13,6 +13,8 @@
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
+#include "kvstore/etcd/snapshot/snapshot_format.h"
+#include "troupe/keyspace/v1/keyspace.pb.h"
 
 namespace troupe {
 
@@ -22,6 +24,8 @@ class KeyspaceImport {
   KeyspaceImport(CommandCall call, std::string name, ProgressLine& progress)
       : call_(call), name_(std::move(name)), patience_(call, progress) {}
 
+  // Call it first, if at all. The TTLs start with Open.
+  absl::Status WriteLeases(const etcd::LeaseTtls& leases);
   // The keys must fit one LoadKeyspaceRequest.
   absl::Status Write(const std::vector<ImportRecord>& keys);
   absl::Status Open(int64_t etcd_revision);
@@ -29,6 +33,7 @@ class KeyspaceImport {
   bool created() const { return creation_id_ != 0; }
 
  private:
+  absl::Status Load(keyspace::v1::LoadKeyspaceRequest request);
   absl::Status CreateOnce();
   absl::Status RemoveUnfinished();
 

@@ -1,4 +1,4 @@
-// import: writes the keys from an export, or from the output of etcdctl or consul.
+// import: writes the keys from an export, a snapshot of etcd, or the output of etcdctl or consul.
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
@@ -11,6 +11,7 @@
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/backup/consul_json.h"
 #include "apps/cli/backup/etcd_json.h"
+#include "apps/cli/backup/etcd_snapshot_source.h"
 #include "apps/cli/backup/import_record.h"
 #include "apps/cli/backup/keyspace_import.h"
 #include "apps/cli/commands/command_call.h"
@@ -30,14 +31,16 @@ constexpr size_t kBatchLines = kMaxBatchKeys;
 constexpr size_t kBatchBytes = 1000 << 10;
 constexpr size_t kMaxUnknownFieldWarnings = 20;
 
-ExitCode PrintImportSummary(Printer& print, uint64_t written, uint64_t leased_keys) {
+ExitCode PrintImportSummary(Printer& print, uint64_t written, uint64_t leased_keys, uint64_t leases = 0) {
   if (print.format() == Format::kJson) {
     JsonObject json;
     json.Number("written", written);
+    if (leases != 0) json.Number("leases", leases);
     if (leased_keys != 0) json.Number("skipped_leased_keys", leased_keys);
     print.Line(json.ToString());
   } else {
-    print.Ok(absl::StrCat(Counted(written, "key", "keys"), " written", SkippedLeasedKeys(leased_keys)));
+    const std::string and_leases = leases == 0 ? "" : " and " + Counted(leases, "lease", "leases");
+    print.Ok(absl::StrCat(Counted(written, "key", "keys"), and_leases, " written", SkippedLeasedKeys(leased_keys)));
   }
   return ExitCode::kDone;
 }
@@ -66,6 +69,9 @@ class Importer {
         const std::string start = line == 1 ? line_ + std::string(lines_.buffered()) : "";
         if (LooksLikeConsulJson(start)) {
           return call_.print.Error("the input is an export of Consul; add --format=consul", ExitCode::kUsage);
+        }
+        if (etcd::bolt::HasMagicNumber(start)) {
+          return call_.print.Error("the input is a snapshot of etcd; add --format=etcd", ExitCode::kUsage);
         }
         if (LooksLikeEtcdJson(start)) {
           return call_.print.Error("the input is the output of etcdctl; add --format=etcd", ExitCode::kUsage);
@@ -165,7 +171,8 @@ class ForeignImporter {
   }
 
   ExitCode FromEtcd(std::istream& in) {
-    const auto revision = ReadEtcdJson(in, [this](ImportRecord record) { return Take(std::move(record)); });
+    const auto take = [this](ImportRecord record) { return Take(std::move(record)); };
+    const absl::StatusOr<int64_t> revision = LooksLikeEtcdSnapshot(in) ? ReadSnapshot(in) : ReadEtcdJson(in, take);
     absl::Status status = revision.ok() ? WriteBatch() : revision.status();
     if (!status.ok()) return Finish(status);
     if (keyspace_.has_value()) return Finish(Written(keyspace_->Open(*revision)));
@@ -177,6 +184,21 @@ class ForeignImporter {
   }
 
  private:
+  // Returns its revision.
+  absl::StatusOr<int64_t> ReadSnapshot(std::istream& in) {
+    values_plausible_ = true;
+    EtcdSnapshotSource snapshot(call_);
+    absl::Status status = snapshot.Open(in);
+    if (status.ok()) status = Written(snapshot.CheckAccessControl());
+    if (status.ok() && keyspace_.has_value()) {
+      leases_ = snapshot.summary().leases.size();
+      status = Written(keyspace_->WriteLeases(snapshot.summary().leases));
+    }
+    if (status.ok()) status = snapshot.ReadKeys([this](ImportRecord record) { return Take(std::move(record)); });
+    if (!status.ok()) return status;
+    return snapshot.summary().revision;
+  }
+
   ExitCode Finish(const absl::Status& status) {
     if (call_.print.interrupted()) return call_.print.Interrupted();
     const std::string written = Counted(progress_.keys(), "key", "keys") + " written";
@@ -191,7 +213,7 @@ class ForeignImporter {
       }
       return call_.print.Error(std::string(status.message()), ExitCodeOfInput(status));
     }
-    if (oversize_keys_ == 0) return PrintImportSummary(call_.print, progress_.keys(), leased_keys_);
+    if (oversize_keys_ == 0) return PrintImportSummary(call_.print, progress_.keys(), leased_keys_, leases_);
     return call_.print.Error(absl::StrCat(Counted(oversize_keys_, "key is", "keys are"), " beyond a limit; ", written,
                                           SkippedLeasedKeys(leased_keys_)),
                              ExitCode::kRefused);
@@ -208,7 +230,8 @@ class ForeignImporter {
   absl::Status Take(ImportRecord record) {
     if (call_.print.interrupted()) return absl::CancelledError("interrupted");
     values_plausible_ |= !record.value.empty();
-    if (record.leased) {
+    const bool keeps_lease = keyspace_.has_value() && record.lease != 0;
+    if (record.leased && !keeps_lease) {
       ++leased_keys_;
       call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxKeyBytes), ": it has a lease"));
     } else if (const absl::Status valid = CheckLimits(record); !valid.ok()) {
@@ -278,6 +301,7 @@ class ForeignImporter {
   size_t batch_bytes_ = 0;
   std::optional<std::string> failed_key_;  // none unless a write has failed
   uint64_t leased_keys_ = 0;
+  uint64_t leases_ = 0;
   uint64_t oversize_keys_ = 0;
 };
 
@@ -292,7 +316,9 @@ static ExitCode RunImport(CommandCall call) {
   if (format != "jsonl" && call.invocation.Has("--from-line")) {
     return UsageError(call, "--from-line is only for --format=jsonl");
   }
-  if (!etcd && call.invocation.Has("--allow-empty")) return UsageError(call, "--allow-empty needs --format=etcd");
+  for (const char* flag : {"--allow-empty", "--allow-unprotected"}) {
+    if (!etcd && call.invocation.Has(flag)) return UsageError(call, absl::StrCat(flag, " needs --format=etcd"));
+  }
   for (const std::string& keyspace : call.invocation.ValuesOf("--keyspace")) {
     if (!etcd || keyspace.empty()) return UsageError(call, "--keyspace needs a name and --format=etcd");
   }
@@ -324,22 +350,26 @@ Command DefineImport() {
       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
                 {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
                 {"--keyspace", "NAME", "etcd: create this keyspace for etcd's clients, and keep the keys' revisions"},
-                {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
+                {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"},
+                {"--allow-unprotected", "",
+                 "etcd: accept a snapshot with authentication, although this cluster has none"}},
       .summary = "write the keys from an export, from etcd or from Consul",
       .details =
           "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
           "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
           "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
           "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
-          "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
+          "--format=etcd reads the file of etcdctl snapshot save, without its users and roles,\n"
+          "or the output of: etcdctl get --prefix PREFIX -w json\n"
           "--format=consul reads the output of: consul kv export PREFIX\n"
           "Both name and skip the keys beyond a limit, which gives exit code 5. etcd's leased keys are\n"
-          "skipped too. Consul's export has no sessions, so their keys become permanent.\n"
+          "skipped too, unless they go from a snapshot into a keyspace, which keeps the leases.\n"
+          "Consul's export has no sessions, so their keys become permanent.\n"
           "Without --keyspace, they become native keys, which etcd's clients do not see. With it, the\n"
           "keyspace must not exist yet, and opens when the import is complete.",
       .examples =
           "import keys.jsonl\nimport --format=etcd etcd.json\n"
-          "import --format=etcd --keyspace=default etcd.json\nimport --format=consul consul.json"};
+          "import --format=etcd --keyspace=default etcd.db\nimport --format=consul consul.json"};
 }
 
 }  // namespace troupe

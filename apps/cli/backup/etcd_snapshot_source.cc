@@ -1,0 +1,114 @@
+#include "apps/cli/backup/etcd_snapshot_source.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "clients/cpp/auth_api.h"
+#include "kvstore/keyspace/limits.h"
+#include "support/encoding.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+bool NamesRegularFile(const std::string& argument) {
+  struct stat info = {};
+  return argument != "-" && stat(argument.c_str(), &info) == 0 && S_ISREG(info.st_mode);
+}
+
+void NoteLeftOut(Printer& print, const etcd::SnapshotSummary::Names& names, const char* one, const char* many) {
+  if (names.count == 0) return;
+  const auto quote = [](std::string* out, const std::string& name) { *out += Quoted(name, kMaxShownValueBytes); };
+  print.Note(absl::StrCat("note: leaving out ", Counted(names.count, one, many), " of etcd: ",
+                          absl::StrJoin(names.first, ", ", quote), names.count > names.first.size() ? ", ..." : ""));
+}
+
+}  // namespace
+
+absl::Status EtcdSnapshotSource::Open(std::istream& in) {
+  opening_.emplace(call_.print.console(), "checking the snapshot: read");
+  opening_->Count("MiB", "MiB");
+  const std::string& name = call_.invocation.arguments[0].text;
+  file_ = NamesRegularFile(name) ? LocalFile::Open(name, O_RDONLY) : CopyToTmpdir(in);
+  if (!file_.ok()) return file_.status();
+  // JSON in UTF-16 may begin with a zero too.
+  const std::string start = Read(0, std::min<uint64_t>(file_->size(), 4)).value_or("");
+  if (absl::Status encoding = CheckEncoding(start); !encoding.ok()) return encoding;
+
+  reader_ = etcd::SnapshotReader::Open({file_->size(), std::bind_front(&EtcdSnapshotSource::Read, this)});
+  opening_.reset();
+  if (absl::IsDataLoss(reader_.status())) {
+    return absl::DataLossError(absl::StrCat(
+        reader_.status().message(), "; nothing was imported; copy it again, or repeat `etcdctl snapshot save`"));
+  }
+  if (reader_.ok() && !summary().has_checksum) {
+    call_.print.Note(
+        "warning: the file has no checksum, so damage may go unnoticed, and a member's own file may lack the last "
+        "writes; prefer that of `etcdctl snapshot save`");
+  }
+  return reader_.status();
+}
+
+absl::Status EtcdSnapshotSource::CheckAccessControl() const {
+  NoteLeftOut(call_.print, summary().users, "user", "users");
+  NoteLeftOut(call_.print, summary().roles, "role", "roles");
+  if (!summary().auth_enabled || call_.invocation.Has("--allow-unprotected")) return absl::OkStatus();
+  const auto identity = call_.auth->WhoAmI(call_.invocation.settings.timeout);
+  if (!identity.ok() || identity->tls_mode() == "required") return identity.status();
+  return absl::FailedPreconditionError(
+      "etcd required authentication, but this cluster does not, so anybody could read and write these keys; nothing "
+      "was imported; make the nodes require TLS, or add --allow-unprotected");
+}
+
+absl::Status EtcdSnapshotSource::ReadKeys(const std::function<absl::Status(ImportRecord)>& take) const {
+  return reader_->VisitKeys([&](etcdserverpb::KeyValue& item) {
+    ImportRecord record;
+    record.key = std::move(*item.mutable_key());
+    record.value = std::move(*item.mutable_value());
+    record.create_revision = item.create_revision();
+    record.mod_revision = item.mod_revision();
+    record.version = item.version();
+    record.leased = summary().leases.contains(static_cast<uint64_t>(item.lease()));
+    if (record.leased) {
+      record.lease = item.lease();
+    } else if (item.lease() != 0) {
+      call_.print.Note(absl::StrCat("warning: the snapshot lacks the lease of ", Quoted(record.key, kMaxKeyBytes),
+                                    ", so it never expires, as in etcd"));
+    }
+    return take(std::move(record));
+  });
+}
+
+absl::StatusOr<LocalFile> EtcdSnapshotSource::CopyToTmpdir(std::istream& in) {
+  absl::StatusOr<LocalFile> copy = LocalFile::CreateInTmpdir();
+  for (std::string piece(1 << 20, '\0'); copy.ok() && in.good();) {
+    piece.resize(static_cast<size_t>(in.read(piece.data(), std::ssize(piece)).gcount()));
+    if (absl::Status counted = CountBytes(piece.size()); !counted.ok()) return counted;
+    if (absl::Status written = copy->Append(piece); !written.ok()) return written;
+  }
+  return copy;
+}
+
+absl::StatusOr<std::string> EtcdSnapshotSource::Read(uint64_t offset, size_t bytes) {
+  std::string result;
+  result.reserve(bytes);
+  absl::Status read = file_->Read({offset, bytes}, [&](std::string_view piece) {
+    result += piece;
+    return CountBytes(piece.size());
+  });
+  if (!read.ok()) return read;
+  return result;
+}
+
+absl::Status EtcdSnapshotSource::CountBytes(size_t bytes) {
+  bytes_read_ += bytes;
+  if (opening_.has_value()) opening_->Add((bytes_read_ >> 20) - opening_->keys());
+  return call_.print.interrupted() ? absl::CancelledError("interrupted") : absl::OkStatus();
+}
+
+}  // namespace troupe

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds Go programs under the directory $1, and prints the absolute path of their directory. Needs Go's module proxy
 # only when a file here has changed. Exits with 3, and prints why, if Go is too old.
-#   install.sh DIR tools     etcd, etcdctl, and this directory's driver
+#   install.sh DIR tools     etcd, etcdctl, etcdutl, and this directory's driver
 #   install.sh DIR storage   the storage tests of k8s.io/apiserver, each as PACKAGE/test beside its test data
 set -euo pipefail
 
@@ -16,6 +16,7 @@ flock 9
 build_tools() {
   go build -buildvcs=false -o "$built/driver" .
   go build -buildvcs=false -o "$built/etcdctl" go.etcd.io/etcd/etcdctl/v3
+  go build -buildvcs=false -o "$built/etcdutl" go.etcd.io/etcd/etcdutl/v3
   go build -C "$peer" -buildvcs=false -o "$built/etcd" .
 }
 

@@ -10,22 +10,23 @@ import etcd_api
 import node
 import routed_network
 import tls_cluster
-from etcd_programs import ProgramsTest, describe, leader_of
+from etcd_programs import ProgramsTest, describe, leader_of, tool
 
 STARTS_WITHIN = 180
 
 
 class ApiServer:
-    """A kube-apiserver that presents the certificate of `user` to the nodes."""
+    """A kube-apiserver that presents the certificate of `user` to the nodes, or uses the real etcd at `etcd`."""
 
-    def __init__(self, test, user, *flags):
+    def __init__(self, test, user, *flags, etcd=None):
         self._test = test
         tools, cert, address = os.environ["KUBERNETES_TOOLS"], test.cert_file, node.lasting_address()
-        self._command = [
-            f"{tools}/kube-apiserver", *flags,
+        storage = ["--etcd-servers=http://" + etcd] if etcd else [
             "--etcd-servers=" + ",".join("https://" + each.etcd_address for each in test.nodes),
             "--etcd-cafile=" + cert("ca.crt"), "--etcd-certfile=" + cert(user + ".crt"),
-            "--etcd-keyfile=" + cert(user + ".key"), "--bind-address=127.0.0.1",
+            "--etcd-keyfile=" + cert(user + ".key")]
+        self._command = [
+            f"{tools}/kube-apiserver", *flags, *storage, "--bind-address=127.0.0.1",
             "--secure-port=" + address.partition(":")[2], "--advertise-address=10.77.0.1",
             "--service-cluster-ip-range=10.96.0.0/24", "--client-ca-file=" + cert("ca.crt"),
             "--tls-cert-file=" + cert("n1.crt"), "--tls-private-key-file=" + cert("n1.key"),
@@ -41,6 +42,10 @@ class ApiServer:
         self.process = self._test.spawn(*self._command)
         self.retry("get", "--raw=/readyz")
         self.retry("get", "namespace/default")
+
+    def kill(self):
+        self.process.kill()
+        self.process.wait()
 
     def kubectl(self, *arguments, **options):
         return self._test.run_program(*self.kubectl_command, *arguments, **options)
@@ -63,6 +68,11 @@ class ApiServer:
     def config_maps(self):
         listed = json.loads(self.kubectl("get", "configmaps", "--chunk-size=25", "--output=json"))["items"]
         return {each["metadata"]["name"]: each["data"]["value"] for each in listed}
+
+    def objects(self):
+        """Whole objects with their UIDs and resource versions, of kinds that a starting server leaves unchanged."""
+        kinds = "namespaces,configmaps,secrets,events,deployments,priorityclasses"
+        return json.loads(self.kubectl("get", kinds, "--output=json"))["items"]
 
 
 class KubernetesTest(ProgramsTest, tls_cluster.TlsTest):
@@ -104,10 +114,39 @@ class KubernetesTest(ProgramsTest, tls_cluster.TlsTest):
                       server.kubectl("replace", "--validate=false", "--filename=-", stdin=outdated, code=1))
         server.kubectl("delete", "configmap", names.pop())
         # A new API server has only what the nodes have stored.
-        server.process.kill()
-        server.process.wait()
+        server.kill()
         server.start()
         self.assertEqual(server.config_maps(), dict.fromkeys(names, "1") | {names[0]: "2"})
+
+    def test_objects_move_from_etcd_and_back(self):
+        n1, file, cert = self.nodes[0], self.directory + "/snapshot.db", self.cert_file
+        old = self.start_etcd()
+        server = ApiServer(self, "admin", etcd=old)
+        server.apply(f"map-{i}" for i in range(60))
+        server.kubectl("delete", "configmap", "map-0")
+        server.kubectl("create", "secret", "generic", "password", "--from-literal=a=b")
+        server.kubectl("create", "deployment", "web", "--image=web")
+        # An event has a lease.
+        event = {"apiVersion": "v1", "kind": "Event", "metadata": {"name": "moving"}, "involvedObject": {}}
+        server.kubectl("create", "--validate=false", "--filename=-", stdin=json.dumps(event))
+        expected = server.objects()
+        server.kill()
+        self.run_program(tool("etcdctl"), "--endpoints=" + old, "snapshot", "save", file)
+        self.admin(n1, "import", "--format=etcd", "--keyspace=default", file)
+
+        server = ApiServer(self, "admin")
+        self.assertEqual(server.objects(), expected)
+        server.apply(["map-1", "new"], "2")
+        server.kubectl("delete", "configmap", "map-2")
+        expected = server.objects()
+        server.kill()
+        self.run_program(tool("etcdctl"), "--endpoints=https://" + n1.etcd_address, "--cacert=" + cert("ca.crt"),
+                         "--cert=" + cert("admin.crt"), "--key=" + cert("admin.key"), "snapshot", "save", file)
+
+        server = ApiServer(self, "admin", etcd=self.start_etcd(file))
+        self.assertEqual(server.objects(), expected)
+        server.apply(["new"], "3")
+        self.assertEqual(server.config_maps()["new"], "3")
 
     def test_two_api_servers_have_their_own_objects_and_compaction(self):
         n1 = self.nodes[0]

@@ -75,7 +75,8 @@ class ProgramsTest(node.NodeTest):
         if restore:
             self.run_program(find("etcdutl"), "snapshot", "restore", *restore, *member)
         self.spawn(find("etcd"), *member, "--unsafe-no-fsync", "--log-level=error", "--listen-peer-urls=" + peer,
-                   "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address)
+                   "--listen-client-urls=http://" + address, "--advertise-client-urls=http://" + address,
+                   "--max-txn-ops=4096")
         return address
 
     def start_troupe(self):

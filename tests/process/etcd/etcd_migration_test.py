@@ -1,0 +1,188 @@
+"""Moves data from etcd 3.4 (Debian's) and 3.7 to Troupe, and back. Start it with: ./run gate --only=etcd"""
+
+import contextlib
+import json
+import pathlib
+import re
+import shutil
+import time
+
+import claims
+import etcd_api
+import grpc
+import node
+import pexpect
+import tls_cluster
+from cli_jobs import REFUSED
+from etcd_programs import tool
+from etcd_snapshots import IMPORT, SnapshotsTest, contents, fill, put_many, revision
+from terminal import Terminal
+
+MIB = 1 << 20
+
+
+class MigrationTest(SnapshotsTest, tls_cluster.TlsTest):
+    find = staticmethod(tool)
+
+    def etcd(self, *restore):
+        """The address and a client of a new etcd."""
+        address = self.start_etcd(*restore, find=self.find)
+        channel = self.enterContext(grpc.insecure_channel(address, [("grpc.max_receive_message_length", -1)]))
+        grpc.channel_ready_future(channel).result(4 * node.DEADLINE)
+        return address, etcd_api.Client(channel)
+
+    def etcdctl(self, address, *words):
+        return self.run_program(self.find("etcdctl"), "--endpoints=" + address, "--command-timeout=120s", *words)
+
+    def save(self, address, *flags):
+        self.etcdctl(address, "snapshot", "save", self.file, *flags)
+
+
+class CasesOfEachVersion:
+    def move_in(self, address):
+        self.save(address)
+        n1, troupe = self.start_single("n1")
+        self.troupe(n1, *IMPORT, self.file)
+        return n1, troupe
+
+    def move_back(self, source):
+        self.save(source.etcd_address)
+        # This also runs bbolt's own check of the pages.
+        status = json.loads(self.run_program(self.find("etcdutl"), "snapshot", "status", "-w", "json", self.file))
+        _, back = self.etcd(self.file)
+        self.assertEqual([status["revision"], revision(back)], [revision(etcd_api.connect(self, source))] * 2)
+        return back
+
+    def test_keys_revisions_and_leases_move_in_and_back(self):
+        address, old = self.etcd()
+        fill(old)
+        n1, troupe = self.move_in(address)
+        for client in (troupe, self.move_back(n1)):
+            self.assert_contents(client, contents(old))
+            renewals = client.LeaseKeepAlive()
+            renewals.send(ID=7)
+            self.assertEqual(next(renewals).TTL, 600)
+            client.LeaseRevoke(ID=7)
+            self.assertEqual(old.items().keys() - client.items().keys(), {b"lock/7"})
+
+    def test_an_empty_store_moves_with_its_revision(self):
+        address, old = self.etcd()
+        old.Put(key=b"a")
+        old.Compact(revision=old.DeleteRange(key=b"a").header.revision, physical=True)
+        _, troupe = self.move_in(address)
+        self.assertEqual((troupe.items(), revision(troupe)), ({}, 3 + 2**32))
+        self.assertEqual(self.move_back(self.start_single("unused")[0]).items(), {})
+
+    def test_watches_resume_in_etcd_or_learn_of_the_compaction(self):
+        n1, troupe = self.start_single("n1")
+        fill(troupe)
+        back, last = self.move_back(n1), revision(troupe)
+        self.assert_contents(back, contents(troupe))
+        self.assertEqual(next(back.watch(key=b"last", start_revision=last - 1)).compact_revision, last)
+        watch = back.watch(**etcd_api.ALL_KEYS, start_revision=last)
+        self.assertEqual(
+            [(each.type, each.kv.key) for each in next(watch).events], [(etcd_api.pb.Event.DELETE, b"last")]
+        )
+        back.Put(key=b"many/0000000")
+        changed = next(watch).events[0].kv
+        self.assertEqual((changed.create_revision, changed.mod_revision, changed.version), (2, last + 1, 3))
+
+    def test_etcd_can_rewrite_a_tree_of_several_levels(self):
+        n1, troupe = self.start_single("n1")
+        # One leaf each, and one more than two full branches take.
+        put_many(troupe, range(241), b"v" * 9000)
+        back = self.move_back(n1)
+        for remaining in (240, 100, 0):
+            back.DeleteRange(key=b"many/%07d" % remaining, range_end=b"\0")
+            back.Compact(revision=revision(back), physical=True)
+            self.assertEqual(len(back.items()), remaining)
+        back.Defragment()
+
+    def test_the_file_of_a_stopped_member_is_imported_with_a_warning(self):
+        address, old = self.etcd()
+        fill(old)
+        expected = contents(old)
+        old.channel.close()
+        self.programs[-1].terminate()
+        self.programs[-1].wait(node.DEADLINE)
+        n1, troupe = self.start_single("n1")
+        self.assertIn("no checksum", self.troupe(n1, *IMPORT, f"{self.directory}/etcd-{address}/member/snap/db"))
+        self.assert_contents(troupe, expected)
+
+    def test_protected_keys_need_access_control_or_a_flag(self):
+        address, old = self.etcd()
+        old.Put(key=b"secret", value=b"1")
+        for command in (
+            "user add root:pw",
+            "user add app:pw",
+            "role add root",
+            "user grant-role root root",
+            "auth enable",
+        ):
+            self.etcdctl(address, *command.split())
+        self.save(address, "--user=root:pw")
+        plain, client = self.start_single("plain")
+        for command in (IMPORT, IMPORT[:-1]):
+            self.assertIn("--allow-unprotected", self.troupe(plain, *command, self.file, code=REFUSED))
+        self.assertEqual((client.items(), self.troupe(plain, "count")), ({}, "0\n"))
+        for output in (
+            self.troupe(plain, *IMPORT, "--allow-unprotected", self.file),
+            self.troupe(self.start_tls_node("--shards=1"), *self.tls_flags("admin"), *IMPORT, self.file),
+        ):
+            self.assertRegex(output, '2 users of etcd: "app", "root"\n.*1 role of etcd: "root"\nOK  1 key written')
+
+        self.etcdctl(address, "--user=root:pw", "auth", "disable")
+        self.save(address)
+        self.assertIn("2 users", self.troupe(plain, "import", "--format=etcd", "--keyspace=open", self.file))
+
+
+class OldEtcdTest(CasesOfEachVersion, MigrationTest):
+    @staticmethod
+    def find(name):
+        """Before 3.5, etcdctl had the commands of etcdutl."""
+        return shutil.which(name) or shutil.which("etcdctl")
+
+
+class NewEtcdTest(CasesOfEachVersion, MigrationTest):
+    def test_a_bumped_revision_moves_both_ways(self):
+        source, client = self.start_single("source")
+        fill(client)
+        self.save(source.etcd_address)
+        address, _ = self.etcd(self.file, "--bump-revision=1000", "--mark-compacted")
+        _, troupe = self.move_in(address)
+        self.assert_contents(troupe, contents(client))
+        self.assertEqual(revision(troupe), revision(client) + 1000 + 2**32)
+
+
+class ScaleTest(MigrationTest):
+    def import_with_progress(self, to):
+        """Returns the CLI's peak memory, as of its last report."""
+        arguments = ["--endpoint=" + to.address, *IMPORT, str(self.file)]
+        cli = self.enterContext(Terminal(node.CLI, arguments, env=node.clean_environment(TERM="xterm"), timeout=120))
+        peaks = []
+        while cli.expect([r"imported [\d,]+ keys", pexpect.EOF]) == 0:
+            with contextlib.suppress(OSError):
+                peaks += re.findall(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{cli.pid}/status").read_text())
+        self.assertEqual(cli.wait(), 0, cli.before)
+        return int(peaks[-1]) << 10
+
+    def test_a_million_keys_move_in_bounded_memory(self):
+        address, old = self.etcd()
+        for numbers in (range(100_000), range(100_000, 1_000_000)):
+            put_many(old, numbers, b"v" * 32, at_once=128)
+            self.save(address)
+            target, _ = self.start_single(f"n{numbers.stop}", "--memory=256MiB")
+            began = time.monotonic()
+            cli_bytes = self.import_with_progress(target)
+            imported = time.monotonic()
+            self.save(target.etcd_address)
+            print(f"{numbers.stop} keys: import {imported - began:.1f} s, save {time.monotonic() - imported:.1f} s")
+            print(f"peak memory: CLI {cli_bytes // MIB} MiB, node {target.peak_memory() // MIB} MiB")
+            self.assertLess(cli_bytes, 128 * MIB)
+            self.assertLess(target.peak_memory(), 256 * MIB)
+        _, back = self.etcd(self.file)
+        self.assertEqual(back.Range(**etcd_api.ALL_KEYS, count_only=True).count, 1_000_000)
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -123,10 +123,7 @@ void RangeAssembly::Finish() {
     counts_.Put(list(), {result_.kvs().rbegin()->key() + '\0', result_.count() - limit_});
   }
   if (!request_.keys_only()) return;
-  // Unless it sorts by value, etcd answers from its index, which has no leases.
-  for (etcdserverpb::KeyValue& item : *result_.mutable_kvs()) {
-    query_.keys_only() ? item.clear_lease() : item.clear_value();
-  }
+  for (etcdserverpb::KeyValue& item : *result_.mutable_kvs()) item.clear_value();
 }
 
 }  // namespace troupe::etcd

@@ -68,6 +68,8 @@ func (p *pair) call(request proto.Message) {
 			p.mismatch(request, fmt.Sprint(wantErr), fmt.Sprint(gotErr))
 		}
 	} else {
+		dropLeasesOfKeysOnly(request, want)
+		dropLeasesOfKeysOnly(request, got)
 		p.compare(request, want, got)
 	}
 	p.revision = max(p.revision, want.GetHeader().GetRevision())
@@ -104,6 +106,27 @@ func (p *pair) finish() {
 	}
 	if p.mismatches > 0 {
 		log.Fatalf("%d mismatches", p.mismatches)
+	}
+}
+
+// Unless it sorts by value, etcd 3.7 leaves these leases out. Earlier releases and Troupe do not.
+func dropLeasesOfKeysOnly(request, reply proto.Message) {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		if r.GetKeysOnly() && r.SortTarget != pb.RangeRequest_VALUE {
+			for _, item := range reply.(*pb.RangeResponse).GetKvs() {
+				item.Lease = 0
+			}
+		}
+	case *pb.TxnRequest:
+		txn, operations := reply.(*pb.TxnResponse), r.GetFailure()
+		if txn.GetSucceeded() {
+			operations = r.GetSuccess()
+		}
+		for i := range min(len(operations), len(txn.GetResponses())) {
+			dropLeasesOfKeysOnly(operations[i].GetRequestRange(), txn.Responses[i].GetResponseRange())
+			dropLeasesOfKeysOnly(operations[i].GetRequestTxn(), txn.Responses[i].GetResponseTxn())
+		}
 	}
 }
 

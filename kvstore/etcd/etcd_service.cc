@@ -7,6 +7,7 @@
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/etcd/reply_assembly.h"
+#include "kvstore/etcd/snapshot_stream.h"
 #include "kvstore/etcd/watch_multiplexer.h"
 #include "kvstore/etcd/write_reply.h"
 
@@ -78,6 +79,7 @@ struct EtcdService::Parts {
   const ServingNode node;
   ReplyContext replies{node};
   WatchContext watches{node};
+  const std::shared_ptr<ReplyPool> snapshots = std::make_shared<ReplyPool>(node.max_reply_bytes() / 4);
   std::shared_ptr<KeyspaceHost> host = nullptr;  // last, because the calls that it holds end with it
 };
 
@@ -227,8 +229,15 @@ std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> EtcdService::Watch(co
   return WatchMultiplexer::Open(parts_->watches, keyspace, require_leader, std::move(sink));
 }
 
+std::shared_ptr<void> EtcdService::Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink) {
+  auto stream = std::make_shared<SnapshotStream>(parts_->node, parts_->snapshots, keyspace, std::move(sink));
+  stream->Start();
+  return stream;
+}
+
 EtcdCounters EtcdService::counters() const {
-  return {parts_->watches.streams, parts_->watches.watches, parts_->watches.events_sent};
+  return {parts_->watches.streams, parts_->watches.watches, parts_->watches.events_sent,
+          parts_->watches.events_scanned};
 }
 
 }  // namespace troupe::etcd

@@ -33,7 +33,8 @@ class KeyspaceHost;
 struct EtcdCounters {
   uint64_t watch_streams = 0;
   uint64_t watches = 0;
-  uint64_t events_sent = 0;  // since the node started
+  uint64_t events_sent = 0;     // since the node started
+  uint64_t events_scanned = 0;  // by leaders, for this node's lagging watches
 };
 
 // Thread-safe, and never blocks. Requests are validated here. Errors have etcd's codes and texts, and responses have
@@ -84,6 +85,9 @@ class EtcdService {
   // `require_leader`, it ends with "no leader" after 5 s without one.
   std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> Watch(const std::string& keyspace, bool require_leader,
                                                                    std::shared_ptr<ClientSink> sink);
+
+  // Sends the keyspace as serialized SnapshotResponses, and finishes the sink. Releasing the result cancels that.
+  std::shared_ptr<void> Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink);
 
   EtcdCounters counters() const;
 

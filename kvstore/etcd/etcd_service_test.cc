@@ -3,6 +3,8 @@
 #include <google/protobuf/text_format.h>
 
 #include <algorithm>
+#include <map>
+#include <set>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -37,6 +39,8 @@ struct Client : ClientSink {
     for (const etcdserverpb::Event& event : response.events()) {
       absl::StrAppend(&text, event.type() == etcdserverpb::Event::PUT ? " +" : " -", event.kv().key(),
                       event.has_prev_kv() ? "<" : "");
+      absl::StrAppend(&events[response.watch_id()], event.kv().key(), "@", event.kv().mod_revision(),
+                      event.has_prev_kv() ? "< " : " ");
     }
     responses.push_back(text);
     if (stalled) unread += bytes.size();
@@ -59,6 +63,7 @@ struct Client : ClientSink {
 
   std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> session;
   std::vector<std::string> responses;
+  std::map<int64_t, std::string> events;  // by watch ID, as "KEY@REVISION"; Recall does not change them
   bool stalled = false;
   size_t unread = 0;
   std::function<void()> when_read;
@@ -109,6 +114,19 @@ class EtcdServiceTest : public LoneStoreFixture {
     }
   }
 
+  // Returns the revision, if all writes were made this way.
+  int64_t PutTogether(const std::set<std::string>& keys) {
+    std::string request;
+    for (const std::string& key : keys) absl::StrAppend(&request, "success { request_put { key: '", key, "' } }");
+    EXPECT_TRUE(Call(&EtcdService::Txn, request).ok());
+    return ++revision_;
+  }
+
+  static void Resume(Client& client, const std::string& key, int64_t revision, const std::string& options = "") {
+    client.session->Receive(Parsed<etcdserverpb::WatchRequest>(
+        absl::StrCat("create_request { key: '", key, "' start_revision: ", revision, " ", options, " }")));
+  }
+
   std::string Keys(const std::string& options) {
     etcdserverpb::RangeResponse response;
     service_.Range(kDefaultKeyspace, Parsed<etcdserverpb::RangeRequest>("key: 'a' range_end: 'z' " + options),
@@ -142,6 +160,7 @@ class EtcdServiceTest : public LoneStoreFixture {
     return client;
   }
 
+  int64_t revision_ = 1;
   const std::string large_ = std::string(1'000'000, 'x');
   Router small_router_{cluster_, routes_, Random(2), {.read_bytes = kReplyLimit, .etcd_reply_bytes = kReplyLimit}};
   EtcdService service_{cluster_, small_router_, disk_.disk(), Random(3)};
@@ -193,6 +212,18 @@ TEST_F(EtcdServiceTest, ReadsManyOperationsOfAnySize) {
     EXPECT_EQ(range.count(), 1);
     EXPECT_EQ(range.kvs(0).value().size(), i % 30 ? 1 : large_.size());
   }
+}
+
+TEST_F(EtcdServiceTest, ACommittedTransactionOutlastsAFullQueueOfReads) {
+  Put("a");
+  const auto request = Parsed<etcdserverpb::TxnRequest>("success { request_put { key: 'a' prev_kv: true } }");
+  std::map<std::string, int> outcomes;
+  for (int i = 0; i < 3000; ++i) {
+    service_.Txn(kDefaultKeyspace, request, kMaxTimeout,
+                 [&outcomes](const auto& response) { ++outcomes[response.status().ToString()]; });
+  }
+  Run(absl::Seconds(5));
+  EXPECT_EQ(outcomes, (std::map<std::string, int>{{"OK", 3000}}));
 }
 
 TEST_F(EtcdServiceTest, DescribesALeaseWithItsKeys) {
@@ -267,6 +298,88 @@ TEST_F(EtcdServiceTest, ReportsProgressOnlyAfterAllEvents) {
   Put("b");
   Run(absl::Seconds(5));
   EXPECT_EQ(Send(client, "progress_request {}"), "1@9, -1@9");
+}
+
+TEST_F(EtcdServiceTest, LaggingWatchesOfAllStreamsShareAScan) {
+  constexpr int kWatches = 300, kRounds = 10;
+  service_.host().set_options({.limits = {.page_rows = 200}});
+  std::set<std::string> keys;
+  for (int i = 0; i < kWatches; ++i) keys.insert(absl::StrCat(i));
+  for (int round = 0; round < kRounds; ++round) PutTogether(keys);
+  for (int i = 0; i < kWatches; ++i) {
+    Resume(Connect(), absl::StrCat(i), 2 + i % kRounds);
+    if (i % 10 == 0) Run(absl::Milliseconds(5));
+  }
+  Run(absl::Seconds(5));
+  for (int i = 0; i < kWatches; ++i) {
+    std::string expected;
+    for (int at = 2 + i % kRounds; at <= revision_; ++at) absl::StrAppend(&expected, i, "@", at, " ");
+    EXPECT_EQ(clients_[i]->events[0], expected);
+  }
+  EXPECT_GE(service_.counters().events_scanned, uint64_t{kWatches} * kRounds);
+  EXPECT_LE(service_.counters().events_scanned, uint64_t{8} * kWatches * kRounds);
+}
+
+TEST_F(EtcdServiceTest, WatchesThatResumeAnywhereGetEachEventOnceWhileOthersStall) {
+  struct Watch {
+    std::string from, to;
+    int64_t start;
+    bool prev_kv;
+  };
+  constexpr size_t kStreams = 6;
+  Random random(7);
+  std::vector<Watch> watches;
+  std::map<int64_t, std::set<std::string>> history;
+  for (int step = 0; step < 300; ++step) {
+    service_.host().set_options({.limits = {.page_rows = 1 + random.Below(150)}});
+    std::set<std::string> keys;
+    for (uint64_t left = 1 + random.Below(20); left > 0; --left) keys.insert(absl::StrCat(100 + random.Below(200)));
+    history[PutTogether(keys)] = keys;
+    if (step < 150) continue;
+    if (clients_.size() < kStreams) Connect().stalled = step % 3 == 0;
+    const uint64_t first = 100 + random.Below(200), width = 1 + random.Below(step % 5 == 0 ? 50 : 2);
+    const Watch watch{absl::StrCat(first), absl::StrCat(first + width),
+                      1 + static_cast<int64_t>(random.Below(revision_ + 3)), random.PerMille(500)};
+    Resume(*clients_[watches.size() % kStreams], watch.from, watch.start,
+           absl::StrCat("range_end: '", watch.to, "' prev_kv: ", watch.prev_kv));
+    watches.push_back(watch);
+  }
+  const auto expected = [&history](const Watch& watch) {
+    std::string events;
+    std::set<std::string> existing;
+    for (const auto& [revision, keys] : history) {
+      for (auto key = keys.lower_bound(watch.from); key != keys.lower_bound(watch.to); ++key) {
+        const bool has_previous = !existing.insert(*key).second && watch.prev_kv;
+        if (revision >= watch.start) absl::StrAppend(&events, *key, "@", revision, has_previous ? "< " : " ");
+      }
+    }
+    return events;
+  };
+  for (int round = 0; round < 2; ++round) {
+    Run(absl::Seconds(20));
+    for (size_t i = 0; i < watches.size(); ++i) {
+      Client& client = *clients_[i % kStreams];
+      if (client.stalled) continue;
+      EXPECT_EQ(client.events[static_cast<int64_t>(i / kStreams)], expected(watches[i])) << i;
+    }
+    for (const auto& client : clients_) client->stalled = false;
+  }
+}
+
+TEST_F(EtcdServiceTest, FetchesThePreviousValuesThatTheFeedDidNotAskFor) {
+  WatchAll();
+  Put("aa");
+  Client& client = Connect();
+  EXPECT_EQ(Send(client, "create_request { key: 'a' start_revision: 2 prev_kv: true }"), "0@3 created, 0@3 +a +a<");
+  // The poll that brings this began before the watch.
+  Put("a");
+  EXPECT_EQ(Take(client), "0@4 +a<");
+  const uint64_t scanned = service_.counters().events_scanned;
+  WatchAll("prev_kv: true").session = nullptr;
+  Run(absl::Seconds(4));
+  Put("a");
+  EXPECT_EQ(Take(client), "0@5 +a<");
+  EXPECT_EQ(service_.counters().events_scanned, scanned);
 }
 
 TEST_F(EtcdServiceTest, ACompactionAppliesToRecentEventsToo) {

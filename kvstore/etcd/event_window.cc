@@ -17,7 +17,8 @@ void EventWindow::Append(const EtcdEventPage& page, const EventFilter& filter) {
       const size_t previous = event.prev_kv().ByteSizeLong();
       size -= 1 + google::protobuf::io::CodedOutputStream::VarintSize64(previous) + previous;
     }
-    events_.push_back({event.kv().mod_revision(), deleted, event.kv().key(), std::move(serialized), size});
+    events_.push_back(
+        {event.kv().mod_revision(), deleted, LacksPrevious(event), event.kv().key(), std::move(serialized), size});
     bytes_ += events_.back().bytes();
   }
   end_ = std::max(end_, Position::Of(page.next()));
@@ -37,7 +38,7 @@ EventWindow::Selection EventWindow::Select(const EventFilter& filter, int64_t fr
                                     [from](const Stored& stored) { return stored.revision < from; });
   while (event != events_.end() && event->revision <= through) {
     const int64_t revision = event->revision;
-    const bool with_previous = filter.prev_kv && revision > filter.compacted;
+    const bool with_previous = filter.WantsPrevious(revision);
     const size_t earlier = selection.events.size();
     size_t bytes = 0;
     for (; event != events_.end() && event->revision == revision; ++event) {
@@ -56,6 +57,14 @@ EventWindow::Selection EventWindow::Select(const EventFilter& filter, int64_t fr
     selection.last_event = revision;
   }
   return selection;
+}
+
+int64_t EventWindow::LastIncomplete(const EventFilter& filter, int64_t from) const {
+  for (auto event = events_.rbegin(); event != events_.rend() && event->revision >= from; ++event) {
+    if (!filter.WantsPrevious(event->revision)) break;
+    if (event->lacks_previous && filter.Matches(event->key, event->deleted)) return event->revision;
+  }
+  return 0;
 }
 
 }  // namespace troupe::etcd

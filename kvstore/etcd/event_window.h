@@ -22,7 +22,13 @@ struct EventFilter {
   int64_t compacted = 0;  // events up to this revision have no previous value
 
   bool Matches(std::string_view key, bool deleted) const { return (deleted ? deletes : puts) && InBounds(keys, key); }
+  bool WantsPrevious(int64_t revision) const { return prev_kv && revision > compacted; }
 };
+
+// Whether the key may have had a value, which was not fetched with the event.
+inline bool LacksPrevious(const etcdserverpb::Event& event) {
+  return !event.has_prev_kv() && event.kv().create_revision() != event.kv().mod_revision();
+}
 
 class EventWindow {
  public:
@@ -49,11 +55,14 @@ class EventWindow {
   void Trim(size_t max_bytes);
   // Whole revisions between `from` and `through`, which the window has. Only a single one may exceed `max_bytes`.
   Selection Select(const EventFilter& filter, int64_t from, int64_t through, size_t max_bytes) const;
+  // The last revision from `from` on that lacks a previous value which the filter wants, or 0.
+  int64_t LastIncomplete(const EventFilter& filter, int64_t from) const;
 
  private:
   struct Stored {
     int64_t revision;
     bool deleted;
+    bool lacks_previous;
     std::string key;
     std::string serialized;
     size_t size_without_previous;  // `prev_kv` is the last field

@@ -14,6 +14,8 @@ namespace {
 // Even an empty page shows that there is a leader.
 constexpr int kPollSeconds = 2;
 constexpr int kLeaderlessSeconds = 5;
+// Watches that resume one after the other enter the scan in groups. Otherwise each would begin it again.
+constexpr Duration kAdmissionPeriod = absl::Milliseconds(100);
 
 bool CannotBeServed(const absl::Status& error) {
   return absl::IsFailedPrecondition(error) || error == kKeyspaceClosed();
@@ -46,6 +48,35 @@ ReadReservation KeyspaceFeed::Register(size_t bytes) const {
 
 void KeyspaceFeed::Notify(WatchMultiplexer& stream) { to_notify_[stream.id()] = &stream; }
 
+void KeyspaceFeed::Add(EventCursor& cursor) {
+  cursor.indexed = cursors_.Add(cursor.filter.keys, &cursor);
+  cursor.last_incomplete = recent_.LastIncomplete(cursor.filter, cursor.next);
+  if (cursor.filter.prev_kv) prev_kv_keys_.Add(cursor.filter.keys);
+}
+
+void KeyspaceFeed::Remove(const EventCursor& cursor) {
+  cursors_.Remove(cursor.indexed);
+  if (cursor.filter.prev_kv) prev_kv_keys_stale_ = true;
+}
+
+bool KeyspaceFeed::HasEventsOf(const EventCursor& cursor) const {
+  return cursor.next >= recent_.first() && cursor.next > cursor.last_incomplete;
+}
+
+void KeyspaceFeed::Locate(const std::shared_ptr<EventCursor>& cursor) {
+  scan_.Join(cursor, std::min(cursor->last, revision()));
+  // Posted, so that the cursors which fall behind in the same round are admitted together.
+  if (!std::exchange(admission_due_, true)) context_.strand->Post([self = shared_from_this()] { self->AdmitToScan(); });
+}
+
+void KeyspaceFeed::AdmitToScan() {
+  admission_due_ = scan_.Admit();
+  if (!admission_due_) return;
+  Read();
+  Executor& executor = context_.node.executor();
+  executor.RunAt(executor.Now() + kAdmissionPeriod, context_.strand->Bind(weak_from_this(), [this] { AdmitToScan(); }));
+}
+
 uint64_t KeyspaceFeed::Synchronize() {
   wanted_ = started_ + 1;
   Read();
@@ -67,11 +98,17 @@ void KeyspaceFeed::Read() {
     EtcdEventQuery query;
     *query.mutable_from() = recent_.end().ToProto();
     query.set_incarnation(incarnation_);
-    query.set_prev_kv(true);
+    for (const KeyBounds& keys : prev_kv_keys_.ranges()) *query.add_prev_kv_keys() = BoundsToProto(keys);
+    query.set_prev_kv(!query.prev_kv_keys().empty());
     // A keyspace that does not exist yet may appear by a restore, whose history is not news.
     query.set_resumes(incarnation_ != 0);
     leader.ReadEvents(keyspace_, std::move(query), absl::Seconds(kPollSeconds), kMaxTimeout)
         .Then(context_.strand->Bind(poll_, [this](const auto& page) { OnEvents(page); }));
+  }
+  if (std::optional<EtcdEventQuery> query = scan_.NextQuery()) {
+    query->set_incarnation(incarnation_);
+    leader.ReadEvents(keyspace_, *std::move(query), absl::ZeroDuration(), kMaxTimeout)
+        .Then(context_.strand->Bind(weak_from_this(), [this](const auto& page) { OnLocated(page); }));
   }
 }
 
@@ -108,8 +145,16 @@ void KeyspaceFeed::OnEvents(const absl::StatusOr<EtcdEventPage>& page) {
   }
   recent_.Append(*page);
   for (const etcdserverpb::Event& event : page->events()) {
-    cursors_.VisitCandidates(event.kv().key(), [&event](EventCursor* cursor) { cursor->stream.Offer(*cursor, event); });
+    cursors_.VisitCandidates(event.kv().key(),
+                             [&event](EventCursor* cursor) { cursor->stream->Offer(*cursor, event); });
   }
+  Advance();
+}
+
+void KeyspaceFeed::OnLocated(const absl::StatusOr<EtcdEventPage>& page) {
+  for (const HistoryScan::Cursor& cursor : scan_.OnPage(page)) cursor->stream->Schedule(*cursor);
+  if (!page.ok()) return;
+  context_.events_scanned += page->scanned();
   Advance();
 }
 
@@ -150,9 +195,17 @@ void KeyspaceFeed::Tick() {
   // Ticks are counted instead of time, so that a pause of this node is not held against the leader.
   const bool leaderless = ++silent_seconds_ > kPollSeconds + kLeaderlessSeconds;
   for (const auto& [id, stream] : streams_) stream->Tick(leaderless);
+  if (std::exchange(prev_kv_keys_stale_, false)) RebuildPrevKvKeys();
   Advance();
   Executor& executor = context_.node.executor();
   executor.RunAt(executor.Now() + absl::Seconds(1), context_.strand->Bind(weak_from_this(), [this] { Tick(); }));
+}
+
+void KeyspaceFeed::RebuildPrevKvKeys() {
+  prev_kv_keys_ = {};
+  cursors_.VisitAll([this](const EventCursor* cursor) {
+    if (cursor->filter.prev_kv) prev_kv_keys_.Add(cursor->filter.keys);
+  });
 }
 
 }  // namespace troupe::etcd

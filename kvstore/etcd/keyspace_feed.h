@@ -2,9 +2,10 @@
 //
 // A watch is a cursor, and nothing queues for it. The feed keeps the recent events, and tells a cursor up to which
 // revision there is something for it. Its stream reads that as fast as the client does: from here, or else from the
-// leader. All of this runs in the WatchStrand.
+// leader, at the places that a shared scan has found. The feed has previous values only for keys whose watches wanted
+// them when it polled. All of this runs in the WatchStrand.
 //
-// Read next: watch_multiplexer.h.
+// Read next: watch_multiplexer.h, history_scan.h.
 #ifndef TROUPE_KVSTORE_ETCD_KEYSPACE_FEED_H_
 #define TROUPE_KVSTORE_ETCD_KEYSPACE_FEED_H_
 
@@ -17,16 +18,15 @@
 #include <string>
 
 #include "kvstore/etcd/event_window.h"
-#include "kvstore/etcd/range_index.h"
+#include "kvstore/etcd/history_scan.h"
+#include "kvstore/etcd/key_cover.h"
 #include "kvstore/etcd/reply_memory.h"
 #include "kvstore/etcd/serving_node.h"
 #include "kvstore/etcd/watch_strand.h"
 
 namespace troupe::etcd {
 
-class WatchMultiplexer;
 class KeyspaceFeed;
-struct EventCursor;
 
 inline constexpr size_t kRecentEventBytes = 4 << 20;
 
@@ -41,12 +41,14 @@ struct WatchContext {
   // For the streams and watches themselves, and for unanswered requests.
   const ReadBudget registrations{2 * node.max_reply_bytes()};
   const ReadBudget requests{node.max_reply_bytes()};
+  const ReadBudget backlogs{node.max_reply_bytes() / 4};
   std::map<std::string, std::shared_ptr<KeyspaceFeed>> feeds = {};
 
   std::atomic<uint64_t> last_stream_id = 0;
   std::atomic<uint64_t> streams = 0;
   std::atomic<uint64_t> watches = 0;
   std::atomic<uint64_t> events_sent = 0;
+  std::atomic<uint64_t> events_scanned = 0;
 };
 
 class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
@@ -62,12 +64,19 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
   // Pumps the stream once, when the feed has advanced.
   void Notify(WatchMultiplexer& stream);
 
+  // Between these two calls, the cursor is offered each new event of its keys.
+  void Add(EventCursor& cursor);
+  void Remove(const EventCursor& cursor);
+  // Whether recent() has all that the cursor is to read.
+  bool HasEventsOf(const EventCursor& cursor) const;
+  // Extends the cursor's backlog, and schedules the cursor each time.
+  void Locate(const std::shared_ptr<EventCursor>& cursor);
+
   // The ticket is confirmed once the feed has reached the revision of a linearizable read that began after this call.
   uint64_t Synchronize();
   bool IsConfirmed(uint64_t ticket) const { return ticket <= confirmed_; }
 
   const std::string& keyspace() const { return keyspace_; }
-  RangeIndex<EventCursor*>& cursors() { return cursors_; }
   // These count once a ticket is confirmed.
   const EventWindow& recent() const { return recent_; }
   int64_t revision() const { return recent_.last(); }
@@ -81,11 +90,14 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
   void Read();
   void OnHead(const absl::StatusOr<EtcdRangePage>& page);
   void OnEvents(const absl::StatusOr<EtcdEventPage>& page);
+  void AdmitToScan();
+  void OnLocated(const absl::StatusOr<EtcdEventPage>& page);
   void Observe(const EtcdHead& head, uint64_t term);
   // The keyspace was deleted or restored, so no watch can go on.
   void Restart();
   void Advance();
   void Tick();
+  void RebuildPrevKvKeys();
 
   WatchContext& context_;
   const std::string keyspace_;
@@ -93,6 +105,10 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
   std::map<uint64_t, std::shared_ptr<WatchMultiplexer>> streams_;
   std::map<uint64_t, WatchMultiplexer*> to_notify_;
   RangeIndex<EventCursor*> cursors_;
+  KeyCover prev_kv_keys_;
+  bool prev_kv_keys_stale_ = false;  // it may have keys of canceled watches
+  HistoryScan scan_{context_.backlogs};
+  bool admission_due_ = false;
 
   EventWindow recent_{1};
   uint64_t incarnation_ = 0;

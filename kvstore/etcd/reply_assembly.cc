@@ -1,6 +1,7 @@
 #include "kvstore/etcd/reply_assembly.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -45,46 +46,49 @@ void ReplyAssembly::ReadParts(std::vector<ReplyPart> parts, Keep keep) {
   parts_ = std::move(parts);
   const bool single_key = parts_.size() == 1 && parts_.front().range.range_end().empty();
   allowance_ = context_.node.router().read_memory().AllowGet(single_key ? kFirstBytesOfKey : kFirstBytesOfRange);
-  ReadPages();
+  ReadPage();
 }
 
-void ReplyAssembly::ReadPages() {
-  while (open_.size() < width_ && next_part_ < parts_.size()) {
+void ReplyAssembly::ReadPage() {
+  while (open_.size() < kMaxPartsAtOnce && next_part_ < parts_.size()) {
     const ReplyPart& part = parts_[next_part_++];
     open_.push_back({*part.into, RangeAssembly(part.range, context_.counts)});
     if (part.before.has_value()) open_.back().range.Pin(*part.before, part.incarnation);
   }
-  width_ = std::min(width_, open_.size());
-  const size_t max_bytes = (memory_.has_value() ? kPageBytes : allowance_.bytes - used_bytes_) / width_;
-  awaited_pages_ = width_;
-  // Once the last read is sent, another thread may own the members.
-  auto next = open_.begin();
-  for (size_t left = width_; left > 0; --left) {
-    OpenPart& part = *next++;
-    EtcdRangeQuery query = part.range.query();
-    if (query.max_items() > 0) query.set_max_bytes(max_bytes);
-    context_.node.leader()
-        .ReadRange(keyspace_, std::move(query), time_left())
-        .Then([self = shared_from_this(), &part](absl::StatusOr<EtcdRangePage> page) {
-          part.page = std::move(page);
-          self->OnPageArrived();
-        });
+  EtcdRangeQuery query = open_.front().range.query();
+  for (auto part = std::next(open_.begin()); part != open_.end(); ++part) *query.add_further() = part->range.query();
+  if (query.max_items() > 0 || !query.further().empty()) {
+    query.set_max_bytes(memory_.has_value() ? kPageBytes : allowance_.bytes - used_bytes_);
   }
+  context_.node.leader()
+      .ReadRange(keyspace_, std::move(query), time_left())
+      .Then([self = shared_from_this()](absl::StatusOr<EtcdRangePage> page) {
+        page.ok() ? self->OnPage(*std::move(page)) : self->OnFailure(page.status());
+      });
 }
 
-void ReplyAssembly::OnPageArrived() {
-  if (--awaited_pages_ > 0) return;
+void ReplyAssembly::OnPage(EtcdRangePage page) {
+  page_ = std::move(page);
   // Sorting and serializing a large reply would hold up the replica or the link that brought the page.
-  const auto add = [self = shared_from_this()] { self->AddPages(); };
+  const auto add = [self = shared_from_this()] { self->AddPage(); };
   if (used_bytes_ < kPageBytes || !context_.node.executor().RunBlocking(add)) add();
 }
 
-void ReplyAssembly::AddPages() {
+void ReplyAssembly::OnFailure(absl::Status error) {
+  const bool has_run = parts_.front().before.has_value();
+  const bool transient = error == kTooManyRequests() || error == kNoLeader() || error == kTimedOut();
+  if (!has_run || !transient || time_left() <= pause_) return Finish(std::move(error));
+  Executor& executor = context_.node.executor();
+  const Duration pause = std::exchange(pause_, std::min(2 * pause_, kLongestPause));
+  executor.RunAt(executor.Now() + pause, [self = shared_from_this()] { self->ReadPage(); });
+}
+
+void ReplyAssembly::AddPage() {
+  EtcdRangePage first = std::exchange(page_, {});
   bool wants_items = false;
   auto part = open_.begin();
-  for (size_t i = 0; i < width_; ++i) {
-    if (!part->page.ok()) return Finish(part->page.status());
-    EtcdRangePage page = *std::move(part->page);
+  for (int i = 0; i <= first.further_size() && part != open_.end(); ++i) {
+    EtcdRangePage& page = i == 0 ? first : *first.mutable_further(i - 1);
     if (!part->range.query().has_before()) {
       *part->into.mutable_response_range()->mutable_header() = context_.node.Header(page.head(), page.term());
     }
@@ -101,9 +105,8 @@ void ReplyAssembly::AddPages() {
   }
   if (!CheckSize()) return;
   if (open_.empty() && next_part_ == parts_.size()) return Finish(absl::OkStatus());
-  // Large values need larger shares, and any value fits in a whole page.
-  width_ = std::clamp<size_t>(wants_items ? width_ / 2 : width_ * 2, 1, kMaxPartsAtOnce);
-  wants_items || used_bytes_ >= allowance_.bytes ? ReserveFor(&ReplyAssembly::ReadPages) : ReadPages();
+  // Any value fits in a whole page.
+  wants_items || used_bytes_ >= allowance_.bytes ? ReserveFor(&ReplyAssembly::ReadPage) : ReadPage();
 }
 
 void ReplyAssembly::ReadLease(bool with_keys, etcdserverpb::LeaseTimeToLiveResponse& into) {

@@ -1,11 +1,11 @@
 // Reads the keys and values of one reply from the leader, page by page, and reserves memory before each page.
 //
 // The first page takes whatever the node's budget for gets has free, so a small reply never waits for large ones. The
-// operations of a Txn are read several at a time, and then share one page's memory and one quorum round.
+// operations of a Txn share pages, so a reply has one read in flight. If its request has already run, a read that is
+// refused is retried until the deadline.
 #ifndef TROUPE_KVSTORE_ETCD_REPLY_ASSEMBLY_H_
 #define TROUPE_KVSTORE_ETCD_REPLY_ASSEMBLY_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <list>
@@ -32,7 +32,7 @@ struct ReplyContext {
 struct ReplyPart {
   etcdserverpb::RangeRequest range;
   etcdserverpb::ResponseOp* into = nullptr;
-  // Without a position, it is a new read, which also sets the header.
+  // Without a position, it is a new read, which also sets the header, and must be the only part.
   std::optional<EtcdPosition> before = std::nullopt;
   uint64_t incarnation = 0;
 };
@@ -56,14 +56,16 @@ class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
   struct OpenPart {
     etcdserverpb::ResponseOp& into;
     RangeAssembly range;
-    absl::StatusOr<EtcdRangePage> page = EtcdRangePage();
   };
-  static constexpr size_t kMaxPartsAtOnce = 32;
+  static constexpr size_t kMaxPartsAtOnce = 128;
+  static constexpr Duration kFirstPause = absl::Milliseconds(10);
+  static constexpr Duration kLongestPause = absl::Milliseconds(500);
 
   Duration time_left() const { return deadline_ - context_.node.executor().Now(); }
-  void ReadPages();
-  void OnPageArrived();
-  void AddPages();
+  void ReadPage();
+  void OnPage(EtcdRangePage page);
+  void OnFailure(absl::Status error);
+  void AddPage();
   void ReadLeasePage();
   void OnLeasePage(EtcdWriteResult& page);
   void ReserveFor(void (ReplyAssembly::*read)());
@@ -83,8 +85,8 @@ class ReplyAssembly : public std::enable_shared_from_this<ReplyAssembly> {
   Keep keep_;
   size_t next_part_ = 0;
   std::list<OpenPart> open_;
-  size_t width_ = kMaxPartsAtOnce;  // how many of those are read at once
-  std::atomic<size_t> awaited_pages_ = 0;
+  EtcdRangePage page_;  // for the first few of those
+  Duration pause_ = kFirstPause;
 
   EtcdWrite lease_query_;
   etcdserverpb::LeaseTimeToLiveResponse* lease_ = nullptr;

@@ -128,12 +128,12 @@ void WatchMultiplexer::Create(etcdserverpb::WatchCreateRequest request) {
   output_.Send(std::move(response));
 
   cursors_[id] = std::make_shared<EventCursor>(
-      EventCursor{*this, id, std::move(request), now, std::move(registration), std::move(filter)});
+      EventCursor{this, id, std::move(request), now, std::move(registration), std::move(filter)});
   EventCursor& cursor = *cursors_[id];
-  cursor.indexed = feed_->cursors().Add(cursor.filter.keys, &cursor);
   cursor.next = start == 0 ? now + 1 : start;
   // The feed may already have a part of the next revision.
   cursor.last = feed_->recent().end().index == 0 ? now : now + 1;
+  feed_->Add(cursor);
   ++context_.watches;
   if (cursor.idle()) return;
   if (start != 0 && start < feed_->compacted()) cursor.compact_revision = feed_->compacted();
@@ -144,7 +144,7 @@ void WatchMultiplexer::Cancel(int64_t id) {
   const auto found = cursors_.extract(id);
   if (found.empty()) return;
   EventCursor& cursor = *found.mapped();
-  if (cursor.compact_revision == 0 && cursor.next >= feed_->recent().first()) SendRecent(cursor);
+  if (cursor.compact_revision == 0 && feed_->HasEventsOf(cursor)) SendRecent(cursor);
   Retire(cursor);
   etcdserverpb::WatchResponse response = Response(id, feed_->revision());
   response.set_canceled(true);
@@ -153,7 +153,8 @@ void WatchMultiplexer::Cancel(int64_t id) {
 
 void WatchMultiplexer::Retire(EventCursor& cursor) {
   if (std::exchange(cursor.canceled, true)) return;
-  feed_->cursors().Remove(cursor.indexed);
+  feed_->Remove(cursor);
+  unlocated_.erase(cursor.id);
   --context_.watches;
 }
 
@@ -175,6 +176,7 @@ void WatchMultiplexer::Offer(EventCursor& cursor, const etcdserverpb::Event& eve
   if (revision < cursor.next || !cursor.filter.Matches(event.kv().key(), deleted)) return;
   if (cursor.idle()) cursor.next = revision;
   cursor.last = revision;
+  if (cursor.filter.WantsPrevious(revision) && LacksPrevious(event)) cursor.last_incomplete = revision;
   Schedule(cursor);
 }
 
@@ -203,6 +205,7 @@ void WatchMultiplexer::Tick(bool leaderless) {
 
 void WatchMultiplexer::Schedule(EventCursor& cursor) {
   if (std::exchange(cursor.queued, true)) return;
+  unlocated_.erase(cursor.id);
   ready_.push_back(cursors_.at(cursor.id));
   feed_->Notify(*this);
 }
@@ -231,7 +234,7 @@ void WatchMultiplexer::PumpWhenRead() {
 }
 
 bool WatchMultiplexer::Step() {
-  if (progress_requests_ > 0 && ready_.empty() && behind_.empty() && fetch_ == nullptr) {
+  if (progress_requests_ > 0 && ready_.empty() && behind_.empty() && unlocated_.empty() && fetch_ == nullptr) {
     SendProgress();
   } else if (!requests_.empty() && feed_->IsConfirmed(requests_.front().ticket)) {
     Answer(requests_.front());
@@ -260,14 +263,31 @@ bool WatchMultiplexer::Serve(const Cursor& cursor) {
     }
   } else if (cursor->next > feed_->revision()) {
     ahead_.push_back(cursor);
-  } else if (const bool recent = cursor->next >= feed_->recent().first(); recent && SendRecent(*cursor)) {
+  } else if (!feed_->HasEventsOf(*cursor)) {
+    CatchUp(cursor);
+  } else if (SendRecent(*cursor)) {
     ready_.push_back(cursor);
-  } else if (recent && output_.has_unread()) {
+  } else if (output_.has_unread()) {
     return false;
   } else {
     behind_.push_back(cursor);
   }
   return true;
+}
+
+void WatchMultiplexer::CatchUp(const Cursor& cursor) {
+  EventBacklog& backlog = cursor->backlog;
+  backlog.DropBelow(cursor->next);
+  if (backlog.first_revision() > cursor->next) {
+    cursor->next = backlog.first_revision();
+    ready_.push_back(cursor);
+  } else if (backlog.end().revision > cursor->next) {
+    behind_.push_back(cursor);
+  } else {
+    cursor->queued = false;
+    unlocated_.insert(cursor->id);
+    feed_->Locate(cursor);
+  }
 }
 
 bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
@@ -286,6 +306,7 @@ bool WatchMultiplexer::SendRecent(EventCursor& cursor) {
 
 void WatchMultiplexer::MoveCursor(EventCursor& cursor, int64_t next, size_t events_sent) {
   cursor.next = next;
+  cursor.backlog.DropBelow(next);
   if (events_sent == 0) return;
   cursor.quiet = false;
   cursor.progress_due = false;
@@ -332,8 +353,10 @@ void WatchMultiplexer::ReserveForFetch() {
 
 void WatchMultiplexer::FetchPage() {
   const EventCursor& cursor = *fetch_->cursor;
-  if (cursor.canceled || cursor.compact_revision != 0 || cursor.next >= feed_->recent().first()) return EndFetch();
+  const int64_t through = delivery_.has_value() ? run_.through : cursor.backlog.end().revision - 1;
+  if (cursor.ended() || feed_->HasEventsOf(cursor) || through < cursor.next) return EndFetch();
   EtcdEventQuery query;
+  cursor.backlog.Narrow(query, through);
   *query.mutable_from() = fetch_->events.end().ToProto();
   query.set_incarnation(feed_->incarnation());
   query.set_key(cursor.request.key());
@@ -351,6 +374,7 @@ void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
     *fetch_ = {fetch_->cursor, nullptr, EventWindow(cursor.next)};
     return;
   }
+  context_.events_scanned += page->scanned();
   fetch_->events.Append(*page, cursor.filter);
   if (page->compacted()) {
     cursor.compact_revision = page->head().compacted();
@@ -365,7 +389,7 @@ void WatchMultiplexer::OnFetched(const absl::StatusOr<EtcdEventPage>& page) {
 void WatchMultiplexer::EndFetch() {
   const std::shared_ptr<Fetch> fetch = std::move(fetch_);
   const EventCursor& cursor = *fetch->cursor;
-  const bool recent = cursor.next >= feed_->recent().first();
+  const bool recent = feed_->HasEventsOf(cursor);
   const EventWindow& events = recent ? feed_->recent() : fetch->events;
   const bool rebuilds = delivery_.has_value();
   if (!rebuilds) {
@@ -385,7 +409,7 @@ std::vector<std::string> WatchMultiplexer::SerializeRun(const EventWindow& event
   std::vector<std::string> messages;
   int64_t next = cursor.next;
   run_.events = 0;
-  while (next <= run_.through && cursor.compact_revision == 0 && !cursor.canceled) {
+  while (next <= run_.through && !cursor.ended()) {
     const EventWindow::Selection selection = events.Select(cursor.filter, next, run_.through, WatchOutput::kRoundBytes);
     if (selection.bytes > context_.node.max_reply_bytes()) {
       if (messages.empty()) cursor.compact_revision = selection.last_event + 1;

@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,28 +16,6 @@
 #include "kvstore/etcd/watch_output.h"
 
 namespace troupe::etcd {
-
-// One watch.
-struct EventCursor {
-  WatchMultiplexer& stream;
-  int64_t id;
-  etcdserverpb::WatchCreateRequest request;
-  int64_t created_revision;
-  ReadReservation registration;
-  EventFilter filter = {};
-  RangeIndex<EventCursor*>::Handle indexed = {};
-
-  // The revisions that remain to be read. The feed has seen nothing for this watch after `last`.
-  int64_t next = 0;
-  int64_t last = 0;
-  int64_t compact_revision = 0;  // if not 0, it is to be canceled with this
-  bool queued = false;           // in one of the stream's lists, its fetch or its delivery
-  bool canceled = false;
-  bool quiet = true;  // no event was sent in this period of `progress_notify`
-  bool progress_due = false;
-
-  bool idle() const { return next > last; }
-};
 
 // Except for Open, it is used only in the WatchStrand.
 class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
@@ -48,8 +27,9 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   WatchMultiplexer(WatchContext& context, bool require_leader, std::shared_ptr<ClientSink> sink);
 
   uint64_t id() const { return id_; }
-  // The feed calls these three, and then Pump if they have asked for it.
+  // The feed calls these four, and then Pump if they have asked for it.
   void Offer(EventCursor& cursor, const etcdserverpb::Event& event);
+  void Schedule(EventCursor& cursor);
   void CancelBelow(int64_t revision, int64_t compact_revision);
   void Tick(bool leaderless);
   // Sends what is due and fits.
@@ -85,11 +65,12 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   void Retire(EventCursor& cursor);
   void Stop();
 
-  void Schedule(EventCursor& cursor);
   void PumpWhenRead();
   // Sends about one response. Returns false if there is none, or no room for it.
   bool Step();
   bool Serve(const Cursor& cursor);
+  // For a cursor whose events only the leader has.
+  void CatchUp(const Cursor& cursor);
   // Returns false if the cursor's next revision does not fit.
   bool SendRecent(EventCursor& cursor);
   void MoveCursor(EventCursor& cursor, int64_t next, size_t events_sent);
@@ -121,8 +102,9 @@ class WatchMultiplexer : public std::enable_shared_from_this<WatchMultiplexer> {
   std::map<int64_t, Cursor> cursors_;
   int64_t next_watch_id_ = 0;
   std::list<Cursor> ready_;
-  std::list<Cursor> ahead_;   // the feed has only a part of their next revision
-  std::list<Cursor> behind_;  // they wait for a fetch
+  std::list<Cursor> ahead_;      // the feed has only a part of their next revision
+  std::list<Cursor> behind_;     // they wait for a fetch
+  std::set<int64_t> unlocated_;  // the IDs of those that wait for the feed's scan
   std::shared_ptr<Fetch> fetch_;
   FetchedRun run_;
   std::optional<WatchDelivery> delivery_;  // of run_

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/event_locator.h"
 
 namespace troupe::etcd {
 namespace {
@@ -19,9 +20,9 @@ absl::StatusOr<EtcdHead> ReadOpenHead(const RowSource& source, std::string_view 
   RowReader rows(source);
   std::optional<EtcdHead> head = rows.Head();
   if (!rows.status().ok()) return rows.status();
-  if (!head.has_value()) {
+  if (!head.has_value() || head->closed() == EtcdHead::DELETED) {
     if (incarnation != 0) return kKeyspaceReplaced();
-    if (source.keyspace == kDefaultKeyspace) return EmptyHead();
+    if (source.keyspace == kDefaultKeyspace) return EmptyHead(head.has_value() ? head->first_revision() : 0);
     return kNoKeyspace();
   }
   if (absl::Status open = CheckOpen(*head, cluster_id, incarnation); !open.ok()) return open;
@@ -37,15 +38,6 @@ absl::Status CheckAfterReading(const RowSource& source, const RowReader& rows, c
   const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, first.cluster_id(), first.incarnation());
   if (!head.ok()) return head.status();
   return revision < head->purge_floor() ? kCompacted() : rows.status();
-}
-
-void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item) {
-  item.set_key(key.data(), key.size());
-  item.set_create_revision(metadata.create_revision);
-  item.set_mod_revision(metadata.position.revision);
-  item.set_version(metadata.version);
-  item.set_lease(metadata.lease);
-  if (!value.empty()) item.set_value(std::move(value));
 }
 
 bool PassesFilters(const EtcdRangeQuery& query, const KeyMetadata& metadata) {
@@ -69,10 +61,23 @@ absl::StatusOr<Position> PositionToRead(const EtcdRangeQuery& query, const EtcdH
   return Position::After(query.revision());
 }
 
-void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows, EtcdRangePage& page) {
+// What the ranges of one page may still take.
+struct PageRoom {
+  size_t rows;
+  size_t bytes;
+  bool full = false;
+
+  bool Take(size_t more_rows, size_t more_bytes) {
+    full = more_rows > rows || more_bytes > bytes;
+    if (full) return false;
+    rows -= more_rows;
+    bytes -= more_bytes;
+    return true;
+  }
+};
+
+void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, PageRoom& room, EtcdRangePage& page) {
   const Position before = Position::Of(page.before());
-  const size_t max_bytes = std::min<size_t>(query.max_bytes(), kPageBytes);
-  size_t visited = 0, bytes = 0;
   // Returns false if the key belongs to the next page.
   const auto add = [&](std::string_view key, const KeyMetadata& metadata, const LatestRow& latest) {
     if (!PassesFilters(query, metadata)) return true;
@@ -80,8 +85,7 @@ void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows
       page.set_more(true);
       return query.count_rest();
     }
-    bytes += key.size() + (query.keys_only() ? 0 : metadata.value_bytes) + kItemOverheadBytes;
-    if (bytes > max_bytes) return false;
+    if (!room.Take(0, key.size() + (query.keys_only() ? 0 : metadata.value_bytes) + kItemOverheadBytes)) return false;
     const bool is_inline = metadata.position == latest.position && !latest.inline_value.empty();
     std::string value;
     if (!query.keys_only()) value = is_inline ? std::string(latest.inline_value) : rows.Value(metadata);
@@ -90,7 +94,7 @@ void FillRangePage(RowReader& rows, const EtcdRangeQuery& query, size_t max_rows
   };
   rows.VisitKeys(BoundsOfRange(query.key(), query.range_end()), [&](std::string_view key, const LatestRow& latest) {
     const KeyMetadata metadata = rows.MetadataBefore(key, latest, before);
-    if (++visited > max_rows || (metadata.live() && !add(key, metadata, latest))) {
+    if (!room.Take(1, 0) || (metadata.live() && !add(key, metadata, latest))) {
       page.set_next_key(std::string(key));
       return false;
     }
@@ -112,34 +116,64 @@ void AddPreviousValue(RowReader& rows, const EventRow& event, etcdserverpb::Even
   FillItem(event.key, previous->metadata, std::string(previous->value), *out.mutable_prev_kv());
 }
 
+bool WantsPreviousValue(const EtcdEventQuery& query, std::string_view key) {
+  const auto& ranges = query.prev_kv_keys();
+  if (!query.prev_kv() || ranges.empty()) return query.prev_kv();
+  const auto range = std::partition_point(ranges.begin(), ranges.end(), [key](const EtcdKeyBounds& keys) {
+    return !keys.end().empty() && keys.end() <= key;
+  });
+  return range != ranges.end() && range->begin() <= key;
+}
+
+// Passes the events of the query's spans to `add`, until that returns false or the limits are reached. Sets `next`.
+void ScanEvents(RowReader& rows, const EtcdEventQuery& query, const WorkLimits& limits, EtcdEventPage& page,
+                absl::FunctionRef<bool(const EventRow&)> add) {
+  const Position from = Position::Of(query.from());
+  Position end = Position::After(page.head().revision());
+  if (query.has_to()) end = std::clamp(Position::Of(query.to()), from, end);
+  const auto visit = [&](const EventRow& row) {
+    if (page.scanned() >= limits.page_rows || rows.bytes_read() > limits.read_bytes || !add(row)) {
+      end = row.metadata.position;
+      return false;
+    }
+    page.set_scanned(page.scanned() + 1);
+    return true;
+  };
+  if (query.spans().empty()) rows.VisitEvents(from, end, visit);
+  for (const EtcdSpan& wanted : query.spans()) {
+    const EventSpan span = EventSpan::Of(wanted);
+    if (span.from >= end) break;
+    rows.VisitEvents(std::max(span.from, from), std::min(span.to, end), visit);
+  }
+  *page.mutable_next() = end.ToProto();
+}
+
+void LocateEvents(RowReader& rows, const EtcdEventQuery& query, const WorkLimits& limits, EtcdEventPage& page) {
+  EventLocator locator(query);
+  ScanEvents(rows, query, limits, page, [&locator](const EventRow& row) { return locator.Add(row); });
+  locator.Fill(page);
+}
+
 void FillEventPage(RowReader& rows, const EtcdEventQuery& query, const WorkLimits& limits, EtcdEventPage& page) {
   const KeyBounds bounds = query.key().empty() ? KeyBounds() : BoundsOfRange(query.key(), query.range_end());
   const size_t max_bytes = query.max_bytes() == 0 ? kPageBytes : std::min<size_t>(query.max_bytes(), kPageBytes);
-  size_t visited = 0, bytes = 0;
-  // Returns false if the event belongs to the next page.
-  const auto add = [&](const EventRow& row) {
+  size_t bytes = 0;
+  ScanEvents(rows, query, limits, page, [&](const EventRow& row) {
     if (!InBounds(bounds, row.key)) return true;
     etcdserverpb::Event event;
     if (!row.metadata.live()) event.set_type(etcdserverpb::Event::DELETE);
     FillItem(row.key, row.metadata, std::string(row.value), *event.mutable_kv());
     const bool previous_is_readable = query.resumes() || row.metadata.position.revision > page.head().compacted();
-    if (query.prev_kv() && previous_is_readable) AddPreviousValue(rows, row, event);
+    if (previous_is_readable && WantsPreviousValue(query, row.key)) AddPreviousValue(rows, row, event);
     bytes += event.ByteSizeLong() + kItemOverheadBytes;
     if (bytes > max_bytes && !page.events().empty()) return false;
     *page.add_events() = std::move(event);
     return true;
-  };
-  Position next = Position::After(page.head().revision());
-  rows.VisitEvents(Position::Of(query.from()), next, [&](const EventRow& row) {
-    if (++visited <= limits.page_rows && rows.bytes_read() <= limits.read_bytes && add(row)) return true;
-    next = row.metadata.position;
-    return false;
   });
-  *page.mutable_next() = next.ToProto();
 }
 
-absl::StatusOr<EtcdRangePage> ReadRangeUnder(const EtcdHead& head, const RowSource& source,
-                                             const EtcdRangeQuery& query) {
+absl::StatusOr<EtcdRangePage> ReadRangeUnder(const EtcdHead& head, const RowSource& source, const EtcdRangeQuery& query,
+                                             PageRoom& room) {
   const absl::StatusOr<Position> before = PositionToRead(query, head);
   if (!before.ok()) return before.status();
   EtcdRangePage page;
@@ -156,20 +190,42 @@ absl::StatusOr<EtcdRangePage> ReadRangeUnder(const EtcdHead& head, const RowSour
   if (head.incarnation() == 0) return page;
 
   RowReader rows(source);
-  FillRangePage(rows, query, source.limits.page_rows, page);
+  FillRangePage(rows, query, room, page);
   if (absl::Status intact = CheckAfterReading(source, rows, head, before->revision - 1); !intact.ok()) return intact;
+  return page;
+}
+
+absl::StatusOr<EtcdRangePage> ReadRangesUnder(const EtcdHead& head, const RowSource& source,
+                                              const EtcdRangeQuery& query) {
+  PageRoom room{source.limits.page_rows, std::min<size_t>(query.max_bytes(), kPageBytes)};
+  absl::StatusOr<EtcdRangePage> page = ReadRangeUnder(head, source, query, room);
+  for (const EtcdRangeQuery& next : query.further()) {
+    if (!page.ok() || room.full) break;
+    absl::StatusOr<EtcdRangePage> further = ReadRangeUnder(head, source, next, room);
+    if (!further.ok()) return further;
+    *page->add_further() = *std::move(further);
+  }
   return page;
 }
 
 }  // namespace
 
+void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item) {
+  item.set_key(key.data(), key.size());
+  item.set_create_revision(metadata.create_revision);
+  item.set_mod_revision(metadata.position.revision);
+  item.set_version(metadata.version);
+  item.set_lease(metadata.lease);
+  if (!value.empty()) item.set_value(std::move(value));
+}
+
 absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string_view cluster_id,
                                             const EtcdRangeQuery& query, const EtcdHead* stored_head) {
   if (stored_head != nullptr && CheckOpen(*stored_head, cluster_id, query.incarnation()).ok())
-    return ReadRangeUnder(*stored_head, source, query);
+    return ReadRangesUnder(*stored_head, source, query);
   const absl::StatusOr<EtcdHead> head = ReadOpenHead(source, cluster_id, query.incarnation());
   if (!head.ok()) return head.status();
-  return ReadRangeUnder(*head, source, query);
+  return ReadRangesUnder(*head, source, query);
 }
 
 absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,
@@ -184,7 +240,11 @@ absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string
   if (page.compacted() || from >= end || head->incarnation() == 0) return page;
 
   RowReader rows(source);
-  FillEventPage(rows, query, source.limits, page);
+  if (query.locate().empty()) {
+    FillEventPage(rows, query, source.limits, page);
+  } else {
+    LocateEvents(rows, query, source.limits, page);
+  }
   absl::Status intact = CheckAfterReading(source, rows, *head, from.revision);
   if (intact.ok()) return page;
   // A purge began meanwhile. The second attempt reports that with the new head, and reads no events.

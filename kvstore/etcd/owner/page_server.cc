@@ -5,12 +5,18 @@
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/pages.h"
+#include "kvstore/etcd/model/snapshot_page.h"
 #include "kvstore/etcd/owner/local_replica.h"
 
 namespace troupe::etcd {
 namespace {
 
 constexpr size_t kMinPageReservation = 128 << 10;
+
+bool HasOnlySingleKeys(const EtcdRangeQuery& query) {
+  const auto is_single = [](const EtcdRangeQuery& range) { return range.range_end().empty(); };
+  return is_single(query) && std::all_of(query.further().begin(), query.further().end(), is_single);
+}
 
 }  // namespace
 
@@ -25,6 +31,8 @@ absl::StatusOr<ListenerAnswer> AnswerWithPage(const ServePage& page, const EtcdH
   };
   if (page.read.has_events())
     return wrap(ReadEventPage(page.source, page.cluster_id, page.read.events()), answer.mutable_events());
+  if (page.read.has_snapshot())
+    return wrap(ReadSnapshotPage(page.source, page.cluster_id, page.read.snapshot()), answer.mutable_snapshot());
   return wrap(ReadRangePage(page.source, page.cluster_id, page.read.range(), stored_head), answer.mutable_range());
 }
 
@@ -38,9 +46,9 @@ void PageServer::Handle(ServePage page, Reply<ListenerAnswer> reply, Context& co
 }
 
 void PageServer::Admit(ServePage page, Reply<ListenerAnswer> reply, Context& context) {
-  const size_t wanted = page.read.has_events() ? kPageBytes : page.read.range().max_bytes();
+  const size_t wanted = page.read.has_range() ? page.read.range().max_bytes() : kPageBytes;
   const size_t bytes = std::clamp(wanted, kMinPageReservation, kPageBytes);
-  const bool prompt = page.read.has_events() ? page.read.wait_ms() > 0 : page.read.range().range_end().empty();
+  const bool prompt = page.read.has_range() ? HasOnlySingleKeys(page.read.range()) : page.read.wait_ms() > 0;
   const ReadBudget& budget = prompt ? prompt_budget_ : bulk_budget_;
   if (ReadReservation at_once = budget.TryReserve(bytes))
     return Read(std::move(page), std::move(at_once), std::move(reply), context);

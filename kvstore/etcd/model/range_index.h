@@ -1,7 +1,7 @@
 // Finds the ranges that may contain a key. Each range is filed under the longest prefix that all its keys share, so
 // other keys and prefixes cost nothing, and any other range is a candidate only for keys near it.
-#ifndef TROUPE_KVSTORE_ETCD_RANGE_INDEX_H_
-#define TROUPE_KVSTORE_ETCD_RANGE_INDEX_H_
+#ifndef TROUPE_KVSTORE_ETCD_MODEL_RANGE_INDEX_H_
+#define TROUPE_KVSTORE_ETCD_MODEL_RANGE_INDEX_H_
 
 #include <algorithm>
 #include <cstddef>
@@ -51,6 +51,12 @@ class RangeIndex {
     }
   }
 
+  template <typename Visitor>
+  void VisitAll(Visitor visit) const {
+    for (const auto& [key, value] : keys_) visit(value);
+    for (const auto& [prefix, value] : prefixes_) visit(value);
+  }
+
  private:
   Entries keys_;
   Entries prefixes_;
@@ -59,4 +65,4 @@ class RangeIndex {
 
 }  // namespace troupe::etcd
 
-#endif  // TROUPE_KVSTORE_ETCD_RANGE_INDEX_H_
+#endif  // TROUPE_KVSTORE_ETCD_MODEL_RANGE_INDEX_H_

@@ -1,4 +1,4 @@
-#include "kvstore/etcd/range_index.h"
+#include "kvstore/etcd/model/range_index.h"
 
 #include <vector>
 

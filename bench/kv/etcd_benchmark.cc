@@ -20,7 +20,7 @@ class EtcdComparison {
   // `etcd` is the path of the server, or empty.
   EtcdComparison(const BenchRun& run, std::string etcd) : run_(run), etcd_(std::move(etcd)) {}
 
-  // Starts and fills the clusters, unless it has done so. All workloads but Memory need that.
+  // Starts and fills the clusters, unless it has done so. All workloads but Resume and Memory need that.
   absl::Status Prepare() {
     if (!stores_.empty()) return absl::OkStatus();
     if (absl::Status started = Start(); !started.ok()) return started;
@@ -55,6 +55,29 @@ class EtcdComparison {
     return status;
   }
 
+  absl::Status Resume() {
+    absl::Status status = Start();
+    for (const BenchKeys& keys : {Scaled(kSkippedKeys), kResumedKeys}) {
+      if (!status.ok()) return status;
+      status = UseInTurns(run_, stores_, 1, [&](ComparedStore& store, size_t) { return store.Fill(keys); });
+    }
+    for (const BenchKeys& keys : {BenchKeys{kResumedKeys.key_of, 0, 1}, kResumedKeys}) {
+      if (!status.ok()) return status;
+      const std::string workload = absl::StrCat("resume_", keys.end);
+      Compare(workload, "cpu_ms");
+      status = UseInTurns(run_, stores_, run_.config.runs, [&](ComparedStore& store, size_t) {
+        const absl::StatusOr<double> seconds = ResumeWatchers(store, keys, run_.stop);
+        if (seconds.ok()) run_.results.Add(NameOf(workload, store) + ".cpu_ms", *seconds * 1000, "ms");
+        return seconds.status();
+      });
+    }
+    for (const auto& store : stores_) {
+      const std::string all = NameOf(absl::StrCat("resume_", kResumedKeys.end), *store);
+      run_.results.Compare(all + ".resume_1_ratio", all + ".cpu_ms", NameOf("resume_1", *store) + ".cpu_ms");
+    }
+    return status;
+  }
+
   // By default, a node sizes its caches by the machine's memory. So a third cluster has the budget of kv3.keys_1m.
   absl::Status Memory() {
     const BenchKeys keys = Scaled(kMillionKeys);
@@ -74,6 +97,8 @@ class EtcdComparison {
 
  private:
   static constexpr int kCallers = 64;
+  static constexpr BenchKeys kSkippedKeys = {BigKey, 0, 30'000, 500};
+  static constexpr BenchKeys kResumedKeys = {PlainKey, 0, 300};
 
   static std::string NameOf(const std::string& workload, const ComparedStore& store) {
     return absl::StrCat(workload, ".", store.name());
@@ -137,6 +162,7 @@ absl::Status MeasureEtcdParts(const BenchRun& run) {
       return status;
     };
   };
+  const auto resume = [&](const BenchRun& own) { return EtcdComparison(own, etcd).Resume(); };
   const auto memory = [&](const BenchRun& own) { return EtcdComparison(own, etcd).Memory(); };
   // Reads come first, while both stores have the same data.
   return run.MeasureParts("etcd", {{"get", part(&EtcdComparison::Get)},
@@ -145,6 +171,7 @@ absl::Status MeasureEtcdParts(const BenchRun& run) {
                                    {"put", part(&EtcdComparison::Put)},
                                    {"update", part(&EtcdComparison::Update)},
                                    {"watch", part(&EtcdComparison::Watch)},
+                                   {"resume", resume},
                                    {"memory", memory}});
 }
 

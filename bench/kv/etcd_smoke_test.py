@@ -20,7 +20,8 @@ class EtcdSmokeTest(unittest.TestCase):
         _, *results = map(json.loads, output.splitlines())
         values = {result["name"]: result["value"] for result in results}
         rates = [f"{workload}.troupe.per_s" for workload in ("put", "update", "get", "range", "watch")]
-        for name in [*rates, "list_2000.troupe.ms", "memory.troupe.rss_mib", "memory.budget.rss_mib"]:
+        resumed = ["resume_1.troupe.cpu_ms", "resume_300.troupe.cpu_ms"]
+        for name in [*rates, *resumed, "list_2000.troupe.ms", "memory.troupe.rss_mib", "memory.budget.rss_mib"]:
             self.assertGreater(values["etcd." + name], 0, name)
 
 

@@ -134,6 +134,7 @@ class EtcdWatchStream final
     etcdserverpb::WatchCreateRequest& create = *request.mutable_create_request();
     create.set_key(watchers_.prefixes[requested_]);
     create.set_range_end(EtcdRangeEnd(create.key()));
+    create.set_start_revision(watchers_.start_revision);
     create.set_watch_id(static_cast<int64_t>(++requested_));
     stream_->Write(request, tag());
   }

@@ -3,6 +3,7 @@
 #define TROUPE_BENCH_KV_STORE_CONNECTION_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -21,6 +22,8 @@ inline std::string EtcdRangeEnd(const std::string& prefix) { return prefix + "\x
 struct ConnectionWatchers {
   // One for each watcher.
   std::vector<std::string> prefixes;
+  // Only in etcd's API; 0 for the next change.
+  int64_t start_revision = 0;
   // Takes the key of each event, and the watcher's index in `prefixes`.
   std::function<void(size_t watcher, const std::string& key)> on_event;
   // The number of watchers that the store has confirmed.

@@ -4,6 +4,7 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -13,6 +14,7 @@
 #include "absl/time/clock.h"
 #include "actor/base/random.h"
 #include "bench/harness/call_loop.h"
+#include "bench/harness/machine.h"
 #include "bench/kv/bench_keys.h"
 #include "bench/kv/delivery_check.h"
 #include "bench/kv/store_connection.h"
@@ -35,11 +37,12 @@ class WatcherGroup {
 
   // Returns when there is a watcher for each prefix.
   absl::Status Open(ComparedStore& cluster, const std::vector<std::string>& prefixes, size_t first_node,
-                    const OnEvent& on_event) {
+                    const OnEvent& on_event, int64_t start_revision = 0) {
     const size_t count = std::min(prefixes.size(), kWatchConnections);
     watchers_.resize(count);
     for (size_t i = 0; i < prefixes.size(); ++i) watchers_[i % count].prefixes.push_back(prefixes[i]);
     for (size_t i = 0; i < count; ++i) {
+      watchers_[i].start_revision = start_revision;
       watchers_[i].on_event = [=](size_t watcher, const std::string& key) { on_event(watcher * count + i, key); };
       connections_.push_back(cluster.Connect((first_node + i) % ComparedStore::kNodes));
       connections_.back()->BeginWatches(loop_, watchers_[i]);
@@ -130,6 +133,23 @@ class DeliveryRun {
 absl::StatusOr<LoadResult> DeliverEvents(ComparedStore& cluster, const DeliveryLoad& load, absl::Duration duration,
                                          const std::atomic<bool>& stop) {
   return DeliveryRun(cluster, load, stop).Run(duration);
+}
+
+absl::StatusOr<double> ResumeWatchers(ComparedStore& cluster, const BenchKeys& keys, const std::atomic<bool>& stop) {
+  std::vector<std::string> prefixes;
+  for (uint64_t number = keys.begin; number < keys.end; ++number) prefixes.push_back(keys.key_of(number));
+  std::set<std::string> missing(prefixes.begin(), prefixes.end());
+  WatcherGroup group(stop);
+  const auto take = [&](size_t watcher, const std::string& key) {
+    if (key != prefixes[watcher] || missing.erase(key) == 0) {
+      group.loop().Fail(absl::DataLossError("a resumed watcher got a wrong or repeated event of " + key));
+    }
+  };
+  const double before = cluster.nodes().Sum(CpuSeconds);
+  absl::Status status = group.Open(cluster, prefixes, /*first_node=*/0, take, /*start_revision=*/1);
+  if (status.ok()) status = group.loop().RunUntil([&] { return missing.empty(); }, absl::Now() + kEstablishTimeout);
+  if (!status.ok()) return status;
+  return cluster.nodes().Sum(CpuSeconds) - before;
 }
 
 IdleWatchers::IdleWatchers(const std::atomic<bool>& stop) : group_(std::make_unique<WatcherGroup>(stop)) {}

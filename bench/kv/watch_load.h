@@ -1,4 +1,4 @@
-// Watchers on a cluster of Troupe or etcd: ones that get events, and idle ones.
+// Watchers on a cluster of Troupe or etcd: ones that get events, resumed ones, and idle ones.
 #ifndef TROUPE_BENCH_KV_WATCH_LOAD_H_
 #define TROUPE_BENCH_KV_WATCH_LOAD_H_
 
@@ -32,6 +32,10 @@ inline constexpr DeliveryLoad kFanOut = {.watchers = 1000, .writers = 64, .backl
 // its write was sent. Fails if an event is missing or repeated.
 absl::StatusOr<LoadResult> DeliverEvents(ComparedStore& cluster, const DeliveryLoad& load, absl::Duration duration,
                                          const std::atomic<bool>& stop);
+
+// Starts a watcher of etcd's API for each key, from the first revision, and waits until each has had its key's only
+// event. Returns the CPU seconds that this took on all nodes.
+absl::StatusOr<double> ResumeWatchers(ComparedStore& cluster, const BenchKeys& keys, const std::atomic<bool>& stop);
 
 class WatcherGroup;
 

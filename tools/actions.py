@@ -98,10 +98,14 @@ def etcd(job: Job) -> None:
     if tools := etcd_programs(job, "tools"):
         process_tests("etcd_differential")(job, "differential", ETCD_TOOLS=tools)
         process_tests("etcdctl")(job, "etcdctl", ETCD_TOOLS=tools)
+        process_tests("etcd_migration")(job, "migration", ETCD_TOOLS=tools)
         if checker := job.install("checker", "tests/porcupine/install.sh", f"{job.cache}/porcupine"):
             process_tests("etcd_porcupine")(job, "history", ETCD_TOOLS=tools, PORCUPINE=checker)
-    if kubernetes := deploy_tool(job, "kubernetes"):
-        process_tests("etcd_kubernetes")(job, "apiserver", KUBERNETES_TOOLS=kubernetes)
+        if kubernetes := deploy_tool(job, "kubernetes"):
+            process_tests("etcd_kubernetes")(job, "apiserver", ETCD_TOOLS=tools, KUBERNETES_TOOLS=kubernetes)
+    registries = "Go's module proxy and Maven Central"
+    if clients := job.install("clients", "tests/etcd/clients/install.sh", f"{job.cache}/etcd", needs=registries):
+        process_tests("etcd_clients")(job, "java-and-go", ETCD_CLIENTS=clients)
     requirements = "tests/process/etcd/requirements.txt"
     if venv := job.install("patroni", "tools/lint_venv.sh", f"{job.cache}/patroni", requirements, needs="PyPI"):
         process_tests("python_clients")(job, "python-clients", ETCD_PYTHON_CLIENTS=venv)

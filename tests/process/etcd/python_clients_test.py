@@ -1,4 +1,4 @@
-"""Patroni with Debian's PostgreSQL, and the library aetcd, against three nodes."""
+"""Patroni with Debian's PostgreSQL, and the libraries aetcd and etcd3gw, against three nodes."""
 
 import contextlib
 import glob
@@ -161,10 +161,16 @@ class PythonClientsTest(node.NodeTest):
             changes += [event.kv for event in next(leaders).events]
         self.assertEqual([kv.value for kv in changes], [b"first", b"", b"second", b"", b"first"])
 
-    def test_aetcd_uses_keys_watches_leases_and_locks(self):
-        script = os.path.join(os.path.dirname(__file__), "aetcd_check.py")
+    def run_check(self, name):
+        script = os.path.join(os.path.dirname(__file__), name)
         subprocess.run([f"{VENV}/bin/python", "-I", script, self.nodes[1].etcd_address.split(":")[1]], env={},
                        timeout=PATIENCE, check=True)
+
+    def test_aetcd_uses_keys_watches_leases_and_locks(self):
+        self.run_check("aetcd_check.py")
+
+    def test_etcd3gw_watches_values_of_any_size(self):
+        self.run_check("etcd3gw_check.py")
 
 
 if __name__ == "__main__":

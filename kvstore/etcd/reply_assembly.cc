@@ -76,8 +76,7 @@ void ReplyAssembly::OnPage(EtcdRangePage page) {
 
 void ReplyAssembly::OnFailure(absl::Status error) {
   const bool has_run = parts_.front().before.has_value();
-  const bool transient = error == kTooManyRequests() || error == kNoLeader() || error == kTimedOut();
-  if (!has_run || !transient || time_left() <= pause_) return Finish(std::move(error));
+  if (!has_run || !IsTransientReadError(error) || time_left() <= pause_) return Finish(std::move(error));
   Executor& executor = context_.node.executor();
   const Duration pause = std::exchange(pause_, std::min(2 * pause_, kLongestPause));
   executor.RunAt(executor.Now() + pause, [self = shared_from_this()] { self->ReadPage(); });

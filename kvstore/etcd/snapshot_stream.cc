@@ -12,6 +12,7 @@ namespace {
 constexpr size_t kSnapshotMemoryBytes = 16 << 20;
 // The backup jobs of many keyspaces tend to start together.
 constexpr Duration kMaxWaitForOtherSnapshots = absl::Minutes(10);
+constexpr Duration kSnapshotRetryPause = absl::Milliseconds(100);
 constexpr size_t kSnapshotBlobBytes = 64 << 10;
 
 absl::Status ExplainSnapshotFailure(const absl::Status& error) {
@@ -35,14 +36,27 @@ void SnapshotStream::OnMemory(const absl::Status& reserved) {
 }
 
 void SnapshotStream::ReadPage() {
-  node_.leader().ReadSnapshot(keyspace_, query_, kMaxTimeout).Then(Resume(&SnapshotStream::OnPage));
+  page_deadline_ = node_.executor().Now() + kMaxTimeout;
+  TryPage();
+}
+
+void SnapshotStream::TryPage() {
+  const Duration timeout = page_deadline_ - node_.executor().Now();
+  node_.leader().ReadSnapshot(keyspace_, query_, timeout).Then(Resume(&SnapshotStream::OnPage));
+}
+
+// A client cannot resume a snapshot, so the node retries.
+void SnapshotStream::OnFailure(const absl::Status& error) {
+  const Instant retry = node_.executor().Now() + kSnapshotRetryPause;
+  if (!IsTransientReadError(error) || retry >= page_deadline_) return sink_->Finish(ExplainSnapshotFailure(error));
+  node_.executor().RunAt(retry, Resume(&SnapshotStream::TryPage));
 }
 
 void SnapshotStream::OnPage(absl::StatusOr<EtcdSnapshotPage> page) {
-  if (!page.ok()) return sink_->Finish(ExplainSnapshotFailure(page.status()));
+  if (!page.ok()) return OnFailure(page.status());
   // Encoding and hashing would hold up the actor or the link that brought the page.
   const auto take = Resume(writer_.has_value() ? &SnapshotStream::TakeKeys : &SnapshotStream::TakeHead);
-  if (!node_.executor().RunBlocking([take, page = *std::move(page)] { take(page); })) sink_->Finish(kTooManyRequests());
+  if (!node_.executor().RunBlocking([take, page = *std::move(page)] { take(page); })) OnFailure(kTooManyRequests());
 }
 
 void SnapshotStream::TakeHead(const EtcdSnapshotPage& page) {
@@ -74,7 +88,14 @@ void SnapshotStream::TakeKeys(const EtcdSnapshotPage& page) {
   }
   output_ = writer_->TakeOutput();
   output_sent_ = 0;
-  layout_.has_value() ? SendNext() : ReadPage();
+  layout_.has_value() ? SendNext() : ReportMeasured(output_.size());
+}
+
+// This also keeps proxies from closing the stream. The size is never 0, which some clients take for the end.
+void SnapshotStream::ReportMeasured(size_t bytes) {
+  remaining_bytes_ += bytes;
+  Send("");
+  sink_->WhenRead(Resume(&SnapshotStream::ReadPage));
 }
 
 void SnapshotStream::SendNext() {

@@ -39,10 +39,13 @@ class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
 
   void OnMemory(const absl::Status& reserved);
   void ReadPage();
+  void TryPage();
+  void OnFailure(const absl::Status& error);
   void OnPage(absl::StatusOr<EtcdSnapshotPage> page);
   void TakeHead(const EtcdSnapshotPage& page);
   void TakeKeys(const EtcdSnapshotPage& page);
   void BeginPass();
+  void ReportMeasured(size_t bytes);
   void SendNext();
   void Send(std::string blob);
 
@@ -52,6 +55,7 @@ class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
   const std::shared_ptr<ClientSink> sink_;
 
   EtcdSnapshotQuery query_;  // has no `from` after a pass's last page
+  Instant page_deadline_;
   etcdserverpb::ResponseHeader header_;
   LeaseTtls leases_;
   std::optional<bolt::Layout> layout_;  // known after the first pass

@@ -130,6 +130,8 @@ void ServeAlarm(const EtcdCall& call, const std::string& bytes) {
 }
 
 void ServeSnapshot(const EtcdCall& call, const std::string& /*request*/) {
+  // Logged at the start, since a caller that leaves early has data too.
+  call.backend.access.RecordCall(call.principal, call.operation, "", absl::OkStatus());
   call.rpc->KeepUntilOver(call.backend.node.etcd().Snapshot(call.keyspace, std::make_shared<CallSink>(call.rpc)));
 }
 
@@ -186,7 +188,8 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
       {"/etcdserverpb.Cluster/MemberList", {kRead, ServeMemberList}},
       {"/etcdserverpb.Maintenance/Status", {kRead, ServeStatus}},
       {"/etcdserverpb.Maintenance/Alarm", {kRead, ServeAlarm}},
-      {"/etcdserverpb.Maintenance/Snapshot", {kRead, ServeSnapshot, nullptr, {.kind = RpcMethod::Kind::kSubscription}}},
+      {"/etcdserverpb.Maintenance/Snapshot",
+       {kRead, ServeSnapshot, nullptr, observing, AccessRule::Audit::kDataTransfer}},
       {"/etcdserverpb.Maintenance/Defragment", {kWrite, ServeDefragment}},
       // Anybody may call it, so it must not use the budget of the other calls.
       {"/etcdserverpb.Auth/Authenticate", {std::nullopt, ServeAuthenticate, nullptr, operating}},

@@ -248,7 +248,8 @@ class ForeignImporter {
   }
 
   absl::Status AddToBatch(ImportRecord record) {
-    const size_t bytes = record.key.size() + record.value.size();
+    // A further row attaches a key to its lease.
+    const size_t bytes = (record.leased ? 2 : 1) * record.key.size() + record.value.size();
     if (batch_bytes_ + bytes > kBatchBytes) {
       if (absl::Status written = WriteBatch(); !written.ok()) return written;
     }

@@ -98,14 +98,14 @@ absl::Status CheckLoad(const LoadKeyspaceRequest& request) {
   }
   for (const LoadKeyspaceRequest::Key& key : request.keys()) {
     if (absl::Status valid = CheckImportedKey(key); !valid.ok()) return valid;
-    bytes += 2 * key.key().size() + key.value().size();
+    bytes += (key.lease() != 0 ? 3 : 2) * key.key().size() + key.value().size();
   }
   const int items = request.rows_size() + request.keys_size() + request.leases_size();
   if (std::cmp_less_equal(items, kMaxBatchKeys) && bytes <= kMaxPageBytes) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(
-      absl::StrCat("one request loads at most ", kMaxBatchKeys, " rows and keys, with ", kMaxPageBytes, " bytes"));
+      absl::StrCat("one request loads at most ", kMaxBatchKeys, " items, with ", kMaxPageBytes, " bytes"));
 }
 
 struct ListedKeyspaces {

@@ -51,6 +51,11 @@ inline constexpr EtcdError kNoKeyspace{absl::StatusCode::kFailedPrecondition, "t
 inline constexpr EtcdError kKeyspaceClosed{absl::StatusCode::kUnavailable, "the keyspace is being restored or deleted"};
 inline constexpr EtcdError kKeyspaceReplaced{absl::StatusCode::kUnavailable, "the keyspace was deleted or restored"};
 
+// Whether a read that is repeated after a pause may succeed.
+inline bool IsTransientReadError(const absl::Status& error) {
+  return error == kTooManyRequests() || error == kNoLeader() || error == kTimedOut();
+}
+
 }  // namespace troupe::etcd
 
 #endif  // TROUPE_KVSTORE_ETCD_MODEL_ERRORS_H_

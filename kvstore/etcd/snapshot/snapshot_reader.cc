@@ -2,9 +2,8 @@
 
 #include <algorithm>
 #include <array>
+#include <unordered_set>
 
-#include "absl/container/flat_hash_set.h"
-#include "absl/hash/hash.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/snapshot/sha256.h"
@@ -16,7 +15,7 @@ namespace {
 constexpr uint64_t kChecksumPieceBytes = 1 << 20;
 constexpr size_t kMaxListedNames = 100;
 
-// Takes 16 bytes for a key of any length.
+// Takes 40 bytes for a key of any length.
 class SeenKeys {
  public:
   explicit SeenKeys(size_t expected) { hashes_.reserve(expected); }
@@ -25,15 +24,18 @@ class SeenKeys {
   bool Insert(std::string_view key) {
     Hash hash{};
     sha256_.Add(key);
-    sha256_.Finish().copy(hash.data(), hash.size());
+    sha256_.Finish().copy(reinterpret_cast<char*>(hash.data()), sizeof hash);
     return hashes_.insert(hash).second;
   }
 
  private:
-  using Hash = std::array<char, 16>;
+  using Hash = std::array<uint64_t, 2>;
+  struct FirstHalf {
+    size_t operator()(const Hash& hash) const noexcept { return hash[0]; }
+  };
 
   Sha256 sha256_;
-  absl::flat_hash_set<Hash> hashes_;
+  std::unordered_set<Hash, FirstHalf> hashes_;
 };
 
 absl::Status VerifyChecksum(const bolt::Input& input) {
@@ -90,7 +92,7 @@ absl::Status SnapshotReader::VisitKeys(absl::FunctionRef<absl::Status(etcdserver
   for (uint64_t pass = 0; pass < passes; ++pass) {
     SeenKeys seen(summary_.changes / passes);
     absl::Status visited = VisitChanges([&](const ChangeKey& change, etcdserverpb::KeyValue& item) {
-      const bool is_latest = absl::HashOf(item.key()) % passes == pass && seen.Insert(item.key());
+      const bool is_latest = std::hash<std::string>()(item.key()) % passes == pass && seen.Insert(item.key());
       return is_latest && !change.deletes ? visit(item) : absl::OkStatus();
     });
     if (!visited.ok()) return visited;

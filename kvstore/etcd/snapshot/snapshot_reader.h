@@ -32,8 +32,8 @@ struct SnapshotSummary {
 
 class SnapshotReader {
  public:
-  // Their hashes take 34 MiB.
-  static constexpr size_t kKeysPerPass = 1'750'000;
+  // Their hashes take 46 MiB.
+  static constexpr size_t kKeysPerPass = 1'200'000;
 
   // Checks the whole file, so that a caller learns of damage before it acts on any key.
   static absl::StatusOr<SnapshotReader> Open(const bolt::Input& input);

@@ -90,7 +90,7 @@ class CasesOfEachVersion:
     def test_etcd_can_rewrite_a_tree_of_several_levels(self):
         n1, troupe = self.start_single("n1")
         # One leaf each, and one more than two full branches take.
-        put_many(troupe, range(241), b"v" * 9000)
+        put_many(troupe, range(241), b"v" * 10_000)
         back = self.move_back(n1)
         for remaining in (240, 100, 0):
             back.DeleteRange(key=b"many/%07d" % remaining, range_end=b"\0")

@@ -37,11 +37,15 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
     def fill_several_pages(self, client):
         put_many(client, range(2000, 2160), b"v" * 100_000, at_once=10)
 
-    def test_responses_count_down_to_the_checksum(self):
-        source = self.save_sample()
+    def test_responses_count_up_and_then_down_to_the_checksum(self):
+        _, source = self.start_single("source")
+        self.fill_several_pages(source)
         *responses, last = source.Snapshot()
+        measured = [each.remaining_bytes for each in responses if not each.blob]
+        self.assertEqual(measured, sorted(set(measured)))
+        self.assertGreater(measured[0], 0)
         remaining, saved = len(download(responses)), revision(source)
-        for each in responses:
+        for each in responses[len(measured) :]:
             remaining -= len(each.blob)
             self.assertEqual((each.remaining_bytes, each.header.revision), (remaining, saved))
         self.assertEqual(last.blob, hashlib.sha256(download(responses)).digest())
@@ -55,6 +59,15 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
         self.assertGreater(revision(target), revision(source))
         target.LeaseRevoke(ID=7)
         self.assertEqual(source.items().keys() - target.items().keys(), {b"lock/7"})
+
+    def test_many_long_keys_each_keep_their_lease(self):
+        _, source = self.start_single("source")
+        for lease in range(1, 1101):
+            source.LeaseGrant(ID=lease, TTL=600)
+            source.Put(key=b"%01000d" % lease, lease=lease)
+        n1, target = self.start_single("n1")
+        self.troupe(n1, *IMPORT, "-", stdin=download(source.Snapshot()))
+        self.assert_contents(target, contents(source))
 
     def test_native_keys_take_no_leases(self):
         n1, client = self.start_single("n1")
@@ -148,6 +161,7 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
         self.admin(n1, "auth", "user", "add", "alice", "--keyspace=blue:read")
         saved = download(alice.Snapshot())
         self.assertEqual((b"shared" in saved, b"secret" in saved), (True, False))
+        n1.await_log('user="alice".*Maintenance/Snapshot.*outcome=OK')
 
     def test_both_wait_for_an_upgrade_to_be_finalized(self):
         self.save_sample()

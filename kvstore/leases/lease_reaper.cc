@@ -89,7 +89,9 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   const std::string key = LeaseRowKey(job.lease);
   const absl::StatusOr<KeyReading> row = co_await host_.table.Read(key, deadline);
   if (!row.ok() || !row->record.has_value()) co_return row.status();
-  if (const Duration left = UntilOverdue(*row->record, row->clock); left > absl::ZeroDuration()) {
+  // The grace period may have begun again during the read.
+  const Duration grace = ReaperSchedule::kGracePeriod - host_.agenda.LedFor(job.shard);
+  if (const Duration left = std::max(grace, UntilOverdue(*row->record, row->clock)); left > absl::ZeroDuration()) {
     host_.agenda.Add(job, left);
     co_return absl::OkStatus();
   }

@@ -144,10 +144,8 @@ void Replica::Handle(RaftMessages messages, Context& context) {
   };
   if (std::ranges::any_of(messages.messages, is_news)) p.Wake();
   const Instant now = context.Now();
-  if (messages.shard_clock.has_value() &&
-      host_.shard_clock->Merge(*messages.shard_clock, now) > ClusterClock::kLongestStep) {
-    p.notifier.OnClockJumped();
-  }
+  if (messages.shard_clock.has_value())
+    p.notifier.OnClockAdvanced(host_.shard_clock->Merge(*messages.shard_clock, now));
   for (raft::Message& message : messages.messages) {
     if (message.to != p.raft->options().id) continue;  // it is for an earlier replica on this node
     if (const absl::Status complete = replica::CheckLogIsComplete(shard_, *p.raft, message); !complete.ok()) {

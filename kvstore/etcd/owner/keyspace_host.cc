@@ -69,7 +69,7 @@ void KeyspaceHost::OnLeadershipLost(ShardId shard) {
 void KeyspaceHost::OnClockJumped(ShardId shard) {
   MutexLock lock(mutex_);
   if (!shards_.contains(shard)) return;
-  for (const auto& [name, keyspace] : shards_.at(shard).keyspaces) keyspace.owner.Tell(FenceKeyspace{});
+  for (const auto& [name, keyspace] : shards_.at(shard).keyspaces) keyspace.owner.Tell(ShardClockJumped{});
 }
 
 KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::string& keyspace) {

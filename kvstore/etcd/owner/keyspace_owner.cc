@@ -30,8 +30,8 @@ void KeyspaceOwner::Handle(ResignKeyspace, Context& context) {
   Advance(context);
 }
 
-void KeyspaceOwner::Handle(FenceKeyspace, Context& context) {
-  core_.FenceAgain();
+void KeyspaceOwner::Handle(ShardClockJumped, Context& context) {
+  core_.OnClockJumped(context.Now());
   Advance(context);
 }
 

@@ -31,7 +31,7 @@ struct KeyspaceAssignment {
 struct ResignKeyspace {
   static constexpr bool kControl = true;
 };
-struct FenceKeyspace {
+struct ShardClockJumped {
   static constexpr bool kControl = true;
 };
 struct MaintainKeyspace {};
@@ -45,7 +45,7 @@ class KeyspaceOwner : public Actor<KeyspaceOwner> {
   void Started(Context& context) { Advance(context); }
   void Handle(Batch<OwnerRequest>& requests, Context& context);
   void Handle(ResignKeyspace, Context& context);
-  void Handle(FenceKeyspace, Context& context);
+  void Handle(ShardClockJumped, Context& context);
   void Handle(MaintainKeyspace, Context& context);
 
  private:

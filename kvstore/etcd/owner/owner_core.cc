@@ -14,6 +14,7 @@ constexpr size_t kExpiriesPerBatch = 1000;
 // Leases that expire within one such interval share a commit.
 constexpr Duration kExpiryInterval = absl::Milliseconds(100);
 constexpr Duration kPauseAfterFailure = absl::Milliseconds(250);
+constexpr Duration kClockSettlesIn = absl::Seconds(1);
 
 absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interrupted; the outcome is not known"); }
 
@@ -40,6 +41,8 @@ void OwnerCore::Resign() {
   if (plan_ == nullptr) deleter_(OutcomeUnknown());
 }
 
+void OwnerCore::OnClockJumped(Instant now) { fence_due_ = now + kClockSettlesIn; }
+
 void OwnerCore::RejectWaiting(const absl::Status& error) {
   for (WaitingRequest& request : std::exchange(renewals_, {})) request.reply(RefusalFor(error));
   for (WaitingRequest& request : std::exchange(writes_, {})) request.reply(RefusalFor(error));
@@ -53,6 +56,7 @@ bool OwnerCore::finished() const {
 Instant OwnerCore::MaintenanceDue() const {
   if (!fenced_ || holds_writes() || IsErasing(head_)) return paused_until_;
   if (!is_open()) return Instant::Never();
+  if (fence_due_ != Instant::Never()) return fence_due_;
   if (NeedsPurge(head_, purge_below_)) return paused_until_;
   const Instant expiry = expiries_.empty() ? Instant::Never() : expiries_.begin()->first;
   return std::max(paused_until_, std::min({expiry, compaction_due_, next_purge_due_}));
@@ -62,7 +66,10 @@ Instant OwnerCore::NextDue() const { return plan_ != nullptr || resigned_ ? Inst
 
 std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
   if (plan_ != nullptr || resigned_) return nullptr;
-  if (std::exchange(fence_wanted_, false)) fenced_ = false;
+  if (fence_due_ <= now) {
+    fence_due_ = Instant::Never();
+    fenced_ = false;
+  }
   SchedulePurge(now);
   const bool due = MaintenanceDue() <= now;
   if (!due && (!has_requests() || holds_writes())) return nullptr;

@@ -51,8 +51,8 @@ class OwnerCore {
   void Add(OwnerRequest request, Reply<ListenerAnswer> reply);
   // Refuses what waits. The batch in progress is still answered.
   void Resign();
-  // After an outage within this term: the next batch is a fence, which gives the leases time to be renewed.
-  void FenceAgain() { fence_wanted_ = true; }
+  // Treats that like a change of leader: fences once the clock has settled, and expires no lease before.
+  void OnClockJumped(Instant now);
 
   // The next batch, or null. It must end with one of the two calls below, and is not valid after that.
   std::shared_ptr<const BatchPlan> Begin(Instant now);
@@ -89,7 +89,6 @@ class OwnerCore {
   const uint64_t term_;
   const Duration purge_delay_;
   bool resigned_ = false;
-  bool fence_wanted_ = false;
 
   std::deque<WaitingRequest> renewals_;
   std::deque<WaitingRequest> writes_;
@@ -101,6 +100,7 @@ class OwnerCore {
   bool maintained_last_ = false;
   std::optional<size_t> retried_writes_;  // the next batch repeats one that a full disk refused, and takes no more
   Instant paused_until_;                  // for the owner's own work, after a failure
+  Instant fence_due_ = Instant::Never();  // after a jump of the clock
 
   // As of the last commit. Valid while `fenced_`.
   bool fenced_ = false;

@@ -113,12 +113,14 @@ TEST_F(OwnerCoreTest, ResigningRefusesOnlyWhatHasNotBegun) {
   EXPECT_TRUE(core_.finished());
 }
 
-TEST_F(OwnerCoreTest, FencesOnRequestAfterTheBatchInProgress) {
+TEST_F(OwnerCoreTest, FencesWhenTheClockHasSettledAfterAJump) {
   Add(PutOf("a"));
   const auto plan = core_.Begin(now_);
-  core_.FenceAgain();
+  core_.OnClockJumped(now_);
   Succeed(*plan);
-  const auto next = core_.Begin(now_);
+  EXPECT_EQ(core_.Begin(now_), nullptr);
+  ASSERT_EQ(core_.NextDue(), now_ + absl::Seconds(1));
+  const auto next = core_.Begin(core_.NextDue());
   ASSERT_NE(next, nullptr);
   EXPECT_EQ(next->kind, BatchPlan::Kind::kFence);
 }
@@ -324,6 +326,7 @@ TEST_F(KeyspaceHostTest, AReplacementOutlastsItsOwnerAndIsNotRepeated) {
   for (int attempt = 0; !Write(open).ok(); ++attempt) {
     ASSERT_EQ(Write(PutOf("a")).status(), kKeyspaceClosed());
     ASSERT_LT(attempt, 100);
+    simulator_.RunFor(absl::Milliseconds(20));
   }
   EXPECT_EQ(Write(DeletionOf("a", "z")).value().outcome().operations(0).count(), 0);
   EXPECT_GT(Write(PutOf("a")).value().head().revision(), (int64_t{1} << 32) + 101);

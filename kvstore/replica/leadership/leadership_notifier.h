@@ -28,8 +28,13 @@ class LeadershipNotifier {
     return lost;
   }
 
-  void OnClockJumped() const {
-    if (listener_ != nullptr && led_ != raft::Term()) listener_->OnClockJumped(shard_);
+  // A peer's reading was ahead by `step`. After a pause, the messages that have waited bring many small steps.
+  void OnClockAdvanced(Duration step) {
+    if (listener_ == nullptr || led_ == raft::Term() || step <= absl::Milliseconds(kClocksDiffer)) return;
+    unreported_jump_ += step;
+    if (unreported_jump_ < kReportedJump) return;
+    unreported_jump_ = absl::ZeroDuration();
+    listener_->OnClockJumped(shard_);
   }
 
   void OnApplied(const std::vector<KeyWrite>& writes) const {
@@ -55,6 +60,8 @@ class LeadershipNotifier {
   }
 
  private:
+  static constexpr Duration kReportedJump = absl::Seconds(2);
+
   static constexpr Duration kSweepPeriod = absl::Milliseconds(200);
   static constexpr Duration kOverdueAfter = absl::Seconds(1);
 
@@ -62,6 +69,7 @@ class LeadershipNotifier {
   const SlotRange slots_;
   ShardListener* const listener_;
   raft::Term led_;
+  Duration unreported_jump_;
   Instant next_sweep_;
   std::map<UnfinishedAttempt, Instant> due_;
 };

@@ -131,9 +131,14 @@ absl::StatusOr<EtcdOutcome> Evaluator::Put(const etcdserverpb::PutRequest& reque
 absl::StatusOr<EtcdOutcome> Evaluator::Txn(const etcdserverpb::TxnRequest& request) {
   EtcdOutcome outcome;
   const etcdserverpb::DeleteRangeRequest* staged = nullptr;
-  const auto evaluate = [&](RowDraft& draft) { return EvaluateTxn(request, staged, draft, outcome); };
+  bool exceeds_commit = false;
+  const auto evaluate = [&](RowDraft& draft) {
+    absl::Status evaluated = EvaluateTxn(request, staged, draft, outcome);
+    exceeds_commit = draft.bytes() > source_.limits.commit_bytes;
+    return evaluated;
+  };
   absl::Status status = Serve(evaluate);
-  if (status.ok() || status != kRequestTooLarge()) return ResultIfOk(status, outcome);
+  if (!exceeds_commit) return ResultIfOk(status, outcome);
 
   status = Serve([&](RowDraft& draft) {
     staged = LargestDeletion(request, draft);

@@ -70,13 +70,32 @@ struct Client : ClientSink {
   absl::Status end;
 };
 
+// Refuses some reads, as a shard with a full queue does.
+struct BusyHost : ShardListener {
+  explicit BusyHost(std::shared_ptr<ShardListener> host) : host(std::move(host)) {}
+
+  void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override {
+    host->OnLeadershipGained(shard, slots, term);
+  }
+  void OnLeadershipLost(ShardId shard) override { host->OnLeadershipLost(shard); }
+  void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override { host->OnSystemRowWritten(shard, write); }
+  void OnCall(ShardId shard, const ConfirmedState* state, ListenerCall& call, Reply<ListenerAnswer>& reply) override {
+    if (call.writes || ++reads > refusals) return host->OnCall(shard, state, call, reply);
+    std::exchange(reply, {})(absl::ResourceExhaustedError("the queue is full"));
+  }
+
+  std::shared_ptr<ShardListener> host;
+  int reads = 0;
+  int refusals = 0;
+};
+
 class EtcdServiceTest : public LoneStoreFixture {
  protected:
   EtcdServiceTest() : LoneStoreFixture(1) {
     SetClusterVersion(kKeyspacesVersion);
     // Pages end in the middle of ranges and revisions.
     service_.host().set_options({.limits = {.page_rows = 3}});
-    StartStore(service_.listener());
+    StartStore(host_);
     Run(absl::Seconds(1));
   }
   ~EtcdServiceTest() override {
@@ -164,6 +183,7 @@ class EtcdServiceTest : public LoneStoreFixture {
   const std::string large_ = std::string(1'000'000, 'x');
   Router small_router_{cluster_, routes_, Random(2), {.read_bytes = kReplyLimit, .etcd_reply_bytes = kReplyLimit}};
   EtcdService service_{cluster_, small_router_, disk_.disk(), Random(3)};
+  const std::shared_ptr<BusyHost> host_ = std::make_shared<BusyHost>(service_.listener());
   std::vector<std::shared_ptr<Client>> clients_;
 };
 
@@ -214,16 +234,15 @@ TEST_F(EtcdServiceTest, ReadsManyOperationsOfAnySize) {
   }
 }
 
-TEST_F(EtcdServiceTest, ACommittedTransactionOutlastsAFullQueueOfReads) {
-  Put("a");
-  const auto request = Parsed<etcdserverpb::TxnRequest>("success { request_put { key: 'a' prev_kv: true } }");
-  std::map<std::string, int> outcomes;
-  for (int i = 0; i < 3000; ++i) {
-    service_.Txn(kDefaultKeyspace, request, kMaxTimeout,
-                 [&outcomes](const auto& response) { ++outcomes[response.status().ToString()]; });
-  }
-  Run(absl::Seconds(5));
-  EXPECT_EQ(outcomes, (std::map<std::string, int>{{"OK", 3000}}));
+TEST_F(EtcdServiceTest, ACommittedTransactionRetriesItsOneReadUntilTheDeadline) {
+  service_.host().set_options({});
+  std::string request = "success { request_put { key: 'a' } }";
+  for (int i = 0; i < 100; ++i) request += "success { request_range { key: 'a' } }";
+  host_->refusals = 5;
+  EXPECT_EQ(Call(&EtcdService::Txn, request).value().responses(100).response_range().kvs(0).version(), 1);
+  EXPECT_EQ(host_->reads, 6);
+  host_->refusals = 1000;
+  EXPECT_EQ(Call(&EtcdService::Txn, request).status(), kTimedOut());
 }
 
 TEST_F(EtcdServiceTest, DescribesALeaseWithItsKeys) {

@@ -19,17 +19,17 @@ etcdserverpb::WatchCreateRequest DeletionAfter(int64_t revision, const std::stri
   return watch;
 }
 
-etcdserverpb::TxnRequest Withdrawal(const std::string& name, const etcdserverpb::KeyValue& own) {
+etcdserverpb::TxnRequest Withdrawal(const std::string& name, const etcdserverpb::KeyValue& own, bool only_writer) {
   etcdserverpb::TxnRequest txn;
   etcdserverpb::Compare& unchanged = *txn.add_compare();
   unchanged.set_key(own.key());
   unchanged.set_target(etcdserverpb::Compare::MOD);
   unchanged.set_mod_revision(own.mod_revision());
-  if (own.version() == 1) {
+  if (only_writer) {
     txn.add_success()->mutable_request_delete_range()->set_key(own.key());
     return txn;
   }
-  // An earlier call may have won with this key, so it stays if it is the oldest.
+  // Another call may have won with this key, so it stays if it is the oldest.
   etcdserverpb::TxnRequest& nested = *txn.add_success()->mutable_request_txn();
   etcdserverpb::Compare& oldest = *nested.add_compare();
   SelectCandidates(name, oldest);
@@ -72,11 +72,12 @@ void Candidate::OnEnqueued(const TxnResult& result) {
   const bool enqueued = result.ok() && !result->responses(1).response_range().kvs().empty();
   phase_ = enqueued ? Phase::kWaiting : Phase::kOutside;
   if (enqueued) own_ = result->responses(1).response_range().kvs(0);
+  if (result.status() == kTimedOut()) ++unknown_puts_;
   if (call_over_) return OnCallOver();
   if (enqueued) return FindPredecessor();
+  const absl::Status error = result.ok() ? candidacy_.key_lost : result.status();
   // The key may exist, and would then block the queue for as long as its lease is renewed.
-  if (result.status() == kTimedOut()) return AfterPause([this] { Enqueue(); });
-  rpc().Finish(result.ok() ? candidacy_.key_lost : result.status());
+  unknown_puts_ > 0 ? RetryOrFail(error, [this] { Enqueue(); }) : rpc().Finish(error);
 }
 
 void Candidate::FindPredecessor() {
@@ -107,7 +108,24 @@ void Candidate::OnCallOver() {
   call_over_ = true;
   if (phase_ == Phase::kEnqueuing) return;  // OnEnqueued comes back here
   CancelSteps();
-  phase_ == Phase::kWaiting ? Withdraw() : Retire();
+  std::string().swap(candidacy_.value);  // no budget covers it any more
+  if (phase_ == Phase::kWaiting) return Withdraw();
+  phase_ == Phase::kOutside&& unknown_puts_ > 0 ? FindOwnKey() : Retire();
+}
+
+void Candidate::FindOwnKey() {
+  // Unlike a range, a transaction queues behind the puts.
+  etcdserverpb::TxnRequest txn;
+  etcdserverpb::RangeRequest& get = *txn.add_success()->mutable_request_range();
+  get.set_key(CandidateKey(candidacy_.name, candidacy_.lease));
+  get.set_keys_only(true);
+  const auto withdraw = [this](const TxnResult& result) {
+    if (MayPass(result.status())) return AfterPause([this] { FindOwnKey(); });
+    if (!result.ok() || result->responses(0).response_range().kvs().empty()) return Retire();
+    own_ = result->responses(0).response_range().kvs(0);
+    own_.version() <= unknown_puts_ ? Withdraw() : Retire();
+  };
+  service().Txn(keyspace(), std::move(txn), kMaxTimeout, Step(withdraw));
 }
 
 // It outlasts an outage, after which the key would win for a caller that has left.
@@ -115,7 +133,8 @@ void Candidate::Withdraw() {
   const auto retire = [this](const TxnResult& result) {
     MayPass(result.status()) ? AfterPause([this] { Withdraw(); }) : Retire();
   };
-  service().Txn(keyspace(), Withdrawal(candidacy_.name, own_), kMaxTimeout, Step(retire));
+  const bool only_writer = phase_ == Phase::kWaiting && own_.version() == 1;
+  service().Txn(keyspace(), Withdrawal(candidacy_.name, own_, only_writer), kMaxTimeout, Step(retire));
 }
 
 }  // namespace troupe::etcd

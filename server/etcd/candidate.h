@@ -2,7 +2,9 @@
 // watches only its own key and the one before it, so a release wakes one waiter.
 //
 // A call that ends without winning deletes its key. But calls with one lease share a key, and a retry may arrive before
-// the first call's end is noticed. So each call writes the key, and only the last writer may delete it.
+// the first call's end is noticed. So each call writes the key, and only the last writer may delete it. A call
+// that cannot tell whether it was the only writer never deletes the oldest key, since another call may have won with
+// it.
 #ifndef TROUPE_SERVER_ETCD_CANDIDATE_H_
 #define TROUPE_SERVER_ETCD_CANDIDATE_H_
 
@@ -39,11 +41,14 @@ class Candidate final : public Recipe {
   void OnEnqueued(const TxnResult& result);
   void FindPredecessor();
   void OnPredecessor(const TxnResult& result);
+  // Looks for the key after puts of unknown outcome, and withdraws it.
+  void FindOwnKey();
   void Withdraw();
 
   Candidacy candidacy_;
   Phase phase_ = Phase::kOutside;
   bool call_over_ = false;
+  int64_t unknown_puts_ = 0;
   etcdserverpb::KeyValue own_;  // as this call has written it
 };
 

@@ -24,6 +24,11 @@ def probes(target):
     return [https_client.plain(target.etcd_address, path)[0] for path in paths]
 
 
+def await_balance(target):
+    command = [node.CLI, "--endpoint=" + target.address, "status", "--wait=balanced", "--timeout=120s"]
+    subprocess.run(command, check=True, env=node.clean_environment())
+
+
 class EtcdEndpointTest(node.NodeTest):
     def start(self, *flags):
         self.n1 = self.start_node(etcd_api.LISTEN, "--shards=1", *flags)
@@ -133,8 +138,7 @@ class EtcdEndpointTest(node.NodeTest):
     def test_probes_fail_when_only_other_shards_have_a_quorum(self):
         nodes = self.start_cluster(5, [etcd_api.LISTEN, "--shards=16"])
         etcd_api.connect(self, nodes[0]).Put(key=b"a")
-        balanced = [node.CLI, "--endpoint=" + nodes[0].address, "status", "--wait=balanced", "--timeout=120s"]
-        subprocess.run(balanced, check=True, env=node.clean_environment())
+        await_balance(nodes[0])
         [keyspace] = nodes[0].api("keyspaces")["keyspaces"]
         [holders] = [each["copies"] for each in nodes[0].api("shards")["shards"] if each["id"] == keyspace["shard"]]
         survivors = [each for each in nodes if each.name not in holders[:2]]
@@ -161,17 +165,33 @@ class EtcdEndpointTest(node.NodeTest):
 
         before = work()
         time.sleep(35)
-        print("reads and writes while waiting:", waited := work() - before)
-        self.assertLess(waited, 256)
+        self.assertLess(work() - before, 256)
         etcd.LeaseRevoke(ID=leases[0])
         self.assertEqual(over_json.getresponse().status, 200)
         self.assertFalse(any(waiter.done() for waiter in waiters))
 
-    def test_waiters_survive_a_failover_and_leave_the_queue_after_an_outage(self):
+    def start_leader_and_followers(self):
         nodes = self.start_cluster(3, [etcd_api.LISTEN, "--shards=1"])
+        await_balance(nodes[0])
         self.await_copies(nodes[0])
-        leader = node.wait_until("one leads", lambda: [n for n in nodes if n.metric("troupe_raft_leaders")])[0]
-        serving, other = (each for each in nodes if each is not leader)
+        return sorted(nodes, key=lambda each: -each.metric("troupe_raft_leaders"))
+
+    def test_a_cancelled_lock_deletes_a_key_whose_write_had_an_unknown_outcome(self):
+        leader, *followers = self.start_leader_and_followers()
+        etcd = etcd_api.connect(self, leader)
+        holder, waiter = (etcd.LeaseGrant(TTL=600).ID for _ in range(2))
+        etcd.Lock(name=b"a", lease=holder)
+        for each in followers:
+            each.kill()
+        self.assertIsNotNone(etcd.Lock(name=b"a", lease=waiter, future=True, timeout=0.5).exception())
+        time.sleep(31)  # the write's time limit
+        # Only the old leader can be elected, since it alone has the write.
+        followers[0].start(listen=followers[0].address)
+        node.wait_until("the keyspace serves", lambda: probes(leader) == [200] * 4)
+        etcd.await_count(1)
+
+    def test_waiters_survive_a_failover_and_leave_the_queue_after_an_outage(self):
+        leader, serving, other = self.start_leader_and_followers()
         etcd = etcd_api.connect(self, serving)
         calls = []
         for lease in (1, 2, 3):

@@ -95,7 +95,7 @@ class GatewayTest(GatewayCase):
         self.assertEqual(self.n1.stop()[0], 0)
 
     def test_each_response_of_a_watch_is_one_chunk(self):
-        raw = self.watch().fp
+        raw = self.enterContext(self.watch()).fp
         self.assertEqual(raw.readline(), b"\r\n")  # the end of the first chunk
 
         def next_chunk():

@@ -66,12 +66,13 @@ class H2specTest(node.NodeTest):
 
     def test_so_it_does_on_etcds_port_which_checks_headers_itself(self):
         n1 = self.start_node(etcd_api.LISTEN)
-        self.assert_conforms(n1, n1.etcd_address)
+        # Without the preface, a connection is HTTP/1.1 here, and gets an error in that protocol.
+        self.assert_conforms(n1, n1.etcd_address, ("http2/3.5", "Sends invalid connection preface"))
 
-    def assert_conforms(self, n1, address):
+    def assert_conforms(self, n1, address, *also_exempt):
         cases = self.run_h2spec(address)
         self.assertEqual(len(cases), CASES)
-        exempt = {name for names in EXEMPT.values() for name in names}
+        exempt = {name for names in (*EXEMPT.values(), also_exempt) for name in names}
         self.assertEqual(exempt - cases.keys(), set(), "these exemptions name no case")
         # A case that failed or was skipped has a child. Its text lists what was expected, then what happened.
         failures = ["%s %s: %s\n%s" % (*name, case[0].tag, case[0].text)

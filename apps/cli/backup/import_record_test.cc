@@ -21,7 +21,8 @@ TEST(ImportRecordTest, ReadsEscapesAndBase64) {
       {R"({"key":"k","value":"v","version":"3","shard":11,"revision":"3"})", "v"},
   };
   for (const auto& [line, value] : rows) {
-    EXPECT_THAT(ParseImportRecord(line).value(), testing::FieldsAre("k", value, 0, testing::IsEmpty(), false, 0, 0, 0))
+    EXPECT_THAT(ParseImportRecord(line).value(),
+                testing::FieldsAre("k", value, 0, testing::IsEmpty(), false, 0, 0, 0, 0))
         << line;
   }
 }
@@ -42,7 +43,7 @@ TEST(ImportRecordTest, ATtlIsAWholeNumberOfMilliseconds) {
 
 TEST(ImportRecordTest, UnknownFieldsAreReportedAndTheirContentIsIgnored) {
   EXPECT_THAT(ParseImportRecord(With(R"("ttl":60,"meta":{"key":"other","ttl_ms":[5]})")).value(),
-              testing::FieldsAre("k", "v", 0, testing::ElementsAre("ttl", "meta"), false, 0, 0, 0));
+              testing::FieldsAre("k", "v", 0, testing::ElementsAre("ttl", "meta"), false, 0, 0, 0, 0));
 }
 
 TEST(ImportRecordTest, AnyLeaseButZeroMarksTheKey) {

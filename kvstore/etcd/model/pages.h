@@ -29,6 +29,8 @@ absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string
 absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,
                                             const EtcdEventQuery& query);
 
+void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item);
+
 }  // namespace troupe::etcd
 
 #endif  // TROUPE_KVSTORE_ETCD_MODEL_PAGES_H_

@@ -68,4 +68,12 @@ Future<EtcdEventPage> KeyspaceClient::ReadEvents(const std::string& keyspace, Et
   return Unwrap(Send(keyspace, {read.SerializeAsString()}, timeout), &EtcdAnswer::mutable_events);
 }
 
+Future<EtcdSnapshotPage> KeyspaceClient::ReadSnapshot(const std::string& keyspace, EtcdSnapshotQuery query,
+                                                      Duration timeout) const {
+  EtcdRead read;
+  read.set_keyspace(keyspace);
+  *read.mutable_snapshot() = std::move(query);
+  return Unwrap(Send(keyspace, {read.SerializeAsString()}, timeout), &EtcdAnswer::mutable_snapshot);
+}
+
 }  // namespace troupe::etcd

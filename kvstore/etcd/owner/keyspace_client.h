@@ -29,6 +29,7 @@ class KeyspaceClient {
   // If the keyspace has not reached `query.from`, waits for that for at most `wait`, which is part of the timeout.
   Future<EtcdEventPage> ReadEvents(const std::string& keyspace, EtcdEventQuery query, Duration wait,
                                    Duration timeout) const;
+  Future<EtcdSnapshotPage> ReadSnapshot(const std::string& keyspace, EtcdSnapshotQuery query, Duration timeout) const;
 
   ShardId ShardOf(const std::string& keyspace) const;
 

@@ -54,8 +54,8 @@ class EtcdctlTest(ProgramsTest):
         self.etcdctl("endpoint", "health", "--cluster")
         self.etcdctl("defrag")
         self.assertEqual(self.etcdctl("alarm", "list"), "")
-        self.assertIn("troupe backup",
-                      self.etcdctl("snapshot", "save", self.directory + "/snapshot", at=self.endpoints[0], code=5))
+        self.assertIn("Snapshot saved",
+                      self.etcdctl("snapshot", "save", self.directory + "/snapshot", at=self.endpoints[0]))
 
     def test_a_lock_passes_from_a_killed_holder_to_one_waiter_at_a_time(self):
         holder = self.spawn(*self.command("lock", "--ttl=5", "job"))

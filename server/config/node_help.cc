@@ -15,8 +15,7 @@ constexpr std::string_view kHelp =
 --advertise=HOST:PORT  address that others connect to (default --listen, the hostname for 0.0.0.0)
 --join=HOST:PORT,...   up to 16 seed nodes; without it, a node with no data bootstraps a cluster
 --http=HOST:PORT       console, metrics and HTTP API, or off (default loopback, port + 200)
---etcd-listen=HOST:PORT   etcd's v3 API; its keyspaces are separate from native keys (default off)
---etcd-advertise=HOST:PORT   address in etcd's member list (default: from --etcd-listen)
+--etcd-listen=HOST:PORT --etcd-advertise=HOST:PORT  etcd's v3 API (default off); its public address
 --data-dir=DIR         data directory, created if missing (default ./troupe-data/NAME)
 --reinitialize         rebuild corrupt or lost data from other replicas (alias: --replace-copy)
 --log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json

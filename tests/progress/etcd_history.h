@@ -78,6 +78,7 @@ class EtcdHistory {
       item = change;
     }
     for (const auto& [key, item] : keys) {
+      if (item.mod_revision() == revision()) continue;  // the deleting Txn has put it
       if (ended.contains(item.lease())) findings_.Fail("deletion", key, " survived revision ", revision());
     }
     for (const int64_t lease : ended) {

@@ -166,10 +166,10 @@ class BrokenDiskTest(TracedTest):
         self.assert_stops_and_keeps_its_word("fdatasync:error=EIO:when=200+", "Input/output error")
 
     def test_a_write_that_fails_ends_the_node_and_nothing_acknowledged_is_lost(self):
-        self.assert_stops_and_keeps_its_word("write:error=EIO:when=200+", "Input/output error")
+        self.assert_stops_and_keeps_its_word("pwrite64:error=EIO:when=200+", "Input/output error")
 
     def test_a_full_disk_is_named_ends_the_node_and_nothing_acknowledged_is_lost(self):
-        self.assert_stops_and_keeps_its_word("write:error=ENOSPC:when=200+", "is full")
+        self.assert_stops_and_keeps_its_word("pwrite64:error=ENOSPC:when=200+", "is full")
 
     def test_a_failure_that_passes_is_not_taken_for_success(self):
         # The kernel reports a lost write only once; the next sync succeeds.

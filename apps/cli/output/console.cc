@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "clients/cpp/kv_api.h"
@@ -99,7 +100,10 @@ ExitCode Printer::Error(std::string_view text, ExitCode code) {
 ExitCode Printer::Failed(const absl::Status& status, Effect effect, std::string_view about) {
   std::string text = about.empty() ? "" : absl::StrCat(Quoted(about, 64), ": ");
   if (NoNodeAnswered(status)) {
-    absl::StrAppend(&text, FailureText(status, Effect::kReads), "\n  start one: troupe-node --name=n1 --data-dir=DIR",
+    // Only this error of the operating system shows that no node runs there.
+    const bool absent = absl::StrContains(status.message(), "connection refused");
+    absl::StrAppend(&text, FailureText(status, Effect::kReads), "\n  ",
+                    absent ? "start one: troupe-node --name=n1 --data-dir=DIR" : "check that node's log",
                     "     or point elsewhere: --endpoint=HOST:PORT or TROUPE_ENDPOINT");
     return Error(text, ExitCode::kNoConnection);
   }

@@ -472,6 +472,10 @@ TEST_F(SessionTest, EveryFailureHasItsTextAndItsCode) {
     int code;
   };
   const Row rows[] = {
+      {NoNodeAnsweredError("no node answers at h:1 (n1 is quarantined)"), "get k",
+       "error: no node answers at h:1 (n1 is quarantined)\n  check that node's log     or point elsewhere: "
+       "--endpoint=HOST:PORT or TROUPE_ENDPOINT\n",
+       3},
       {NoNodeAnsweredError("no node answers at h:1 (connection refused)"), "set k v",
        "error: no node answers at h:1 (connection refused)\n  start one: troupe-node --name=n1 --data-dir=DIR     or "
        "point elsewhere: --endpoint=HOST:PORT or TROUPE_ENDPOINT\n",

@@ -620,12 +620,11 @@ class ConnectionTest(CliTest):
         self.assertEqual(err.count(b"connection refused"), 2)
 
     def test_a_session_goes_on_at_the_next_endpoint_when_its_node_dies(self):
-        n2 = self.start_node(name="n2")
-        n2.kv.Set(node.kv_pb2.SetRequest(key=b"who", value=b"n2"))
-        self.n1.kv.Set(node.kv_pb2.SetRequest(key=b"who", value=b"n1"))
+        n2, _ = (self.start_node("--join=" + self.n1.address, name=name) for name in ("n2", "n3"))
+        self.await_copies(self.n1)
         with self.start(endpoint="%s,%s" % (self.n1.address, n2.address)) as process:
-            for expected in (b"n1\n", b"n2\n"):
-                process.stdin.write(b"get who\n")
+            for expected in (b"1\n", b"2\n"):
+                process.stdin.write(b"incr count\n")
                 process.stdin.flush()
                 self.assertEqual(process.stdout.readline(), expected)
                 self.n1.kill()

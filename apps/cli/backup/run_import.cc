@@ -214,6 +214,7 @@ class ForeignImporter {
       return call_.print.Error(std::string(status.message()), ExitCodeOfInput(status));
     }
     if (oversize_keys_ == 0) return PrintImportSummary(call_.print, progress_.keys(), leased_keys_, leases_);
+    if (keyspace_.has_value()) call_.print.Note("the keyspace is open without those keys; delete it to import again");
     return call_.print.Error(absl::StrCat(Counted(oversize_keys_, "key is", "keys are"), " beyond a limit; ", written,
                                           SkippedLeasedKeys(leased_keys_)),
                              ExitCode::kRefused);

@@ -2,6 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
+#include "kvstore/keyspace/keyspace_name.h"
 #include "support/text.h"
 
 namespace troupe::etcd {
@@ -14,7 +15,9 @@ std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host) {
     if (head.closed() != EtcdHead::OPEN) {
       warnings.push_back(
           {.summary = absl::StrCat("keyspace ", name, " is closed, because its restore or import is unfinished"),
-           .remedy = "unless that is still running, repeat it, or give it up: troupe keyspace delete " + name});
+           .remedy = absl::StrCat("unless that is still running, repeat it, or give it up",
+                                  name == kDefaultKeyspace ? " and let its clients see an empty store" : "",
+                                  ": troupe keyspace delete ", name)});
     } else if (head.bytes() >= head.quota_bytes() - head.quota_bytes() / 5) {
       warnings.push_back(
           {.summary = absl::StrCat("keyspace ", name, " holds ", SizeText(head.bytes()),

@@ -12,6 +12,7 @@
 #include <string>
 #include <utility>
 
+#include "actor/base/time.h"
 #include "server/api/api.h"
 
 namespace troupe::etcd {

@@ -69,7 +69,7 @@ DiskRoom DiskMonitor::Check() {
 absl::Status DiskMonitor::CheckAtStop() {
   const absl::Status status = CheckFiles(*node_);
   StopRepairing();
-  if (status.ok()) return status;
+  if (status.ok()) return absl::OkStatus();
   return absl::DataLossError(absl::StrCat("the data directory is incomplete: ", FirstLineShown(status.message())));
 }
 
@@ -100,8 +100,9 @@ absl::Status DiskMonitor::CheckFiles(TroupeNode& node) {
   if (!found.empty()) {
     health.Warn(kFilesSubject, RewriteWarning(*found.begin(), found.size() - 1));
     checks_until_warning_ends_ = kChecksWithRewriteWarning;
-  } else if (checks_until_warning_ends_ > 0 && --checks_until_warning_ends_ == 0) {
-    health.EndWarning(kFilesSubject, "no data file had to be rewritten for a day");
+  } else if (checks_until_warning_ends_ > 0) {
+    if (--checks_until_warning_ends_ == 0)
+      health.EndWarning(kFilesSubject, "no data file had to be rewritten for a day");
   }
   return status;
 }

@@ -1,8 +1,8 @@
 #include "kvstore/etcd/admin/keyspace_warnings.h"
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
-#include "kvstore/keyspace/keyspace_name.h"
 #include "support/text.h"
 
 namespace troupe::etcd {

@@ -267,7 +267,7 @@ class RecoverTest(node.NodeTest):
         self.assertEqual(files_of(n3.data_dir), before)
 
         self.recover("--yes", "--allow-data-loss", *directories)
-        for each, address in zip(nodes, addresses):
+        for each, address in zip(nodes, addresses, strict=True):
             each.start(listen=address, await_ready=each is n3)
         self.await_copies(n3)
         n1.stop()

@@ -37,6 +37,7 @@ std::map<std::string, std::string> ClustersAt(const std::vector<std::string>& en
   std::map<std::string, std::string> clusters;
   for (const std::string& endpoint : endpoints) clusters.emplace(endpoint, "");
   std::vector<std::jthread> probes;
+  probes.reserve(clusters.size());
   for (auto& entry : clusters) {
     probes.emplace_back([&] { entry.second = AskForCluster(*channels.Connect(entry.first), deadline); });
   }

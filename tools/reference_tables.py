@@ -21,7 +21,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
@@ -72,18 +72,17 @@ def require(names: Iterable[str], terms: Iterable[str]) -> None:
         raise ValueError(f"found no description of {', '.join(sorted(missing))}")
 
 
-def command_row(group: str, entry: str) -> Row:
-    """The row for one command of the man page, with its flags and subcommands."""
+def command_rows(group: str, entry: str) -> Iterator[Row]:
+    """Yields a row for one command of the man page, and one for each line that describes a subcommand."""
     usage, summary = find(r"\A\\fB(.*)\\fR\n(.*)", entry)[0].groups()
     name = usage.split()[0]
     flags = re.findall(r"^\.TP\n\\fB(--.*)\\fR$", entry, re.MULTILINE)
     usage = usage.replace("[--FLAG...]", " ".join(f"[{flag}]" for flag in flags))
     require((flag.split("=")[0] for flag in flags), [usage])
-    if "SUBCOMMAND" in usage and name != "help":
-        forms = (form for line in find(rf"^({name} .*?)  +.", entry) for form in line[1].split(", "))
-        subcommands = dict.fromkeys(find(rf"^{name} ([a-z][a-z| -]*)", form)[0][1].strip() for form in forms)
-        summary = f"{summary.removesuffix('.')}: {', '.join(f'`{words}`' for words in subcommands)}."
-    return Row(group, "Command", usage.split(", or: "), summary)
+    yield Row(group, "Command", usage.split(", or: "), summary)
+    subcommands = find(rf"^({name} .*?)  +(.)(.*)", entry) if "SUBCOMMAND" in usage and name != "help" else []
+    for line in subcommands:
+        yield Row(group, "Command", line[1].split(", "), f"{line[2].upper()}{line[3]}.")
 
 
 def cli_rows(programs: Path) -> list[Row]:
@@ -94,7 +93,7 @@ def cli_rows(programs: Path) -> list[Row]:
         rows += (Row(key, heading, item[1].split(", "), item[2]) for item in find(r"^\\fB(.*)\\fR\n(.*)", section))
     for group in find(r"^\.SS (.*)\n((?:(?!\.S[SH] ).*\n)*)", man_page):
         for entry in re.split(r"^\.TP\n(?=\\fB[a-z])", group[2], flags=re.MULTILINE)[1:]:
-            rows.append(command_row(group[1], entry))
+            rows += command_rows(group[1], entry)
 
     # The completion script is a second list of the same commands and flags.
     script = output_of(programs / "troupe", "completion", "fish")

@@ -497,11 +497,11 @@ Command DefineRestore() {
           "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
           "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
           "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
-          "An etcd keyspace that exists needs --replace. It opens when complete, and watchers must list again.\n"
+          "An existing etcd keyspace needs --replace. It opens when complete, and watchers must list again.\n"
           "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
           "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
           "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
-      .examples = "restore /srv/backup\nrestore /srv/backup --keyspace=default --replace"};
+      .examples = "restore /srv/backup"};
 }
 
 }  // namespace troupe

@@ -350,7 +350,7 @@ Command DefineImport() {
       .run = RunImport,
       .arguments = {{.name = "FILE"}},
       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
-                {"--format", "FORMAT", "jsonl for an export (default), etcd or consul"},
+                {"--format", "NAME", "jsonl for an export (default), etcd or consul"},
                 {"--keyspace", "NAME", "etcd: create this keyspace for etcd's clients, and keep the keys' revisions"},
                 {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"},
                 {"--allow-unprotected", "",
@@ -361,17 +361,14 @@ Command DefineImport() {
           "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
           "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
           "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
-          "--format=etcd reads the file of etcdctl snapshot save, without its users and roles,\n"
-          "or the output of: etcdctl get --prefix PREFIX -w json\n"
+          "--format=etcd reads an etcd snapshot without its users, or: etcdctl get --prefix PREFIX -w json\n"
           "--format=consul reads the output of: consul kv export PREFIX\n"
-          "Both name and skip the keys beyond a limit, which gives exit code 5. etcd's leased keys are\n"
-          "skipped too, unless they go from a snapshot into a keyspace, which keeps the leases.\n"
-          "Consul's export has no sessions, so their keys become permanent.\n"
-          "Without --keyspace, they become native keys, which etcd's clients do not see. With it, the\n"
+          "Both name and skip the keys beyond a limit, which gives exit code 5. Only a snapshot with\n"
+          "--keyspace keeps etcd's leased keys. The keys of Consul's sessions become permanent.\n"
+          "Without --keyspace, all become native keys, which etcd's clients do not see. With it, the\n"
           "keyspace must not exist yet, and opens when the import is complete.",
       .examples =
-          "import keys.jsonl\nimport --format=etcd etcd.json\n"
-          "import --format=etcd --keyspace=default etcd.db\nimport --format=consul consul.json"};
+          "import keys.jsonl\nimport --format=etcd --keyspace=default etcd.db\nimport --format=consul consul.json"};
 }
 
 }  // namespace troupe

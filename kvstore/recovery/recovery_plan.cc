@@ -22,7 +22,7 @@ namespace {
 constexpr uint64_t kMaxEpoch = uint64_t{1} << (kCopyBits - 1);
 constexpr uint32_t kMaxNodeNumber = uint32_t{1} << (63 - kCopyBits);
 
-struct Candidate {
+struct SourceCandidate {
   const RecoveryReport::Replica* replica = nullptr;
   uint32_t node = 0;
   bool stale = false;
@@ -173,10 +173,10 @@ bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport
 }
 
 // A majority of the newest log's voters intersects every quorum that could have committed more.
-Plan::Outcome OutcomeOf(const Candidate& best, const std::vector<Candidate>& candidates) {
+Plan::Outcome OutcomeOf(const SourceCandidate& best, const std::vector<SourceCandidate>& candidates) {
   const auto& voters = best.replica->voters();
   const auto surviving = std::ranges::count_if(
-      candidates, [&](const Candidate& other) { return std::ranges::count(voters, other.replica->id()) > 0; });
+      candidates, [&](const SourceCandidate& other) { return std::ranges::count(voters, other.replica->id()) > 0; });
   if (surviving > voters.size() / 2) return Plan::OUTCOME_COMPLETE;
   return best.stale ? Plan::OUTCOME_STALE : Plan::OUTCOME_MAY_LACK_WRITES;
 }
@@ -201,7 +201,7 @@ class VoterChooser {
   }
 
   Plan::Shard Choose(ShardId shard) {
-    const Candidate* log = BestLog(shard);
+    const SourceCandidate* log = BestLog(shard);
     const MatchedState* state = BestState(shard);
     Plan::Shard choice;
     choice.set_shard(shard);
@@ -236,8 +236,8 @@ class VoterChooser {
     for (const auto& state : report.states()) highest_state_term_ = std::max(highest_state_term_, state.term());
   }
 
-  const Candidate* BestLog(ShardId shard) {
-    const auto rank = [this](const Candidate& each) {
+  const SourceCandidate* BestLog(ShardId shard) {
+    const auto rank = [this](const SourceCandidate& each) {
       return std::tuple(each.replica->last_term(), each.replica->last_index(), !each.stale, -load_[each.node]);
     };
     return candidates_[shard].empty() ? nullptr : &*std::ranges::max_element(candidates_[shard], {}, rank);
@@ -251,7 +251,7 @@ class VoterChooser {
   }
 
   const ClusterMap& map_;
-  std::map<uint32_t, std::vector<Candidate>> candidates_;
+  std::map<uint32_t, std::vector<SourceCandidate>> candidates_;
   std::map<ShardId, std::vector<MatchedState>> states_;
   std::set<ShardId> empty_;
   std::map<uint32_t, uint64_t> terms_;

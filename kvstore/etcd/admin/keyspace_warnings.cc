@@ -13,10 +13,10 @@ std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host) {
   for (const auto& [name, shard, head] : host.Owned()) {
     if (head.closed() == EtcdHead::DELETING || warnings.size() == kMaxWarnings) continue;
     if (head.closed() != EtcdHead::OPEN) {
+      const char* const effect = name == kDefaultKeyspace ? " and let its clients see an empty store" : "";
       warnings.push_back(
           {.summary = absl::StrCat("keyspace ", name, " is closed, because its restore or import is unfinished"),
-           .remedy = absl::StrCat("unless that is still running, repeat it, or give it up",
-                                  name == kDefaultKeyspace ? " and let its clients see an empty store" : "",
+           .remedy = absl::StrCat("unless that is still running, repeat it, or give it up", effect,
                                   ": troupe keyspace delete ", name)});
     } else if (head.bytes() >= head.quota_bytes() - head.quota_bytes() / 5) {
       warnings.push_back(

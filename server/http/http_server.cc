@@ -140,7 +140,7 @@ void HttpStream::WriteTo(int fd) {
     waiting_.erase(0, static_cast<size_t>(sent));
     return;
   }
-  // Unread input would end each wait for room at once. No request can follow on this connection.
+  // Unread input would end each wait for space at once. No request can follow on this connection.
   std::array<char, 4096> dropped;
   gone_ = (errno != EAGAIN && errno != EINTR) || recv(fd, dropped.data(), dropped.size(), MSG_DONTWAIT) == 0;
 }
@@ -218,9 +218,9 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   bool Hold(MHD_Connection* connection, std::function<void()> on_hang_up);
   void ReportIfHungUp(MHD_Connection* connection);
   void EndHold(MHD_Connection* connection);
-  // Suspends the connection until the stream has more to send, or the socket has room for the rest.
+  // Suspends the connection until the stream has more to send, or the socket is writable again.
   void Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream);
-  bool HasRoomForStream() const {
+  bool AdmitsStream() const {
     return streams_.size() + held_.size() < std::min(limits_.streams, limits_.connections * 3 / 4);
   }
   MHD_Result Send(MHD_Connection* connection, const HttpAnswer& answer);
@@ -548,7 +548,7 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
 }
 
 bool HttpServer::Impl::Hold(MHD_Connection* connection, std::function<void()> on_hang_up) {
-  if (!HasRoomForStream()) return false;
+  if (!AdmitsStream()) return false;
   held_[connection] = std::move(on_hang_up);
   // If the client sends more first, Look finds its end.
   const int fd = connections_[connection].fd;
@@ -621,7 +621,7 @@ void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, con
 }
 
 MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
-  if (answer.stream != nullptr && !HasRoomForStream()) {
+  if (answer.stream != nullptr && !AdmitsStream()) {
     answer.stream->End();
     return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
   }

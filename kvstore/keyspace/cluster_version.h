@@ -36,8 +36,10 @@ inline constexpr uint32_t kProgressVersion = 12;
 inline constexpr uint32_t kKeyspacesVersion = 12;
 // Release 0.6. A deleted keyspace leaves its revision, a restore can replace one, and an import keeps leases.
 inline constexpr uint32_t kMigrationVersion = 13;
+// Shards split, and their limits follow their share of the slots.
+inline constexpr uint32_t kSplitVersion = 14;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kMigrationVersion;
+inline constexpr uint32_t kNewestClusterVersion = kSplitVersion;
 
 // FAILED_PRECONDITION unless `what` is possible at the version `current`.
 inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {

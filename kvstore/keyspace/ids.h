@@ -6,7 +6,7 @@
 
 namespace troupe {
 
-// The format allows 0 to 65,535; 64 shards are in use.
+// The format allows 0 to 65,535. shard_map.h says which are in use.
 using ShardId = uint16_t;
 
 // Names the group of replicas that keeps the cluster's map (placement/cluster_map.h). It holds no keys of users.

@@ -60,10 +60,47 @@ TEST(ShardMapTest, KeysSpreadEvenly) {
   EXPECT_LT(*most, 1562 + 200);
 }
 
+TEST(ShardMapTest, ListsChildrenInThePlaceOfTheirParent) {
+  const ShardMap map = ShardMap::Founding(3).WithSize(7);
+  EXPECT_EQ(map.shards(), (std::vector<ShardId>{9, 10, 4, 5, 6, 7, 8}));
+  EXPECT_EQ(map.LiveShardsOf(0), (std::vector<ShardId>{9, 10, 4}));
+  EXPECT_EQ(map.WithSize(4).LiveShardsOf(10), std::vector<ShardId>{3});
+}
+
+TEST(ShardMapTest, EachSplitReplacesOneShardByItsHalves) {
+  for (const int founding : {1, 3, 7, 64}) {
+    for (ShardMap map = ShardMap::Founding(founding); map.size() < map.max_size();) {
+      const ShardId parent = map.next_to_split();
+      const auto [low, high] = map.ChildrenOf(parent);
+      std::vector<ShardId> expected = map.shards();
+      expected.insert(expected.erase(expected.begin() + map.PositionOf(parent)), {low, high});
+
+      map = map.WithSize(map.size() + 1);
+      ASSERT_EQ(map.shards(), expected);
+      ASSERT_TRUE(map.IsRetired(parent));
+      ASSERT_EQ(map.RangeOf(parent), (SlotRange{map.RangeOf(low).first, map.RangeOf(high).last}));
+      ASSERT_EQ(map.RangeOf(low).last + 1, map.RangeOf(high).first);
+      for (const ShardId child : {low, high}) {
+        ASSERT_EQ(map.ParentOf(child), parent);
+        ASSERT_EQ(map.FirstSizeWith(child), map.size());
+        ASSERT_EQ(map.ShardOfSlot(map.RangeOf(child).first), child);
+        ASSERT_EQ(map.ShardOfSlot(map.RangeOf(child).last), child);
+      }
+    }
+  }
+}
+
+TEST(ShardMapTest, ChecksCounts) {
+  EXPECT_EQ(ShardMap::FromCounts(3, 768), ShardMap::Founding(3).WithSize(768));
+  EXPECT_EQ(ShardMap::FromCounts(3, 769), std::nullopt);
+  EXPECT_EQ(ShardMap::FromCounts(3, 2), std::nullopt);
+  EXPECT_EQ(ShardMap::FromCounts(0, 0), std::nullopt);
+}
+
 TEST(ShardMapDeathTest, RefusesAnImpossibleNumberOfShards) {
   EXPECT_DEATH(ShardMap::Founding(0), "shards >= 1");
   EXPECT_DEATH(ShardMap::Founding(kBuckets + 1), "at least one bucket");
-  EXPECT_DEATH(ShardMap::Founding(64).RangeOf(64), "shard < size_");
+  EXPECT_DEATH(ShardMap::Founding(64).RangeOf(1984), "no split yields shard 1984");
 }
 
 }  // namespace

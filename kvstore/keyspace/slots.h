@@ -26,6 +26,7 @@ struct SlotRange {
   uint16_t first = 0;
   uint16_t last = 0;
 
+  bool Contains(uint16_t slot) const { return first <= slot && slot <= last; }
   bool operator==(const SlotRange&) const = default;
 };
 

@@ -15,6 +15,6 @@ def mutant_test(name, srcs, mutate, deps, bugs = None, **kwargs):
         # Memory errors of a planted bug are of no interest, and the same cases run under ASan without one.
         tags = ["mutants", "noasan"],
         # The patched libraries come first, so that the linker never takes the real ones.
-        deps = [package + ":with_mutants" for package in mutate] + deps + ["//third_party:gtest_main"],
+        deps = [package + ":with_mutants" for package in mutate] + deps + ["//third_party:gtest_main", "//tools:test_seeds"],
         **kwargs
     )

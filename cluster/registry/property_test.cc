@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +16,7 @@
 #include "actor/base/random.h"
 #include "cluster/registry/registry.h"
 #include "cluster/registry/test_registry.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::registry {
 namespace {
@@ -222,11 +222,8 @@ class World {
 };
 
 TEST(PropertyTest, OnceEverybodyHasHeardEverythingAllAgreeWithTheModel) {
-  const char* one_seed = std::getenv("TROUPE_SEED");
-  const uint64_t first = one_seed != nullptr ? std::strtoull(one_seed, nullptr, 10) : 1;
-  const uint64_t last = one_seed != nullptr ? first : 500;
-  for (uint64_t seed = first; seed <= last; ++seed) {
-    SCOPED_TRACE("TROUPE_SEED=" + std::to_string(seed));
+  for (const uint64_t seed : SeedsToRun(500)) {
+    SCOPED_TRACE(ReplayCommand(seed));
     World world(seed);
     for (int step = 0; step < kSteps; ++step) {
       world.Step();

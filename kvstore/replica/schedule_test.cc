@@ -2,7 +2,6 @@
 // each answer must fit into one order of all operations, and all copies must be equal. The same checks must find each
 // bug of tests/mutants/replica.h when that is planted.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <map>
 #include <optional>
@@ -14,6 +13,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/raft/broken.h"
 #include "kvstore/replica/test_replicas.h"
+#include "tools/test_seeds.h"
 
 #ifdef TROUPE_MUTANTS
 #include "tests/mutants/replica.h"
@@ -187,13 +187,8 @@ class Schedule {
   int64_t sum_ = 0;
 };
 
-uint64_t Seeds(uint64_t otherwise) {
-  const char* many = std::getenv("TROUPE_SEEDS");
-  return many == nullptr ? otherwise : std::strtoull(many, nullptr, 10);
-}
-
 TEST(ScheduleTest, EveryAnswerFitsAndAllCopiesAreEqual) {
-  for (uint64_t seed = 1; seed <= Seeds(300); ++seed) ASSERT_EQ(Schedule(seed).Run(), "") << "seed " << seed;
+  for (const uint64_t seed : SeedsToRun(300)) ASSERT_EQ(Schedule(seed).Run(), "") << ReplayCommand(seed);
 }
 
 #ifdef TROUPE_MUTANTS

@@ -6,7 +6,6 @@
 // system, or the gap between two steps, at which the power fails. TROUPE_SEED=N runs one seed, TROUPE_SEEDS=N many.
 #include <algorithm>
 #include <atomic>
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <string>
@@ -22,6 +21,7 @@
 #include "kvstore/storage/rocksdb/rocksdb_log_store.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
+#include "tools/test_seeds.h"
 
 namespace troupe {
 namespace {
@@ -38,11 +38,6 @@ constexpr uint64_t kSeeds = 50;
 #else
 constexpr uint64_t kSeeds = 300;
 #endif
-
-uint64_t Environment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
 
 // The places at which the power may fail: in the gap between two steps, or while the disk works on one.
 constexpr const char* kPlaces[] = {"before the founding",
@@ -324,12 +319,11 @@ class Machine {
 };
 
 TEST(RecoveryTest, WhatWasDurableIsThereAfterAPowerFailureAtAnyMoment) {
-  const uint64_t only = Environment("TROUPE_SEED", 0);
-  const uint64_t seeds = Environment("TROUPE_SEEDS", kSeeds);
-  for (uint64_t seed = only == 0 ? 1 : only; seed <= (only == 0 ? seeds : only); ++seed) {
+  const std::vector<uint64_t> seeds = SeedsToRun(kSeeds);
+  for (const uint64_t seed : seeds) {
     Machine machine(seed);
     for (int life = 0; life < kLives; ++life) machine.Live();
-    ASSERT_FALSE(HasFailure()) << "TROUPE_SEED=" << seed;
+    ASSERT_FALSE(HasFailure()) << ReplayCommand(seed);
   }
 }
 

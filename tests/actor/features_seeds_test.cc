@@ -1,13 +1,13 @@
 // All features of the actor core together, under many seeds (features_world.h).
 #include <glog/logging.h>
 
-#include <cstdlib>
 #include <map>
 #include <memory>
 #include <string>
 
 #include "gtest/gtest.h"
 #include "tests/actor/features_world.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::testing {
 namespace {
@@ -15,7 +15,7 @@ namespace {
 // TROUPE_SEED=n runs one seed and prints what happens; TROUPE_SEEDS=n runs the seeds from 1 to n.
 TEST(FeaturesSeedsTest, WhateverIsUsedTogetherEachRuleHolds) {
   FLAGS_minloglevel = google::GLOG_ERROR;
-  const bool talks = std::getenv("TROUPE_SEED") != nullptr;
+  const bool talks = ReplaysOneSeed();
   std::map<std::string, uint64_t> counts;
   uint64_t seeds = 0;
   RunSeeds(600, [&](uint64_t seed) {

@@ -4,7 +4,7 @@
 #include "gtest/gtest.h"
 #include "tests/progress/actor_trial.h"
 #include "tests/progress/job_trial.h"
-#include "tests/progress/seeds.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -13,12 +13,12 @@ TEST(ActorProgressTest, EveryProgramFinishesInEveryEnvironment) {
   for (const uint64_t seed : SeedsToRun(20)) {
     const ActorEnvironment environment = ActorEnvironment::Draw(Random(seed).Split("environment"));
     const absl::Status progress = CheckActorProgress(seed, environment);
-    EXPECT_TRUE(progress.ok()) << "TROUPE_SEED=" << seed << ": " << environment.ToString() << progress.message();
+    EXPECT_TRUE(progress.ok()) << ReplayCommand(seed) << ": " << environment.ToString() << progress.message();
   }
 }
 
 TEST(ActorProgressTest, EveryMessageIsAccountedForInEveryEnvironment) {
-  for (const uint64_t seed : SeedsToRun(10)) EXPECT_EQ(CheckJobs(seed), absl::OkStatus()) << "TROUPE_SEED=" << seed;
+  for (const uint64_t seed : SeedsToRun(10)) EXPECT_EQ(CheckJobs(seed), absl::OkStatus()) << ReplayCommand(seed);
 }
 
 TEST(ActorProgressTest, ANestedAskOvertakesABatchWithAReservedPlace) {

@@ -17,8 +17,8 @@
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "tests/progress/etcd_history.h"
 #include "tests/progress/findings.h"
-#include "tests/progress/seeds.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -519,7 +519,7 @@ TEST(EtcdFailoverTest, RepliesAgreeWithTheWatchedHistoryAndAllWorkFinishes) {
 #endif
   for (const uint64_t seed : SeedsToRun(kSeeds)) {
     const absl::Status status = FailoverTrial(seed).Run();
-    ASSERT_TRUE(status.ok()) << "TROUPE_SEED=" << seed << status.message();
+    ASSERT_TRUE(status.ok()) << ReplayCommand(seed) << status.message();
   }
 }
 

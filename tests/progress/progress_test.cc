@@ -5,7 +5,7 @@
 
 #include "gtest/gtest.h"
 #include "tests/progress/progress_trial.h"
-#include "tests/progress/seeds.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -15,8 +15,8 @@ TEST(ProgressTest, EveryWorkloadFinishesInEveryEnvironment) {
     const Workload& workload = Workloads()[seed % Workloads().size()];
     const Environment environment = Environment::Draw(Random(seed).Split("environment"));
     const absl::Status progress = CheckProgress(seed, environment, workload);
-    EXPECT_TRUE(progress.ok()) << "TROUPE_SEED=" << seed << ": " << workload.name << "; " << environment.ToString()
-                               << ": " << progress.message();
+    EXPECT_TRUE(progress.ok()) << ReplayCommand(seed) << ": " << workload.name << "; " << environment.ToString() << ": "
+                               << progress.message();
   }
 }
 

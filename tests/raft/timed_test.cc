@@ -1,7 +1,6 @@
 // Measures how soon there is a leader again after faults of every kind have healed, on a virtual clock. A failure names
 // its seed; TROUPE_SEED=N runs that seed alone, TROUPE_SEEDS=N runs N seeds of each mix.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <optional>
 #include <string>
@@ -10,16 +9,12 @@
 #include "gtest/gtest.h"
 #include "tests/raft/timed_cluster.h"
 #include "tests/raft/timed_faults.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::raft {
 namespace {
 
 constexpr Micros kMilli = 1'000;
-
-uint64_t Environment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
 
 Micros Percentile(std::vector<Micros> values, size_t percent) {
   if (values.empty()) return INT64_MAX;
@@ -42,7 +37,7 @@ struct Recovery {
 std::optional<Recovery> Recover(const FaultMix& mix, uint64_t seed, Coverage& coverage) {
   TimedShape shape{.voters = mix.voters, .replicas = mix.voters + (mix.operators ? 1 : 0), .kept_entries = 20};
   shape.seed = seed;
-  const std::string replay = std::string(mix.name) + ", TROUPE_SEED=" + std::to_string(seed);
+  const std::string replay = std::string(mix.name) + ", " + ReplayCommand(seed);
   try {
     TimedCluster cluster(shape);
     Faults faults(cluster, mix, seed);
@@ -71,13 +66,12 @@ std::optional<Recovery> Recover(const FaultMix& mix, uint64_t seed, Coverage& co
 }
 
 TEST_P(HealTest, ALeaderIsThereWithinTenElectionTimeoutsAndAllCatchUp) {
-  const uint64_t only = Environment("TROUPE_SEED", 0);
-  const uint64_t seeds = Environment("TROUPE_SEEDS", 1000 / kFewerSeeds);
+  const std::vector<uint64_t> seeds = SeedsToRun(1000 / kFewerSeeds);
   std::vector<Micros> leader;
   std::vector<Micros> converged;
   Recovery slowest;
   Coverage coverage;
-  for (uint64_t seed = only == 0 ? 1 : only; seed <= (only == 0 ? seeds : only); ++seed) {
+  for (const uint64_t seed : seeds) {
     const std::optional<Recovery> recovery = Recover(GetParam(), seed, coverage);
     if (!recovery.has_value()) continue;
     leader.push_back(recovery->leader);
@@ -90,11 +84,11 @@ TEST_P(HealTest, ALeaderIsThereWithinTenElectionTimeoutsAndAllCatchUp) {
             << coverage.leaders << " leaders, " << coverage.committed << " entries, " << coverage.reads << " reads, "
             << coverage.changes << " changes, " << coverage.snapshots << " snapshots, " << coverage.restarts
             << " starts\n";
-  if (only != 0) return;
+  if (ReplaysOneSeed()) return;
   EXPECT_LE(Percentile(leader, 99), 4 * 100 * kMilli) << "far fewer than ten, as a rule";
   // Otherwise nothing went wrong from which the cluster had to heal.
-  EXPECT_GT(coverage.leaders, seeds + seeds / 4);
-  EXPECT_GT(coverage.committed, 20 * seeds);
+  EXPECT_GT(coverage.leaders, seeds.size() + seeds.size() / 4);
+  EXPECT_GT(coverage.committed, 20 * seeds.size());
   EXPECT_GT(slowest.leader, 0);
 }
 

@@ -1,16 +1,15 @@
 // Bank transfers between durable actors on whole nodes, under crashes, power loss, partitions, freezes, clock jumps,
 // stalled disks and replica moves. bank_checker.h lists the checks. The second build of this file plants bugs in the
 // actor runtime, and wants each to be found by the check that is made for it.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <cstdint>
-#include <cstdlib>
 #include <iostream>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "gtest/gtest.h"
 #include "tests/sim/actors/bank_trial.h"
+#include "tools/test_seeds.h"
 
 #ifdef TROUPE_MUTANTS
 #include "tests/mutants/activation.h"
@@ -20,19 +19,14 @@ namespace troupe::sim {
 namespace {
 
 #ifndef TROUPE_MUTANTS
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(BankTest, MoneyIsConservedAndEveryTransferAppliesOnce) {
   constexpr uint64_t kDefaultSeeds = 24;
-  const uint64_t first = FromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = FromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? kDefaultSeeds : 1);
+  const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
+  const uint64_t count = seeds.size();
   BankCoverage all;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : seeds) {
     BankTrial trial(seed);
-    EXPECT_EQ(trial.Run(), "") << "again: TROUPE_SEED=" << seed << " bazel run //tests/sim:bank_test";
+    EXPECT_EQ(trial.Run(), "") << ReplayCommand(seed);
     trial.AddTo(all);
   }
   std::cout << count << " seeds; transfers: " << all.acknowledged << " acknowledged, " << all.rejected << " rejected, "

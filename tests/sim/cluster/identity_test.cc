@@ -1,8 +1,5 @@
 // Data directories that an operator has copied, moved, rolled back or mixed up.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
 #include <algorithm>
-#include <cstdlib>
 #include <string>
 #include <vector>
 
@@ -13,6 +10,7 @@
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -191,14 +189,11 @@ class DirectoryTrial {
 };
 
 void RunSeeds(void (DirectoryTrial::*scenario)()) {
-  const char* one = std::getenv("TROUPE_SEED");
-  const char* many = std::getenv("TROUPE_SEEDS");
-  const uint64_t first = one != nullptr ? std::strtoull(one, nullptr, 10) : 1;
-  const uint64_t count = one != nullptr ? 1 : many != nullptr ? std::strtoull(many, nullptr, 10) : 6;
-  for (uint64_t seed = first; seed < first + count && !::testing::Test::HasFailure(); ++seed) {
-    SCOPED_TRACE(absl::StrCat("TROUPE_SEED=", seed));
+  for (const uint64_t seed : SeedsToRun(6)) {
+    SCOPED_TRACE(ReplayCommand(seed));
     DirectoryTrial trial(seed);
     (trial.*scenario)();
+    if (::testing::Test::HasFailure()) break;
   }
 }
 

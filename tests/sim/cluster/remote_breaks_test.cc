@@ -1,10 +1,11 @@
 // Asks while connections break and nodes restart: each outcome must be true.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <map>
+#include <vector>
 
 #include "tests/sim/cluster/remote_fixture.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -117,19 +118,15 @@ class BreakingCluster {
   Random chance_;
 };
 
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
 TEST(RemoteBreaksTest, WhatIsAnsweredWasHandledOnceAndWhatIsUnavailableNever) {
-  const char* one = std::getenv("TROUPE_SEED");
-  const char* many = std::getenv("TROUPE_SEEDS");
-  const uint64_t first = one != nullptr ? std::strtoull(one, nullptr, 10) : 1;
-  const uint64_t count = one != nullptr ? 1 : many != nullptr ? std::strtoull(many, nullptr, 10) : 100;
+  const std::vector<uint64_t> seeds = SeedsToRun(100);
+  const uint64_t count = seeds.size();
   Tally tally;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : seeds) {
     BreakingCluster cluster(seed);
     cluster.Run();
     cluster.Check(seed, tally);
-    ASSERT_FALSE(::testing::Test::HasFailure())
-        << "again: TROUPE_SEED=" << seed << " bazel run //tests/sim:remote_breaks_test";
+    ASSERT_FALSE(::testing::Test::HasFailure()) << ReplayCommand(seed);
   }
   std::cout << count << " seeds: " << tally.answered << " answered, " << tally.refused << " refused, " << tally.unknown
             << " with an unknown outcome\n";

@@ -1,9 +1,6 @@
 // Leases and locks on nodes that crash, freeze, are cut off, join and leave. No lease ends early, no key outlives its
 // lease, locks are granted in order, and the writes of a former holder are rejected.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <algorithm>
-#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <iostream>
@@ -19,6 +16,7 @@
 #include "tests/sim/harness/any_node_caller.h"
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -342,18 +340,14 @@ class LeaseTrial {
   LeaseClients clients_{caller_, coverage_};
 };
 
-uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(LeasesTest, LeasesAndLocksKeepTheirPromisesUnderFaultsAndMoves) {
-  const uint64_t first = NumberFromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = NumberFromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? 6 : 1);
+  const std::vector<uint64_t> seeds = SeedsToRun(6);
+  const uint64_t count = seeds.size();
   LeaseCoverage seen;
-  for (uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
-    SCOPED_TRACE(absl::StrCat("TROUPE_SEED=", seed));
+  for (const uint64_t seed : seeds) {
+    SCOPED_TRACE(ReplayCommand(seed));
     LeaseTrial(seed, seen).Run();
+    if (HasFailure()) break;
   }
   const std::pair<const char*, int> counts[] = {{"renewals", seen.renewals},
                                                 {"last-moment probes", seen.last_moment_probes},

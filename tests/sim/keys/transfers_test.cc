@@ -1,7 +1,5 @@
 // Bank transfers across shards, on nodes that crash, freeze, are cut off, join and leave. Each transfer happens once,
 // and the sum is whole in every atomic read, snapshot and restored backup.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <algorithm>
 #include <array>
 #include <cstdlib>
@@ -18,6 +16,7 @@
 #include "tests/sim/harness/any_node_caller.h"
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -255,14 +254,11 @@ class TransferTrial {
 
 TEST(TransferSeedsTest, EachHappensOnceAndTheSumIsAlwaysWhole) {
   constexpr uint64_t kDefaultSeeds = 30;
-  const char *const first_text = std::getenv("TROUPE_SEED"), *const count_text = std::getenv("TROUPE_SEEDS");
-  const uint64_t first = first_text == nullptr ? 1 : std::strtoull(first_text, nullptr, 10);
-  const uint64_t count = count_text != nullptr   ? std::strtoull(count_text, nullptr, 10)
-                         : first_text == nullptr ? kDefaultSeeds
-                                                 : 1;
+  const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
+  const uint64_t count = seeds.size();
   TransferCoverage coverage;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
-    SCOPED_TRACE(absl::StrCat("again: TROUPE_SEED=", seed, " bazel run //tests/sim:transfers_test"));
+  for (const uint64_t seed : seeds) {
+    SCOPED_TRACE(ReplayCommand(seed));
     TransferTrial(seed, coverage).Run();
   }
   std::cout << count << " seeds, " << coverage.transfers << " transfers, " << coverage.retries << " retries, "

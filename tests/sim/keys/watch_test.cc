@@ -1,10 +1,7 @@
 // Watches under crashes, pauses, partitions and replica moves. Clients resume by cursor on any node, and must see no
 // gap or duplicate and end with the store's content. Transfers by Txn must conserve their sum in every message.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <algorithm>
 #include <cstdint>
-#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <iostream>
@@ -19,6 +16,7 @@
 #include "kvstore/watch/test_watcher.h"
 #include "kvstore/watch/watch_service.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -220,19 +218,15 @@ class WatchTrial {
   bool settling_ = false;
 };
 
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(WatchTest, ACacheEqualsTheStoreAndTransfersConserveTheirSum) {
   constexpr uint64_t kDefaultSeeds = 16;
-  const uint64_t first = FromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = FromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? kDefaultSeeds : 1);
+  const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
+  const uint64_t count = seeds.size();
   Coverage coverage;
-  for (uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
-    SCOPED_TRACE(absl::StrCat("again: TROUPE_SEED=", seed, " bazel run //tests/sim:watch_test"));
+  for (const uint64_t seed : seeds) {
+    SCOPED_TRACE(ReplayCommand(seed));
     WatchTrial(seed, coverage).Run();
+    if (HasFailure()) break;
   }
   std::cout << count << " seeds, " << coverage.events << " events, " << coverage.expiries << " expiries, "
             << coverage.transfers << " transfers, " << coverage.broken_streams << " broken streams, "

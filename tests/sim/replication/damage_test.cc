@@ -15,6 +15,7 @@
 #include "kvstore/storage/testing/table_files.h"
 #include "tests/sim/harness/rocksdb_disk.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -39,7 +40,7 @@ constexpr FileKind kKinds[] = {{"records of the log", "/log/", ".log"},
 
 class DamageTest : public testing::Test {
  protected:
-  DamageTest() : cluster_(Seed()), random_(Random(Seed()).Split("damage")) {
+  DamageTest() : cluster_(FirstSeed()), random_(Random(FirstSeed()).Split("damage")) {
     cluster_.make_disk = [this] {
       std::unique_ptr<RocksDbSimDisk> disk = NewRocksDbDisk();
       disks_.push_back(disk.get());
@@ -47,11 +48,6 @@ class DamageTest : public testing::Test {
     };
     for (const char* node : {"n1", "n2", "n3"}) cluster_.Start(node);
     AwaitHealth("at the beginning");
-  }
-
-  static uint64_t Seed() {
-    const char* other = std::getenv("TROUPE_SEED");
-    return other == nullptr ? 1 : std::strtoull(other, nullptr, 10);
   }
 
   // Starts a node, or does what it said when it ended or refused to start.

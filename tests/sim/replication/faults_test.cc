@@ -1,10 +1,7 @@
 // Three whole nodes that crash, freeze, are cut off, and have disks of different speed. Every answer must fit, and in
 // the end all copies must be equal. The second test of this file plants bugs in the replicas, and wants each to be
 // found by the check that is made for it.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -20,6 +17,7 @@
 #ifdef TROUPE_MUTANTS
 #include "kvstore/raft/broken.h"
 #include "tests/mutants/replica.h"
+#include "tools/test_seeds.h"
 #endif
 
 namespace troupe::sim {
@@ -150,14 +148,12 @@ TEST(FaultsTest, TheSameSeedIsTheSameRunToTheLastEvent) {
 }
 
 TEST(FaultsTest, EveryAnswerFitsAndAllCopiesAreEqual) {
-  const char* one = std::getenv("TROUPE_SEED");
-  const char* many = std::getenv("TROUPE_SEEDS");
-  const uint64_t first = one != nullptr ? std::strtoull(one, nullptr, 10) : 1;
-  const uint64_t count = one != nullptr ? 1 : many != nullptr ? std::strtoull(many, nullptr, 10) : 30;
+  const std::vector<uint64_t> seeds = SeedsToRun(30);
+  const uint64_t count = seeds.size();
   Outcome all;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : seeds) {
     const Outcome outcome = Trial(seed).Run();
-    ASSERT_EQ(outcome.wrong, "") << "again: TROUPE_SEED=" << seed << " bazel run //tests/sim:faults_test";
+    ASSERT_EQ(outcome.wrong, "") << ReplayCommand(seed);
     all.answered += outcome.answered;
     all.refused += outcome.refused;
     all.unknown += outcome.unknown;

@@ -1,9 +1,6 @@
 // Random long losses of quorum, staggered restarts and lost volumes, mixed with crashes, pauses and partitions. No
 // acknowledged write may be lost, no key may expire early, and the cluster must recover.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <map>
 #include <optional>
@@ -18,6 +15,7 @@
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -160,18 +158,13 @@ class OutageTrial {
   std::vector<Operation> history_;
 };
 
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(OutagesTest, NoWriteIsLostAndNoKeyExpiresEarly) {
   constexpr uint64_t kDefaultSeeds = 18;
-  const uint64_t first = FromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = FromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? kDefaultSeeds : 1);
+  const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
+  const uint64_t count = seeds.size();
   Coverage coverage;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
-    SCOPED_TRACE(absl::StrCat("again: TROUPE_SEED=", seed, " bazel run //tests/sim:outages_test"));
+  for (const uint64_t seed : seeds) {
+    SCOPED_TRACE(ReplayCommand(seed));
     OutageTrial(seed, coverage).Run();
   }
   std::cout << count << " seeds, " << coverage.acknowledged << " operations, " << coverage.ttl_reads

@@ -1,10 +1,7 @@
 // Joins, decommissions, drains and automatic replacements, mixed with crashes, pauses and partitions. The history must
 // be linearizable, move_checker.h must find nothing, and the cluster must end balanced. The second build of this file
 // plants bugs, and wants each to be found by the check that is made for it.
-//
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs n seeds, from TROUPE_SEED or 1.
 #include <algorithm>
-#include <cstdlib>
 #include <iostream>
 #include <memory>
 #include <optional>
@@ -26,6 +23,7 @@
 
 #include "kvstore/raft/broken.h"
 #include "tests/mutants/replica.h"
+#include "tools/test_seeds.h"
 #endif
 
 namespace troupe::sim {
@@ -262,19 +260,13 @@ class ScaleTrial {
 };
 
 #ifndef TROUPE_MUTANTS
-uint64_t FromEnvironment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 TEST(ScaleOutTest, HistoriesAreLinearizableAndTheClusterEndsBalanced) {
   constexpr uint64_t kDefaultSeeds = 24;
-  const uint64_t first = FromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = FromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? kDefaultSeeds : 1);
+  const std::vector<uint64_t> seeds = SeedsToRun(kDefaultSeeds);
+  const uint64_t count = seeds.size();
   Coverage coverage;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
-    EXPECT_EQ(ScaleTrial(seed, coverage).Run(), "")
-        << "again: TROUPE_SEED=" << seed << " bazel run //tests/sim:scale_out_test";
+  for (const uint64_t seed : seeds) {
+    EXPECT_EQ(ScaleTrial(seed, coverage).Run(), "") << ReplayCommand(seed);
   }
   std::cout << count << " seeds, " << coverage.acknowledged << " operations, " << coverage.erased
             << " replicas erased, " << coverage.decommissioned << " decommissions, " << coverage.replaced

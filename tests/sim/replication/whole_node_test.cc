@@ -1,13 +1,14 @@
 // A whole node in one thread under virtual time: what it promises through crashes. The same seed gives the same run.
-#include <cstdlib>
 #include <iostream>
 #include <set>
+#include <vector>
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 namespace troupe::sim {
 namespace {
@@ -101,20 +102,16 @@ TEST(WholeNodeTest, AnotherSeedIsAnotherOrderOfTheSamePlan) {
   EXPECT_GT(orders.size(), 5u);
 }
 
-// TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
 TEST(WholeNodeTest, CrashesLoseNoAnsweredWriteAndBringNoneBack) {
-  const char* one = std::getenv("TROUPE_SEED");
-  const char* many = std::getenv("TROUPE_SEEDS");
-  const uint64_t first = one != nullptr ? std::strtoull(one, nullptr, 10) : 1;
-  const uint64_t count = one != nullptr ? 1 : many != nullptr ? std::strtoull(many, nullptr, 10) : 100;
+  const std::vector<uint64_t> seeds = SeedsToRun(100);
+  const uint64_t count = seeds.size();
   size_t answered = 0;
   size_t cut_off = 0;
   size_t swapped = 0;
-  for (uint64_t seed = first; seed < first + count; ++seed) {
+  for (const uint64_t seed : seeds) {
     RunResult result = RunSeed(seed, PlanShape{});
     absl::Status checked = CheckRegisters(result.history);
-    ASSERT_TRUE(checked.ok()) << checked << "\nagain: TROUPE_SEED=" << seed
-                              << " bazel run //tests/sim:whole_node_test -- --gtest_filter=*Crashes*";
+    ASSERT_TRUE(checked.ok()) << checked << "\n" << ReplayCommand(seed) << " -- --gtest_filter=*Crashes*";
     for (const Operation& operation : result.history) {
       answered += operation.status.ok();
       cut_off += operation.cut_off;

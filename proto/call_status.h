@@ -14,13 +14,17 @@ namespace troupe {
 
 inline constexpr char kCallErrorUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
 
+// These texts are frozen, because released nodes and SDKs send them.
+inline absl::string_view DeliverySuffix(actor::v1::CallError::Delivery delivery) {
+  if (delivery == actor::v1::CallError::NOT_DELIVERED) return "; the message was not delivered";
+  if (delivery == actor::v1::CallError::DELIVERED) return "; the message was delivered";
+  return "; the message may have been delivered";
+}
+
 // Adds the CallError to the details, and the delivery to the end of the text.
 inline absl::Status WithCallError(const absl::Status& status, actor::v1::CallError::Reason reason,
                                   actor::v1::CallError::Delivery delivery) {
-  const char* outcome = "may have been delivered";
-  if (delivery == actor::v1::CallError::NOT_DELIVERED) outcome = "was not delivered";
-  if (delivery == actor::v1::CallError::DELIVERED) outcome = "was delivered";
-  absl::Status result(status.code(), absl::StrCat(status.message(), "; the message ", outcome));
+  absl::Status result(status.code(), absl::StrCat(status.message(), DeliverySuffix(delivery)));
   status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
     result.SetPayload(url, absl::Cord(std::string(payload)));
   });
@@ -36,6 +40,13 @@ inline std::optional<actor::v1::CallError> CallErrorOf(const absl::Status& statu
   actor::v1::CallError error;
   if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) return std::nullopt;
   return error;
+}
+
+// The text that WithCallError was given.
+inline absl::string_view CauseWithoutDelivery(const absl::Status& status) {
+  const std::optional<actor::v1::CallError> error = CallErrorOf(status);
+  const absl::string_view text = status.message();
+  return error.has_value() ? text.substr(0, text.rfind(DeliverySuffix(error->delivery()))) : text;
 }
 
 }  // namespace troupe

@@ -82,6 +82,12 @@ inline absl::Status AsRefusal(absl::Status status) {
 
 inline bool IsNotApplied(const absl::Status& status) { return status.GetPayload(kNotAppliedUrl).has_value(); }
 
+// For quoting an error in another, whose outcome may differ: its text up to the promise that nothing was done. Those
+// words are frozen, because released nodes send them and released clients read them. No other code may look for them.
+inline absl::string_view CauseOfRefusal(const absl::Status& error) {
+  return error.message().substr(0, error.message().rfind("; nothing was done"));
+}
+
 }  // namespace troupe
 
 #endif  // TROUPE_PROTO_RPC_STATUS_H_

@@ -104,10 +104,7 @@ CallResult ResultOfOutcome(pb::TurnOutcome outcome) {
   return WithCallError(absl::Status(code, failure.message()), failure.error().reason(), failure.error().delivery());
 }
 
-std::string CauseOf(const absl::Status& error) {
-  const absl::string_view text = error.message();
-  return std::string(CallErrorOf(error).has_value() ? text.substr(0, text.rfind("; the message ")) : text);
-}
+std::string CauseOf(const absl::Status& error) { return std::string(CauseWithoutDelivery(error)); }
 
 CallError ErrorOfCall(const absl::Status& error) { return CallErrorOf(error).value_or(CallError()); }
 

@@ -150,10 +150,9 @@ Task<kv::v1::RevokeLeaseResponse> LeaseCalls::Revoke(kv::v1::RevokeLeaseRequest 
   absl::Status cleaned = shards.status();
   if (shards.ok()) cleaned = co_await cleaner_.DeleteKeys(lease, *std::move(shards), deadline);
   if (cleaned.ok()) co_return std::move(response);
-  co_return absl::UnavailableError(
-      absl::StrCat("lease ", FormatLeaseId(lease), " has ended, but some of its keys may remain: ",
-                   cleaned.message().substr(0, cleaned.message().find("; nothing was done")),
-                   "; the cluster will delete them; call again to wait for that"));
+  co_return absl::UnavailableError(absl::StrCat(
+      "lease ", FormatLeaseId(lease), " has ended, but some of its keys may remain: ", CauseOfRefusal(cleaned),
+      "; the cluster will delete them; call again to wait for that"));
 }
 
 Task<kv::v1::DescribeLeaseResponse> LeaseCalls::Describe(kv::v1::DescribeLeaseRequest request, Instant deadline) const {

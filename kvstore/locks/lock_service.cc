@@ -13,7 +13,6 @@
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
@@ -107,8 +106,8 @@ absl::Status PlaceLost(const kv::v1::AcquireLockRequest& request) {
 
 // An error after the join, for which "nothing was done" would be wrong.
 absl::Status StillQueued(absl::Status status) {
-  return {status.code(), absl::StrCat(absl::StripSuffix(status.message(), "; nothing was done"),
-                                      "; the lease keeps its place in the queue: call again, or Release")};
+  return {status.code(),
+          absl::StrCat(CauseOfRefusal(status), "; the lease keeps its place in the queue: call again, or Release")};
 }
 
 }  // namespace

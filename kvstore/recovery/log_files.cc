@@ -6,7 +6,6 @@
 #include <system_error>
 #include <vector>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/storage/rocksdb/rocksdb_log_mark.h"
@@ -26,7 +25,7 @@ absl::StatusOr<std::unique_ptr<LogStore>> OpenLogs(const std::string& path, cons
 
 absl::StatusOr<std::unique_ptr<LogStore>> OpenOwnLogs(const std::string& path, const std::string& owner) {
   auto logs = OpenLogs(path, owner, OpenMode::kReadOnly);
-  if (absl::StrContains(logs.status().message(), "belongs to another node")) {
+  if (HasOtherOwner(logs.status())) {
     return absl::FailedPreconditionError(
         absl::StrCat(logs.status().message(), "\n  put this node's log there, or an empty directory if it is lost"));
   }

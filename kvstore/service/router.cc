@@ -8,7 +8,6 @@
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
@@ -19,6 +18,7 @@
 #include "kvstore/service/shards_unknown.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/store.h"
+#include "proto/rpc_status.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -269,9 +269,8 @@ void Router::OnNewLeader(ShardId shard) {
 }
 
 absl::Status Router::NobodyServed(ShardId shard, const absl::Status& why) const {
-  constexpr char kNothing[] = "; nothing was done";
-  const absl::string_view reason = absl::StripSuffix(why.message(), kNothing);
-  absl::Status status = absl::UnavailableError(absl::StrCat(routes_.Describe(shard), " (", reason, ")", kNothing));
+  absl::Status status =
+      absl::UnavailableError(absl::StrCat(routes_.Describe(shard), " (", CauseOfRefusal(why), "); nothing was done"));
   const std::vector<std::string> missing = routes_.MissingForQuorum(shard);
   if (missing.empty()) return status;
   kv::v1::NoQuorum details;

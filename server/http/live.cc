@@ -1,9 +1,11 @@
 #include "server/http/live.h"
 
+#include <google/protobuf/util/json_util.h>
+
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "troupe/cluster/v1/cluster.pb.h"
 
 namespace troupe {
 namespace {
@@ -12,13 +14,12 @@ constexpr Duration kLook = absl::Milliseconds(250);
 // A listener that has gone is noticed when something is sent to it.
 constexpr Duration kSignOfLife = absl::Seconds(5);
 
-// The token for the next page in an answer of ours.
-std::string TokenIn(const std::string& json) {
-  constexpr absl::string_view kField = "\"next_page_token\":\"";
-  const size_t found = json.find(kField.data());
-  if (found == std::string::npos) return "";
-  const size_t begin = found + kField.size();
-  return json.substr(begin, json.find('"', begin) - begin);
+// Sets `token` to where a page of events ends, and returns whether it has any.
+bool ReadEventPage(const std::string& json, std::string& token) {
+  cluster::v1::ListEventsResponse page;
+  if (!google::protobuf::util::JsonStringToMessage(json, &page).ok()) return false;
+  token = page.next_page_token();
+  return !page.events().empty();
 }
 
 }  // namespace
@@ -65,11 +66,10 @@ void Live::Ask(Topic& topic) {
     self->loop_.Post([self, &topic, make = std::move(make)] {
       topic.asking = false;
       const HttpAnswer answer = make();
-      if (answer.code == 200 && topic.name == "events") topic.token = TokenIn(answer.body);
+      if (answer.code != 200 || (topic.name == "events" && !ReadEventPage(answer.body, topic.token))) return;
       // JSON on one line, which ends the event's data.
       std::string event = absl::StrCat("event: ", topic.name, "\ndata: ", answer.body, "\n");
-      const bool empty = absl::StartsWith(answer.body, "{\"events\":[]");
-      if (answer.code != 200 || empty || event == topic.latest) return;
+      if (event == topic.latest) return;
       topic.latest = std::move(event);
       self->Send(topic.latest);
     });

@@ -194,8 +194,9 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     Push(std::move(message));
   }
   record_.Delete(key);
+  const bool were_full = record_.head().dead_letters() >= kMaxDeadLetters;
   record_.mutable_head().set_dead_letters(record_.head().dead_letters() - 1);
-  if (queue_.status().error().starts_with(DeadLettersFullText())) {
+  if (were_full && queue_.status().blocked()) {
     queue_.mutable_status().clear_error();
     queue_.mutable_status().clear_retry_ms();
     queue_.mutable_status().clear_blocked();

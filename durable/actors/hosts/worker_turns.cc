@@ -58,8 +58,8 @@ absl::Status HandlerError(const InvocationResult::Turn& turn) {
   const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
   // What the error of the handler's own call says about delivery would contradict what is appended here.
   absl::string_view text = turn.error();
-  for (const char* outcome : {"; the message was delivered", "; the message was not delivered"}) {
-    absl::ConsumeSuffix(&text, outcome);
+  for (const CallError::Delivery delivery : {CallError::DELIVERED, CallError::NOT_DELIVERED}) {
+    absl::ConsumeSuffix(&text, DeliverySuffix(delivery));
   }
   return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "absl/strings/cord.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/operations.h"
 #include "kvstore/etcd/model/row_draft.h"
@@ -10,9 +11,13 @@
 namespace troupe::etcd {
 namespace {
 
-constexpr char kDeferredText[] = "the request must wait for a later batch";
+constexpr char kDeferredUrl[] = "troupe/etcd-deferred";
 
-absl::Status DeferredError() { return absl::AbortedError(kDeferredText); }
+absl::Status DeferredError() {
+  absl::Status error = absl::AbortedError("the request must wait for a later batch");
+  error.SetPayload(kDeferredUrl, absl::Cord());
+  return error;
+}
 
 template <typename Result>
 absl::StatusOr<Result> ResultIfOk(const absl::Status& status, Result& result) {
@@ -96,7 +101,7 @@ bool EraseRows(char type, RowDraft& draft) {
 
 }  // namespace
 
-bool IsDeferred(const absl::Status& status) { return status.message() == kDeferredText; }
+bool IsDeferred(const absl::Status& status) { return status.GetPayload(kDeferredUrl).has_value(); }
 
 bool NeedsPurge(const EtcdHead& head, int64_t revision) {
   const int64_t floor = FloorOfPurge(head, revision);

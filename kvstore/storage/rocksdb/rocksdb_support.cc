@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/held_file.h"
 #include "kvstore/storage/rocksdb/log_framing.h"
@@ -21,6 +22,7 @@ constexpr size_t kMaxInfoLogBytes = 1 << 20;
 constexpr size_t kInfoLogs = 3;
 constexpr size_t kDefaultBlockCacheBytes = 8 << 20;
 constexpr char kOwner[] = "o";
+constexpr char kOtherOwnerUrl[] = "troupe/other-owner";
 constexpr char kGivenUp[] = "/GIVEN-UP";
 
 absl::StatusCode CodeOf(const rocksdb::Status& status) {
@@ -149,9 +151,13 @@ absl::Status CheckOwner(rocksdb::DB& db, const std::string& directory, const std
   if (read.IsNotFound()) return ToStatus(db.Put(options, kOwner, owner), "write to", directory);
   if (!read.ok()) return ToStatus(read, "read", directory);
   if (found == owner) return absl::OkStatus();
-  return absl::DataLossError(
+  absl::Status error = absl::DataLossError(
       absl::StrCat(directory, " belongs to another node, whose id is ", found, "; this one has ", owner));
+  error.SetPayload(kOtherOwnerUrl, absl::Cord());
+  return error;
 }
+
+bool HasOtherOwner(const absl::Status& error) { return error.GetPayload(kOtherOwnerUrl).has_value(); }
 
 absl::Status LeaveNote(rocksdb::Env& env, const std::string& directory) {
   const std::string note = directory + kGivenUp;

@@ -49,6 +49,8 @@ absl::Status ToStatus(const rocksdb::Status& status, std::string_view doing, con
 // nothing is done.
 absl::Status CheckOwner(rocksdb::DB& db, const std::string& directory, const std::string& owner,
                         const rocksdb::WriteOptions& options);
+// Whether the error is that of CheckOwner for a store of another node.
+bool HasOtherOwner(const absl::Status& error);
 
 // Leaves a note in the directory: its files were found damaged. CheckNote then refuses them with kDataLoss.
 absl::Status LeaveNote(rocksdb::Env& env, const std::string& directory);

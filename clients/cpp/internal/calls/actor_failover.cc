@@ -6,6 +6,7 @@
 #include "clients/cpp/actor_api.h"
 #include "clients/cpp/internal/connections/node_stream.h"
 #include "clients/cpp/kv_api.h"
+#include "proto/call_status.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 
@@ -23,10 +24,6 @@ constexpr absl::Duration kMaxFinalStretch = absl::Milliseconds(500);
 bool IsNodeSpecific(CallError::Reason reason) {
   return reason == CallError::HOST_UNAVAILABLE || reason == CallError::OVERLOADED ||
          reason == CallError::CONNECTION_LOST || reason == CallError::REASON_UNSPECIFIED;
-}
-
-absl::string_view CauseWithoutDelivery(const absl::Status& failure) {
-  return failure.message().substr(0, failure.message().rfind("; the message "));
 }
 
 }  // namespace

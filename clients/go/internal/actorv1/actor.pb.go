@@ -774,6 +774,8 @@ type Call struct {
 	// The message's full protobuf name, or its last part ("Add") if that is unique among the actor's messages.
 	Message string `protobuf:"bytes,3,opt,name=message,proto3" json:"message,omitempty"`
 	// At most 1 MiB. The reply uses the same encoding. No payload means the JSON {}.
+	// Nodes store and forward JSON for an SDK's actors byte for byte, here and in replies. Its whitespace is significant:
+	// the Python SDK marks the type of a string by following it with a tab, one to five spaces and a tab.
 	//
 	// Types that are valid to be assigned to Payload:
 	//

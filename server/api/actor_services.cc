@@ -190,7 +190,8 @@ ApiService ActorRpcs() {
       {"Lookup", Unary<&CallRouter::Lookup, Authorize>(), allow::kGranted, calling},
       {"Ask", Unary<&CallRouter::Ask, Authorize>(), allow::kGranted, calling},
       {"Tell", Unary<&CallRouter::Tell, Authorize>(), allow::kGranted, calling},
-      {"Connect", Filtered<actor1::ClientFrames, Authorize>({.open = OpenConnect}), allow::kGranted},
+      {"Connect", Filtered<actor1::ClientFrames, Authorize>({.open = OpenConnect}), allow::kGranted,
+       RpcMethod{.cut_off = WhenCutOff::kDrain}},
       {"ListActors",
        Unary<&ActorService::ListActors>(),
        allow::kMonitor,
@@ -202,7 +203,8 @@ ApiService ActorRpcs() {
 
 ApiService HostRpcs() {
   const std::vector<ApiMethod> rows = {
-      {"Host", Filtered<actor1::HostRequest, Authorize>({.open = OpenHost}), allow::kGranted},
+      {"Host", Filtered<actor1::HostRequest, Authorize>({.open = OpenHost}), allow::kGranted,
+       RpcMethod{.cut_off = WhenCutOff::kActorHost}},
   };
   return {"troupe.actor.v1.HostService", ServiceHealth::kWithNode, rows};
 }
@@ -210,7 +212,8 @@ ApiService HostRpcs() {
 ApiService VirtualActorRpcs() {
   const RpcMethod reading{.answers_may_be_large = true};
   const RpcMethod operating{.for_operators = true};
-  const RpcMethod polling{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
+  const RpcMethod polling{
+      .kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true, .cut_off = WhenCutOff::kAwaitsQuorum};
   // Applications make these calls, and must not use up the operators' budget.
   const RpcMethod managing;
   const std::vector<ApiMethod> rows = {

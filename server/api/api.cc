@@ -5,12 +5,26 @@
 #include "server/api/handlers.h"
 
 namespace troupe {
+namespace {
+
+ApiService WithCutOffResolved(ApiService service) {
+  for (ApiMethod& method : service.methods) {
+    RpcMethod& options = method.options;
+    if (options.cut_off != WhenCutOff::kDefault) continue;
+    CHECK(method.handler.open == nullptr) << "the row of the stream " << method.name << " must set cut_off";
+    if (options.kind == RpcMethod::Kind::kUnary || options.kind == RpcMethod::Kind::kLongPoll)
+      options.cut_off = service.cut_off;
+  }
+  return service;
+}
+
+}  // namespace
 
 const std::vector<ApiService>& ApiServices() {
   static const auto* const services = [] {
     auto* all = new std::vector<ApiService>;
     for (const auto group : {KeyServices, ActorServices, MessagingServices, AdminServices}) {
-      for (const ApiService& service : group()) all->push_back(service);
+      for (const ApiService& service : group()) all->push_back(WithCutOffResolved(service));
     }
     return all;
   }();

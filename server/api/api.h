@@ -98,7 +98,7 @@ struct ApiMethod {
   const char* name;
   ApiHandler handler;  // has a filter if and only if the rule depends on grants
   AccessRule rule;
-  RpcMethod options = {};
+  RpcMethod options = {};  // a bidirectional stream must set `cut_off`
   HttpBinding http = {};
 };
 
@@ -109,6 +109,7 @@ struct ApiService {
   std::string name;
   ServiceHealth health;
   std::vector<ApiMethod> methods;
+  WhenCutOff cut_off = WhenCutOff::kDefault;  // for the methods with a single reply whose rows give none
 };
 
 const std::vector<ApiService>& ApiServices();

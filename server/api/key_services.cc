@@ -248,10 +248,11 @@ ApiService KvRpcs() {
       {"DeleteRange", Unary<&KvService::DeleteRange, Authorize>(), allow::kGranted, atomic},
       {"BatchWrite", Unary<&KvService::BatchWrite, Authorize>(), allow::kGranted, atomic},
       {"Txn", Unary<&KvService::Txn, Authorize>(), allow::kGranted, transaction},
-      {"Session", Filtered<kv1::SessionRequest, Authorize>({.open = OpenKvSession}), allow::kGranted},
+      {"Session", Filtered<kv1::SessionRequest, Authorize>({.open = OpenKvSession}), allow::kGranted,
+       RpcMethod{.cut_off = WhenCutOff::kSession}},
       {"GetLimits", Unary<&KvService::GetLimits>(), allow::kUser},
   };
-  return {"troupe.kv.v1.KvService", ServiceHealth::kWithStore, rows};
+  return {"troupe.kv.v1.KvService", ServiceHealth::kWithStore, rows, WhenCutOff::kAwaitsQuorum};
 }
 
 ApiService WatchRpcs() {
@@ -266,14 +267,15 @@ ApiService LeaseRpcs() {
   const RpcMethod reading{.atomic = true, .answers_may_be_large = true};
   const std::vector<ApiMethod> rows = {
       {"Grant", Unary<&LeaseService::Grant, Authorize>(), allow::kOwner, atomic},
-      {"KeepAlive", Unary<&LeaseService::KeepAlive, Authorize>(), allow::kOwner, atomic},
+      {"KeepAlive", Unary<&LeaseService::KeepAlive, Authorize>(), allow::kOwner,
+       RpcMethod{.atomic = true, .cut_off = WhenCutOff::kRenewal}},
       // It can fail after its first write, so it marks its refusals itself.
       {"Revoke", Unary<&LeaseService::Revoke, Authorize>(), allow::kOwner},
       {"Describe", Unary<&LeaseService::Describe, Authorize>(), allow::kOwner, reading,
        HttpBinding{"GET /api/v1/lease", "GET /api/v1/leases"}},
       {"List", Unary<&LeaseService::List, Authorize>(), allow::kOwner, reading, HttpBinding{"GET /api/v1/leases"}},
   };
-  return {"troupe.kv.v1.LeaseService", ServiceHealth::kWithStore, rows};
+  return {"troupe.kv.v1.LeaseService", ServiceHealth::kWithStore, rows, WhenCutOff::kAwaitsQuorum};
 }
 
 ApiService LockRpcs() {
@@ -284,7 +286,7 @@ ApiService LockRpcs() {
       {"Release", Unary<&LockService::Release, Authorize>(), allow::kGranted, {.atomic = true}},
       {"Observe", Unary<&LockService::Observe, Authorize>(), allow::kGranted, {.kind = kLongPoll, .atomic = true}},
   };
-  return {"troupe.kv.v1.LockService", ServiceHealth::kWithStore, rows};
+  return {"troupe.kv.v1.LockService", ServiceHealth::kWithStore, rows, WhenCutOff::kAwaitsQuorum};
 }
 
 }  // namespace

@@ -132,7 +132,8 @@ ApiService PubSubRpcs() {
        Unary<&PubSub::PublishAcked, Authorize>(),
        allow::kGranted,
        {.kind = RpcMethod::Kind::kLongPoll}},
-      {"Subscribe", Filtered<messaging1::SubscribeRequest, Authorize>({.open = OpenSubscribe}), allow::kGranted},
+      {"Subscribe", Filtered<messaging1::SubscribeRequest, Authorize>({.open = OpenSubscribe}), allow::kGranted,
+       RpcMethod{.cut_off = WhenCutOff::kSubscriber}},
       {"ListSubscriptions",
        Unary<&PubSub::ListSubscriptions>(),
        allow::kMonitor,
@@ -150,7 +151,8 @@ ApiService WorkerPoolRpcs() {
       .request_too_large = Undelivered(CallError::TOO_LARGE, "the request is too large; submit at most 2 MiB at once")};
   const std::vector<ApiMethod> rows = {
       {"Submit", Unary<ServeSubmit, AuthorizePoolUse>(), allow::kGranted, submit},
-      {"Work", Filtered<messaging1::WorkRequest, Authorize>({.open = OpenWork}), allow::kGranted},
+      {"Work", Filtered<messaging1::WorkRequest, Authorize>({.open = OpenWork}), allow::kGranted,
+       RpcMethod{.cut_off = WhenCutOff::kPoolWorker}},
       {"ListWorkerPools",
        Unary<ServeListWorkerPools>(),
        allow::kMonitor,
@@ -176,7 +178,7 @@ ApiService DurableTopicRpcs() {
       {"ListTopics", Unary<&DurableTopics::ListTopics>(), allow::kMonitor, reading,
        HttpBinding{"GET /api/v1/messaging/topics", kMonitoringRoutes}},
   };
-  return {"troupe.messaging.v1.DurableTopicService", ServiceHealth::kWithStore, rows};
+  return {"troupe.messaging.v1.DurableTopicService", ServiceHealth::kWithStore, rows, WhenCutOff::kAwaitsQuorum};
 }
 
 ApiService StatePoolRpcs() {
@@ -196,7 +198,7 @@ ApiService StatePoolRpcs() {
        {},
        HttpBinding{"GET /api/v1/messaging/state_pools", kMonitoringRoutes}},
   };
-  return {"troupe.messaging.v1.StatePoolService", ServiceHealth::kWithStore, rows};
+  return {"troupe.messaging.v1.StatePoolService", ServiceHealth::kWithStore, rows, WhenCutOff::kAwaitsQuorum};
 }
 
 }  // namespace

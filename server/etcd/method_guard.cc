@@ -7,7 +7,6 @@
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
-#include "server/etcd/streams.h"
 #include "server/node/node.h"
 #include "server/rpc/reconnect_rounds.h"
 
@@ -172,7 +171,7 @@ void EtcdGuard::RecheckStreams() {
 void EtcdGuard::EvictStreams() {
   for (const std::shared_ptr<Admitted>& stream : OpenStreams()) {
     // A renewal cannot wait. A watch can, and if it requires a leader, the service ends it with the error for that.
-    const bool renews = stream->row.second.open == OpenKeepAliveStream;
+    const bool renews = stream->row.second.options.cut_off == WhenCutOff::kRenewal;
     if (renews || (backend_.reconnect_rounds.lasting() && !stream->rpc->requires_leader())) stream->End(CutOffError());
   }
 }

@@ -168,7 +168,8 @@ std::map<std::string, EtcdMethod> MakeEtcdMethods() {
   const RpcMethod operating{.for_operators = true};
   const RpcMethod queuing{.kind = RpcMethod::Kind::kLongPoll, .counts_as_subscription = true};
   const RpcMethod observing{.kind = RpcMethod::Kind::kSubscription};
-  const RpcMethod renewing{.kind = RpcMethod::Kind::kStream, .counts_as_subscription = true};
+  const RpcMethod renewing{
+      .kind = RpcMethod::Kind::kStream, .counts_as_subscription = true, .cut_off = WhenCutOff::kRenewal};
   const RpcMethod watching{.kind = RpcMethod::Kind::kStream,
                            .counts_as_subscription = true,
                            .allows_slow_readers = true,

@@ -57,22 +57,22 @@ class CutOffGuard::Applicant final : public RpcStream {
  public:
   using Open = decltype(RpcMethod::open);
 
-  Applicant(CutOffGuard& guard, Service service, std::shared_ptr<RpcCall> call, Open open)
-      : guard_(guard), service_(service), call_(std::move(call)), open_(std::move(open)) {}
+  Applicant(CutOffGuard& guard, WhenCutOff role, std::shared_ptr<RpcCall> call, Open open)
+      : guard_(guard), role_(role), call_(std::move(call)), open_(std::move(open)) {}
 
   void Take(const std::string& message) override {
     const Open open = std::exchange(open_, nullptr);
-    if (open != nullptr && guard_.Admit(service_, call_, message)) {
+    if (open != nullptr && guard_.Admit(role_, call_, message)) {
       admitted_ = open(call_);
-      if (service_ != Service::kSubscribe) drain_at_ = guard_.IntervalsOutOfContact() + kIntervalsOfAdmission;
+      if (role_ != WhenCutOff::kSubscriber) drain_at_ = guard_.IntervalsOutOfContact() + kIntervalsOfAdmission;
     }
     if (admitted_ == nullptr) return Refuse();
     admitted_->Take(message);
     // Heartbeats lead here every 2 s.
     if (!drain_at_.has_value() || guard_.IntervalsOutOfContact() < *drain_at_) return;
     drain_at_.reset();
-    admitted_->Take(service_ == Service::kHost ? DrainRequest<actor::v1::HostRequest>()
-                                               : DrainRequest<messaging::v1::WorkRequest>());
+    admitted_->Take(role_ == WhenCutOff::kActorHost ? DrainRequest<actor::v1::HostRequest>()
+                                                    : DrainRequest<messaging::v1::WorkRequest>());
   }
   void CallerEnded() override { admitted_ == nullptr ? Refuse() : admitted_->CallerEnded(); }
   void Drain() override { admitted_ == nullptr ? Refuse() : admitted_->Drain(); }
@@ -84,7 +84,7 @@ class CutOffGuard::Applicant final : public RpcStream {
   }
 
   CutOffGuard& guard_;
-  const Service service_;
+  const WhenCutOff role_;
   const std::shared_ptr<RpcCall> call_;
   Open open_;  // null once the decision is made
   std::unique_ptr<RpcStream> admitted_;
@@ -93,31 +93,41 @@ class CutOffGuard::Applicant final : public RpcStream {
 
 void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
   for (auto& [path, method] : methods) {
-    const bool renews = path == "/troupe.kv.v1.LeaseService/KeepAlive";
-    if (renews || method.kind == RpcMethod::Kind::kSubscription) {
-      method.handle = [this, renews, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
-                                                                        const std::string& request) {
-        handle(call, request);
-        const MutexLock lock(mutex_);
-        (renews ? renewals_ : watches_).Add(call);
-      };
-    } else if (path == "/troupe.actor.v1.ActorService/Connect") {
-      method.open = [this, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
-        return std::make_unique<GuardedConnect>(rounds_, open(call));
-      };
+    switch (method.cut_off) {
+      case WhenCutOff::kDefault:
+      case WhenCutOff::kAwaitsQuorum:
+        if (method.kind == RpcMethod::Kind::kSubscription) Track(method);
+        break;
+      case WhenCutOff::kRenewal:
+        Track(method);
+        break;
+      case WhenCutOff::kSession:  // its handler reads the rounds
+        break;
+      case WhenCutOff::kDrain:
+        method.open = [this, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
+          return std::make_unique<GuardedConnect>(rounds_, open(call));
+        };
+        break;
+      case WhenCutOff::kActorHost:
+      case WhenCutOff::kPoolWorker:
+      case WhenCutOff::kSubscriber:
+        method.open = [this, role = method.cut_off, open = std::move(method.open)](
+                          const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+          if (AdmitAtOnce(call)) return open(call);
+          return std::make_unique<Applicant>(*this, role, call, open);
+        };
     }
   }
-  for (const auto& [path, service] : {std::pair{"/troupe.actor.v1.HostService/Host", Service::kHost},
-                                      {"/troupe.messaging.v1.WorkerPoolService/Work", Service::kWork},
-                                      {"/troupe.messaging.v1.PubSubService/Subscribe", Service::kSubscribe}}) {
-    const auto method = methods.find(path);
-    if (method == methods.end()) continue;
-    method->second.open = [this, service = service, open = std::move(method->second.open)](
-                              const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
-      if (AdmitAtOnce(call)) return open(call);
-      return std::make_unique<Applicant>(*this, service, call, open);
-    };
-  }
+}
+
+void CutOffGuard::Track(RpcMethod& method) {
+  const bool renews = method.cut_off == WhenCutOff::kRenewal;
+  method.handle = [this, renews, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
+                                                                    const std::string& request) {
+    handle(call, request);
+    const MutexLock lock(mutex_);
+    (renews ? renewals_ : watches_).Add(call);
+  };
 }
 
 void CutOffGuard::Update(QuorumContact contact) {
@@ -158,13 +168,13 @@ bool CutOffGuard::AdmitAtOnce(const std::shared_ptr<RpcCall>& call) {
   return true;
 }
 
-bool CutOffGuard::Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message) {
+bool CutOffGuard::Admit(WhenCutOff role, const std::shared_ptr<RpcCall>& call, const std::string& first_message) {
   const size_t worker = std::hash<std::string>()(call->peer().address + first_message);
   const MutexLock lock(mutex_);
   if (intervals_ >= kIntervalsUntilCutOff) {
-    if (service == Service::kHost && contact_ == QuorumContact::kNone) return false;
+    if (role == WhenCutOff::kActorHost && contact_ == QuorumContact::kNone) return false;
     if (!KeepsComingBack(worker)) {
-      if (service != Service::kSubscribe) return false;
+      if (role != WhenCutOff::kSubscriber) return false;
       leaving_.emplace(intervals_ + kIntervalsOfRefusal, call);
     }
   }

@@ -1,4 +1,5 @@
-// Sends clients to other nodes while this one is cut off from its cluster.
+// Sends clients to other nodes while this one is cut off from its cluster. Each row in server/api/ chooses how, with
+// RpcMethod::cut_off.
 //
 // In each round (server/rpc/reconnect_rounds.h), gRPC connections get a GOAWAY, so new calls use a new connection.
 // Calls in flight go on, because ending a write would make its outcome unknown. The exceptions end with UNAVAILABLE:
@@ -55,16 +56,17 @@ class CutOffGuard {
 
  private:
   class Applicant;
-  enum class Service : uint8_t { kHost, kWork, kSubscribe };
   struct Refusals {
     int64_t first = 0;  // as values of intervals_
     int64_t last = 0;
     int count = 0;
   };
 
+  // Remembers the calls of a renewal or subscription, so that Update can end them.
+  void Track(RpcMethod& method);
   // Returns false if the stream needs Admit.
   bool AdmitAtOnce(const std::shared_ptr<RpcCall>& call);
-  bool Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
+  bool Admit(WhenCutOff role, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
   int64_t IntervalsOutOfContact();
   bool KeepsComingBack(size_t worker) TROUPE_REQUIRES(mutex_);
 

@@ -163,7 +163,7 @@ void GrpcServer::Impl::Start(const ApiBackend& api) {
   guard_.Wrap(methods);
   join_guard_.Follow(api.node.quarantine());
   for (auto& [name, method] : methods) {
-    if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
+    if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(method);
   }
   client_methods_.by_path = methods;
   server_->Open(std::move(methods));
@@ -178,8 +178,10 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
   if (start_guard_.has_value()) return start_guard_->SetRejection(reason);
   start_guard_.emplace().SetRejection(reason);
   std::map<std::string, RpcMethod> methods;
-  for (const char* name : {"", "/troupe.kv.v1.KvService/Session"}) {
-    start_guard_->Wrap(name, methods[name] = {.kind = RpcMethod::Kind::kStream});
+  start_guard_->Wrap(methods[""] = {.kind = RpcMethod::Kind::kStream});
+  for (const auto& [path, row] : ApiMethods()) {
+    if (row->options.cut_off != WhenCutOff::kSession) continue;
+    start_guard_->Wrap(methods[path] = {.kind = RpcMethod::Kind::kStream, .cut_off = WhenCutOff::kSession});
   }
   health_.AddTo(methods);
   server_->ServeUntilOpen(std::move(methods));

@@ -95,9 +95,9 @@ void JoinGuard::EndWaitingCalls() {
   }
 }
 
-void JoinGuard::Wrap(const std::string& name, RpcMethod& method) {
+void JoinGuard::Wrap(RpcMethod& method) {
   if (method.kind == RpcMethod::Kind::kStream) {
-    const bool session = name == "/troupe.kv.v1.KvService/Session";
+    const bool session = method.cut_off == WhenCutOff::kSession;
     method.open = [this, session, open = std::move(method.open)](const auto& call) -> std::unique_ptr<RpcStream> {
       const absl::Status status = Check();
       if (status.ok() && OnProbation()) return std::make_unique<StreamOnProbation>(*quarantine_, open(call));

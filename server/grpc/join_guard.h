@@ -24,7 +24,7 @@ class JoinGuard {
 
   // Call it before Wrap.
   void Follow(const Quarantine& quarantine) { quarantine_ = &quarantine; }
-  void Wrap(const std::string& name, RpcMethod& method);
+  void Wrap(RpcMethod& method);
   // Ends the watches and long polls that began before the quarantine, such as a wait for a lock.
   void EndWaitingCalls();
 

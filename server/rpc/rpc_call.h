@@ -81,6 +81,18 @@ class RpcStream {
 // A client's library buffers megabytes, and asks for more only when most of them are consumed.
 inline constexpr absl::Duration kSlowReaderPatience = absl::Hours(6);
 
+// How a call's client is moved to another node while this one is cut off. See server/grpc/cut_off_guard.h.
+enum class WhenCutOff : uint8_t {
+  kDefault,       // a subscription ends in a lasting outage, and any other call runs on; not for bidirectional streams
+  kAwaitsQuorum,  // likewise, but it can only wait, so closing its WebSocket loses nothing
+  kRenewal,       // ends at once, so that the lease can be renewed elsewhere in time
+  kSession,       // a stream of SessionRequests, whose calls are each refused
+  kDrain,         // a stream that ends after its calls in flight
+  kActorHost,     // these three streams end once, and are then admitted only if they find no better node
+  kPoolWorker,
+  kSubscriber,
+};
+
 struct RpcMethod {
   enum class Kind {
     kUnary,    // one message comes, and one goes
@@ -126,6 +138,7 @@ struct RpcMethod {
   // Its clients resume where they were after INTERNAL. So a stream that has ended, and whose client does not take the
   // rest, is reset with that code after a second, which frees its memory.
   bool resumes_after_reset = false;
+  WhenCutOff cut_off = WhenCutOff::kDefault;
 
   bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll || counts_as_subscription; }
 };

@@ -1,7 +1,6 @@
 #include "server/websocket/call_multiplexer.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "proto/rpc_status.h"
@@ -20,17 +19,6 @@ constexpr size_t kUnchargedRefusalBytes = 64 << 10;
 constexpr Duration kStreamStallWhileDraining = absl::Milliseconds(500);
 // The service then says whether the call had an effect, which closing the connection would leave unknown.
 constexpr Duration kTimeoutWhileCutOff = absl::Seconds(1);
-
-bool IsCallToShards(const WebSocketMethods::Method& method) {
-  constexpr std::array kServices = {"/troupe.kv.v1.KvService/",
-                                    "/troupe.kv.v1.LeaseService/",
-                                    "/troupe.kv.v1.LockService/",
-                                    "/troupe.messaging.v1.DurableTopicService/",
-                                    "/troupe.messaging.v1.StatePoolService/",
-                                    "/troupe.actor.v1.VirtualActorService/GetActorStatus"};
-  return (method.rpc.kind == RpcMethod::Kind::kUnary || method.rpc.kind == RpcMethod::Kind::kLongPoll) &&
-         std::ranges::any_of(kServices, [&](const char* service) { return method.path.starts_with(service); });
-}
 
 absl::Status NodeIsStopping() { return absl::UnavailableError("this node is stopping; nothing was done"); }
 
@@ -70,7 +58,7 @@ void CallMultiplexer::SendAwayFor(const WebSocketMethods::Method& method, bool a
            (open.kind == RpcMethod::Kind::kUnary && open.answers_may_be_large);
   };
   must_reconnect_ =
-      at_any_cost || method.path.ends_with(".LeaseService/KeepAlive") || std::ranges::all_of(calls_, loses_little);
+      at_any_cost || method.rpc.cut_off == WhenCutOff::kRenewal || std::ranges::all_of(calls_, loses_little);
   if (must_reconnect_) CutOff();
 }
 
@@ -121,7 +109,7 @@ absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
 
 void CallMultiplexer::Begin(OpenCall& open, const std::string& request, Instant now) const {
   const RpcMethod& rpc = open.method->rpc;
-  open.awaits_quorum = IsCallToShards(*open.method);
+  open.awaits_quorum = rpc.cut_off == WhenCutOff::kAwaitsQuorum || rpc.cut_off == WhenCutOff::kRenewal;
   if (open.awaits_quorum && rpc.kind == RpcMethod::Kind::kUnary && methods_.reconnect_rounds().cut_off()) {
     open.awaits_quorum = false;
     open.deadline = std::min(open.deadline, now + kTimeoutWhileCutOff);

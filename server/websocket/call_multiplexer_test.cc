@@ -26,7 +26,8 @@ class CallMultiplexerTest : public ::testing::Test {
  protected:
   ClientMethods Methods() {
     const auto keep = [this](const std::shared_ptr<RpcCall>& call, const std::string&) { handled_.push_back(call); };
-    return {.by_path = {{kSetPath, {.handle = keep}}, {kScanPath, {.kind = RpcMethod::Kind::kWatch, .handle = keep}}},
+    return {.by_path = {{kSetPath, {.handle = keep, .cut_off = WhenCutOff::kAwaitsQuorum}},
+                        {kScanPath, {.kind = RpcMethod::Kind::kWatch, .handle = keep}}},
             .admit = [](const std::string&, const RemotePeer&, const std::string&) { return absl::OkStatus(); },
             .report_refusal = [](const std::string&, absl::StatusCode) {}};
   }

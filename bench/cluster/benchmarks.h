@@ -10,16 +10,21 @@ namespace troupe {
 absl::Status MeasureResize(const BenchRun& run);
 // Adds a fourth node to an idle cluster, and again with ten times the data.
 absl::Status MeasureDataSizes(const BenchRun& run);
+// Splits three shards into twelve at half of the peak load, and again with ten times the keys.
+absl::Status MeasureSplits(const BenchRun& run);
 // Times the placement planner on large synthetic clusters.
 absl::Status MeasurePlanner(const BenchRun& run);
 // Reports the traffic, detection time and false positives of simulated SWIM clusters of three sizes.
 absl::Status MeasureSwim(const BenchRun& run);
 
 inline absl::Status RunScaleBenchmark(const BenchRun& run) {
-  return run.MeasureParts(
-      "scale",
-      {{"resize", MeasureResize}, {"data", MeasureDataSizes}, {"planner", MeasurePlanner}, {"swim", MeasureSwim}},
-      run.config.runs);
+  return run.MeasureParts("scale",
+                          {{"resize", MeasureResize},
+                           {"data", MeasureDataSizes},
+                           {"split", MeasureSplits},
+                           {"planner", MeasurePlanner},
+                           {"swim", MeasureSwim}},
+                          run.config.runs);
 }
 
 // Compares a cluster with TLS and access control with a plaintext one.

@@ -1,6 +1,4 @@
 #include <algorithm>
-#include <future>
-#include <iostream>
 #include <map>
 #include <set>
 
@@ -11,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "bench/cluster/benchmarks.h"
 #include "bench/cluster/checked_load.h"
+#include "bench/cluster/half_load.h"
 #include "bench/harness/cluster.h"
 #include "bench/harness/machine.h"
 
@@ -18,7 +17,6 @@ namespace troupe {
 namespace {
 
 constexpr int kReplicasPerShard = 3;
-constexpr int kPeakCallers = 64;
 constexpr absl::Duration kEventsTimeout = absl::Seconds(10);
 
 int ShardsOf(const BenchConfig& config) { return config.quick ? 8 : 64; }
@@ -59,14 +57,6 @@ absl::StatusOr<int> Grow(
   if (absl::Status started = cluster.AddNodes(1); !started.ok()) return started;
   if (absl::Status balanced = cluster.AwaitBalance(on_poll); !balanced.ok()) return balanced;
   return CountMovesSince(client, before->next_page_token);
-}
-
-absl::Status ReportWrongKeys(const std::string& prefix, CheckedLoad& load, Results& results) {
-  const absl::StatusOr<uint64_t> wrong = load.CountWrongKeys();
-  if (!wrong.ok()) return wrong.status();
-  results.Add(prefix + ".wrong_keys", static_cast<double>(*wrong), "1");
-  results.AddErrors(*wrong);
-  return absl::OkStatus();
 }
 
 // The differences between the nodes with the most and the fewest replicas, and leaders.
@@ -133,39 +123,9 @@ absl::Status RebalanceKilobyteKeys(const BenchRun& run, size_t keys, const std::
 absl::Status MeasureResize(const BenchRun& run) {
   TroupeCluster cluster(run, {.shards = ShardsOf(run.config)});
   if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
-  CheckedLoad load(cluster.endpoints(), run.config.quick ? 2'000 : 100'000, /*value_bytes=*/100, run.stop);
-  if (absl::Status filled = load.Fill(); !filled.ok()) return filled;
-  const absl::Duration unit = run.config.quick ? absl::Milliseconds(50) : run.config.seconds;
-  const LoadResult peak = load.RunClosedLoop(kPeakCallers, 2 * unit);
-  const double peak_rate = FiguresOf(peak, 0).ops_per_s;
-  run.results.Add("resize.peak.per_s", peak_rate, "1/s");
-
-  // The smoke test must pass on a busy machine, where the peak says little about the next second.
-  const double rate = run.config.quick ? 200 : peak_rate / 2;
-  std::atomic<bool> resized = false;
-  const LoadResult quiet = load.RunOpenLoop(rate, 5 * unit, resized);
-  std::future<LoadResult> background =
-      std::async(std::launch::async, [&] { return load.RunOpenLoop(rate, absl::InfiniteDuration(), resized); });
-  absl::Status status = GrowAndShrink(cluster, ShardsOf(run.config), run.results);
-  resized = true;
-  const LoadResult moving = background.get();
-  if (!status.ok()) return status;
-
-  run.results.Add("resize.s", moving.seconds, "s");
-  run.results.Add("resize.quiet.p99_ms", PercentileMs(quiet.latency, 99), "ms");
-  run.results.Add("resize.moving.p99_ms", PercentileMs(moving.latency, 99), "ms");
-  run.results.Add("resize.moving.max_ms", PercentileMs(moving.latency, 100), "ms");
-  run.results.Add("resize.p99.ratio",
-                  PercentileMs(moving.latency, 99) / std::max(PercentileMs(quiet.latency, 99), 1e-6), "x");
-  uint64_t failed = 0;
-  for (const LoadResult* phase : {&peak, &quiet, &moving}) {
-    failed += phase->failed;
-    if (phase->failed > 0)
-      std::cerr << phase->failed << " requests failed, the first with " << phase->first_failure << "\n";
-  }
-  run.results.Add("resize.failed_requests", static_cast<double>(failed), "1");
-  run.results.AddErrors(failed);
-  return ReportWrongKeys("resize", load, run.results);
+  const HalfLoadCase measured{.prefix = "resize", .phase = "moving", .keys = run.config.quick ? 2'000U : 100'000U};
+  const auto resize = [&] { return GrowAndShrink(cluster, ShardsOf(run.config), run.results); };
+  return MeasureAtHalfLoad(run, cluster.endpoints(), measured, resize).status();
 }
 
 absl::Status MeasureDataSizes(const BenchRun& run) {

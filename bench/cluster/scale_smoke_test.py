@@ -42,6 +42,16 @@ class ScaleSmokeTest(unittest.TestCase):
         self.assertCountEqual(values, sizes + ["time.ratio", "extra_peak_mib", "extra_growth_mib"])
         self.assertGreater(min(values["time.ratio"], values["large.peak_mib"]), 0, values)
 
+    def test_split(self):
+        values = self.measure("split")
+        sizes = ("small", "large")
+        figures = ("peak.per_s", "s", "quiet.p99_ms", "splitting.p99_ms", "splitting.max_ms", "p99.ratio", "peak_mib")
+        positive = [f"{size}.{what}" for size in sizes for what in figures] + ["time.ratio"]
+        errors = [f"{size}.{what}" for size in sizes for what in ("failed_requests", "wrong_keys")]
+        self.assertCountEqual(values, positive + errors)
+        self.assertGreater(min(values[name] for name in positive), 0, values)
+        self.assertEqual(max(values[name] for name in errors), 0, values)
+
     def test_planner(self):
         values = self.measure("planner")
         self.assertCountEqual(values, [f"{zones}_zones.{case}.{call}_ms" for zones in ("no", "three", "uneven", "fifty")

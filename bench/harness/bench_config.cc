@@ -26,7 +26,7 @@ troupe-bench etcd [--etcd=PATH]             the etcd endpoint of three nodes, co
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
-troupe-bench scale [--json]                 rebalancing, the planner and gossip, in about 3 minutes
+troupe-bench scale [--json]                 rebalancing, splits, the planner and gossip, in about 5 minutes
 troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
 troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 18 minutes
 troupe-bench load --help                    a load tester for durable actors, which has its own flags
@@ -47,7 +47,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
-                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
+                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,split,planner,swim;
                     production: any of tls,memory; etcd: any of put,update,get,range,watch,list,memory;
                     virtual: any of ask,durable,hot,memory,failover,backlog,drain,status
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles

@@ -133,6 +133,18 @@ absl::Status TroupeCluster::Decommission(size_t node) {
   return accepted.ok() ? AwaitBalance() : accepted.status();
 }
 
+absl::Status TroupeCluster::SplitTo(uint32_t shards) {
+  PlacementClient client(endpoints(), setup_.admin);
+  cluster::v1::ConfigurePlacementRequest request;
+  request.set_shards(shards);
+  if (absl::Status accepted = client.ConfigurePlacement(request, kAdminTimeout); !accepted.ok()) return accepted;
+  return Await("the shards have split", absl::Minutes(10), absl::Milliseconds(100), [&] {
+    const absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(kAdminTimeout);
+    if (!placement.ok()) return placement.status();
+    return placement->shards() == shards ? absl::OkStatus() : absl::UnavailableError(placement->split().description());
+  });
+}
+
 template <typename Request, typename Response>
 Response TroupeCluster::Query(size_t node,
                               grpc::Status (StatusStub::*method)(grpc::ClientContext*, const Request&, Response*)) {

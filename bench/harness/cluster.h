@@ -102,6 +102,8 @@ class TroupeCluster : public ProcessCluster {
   absl::Status StartBalanced(size_t nodes = kNodes);
   // Returns once the others are balanced without the node. The nodes after it move up.
   absl::Status Decommission(size_t node);
+  // Returns once the cluster map has that many shards. Leaders may still move.
+  absl::Status SplitTo(uint32_t shards);
 
   // Whether one node may fail, as the last node sees it.
   absl::Status CheckHealth();

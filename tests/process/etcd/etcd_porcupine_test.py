@@ -32,6 +32,7 @@ class EtcdHistoryTest(HistoryTest):
         self.await_condition("the keyspace exists", lambda: self.acknowledged)
         for fault in [self.kill, self.pause, self.isolate, self.break_one_link] * self.options.rounds:
             self.inject(fault, leader_of(self.running()))
+        self.inject_faults_during_splits()
         self.inject_faults()
         driver.stdin.close()
         self.assertEqual(driver.wait(3 * node.DEADLINE), 0)

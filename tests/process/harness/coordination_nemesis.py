@@ -22,6 +22,8 @@ ARGUMENTS.add_argument("--rounds", type=int, default=1, help="repeats the faults
 SHARDS = 6
 # Long enough for an election, and for a lease to expire.
 FAULT_SECONDS = (2.0, 4.0)
+# About the time of one split of a small shard.
+SPLIT_SECONDS = 0.5
 
 
 def host_of(member):
@@ -120,6 +122,18 @@ class NemesisTest(WorkloadTest):
     def _inject_shuffled(self, faults):
         for fault in self.rng.sample(faults * self.options.rounds, len(faults) * self.options.rounds):
             self.inject(fault, self.rng.choice(self.running()))
+
+    def inject_faults_during_splits(self):
+        """Starts each fault at a random moment of three splits, which must then finish."""
+        self._recover()
+        shards = len(self.shards())
+        faults = [self.kill, self.kill, self.kill_all, self.pause, self.isolate, self.isolate, self.break_one_link]
+        for fault in self.rng.sample(faults * self.options.rounds, len(faults) * self.options.rounds):
+            shards += 3
+            self.troupe("rebalance", f"--shards={shards}", "--timeout=30s")
+            time.sleep(self.rng.uniform(0, SPLIT_SECONDS))
+            self.inject(fault, self.rng.choice(self.running()))
+            self.await_placement("the splits have finished", lambda now, wanted=shards: now.shards == wanted)
 
     def inject_faults(self):
         """Runs every kind of fault, and replaces a node in between."""

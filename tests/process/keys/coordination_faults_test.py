@@ -1,4 +1,4 @@
-"""Watches, transactions, locks and leases keep their guarantees under kills, pauses, partitions and replica moves.
+"""Watches, transactions, locks and leases keep their guarantees under kills, pauses, partitions, moves and splits.
 
 The workloads check most invariants as they run. porcupine_test.py checks linearizability under the same faults.
 
@@ -59,6 +59,7 @@ class CoordinationFaultsTest(NemesisTest):
         restless = self.start(Cache(2, *self.client_arguments()))
 
         self.inject_faults()
+        self.inject_faults_during_splits()
         self.await_condition("a paused holder is fenced, and others write",
                              lambda: all(each.fenced and each.writes for each in contenders))
         self.stop([*transfers, *contenders, *expiring, registers])

@@ -30,6 +30,15 @@ class RealHistoryTest(HistoryTest):
         self.assertEqual(set(branches), {True, False})
         self.assert_verdict(LINEARIZABLE, "faults", records)
 
+    def test_the_history_of_splits_under_faults_is_linearizable(self):
+        self.truncate_logs()
+        clients = self.start_clients()
+        self.inject_faults_during_splits()
+        records = self.finish(clients)
+        self.await_no_locks()
+        self.assert_verdict(LINEARIZABLE, "splits", records)
+        self.troupe("verify")
+
     def test_a_stale_read_from_a_partitioned_follower_is_caught(self):
         key, any_age, recorder = "{planted}key", {"stale": {}}, Recorder(CLIENTS)
         clients = self.start_clients()

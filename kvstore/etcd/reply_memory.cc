@@ -1,8 +1,20 @@
 #include "kvstore/etcd/reply_memory.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
+#include <atomic>
+
+#include "support/invariants.h"
 
 namespace troupe::etcd {
+namespace {
+
+std::atomic<size_t> bytes_of_checked_pools = 0;
+
+}  // namespace
+
+size_t ReplyPool::ReservedInSimulation() { return bytes_of_checked_pools; }
 
 bool ReplyPool::has_waiters() const {
   MutexLock lock(mutex_);
@@ -23,6 +35,8 @@ bool ReplyPool::Resize(ReplyMemory& memory, size_t bytes) {
   } else {
     return false;
   }
+  held_ += bytes - memory.bytes_;
+  if (checked_) bytes_of_checked_pools += bytes - memory.bytes_;
   memory.bytes_ = bytes;
   return true;
 }
@@ -38,6 +52,13 @@ void ReplyPool::GrantInOrder() {
     next.granted(absl::OkStatus());
   }
   granting_ = false;
+  if (checked_) CheckInvariants();
+}
+
+void ReplyPool::CheckInvariants() const {
+  CHECK_EQ(free_ + held_, capacity_ + (outside_ == nullptr ? 0 : outside_->bytes_));
+  CHECK_LE(free_, capacity_);
+  CHECK(waiting_.empty() || (outside_ != nullptr && !outside_->waits_)) << "while replies wait, another one can finish";
 }
 
 ReplyMemory::~ReplyMemory() {

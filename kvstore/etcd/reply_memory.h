@@ -12,6 +12,7 @@
 
 #include "actor/base/mutex.h"
 #include "actor/message/future.h"
+#include "support/invariants.h"
 
 namespace troupe::etcd {
 
@@ -20,9 +21,11 @@ class ReplyMemory;
 // Thread-safe.
 class ReplyPool {
  public:
-  explicit ReplyPool(size_t bytes) : free_(bytes) {}
+  explicit ReplyPool(size_t bytes) : capacity_(bytes), free_(bytes) {}
 
   bool has_waiters() const;
+  // From all pools whose invariants are checked. It must be 0 when all nodes are idle.
+  static size_t ReservedInSimulation();
 
  private:
   friend class ReplyMemory;
@@ -34,8 +37,12 @@ class ReplyPool {
 
   bool Resize(ReplyMemory& memory, size_t bytes) TROUPE_REQUIRES(mutex_);
   void GrantInOrder() TROUPE_REQUIRES(mutex_);
+  void CheckInvariants() const TROUPE_REQUIRES(mutex_);
 
+  const size_t capacity_;
+  const bool checked_ = Invariants::enabled();
   mutable Mutex mutex_;
+  size_t held_ TROUPE_GUARDED_BY(mutex_) = 0;  // by all replies
   size_t free_ TROUPE_GUARDED_BY(mutex_);
   const ReplyMemory* outside_ TROUPE_GUARDED_BY(mutex_) = nullptr;
   std::deque<Growth> waiting_ TROUPE_GUARDED_BY(mutex_);  // at most one for each ReplyMemory

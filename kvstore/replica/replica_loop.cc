@@ -6,6 +6,7 @@
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
+#include "support/invariants.h"
 
 namespace troupe {
 
@@ -39,6 +40,7 @@ void Replica::Advance(Context& context) {
   }
   ServeChanges(context);
   if (!p.reads.idle()) p.Wake();
+  if (Invariants::enabled()) p.CheckInvariants();
   if (std::exchange(p.reported_leader, p.raft->leader()) != p.raft->leader()) {
     host_.leader_changed(shard_, p.raft->leader(), p.raft->term());
   }

@@ -60,6 +60,12 @@ struct Replica::Parts {
     if (barrier.active() || parked.size() > 0 || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
+  // The state machine checks its own, after each change.
+  void CheckInvariants() const {
+    proposals.CheckInvariants();
+    parked.CheckInvariants();
+    reads.CheckInvariants();
+  }
 
   std::optional<raft::Raft> raft;  // none while the replica is loaded or repaired
   replica::ProposalQueue proposals;

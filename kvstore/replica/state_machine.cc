@@ -1,5 +1,7 @@
 #include "kvstore/replica/state_machine.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -7,6 +9,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/judge.h"
 #include "kvstore/storage/restore.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 namespace {
@@ -101,6 +104,7 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   EntryBatch& batch = pending_->evaluated ? pending_->batch : *pending_->part;
   if (!Write(batch.change, raft)) return {};
   locks_.OnWritten(batch.change.writes);
+  if (Invariants::enabled()) CheckInvariants(*batch.change.applied);
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(batch)};
   pending_->evaluated ? pending_.reset() : pending_->part.reset();
   applied_ = *step.batch->change.applied;
@@ -330,6 +334,17 @@ bool ShardStateMachine::Write(const StateChange& change, const raft::Raft& raft)
   }
   host_.disk.exit(written);
   return false;
+}
+
+void ShardStateMachine::CheckInvariants(const AppliedPoint& next) const {
+  CHECK(next.point.index >= applied_.point.index);
+  CHECK_GE(next.revision, applied_.revision);
+  CHECK_GE(next.clock, applied_.clock);
+  const HistoryExtent& history = next.history;
+  CHECK(history.last >= applied_.history.last && history.trimmed >= applied_.history.trimmed);
+  CHECK(!history.enabled || (history.trimmed <= history.mark && history.mark <= history.last));
+  CHECK(!committed_.empty() || backlog_bytes_ == pending_->batch.bytes) << "applying everything ends the backlog";
+  locks_.CheckInvariants();
 }
 
 }  // namespace troupe::replica

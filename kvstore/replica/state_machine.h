@@ -126,6 +126,8 @@ class ShardStateMachine {
   uint64_t WriteTxnRow(std::string key, std::optional<std::string> value);
 
   bool Write(const StateChange& change, const raft::Raft& raft);
+  // When the pending change, which leads to `next`, has been written.
+  void CheckInvariants(const AppliedPoint& next) const;
 
   const ShardId shard_;
   const SlotRange slots_;

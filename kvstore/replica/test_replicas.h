@@ -16,6 +16,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/storage/memory/memory_disk.h"
+#include "support/invariants.h"
 
 namespace troupe {
 
@@ -27,6 +28,7 @@ class ReplicaCluster {
  public:
   ReplicaCluster(int voters, uint64_t seed, SlotRange slots = kAllSlots, DeterministicExecutorOptions options = {})
       : slots_(slots), options_(options), simulator_(seed), random_(Random(seed).Split("cluster")) {
+    Invariants::Enable();
     for (int id = 1; id <= voters; ++id) configuration_.voters.push_back(MakeReplicaId(static_cast<uint32_t>(id), 1));
     for (int id = 1; id <= voters; ++id) AddEmpty(id);
   }

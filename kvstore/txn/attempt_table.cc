@@ -1,7 +1,12 @@
 #include "kvstore/txn/attempt_table.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
+#include <functional>
 #include <utility>
+
+#include "support/invariants.h"
 
 namespace troupe::txn {
 
@@ -27,6 +32,7 @@ bool AttemptTable::OnAnswer(const TxnAttempt& attempt, size_t part, absl::Status
     MutexLock lock(mutex_);
     const auto found = running_.find(attempt.random);
     if (found == running_.end() || !found->second.reply.asked()) return false;
+    if (Invariants::enabled()) CheckInvariants(found->second);
     found->second.answers[part] = std::move(answer);
     if (--found->second.missing > 0 && !refused) return true;
   }
@@ -85,6 +91,18 @@ std::set<ShardId> AttemptTable::ShardsOfSlowAttempts() {
 bool AttemptTable::empty() const {
   MutexLock lock(mutex_);
   return running_.empty();
+}
+
+void AttemptTable::CheckInvariants(const Running& locking) const {
+  const std::vector<ShardId>& shards = locking.shards;
+  CHECK(std::ranges::adjacent_find(shards, std::greater_equal()) == shards.end()) << "each shard has one part";
+  CHECK_EQ(locking.attempt.home, shards.front()) << "the home splits first, so a seal aborts nothing committed";
+  const auto [process, number] = locking.attempt.random;
+  CHECK(process == process_ && number <= last_number_);
+  CHECK_EQ(locking.answers.size(), shards.size());
+  const auto is_open = [](const auto& answer) { return absl::IsCancelled(answer.status()); };
+  const size_t open = std::ranges::count_if(locking.answers, is_open);
+  CHECK(locking.missing > 0 && locking.missing <= open) << "an attempt waits only for Locks that are unanswered";
 }
 
 }  // namespace troupe::txn

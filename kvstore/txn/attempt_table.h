@@ -61,6 +61,9 @@ class AttemptTable {
     Reply<LockAnswers> reply;  // while it is locking
   };
 
+  // When an answer arrives for an attempt that is locking.
+  void CheckInvariants(const Running& locking) const TROUPE_REQUIRES(mutex_);
+
   const uint64_t process_;
   mutable Mutex mutex_;
   std::map<ClientId, Running> running_ TROUPE_GUARDED_BY(mutex_);

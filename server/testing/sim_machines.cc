@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/virtual_runtime.h"
+#include "support/invariants.h"
 
 namespace troupe::sim {
 namespace {
@@ -17,6 +18,7 @@ constexpr Duration kSlowSync = absl::Milliseconds(20);
 }  // namespace
 
 SimMachines::SimMachines(uint64_t seed) : simulator_(seed), network_(simulator_) {
+  Invariants::Enable();
   // The nodes' own log lines would bury what a test says.
   FLAGS_minloglevel = google::FATAL;
 }
@@ -117,8 +119,6 @@ void SimMachines::Start(const std::string& name) {
                                                         machine.memory.probation = probation;
                                                         return absl::OkStatus();
                                                       }});
-  machine.node->virtual_actors().owners().EnableInvariantChecks();
-  machine.node->virtual_actors().hosts().batches().EnableInvariantChecks();
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

@@ -11,9 +11,8 @@ namespace troupe::durable {
 
 struct OwnerSettings {
   uint32_t cluster_version = 0;
-  // Only simulations change these.
+  // Only simulations change this.
   size_t queue_limit = kMaxQueueMessages;
-  bool checks_invariants = false;
 };
 
 }  // namespace troupe::durable

@@ -26,6 +26,7 @@
 #include "durable/actors/hosts/abandoned_runs.h"
 #include "durable/actors/hosts/batch_progress.h"
 #include "durable/actors/hosts/run_queue.h"
+#include "support/invariants.h"
 
 namespace troupe::durable {
 
@@ -55,10 +56,6 @@ class BatchScheduler {
   std::vector<std::string> BeginStop();
   bool stopping() const { return stopping_; }
 
-  // For simulations, before the first batch.
-  void EnableInvariantChecks() { checks_invariants_ = true; }
-  bool checks_invariants() const { return checks_invariants_; }
-
  private:
   struct Reservation {
     HostPlace place;
@@ -87,7 +84,7 @@ class BatchScheduler {
   HostDirectory& directory_;
   AbandonedRuns abandoned_runs_;
   std::atomic<bool> stopping_ = false;
-  bool checks_invariants_ = false;
+  const bool checks_invariants_ = Invariants::enabled();
   mutable Mutex mutex_;
   RunQueue<Batch> queue_ TROUPE_GUARDED_BY(mutex_);
   std::unordered_multimap<std::string_view, Batch> batches_ TROUPE_GUARDED_BY(mutex_);

@@ -14,6 +14,7 @@
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/hosts/worker_registry.h"
 #include "durable/actors/json_messages.h"
+#include "support/invariants.h"
 
 namespace troupe::durable {
 namespace {
@@ -52,7 +53,7 @@ void WorkerHost::Handle(WorkerRequest message, Context& context) {
   draining_ |= request.drain();
   if (request.drain() || request.has_leftover()) UpdateCapacity();
   for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
-  if (env_.batches->checks_invariants()) CheckInvariants();
+  if (Invariants::enabled()) CheckInvariants();
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
 
@@ -122,7 +123,7 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
     return progress.Finish();
   }
   Invoke(type, *instance, std::move(hosted), context);
-  if (env_.batches->checks_invariants()) CheckInvariants();
+  if (Invariants::enabled()) CheckInvariants();
 }
 
 WorkerHost::Instance* WorkerHost::Activate(Type& type, BatchProgress& progress, Instant now) {

@@ -57,8 +57,6 @@ class OwnerTable final : public ShardListener, public LocalOwners {
 
   // For simulations: replaces kMaxQueueMessages as the limit of inboxes and outboxes, in the terms that begin later.
   void set_queue_limit(size_t messages) { settings_.queue_limit = messages; }
-  // Likewise.
-  void EnableInvariantChecks() { settings_.checks_invariants = true; }
 
   // Empty unless this node leads the shard.
   Address<ShardOwner> Find(uint32_t shard) const;

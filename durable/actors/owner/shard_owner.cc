@@ -14,6 +14,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
+#include "support/invariants.h"
 
 namespace troupe::durable {
 namespace {
@@ -115,7 +116,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   ActorConditions conditions{shortage_, hosts, backlogged, !*leads_};
   if (!congestion_.empty()) conditions.congested = congestion_.CongestedBy(actor->name(), context.Now());
   Activation::Output output = actor->activation.Advance(now, conditions);
-  if (settings.checks_invariants) actor->activation.CheckInvariants(now);
+  if (Invariants::enabled()) actor->activation.CheckInvariants(now);
   SetStage(*actor, actor->activation.stage(now));
   if (output.withdraws) env_.hosts.Withdraw(actor->target, actor->name(), table_.owner());
   if (output.drops_instance) env_.hosts.DropInstance(actor->name());

@@ -13,6 +13,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
+#include "support/invariants.h"
 
 namespace troupe::durable {
 namespace {
@@ -135,13 +136,12 @@ void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
   while (const auto name = backlog.Pop()) Handle(WakeActor{*name, kDueForPlace, /*has_turn=*/true}, {}, context);
   drains_backlog_ = false;
   if (const std::optional<std::string> after = backlog.BeginScan()) ScanDue(std::string(type), *after, context);
-  if (table_.settings().checks_invariants) CheckInvariants(type);
+  if (Invariants::enabled()) CheckInvariants(type);
 }
 
 void ShardOwner::CheckInvariants(std::string_view type) {
-  constexpr size_t kMostActorsToRecount = 256;  // since this follows every step of each
   CHECK_LE(waking_, kMaxConcurrentWakes);
-  if (table_.busy().size() > kMostActorsToRecount) return;
+  if (table_.busy().size() > Invariants::kMaxRecounted) return;
   int awaiting = 0, running = 0;
   for (const auto& [name, actor] : table_.busy()) {
     CHECK(!actor->aborted && !actor->retired) << "a busy actor gets the results of its I/O";

@@ -5,6 +5,7 @@
 #include "kvstore/etcd/owner/local_replica.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/invariants.h"
 
 namespace troupe::etcd {
 namespace {
@@ -52,6 +53,7 @@ void KeyspaceOwner::Advance(Context& context) {
     timer_ = context.After(due - now, MaintainKeyspace{});
     timer_due_ = due;
   }
+  if (Invariants::enabled()) core_.CheckInvariants();
 }
 
 void KeyspaceOwner::Confirm(std::shared_ptr<const BatchPlan> plan, Context& context) {

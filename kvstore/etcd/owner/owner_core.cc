@@ -1,10 +1,13 @@
 #include "kvstore/etcd/owner/owner_core.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/leases/reaper_schedule.h"
+#include "support/invariants.h"
 
 namespace troupe::etcd {
 namespace {
@@ -116,6 +119,7 @@ void OwnerCore::TakeWrites() {
 }
 
 void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) {
+  if (Invariants::enabled()) CheckNextHead(result.writes.head);
   const bool fence = plan_->kind == BatchPlan::Kind::kFence;
   const bool replaced = head_.incarnation() != result.writes.head.incarnation();
   // A keyspace that was just opened has leases which were never loaded.
@@ -223,6 +227,26 @@ void OwnerCore::SchedulePurge(Instant now) {
     next_purge_below_ = head_.compacted();
     next_purge_due_ = now + purge_delay_;
   }
+}
+
+void OwnerCore::CheckInvariants() const {
+  CHECK_EQ(taken_.size(), plan_ == nullptr ? 0 : plan_->requests.size());
+  CHECK(!resigned_ || !has_requests());
+  CHECK(!has_requests() || plan_ != nullptr || NextDue() != Instant::Never()) << "a waiting request gets a batch";
+  CHECK_EQ(expiries_.size(), expiry_of_.size());
+  if (renewals_.size() + writes_.size() > Invariants::kMaxRecounted) return;
+  size_t bytes = 0;
+  for (const WaitingRequest& request : renewals_) bytes += request.bytes;
+  for (const WaitingRequest& request : writes_) bytes += request.bytes;
+  CHECK_EQ(waiting_bytes_, bytes);
+}
+
+void OwnerCore::CheckNextHead(const EtcdHead& next) const {
+  if (next.closed() != EtcdHead::OPEN) return;
+  CHECK_LE(next.compacted(), next.revision());
+  if (!is_open() || next.incarnation() != head_.incarnation()) return;
+  CHECK_GE(next.revision(), head_.revision());
+  CHECK_GE(next.compacted(), head_.compacted());
 }
 
 }  // namespace troupe::etcd

@@ -66,6 +66,8 @@ class OwnerCore {
   // Whether nothing is left to do, because the owner has resigned or the keyspace does not exist.
   bool finished() const;
   bool resigned() const { return resigned_; }
+  // After Begin.
+  void CheckInvariants() const;
 
  private:
   struct WaitingRequest : OwnerRequest {
@@ -85,6 +87,7 @@ class OwnerCore {
   void Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const;
   void ScheduleExpiry(int64_t lease, std::optional<Duration> delay, Instant now);
   void SchedulePurge(Instant now);
+  void CheckNextHead(const EtcdHead& next) const;
 
   const uint64_t term_;
   const Duration purge_delay_;

@@ -1,5 +1,7 @@
 #include "kvstore/replica/commands/lock_table.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <functional>
 #include <optional>
@@ -8,6 +10,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/judge.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 
@@ -168,6 +171,25 @@ std::vector<const Intent*> LockTable::YoungerThan(const TxnAge& age) const {
 const LockTable::Holder* LockTable::Oldest() const {
   const auto oldest = std::ranges::min_element(holders_, {}, [](const auto& each) { return each.second.clock; });
   return oldest == holders_.end() ? nullptr : &oldest->second;
+}
+
+void LockTable::CheckInvariants() const {
+  if (rows_.size() > Invariants::kMaxRecounted) return;
+  size_t bytes = 0, steps = 0;
+  for (const auto& [attempt, holder] : holders_) {
+    CHECK(!holder.released && holder.serial <= changes_);
+    bytes += IntentBytes(holder.lock);
+    steps += holder.lock.writes.size();
+  }
+  for (const Holders::node_type& node : released_) steps += node.mapped().lock.writes.size();
+  CHECK_EQ(bytes_, bytes);
+  CHECK_EQ(rows_.size(), steps) << "each step of an intent locks its row, and nothing else does";
+  for (const auto& [row, lock] : rows_) {
+    if (lock.shared || lock.holder->released) continue;
+    for (auto [next, end] = rows_.equal_range(row); next != end; ++next) {
+      CHECK(next->second.holder == lock.holder || next->second.holder->released) << "an exclusive lock has one holder";
+    }
+  }
 }
 
 }  // namespace troupe::replica

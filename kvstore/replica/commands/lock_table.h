@@ -88,6 +88,8 @@ class LockTable {
   size_t intents() const { return holders_.size() + released_.size(); }
   size_t rows() const { return rows_.size(); }
   bool empty() const { return intents() == 0 && decisions_.empty(); }
+  bool has_unwritten_releases() const { return !released_.empty(); }
+  void CheckInvariants() const;
 
  private:
   using Holders = std::map<std::string, Holder>;

@@ -1,16 +1,22 @@
 #include "kvstore/replica/host/read_budget.h"
 
+#include <glog/logging.h>
+
+#include <atomic>
 #include <deque>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
+#include "support/invariants.h"
 
 namespace troupe {
 namespace {
 
 constexpr size_t kBytesOfWaitingRead = 1 << 10;
+
+std::atomic<size_t> bytes_of_checked_budgets = 0;
 
 absl::Status NoMemoryForRead() {
   return absl::ResourceExhaustedError(
@@ -53,12 +59,14 @@ class ReadBudget::Ledger : public std::enable_shared_from_this<Ledger> {
 
   ReadReservation Take(size_t bytes) TROUPE_REQUIRES(mutex_) {
     reserved_ += bytes;
+    if (checked_) bytes_of_checked_budgets += bytes;
     return {this, [self = shared_from_this(), bytes](void*) { self->ReleaseAndGrant(bytes); }};
   }
 
   void ReleaseAndGrant(size_t bytes) {
     MutexLock lock(mutex_);
     reserved_ -= bytes;
+    if (checked_) bytes_of_checked_budgets -= bytes;
     // A read that ends at once calls this again, which must not recurse through the whole queue.
     if (std::exchange(granting_, true)) return;
     while (!queue_.empty() && (!queue_.front().reply.awaited() || Fits(queue_.front().bytes))) {
@@ -70,9 +78,19 @@ class ReadBudget::Ledger : public std::enable_shared_from_this<Ledger> {
       next.reply(std::move(reservation));
     }
     granting_ = false;
+    if (checked_) CheckInvariants();
+  }
+
+  void CheckInvariants() const TROUPE_REQUIRES(mutex_) {
+    CHECK(queue_.empty() || !Fits(queue_.front().bytes)) << "no read waits beside enough free memory";
+    if (queue_.size() > Invariants::kMaxRecounted) return;
+    size_t bytes = 0;
+    for (const QueuedRead& read : queue_) bytes += read.request_bytes;
+    CHECK_EQ(queued_bytes_, bytes);
   }
 
   const size_t limit_;
+  const bool checked_ = Invariants::enabled();
   Mutex mutex_;
   size_t reserved_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::deque<QueuedRead> queue_ TROUPE_GUARDED_BY(mutex_);
@@ -81,6 +99,8 @@ class ReadBudget::Ledger : public std::enable_shared_from_this<Ledger> {
 };
 
 ReadBudget::ReadBudget(size_t limit) : ledger_(std::make_shared<Ledger>(limit)) {}
+
+size_t ReadBudget::ReservedInSimulation() { return bytes_of_checked_budgets; }
 
 ReadReservation ReadBudget::TryReserve(size_t bytes) const { return ledger_->TryTake(bytes); }
 

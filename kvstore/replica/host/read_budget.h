@@ -40,6 +40,9 @@ class ReadBudget {
   // For a budget whose holders wait for nothing but a thread.
   Future<ReadReservation> Reserve(size_t bytes) const;
 
+  // From all budgets whose invariants are checked. It must be 0 when all nodes are idle.
+  static size_t ReservedInSimulation();
+
  private:
   class Ledger;
 

@@ -1,10 +1,13 @@
 #include "kvstore/replica/reads/read_queue.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <iterator>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/replica_errors.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 
@@ -147,6 +150,24 @@ void ReadQueue::RejectNearDeadline(Instant now) {
 
 void ReadQueue::DropAbandoned(ReadBatch& batch) {
   RemoveIf(batch, [](const auto& read) { return !read.second.awaited(); });
+}
+
+void ReadQueue::CheckInvariants() const {
+  if (rounds_.size() + shared_rounds_.size() + confirmed_.size() > Invariants::kMaxRecounted) return;
+  size_t keys = 0, scans = 0, changes = 0;
+  const auto count = [&](const ReadBatch& batch) {
+    keys += batch.keys.size() + batch.key_batches.size() + batch.calls.size();
+    scans += batch.scans.size() + batch.confirmations.size();
+    changes += batch.changes.size();
+  };
+  count(waiting_);
+  for (const auto& [id, batch] : rounds_) count(batch);
+  for (const auto& [id, shared] : shared_rounds_) count(shared.batch);
+  for (const auto& [index, batch] : confirmed_) count(batch);
+  for (const ReadBatch& batch : after_proposals_) count(batch);
+  CHECK_EQ(keys_, keys);
+  CHECK_EQ(scans_, scans);
+  CHECK_EQ(changes_, changes);
 }
 
 }  // namespace troupe::replica

@@ -77,6 +77,7 @@ class ReadQueue {
   size_t scans() const { return scans_; }
   // Reads in shared rounds do not count: they need no ticks, so the shard may be quiescent.
   bool idle() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty() && after_proposals_.empty(); }
+  void CheckInvariants() const;
 
  private:
   struct SharedReads {

@@ -1,11 +1,14 @@
 #include "kvstore/replica/writes/parked_writes.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/replica_errors.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 namespace {
@@ -257,6 +260,20 @@ void ParkedWrites::set_draining(bool draining) {
   claims_->changed = true;
   if (draining)
     DismissIf([](const LockWaiter& each) { return IsLegacyLock(each.request); }, OnlyProgress(TxnProgress::kBusy));
+}
+
+void ParkedWrites::CheckInvariants() const {
+  queue_.CheckInvariants();
+  CHECK(!has_no_claims() || (claims_->rows.empty() && claims_->bytes == 0));
+  CHECK(!proposals_.empty() || (has_no_claims() && claims_->ending.empty())) << "a claim ends with its proposal";
+  const bool will_wake = claims_->changed || woken_at_ != locks_.changes() || locks_.has_unwritten_releases();
+  if (will_wake || size() > Invariants::kMaxRecounted) return;
+  for (const Entry& waiter : queue_.entries()) {
+    const WriteKeys& request = waiter->request;
+    const bool awaits_turn =
+        request.part != nullptr && (!waiter->behind.expired() || !lacks_space_.expired() || draining_);
+    CHECK(awaits_turn || locks_.Blocks(request) || IsClaimed(request)) << "each waiter has a blocker";
+  }
 }
 
 }  // namespace troupe::replica

@@ -56,6 +56,7 @@ class ParkedWrites {
   // Whether no Lock is on its way through the log.
   bool has_no_claims() const { return claims_->locking.empty(); }
   size_t size() const { return queue_.entries().size(); }
+  void CheckInvariants() const;
 
  private:
   using Entry = WaitQueue::Entry;

@@ -1,5 +1,7 @@
 #include "kvstore/replica/writes/proposal_queue.h"
 
+#include <glog/logging.h>
+
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
@@ -9,6 +11,7 @@
 #include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/writes/traced_reply.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 namespace {
@@ -140,6 +143,13 @@ void ProposalQueue::RejectNearDeadline(Instant now) {
     waiting_bytes_ -= waiting.cost.bytes;
     return true;
   });
+}
+
+void ProposalQueue::CheckInvariants() const {
+  if (waiting_.size() > Invariants::kMaxRecounted) return;
+  size_t bytes = 0;
+  for (const Waiting& waiting : waiting_) bytes += waiting.cost.bytes;
+  CHECK_EQ(waiting_bytes_, bytes);
 }
 
 }  // namespace troupe::replica

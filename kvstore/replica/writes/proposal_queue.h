@@ -51,6 +51,7 @@ class ProposalQueue {
 
   bool has_proposed() const { return !proposed_.empty(); }
   bool empty() const { return waiting_.empty() && proposed_.empty(); }
+  void CheckInvariants() const;
 
  private:
   // What a request adds to its entry.

@@ -1,11 +1,14 @@
 #include "kvstore/replica/writes/wait_queue.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <iterator>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/lock_table.h"
 #include "kvstore/replica/writes/proposal_queue.h"
+#include "support/invariants.h"
 
 namespace troupe::replica {
 
@@ -76,5 +79,22 @@ void WaitQueue::RecordTurn(Duration duration) {
 Duration WaitQueue::ExpectedWait(size_t position) const { return pace_ * (position + 1) * 9 / 8; }
 
 bool WaitQueue::overflows() const { return entries_.size() > kMaxWaitingWrites || bytes_ > kMaxWaitingWriteBytes; }
+
+void WaitQueue::CheckInvariants() const {
+  if (std::max(entries_.size(), rows_.size()) > Invariants::kMaxRecounted) return;
+  size_t bytes = 0;
+  for (const Entry& waiter : entries_) {
+    bytes += RequestBytes(waiter->request);
+    if (const Entry ahead = waiter->behind.lock()) {
+      CHECK(entries_.contains(ahead) && OldestFirst()(ahead, waiter)) << "waiters form no cycle";
+    }
+  }
+  CHECK_EQ(bytes_, bytes);
+  const auto all_wait = [this](const Entries& indexed) {
+    return std::ranges::all_of(indexed, [this](const Entry& each) { return entries_.contains(each); });
+  };
+  CHECK(all_wait(prefix_deletes_));
+  for (const auto& [row, waiters] : rows_) CHECK(all_wait(waiters.shared) && all_wait(waiters.exclusive));
+}
 
 }  // namespace troupe::replica

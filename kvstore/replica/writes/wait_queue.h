@@ -58,6 +58,7 @@ class WaitQueue {
 
   const Entries& entries() const { return entries_; }
   bool overflows() const;
+  void CheckInvariants() const;
 
  private:
   struct RowWaiters {

@@ -31,6 +31,11 @@ class BackupApi {
     uint64_t keys = 0;
     uint64_t bytes = 0;
     uint64_t place = 0;
+    // See VerifyShardResponse in backup.proto.
+    uint32_t shard_id = 0;
+    uint32_t first_bucket = 0;
+    uint32_t last_bucket = 0;
+    uint32_t shards = 0;
   };
   struct HeldShard {
     uint64_t moment = 0;  // 0 if the shard has no keys and no system rows

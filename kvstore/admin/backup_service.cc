@@ -8,12 +8,14 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/admin/backup_positions.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/store/fan_in.h"
@@ -31,12 +33,6 @@ constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 16;
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
-
-absl::Status CheckShard(const Router& router, uint32_t shard) {
-  if (shard < static_cast<uint32_t>(router.map().size())) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("there is no shard ", shard, "; this cluster has ", router.map().size()));
-}
 
 // A shard that went on from the highest number would begin again at 0.
 absl::Status CheckRestoredVersion(uint64_t version) {
@@ -126,24 +122,35 @@ absl::StatusOr<kv::v1::RestoreKeysResponse> CountRestoredKeys(const std::vector<
 }
 
 struct HeldBuckets {
+  bool Contains(uint32_t bucket) const { return bucket - first < count; }
+
+  ShardId shard = 0;
   uint32_t first = 0;
   uint32_t count = 0;
 };
 
+// The buckets whose keys may be read from a moment.
+absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t moment, uint32_t position) {
+  if (IsShifted(moment)) return ShiftedError();
+  const absl::StatusOr<ShardId> shard = ShardOfMoment(router.routes(), moment, position);
+  if (!shard.ok()) return shard.status();
+  const SlotRange slots = router.map().RangeOf(*shard);
+  const auto first = static_cast<uint32_t>(slots.first / kSlotsPerBucket);
+  return HeldBuckets{*shard, first, static_cast<uint32_t>(slots.last / kSlotsPerBucket) - first + 1};
+}
+
 // Checks what the requests of a pass over a shard have in common.
-absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint32_t shard, const std::string& cursor) {
+absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint64_t moment, uint32_t position,
+                                          const std::string& cursor) {
   // A leader of an earlier release would ignore the pass, and reply with one bucket.
   const uint32_t version = router.routes().shared_map()->version;
   if (absl::Status ready = RequireVersion(version, kOrderedKeysVersion, "reading a whole shard"); !ready.ok()) {
     return ready;
   }
-  if (absl::Status valid = CheckShard(router, shard); !valid.ok()) return valid;
   if (cursor.size() > kMaxPassCursorBytes) {
     return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");
   }
-  const SlotRange slots = router.map().RangeOf(static_cast<ShardId>(shard));
-  const auto first = static_cast<uint32_t>(slots.first / kSlotsPerBucket);
-  return HeldBuckets{first, static_cast<uint32_t>(slots.last / kSlotsPerBucket) - first + 1};
+  return BucketsOfMoment(router, moment, position);
 }
 
 kv::v1::HoldShardResponse HeldShardOf(const ScanResult& scan, SlotRange slots) {
@@ -194,30 +201,73 @@ absl::StatusOr<kv::v1::ReadSystemRowsResponse> SystemRowsResponseOf(BucketPart p
   return response;
 }
 
+kv::v1::VerifyShardResponse VerifyResponseOf(const VerifiedShard& verified, ShardMap map, ShardId shard) {
+  kv::v1::VerifyShardResponse response;
+  response.set_keys(verified.total.keys);
+  response.set_bytes(verified.total.bytes);
+  response.set_place(PlaceOfIndex(map, verified.place));
+  response.set_shard_id(shard);
+  response.set_first_bucket(map.RangeOf(shard).first / kSlotsPerBucket);
+  response.set_last_bucket(map.RangeOf(shard).last / kSlotsPerBucket);
+  response.set_shards(static_cast<uint32_t>(map.size()));
+  for (const VerifiedCopy& copy : verified.copies) {
+    kv::v1::VerifyShardResponse::Copy& out = *response.add_copies();
+    out.set_node(copy.node);
+    if (!copy.status.ok()) out.set_error(std::string(copy.status.message()));
+    out.set_not_ready(absl::IsDeadlineExceeded(copy.status));
+    for (const int bucket : copy.differs_in) {
+      out.add_first_slots(static_cast<uint32_t>(bucket * kSlotsPerBucket));
+      out.add_last_slots(static_cast<uint32_t>((bucket + 1) * kSlotsPerBucket - 1));
+    }
+  }
+  return response;
+}
+
+// Runs `ask(map, shard, timeout)` for the shard at a position, again if that splits, and then `finish(result, map,
+// shard)`.
+template <typename Result, typename Response, typename Ask, typename Finish>
+void AskAtPosition(const Router& router, uint32_t position, Duration timeout, Ask ask, Finish finish,
+                   Done<Response> done) {
+  const auto pass = [&router, position, ask, finish](const ShardMap& map, Duration left) -> Future<Response> {
+    if (std::cmp_greater_equal(position, map.size()))
+      return ResolvedFuture<Response>(NoSuchPosition(router.routes(), position));
+    const ShardId shard = map.ShardAt(static_cast<int>(position));
+    auto [response, reply] = MakeFuture<Response>();
+    ask(map, shard, left)
+        .Then([map, shard, finish, reply = std::move(reply)](const absl::StatusOr<Result>& result) mutable {
+          if (!result.ok()) return reply(result.status());
+          reply(finish(*result, map, shard));
+        });
+    return std::move(response);
+  };
+  Replan<Response>(router, router.executor().Now() + timeout, pass).Then(std::move(done));
+}
+
+// Children inherit the revision, and raising it twice does no harm. So no pass depends on an earlier one.
+Future<void> RaiseEachRevision(Router& router, const ShardMap& map, uint64_t revision, Duration timeout) {
+  auto [all, reply] = MakeFuture<void>();
+  const auto raised = std::make_shared<FanIn<absl::Status>>(
+      absl::OkStatus(), [reply = std::move(reply)](const absl::Status& status) mutable { reply(status); });
+  const uint32_t version = router.routes().shared_map()->version;
+  for (const ShardId shard : map.shards()) {
+    const WriteKeys raise = RaiseRevisionAbove(revision, map.RangeOf(shard), version);
+    router.WriteToShard(shard, raise, timeout)
+        .Then([raised, key = raise.writes.front().key](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+          raised->Update([&](absl::Status& status) { status.Update(StatusOfRaise(outcomes, key)); });
+        });
+  }
+  return std::move(all);
+}
+
 }  // namespace
 
 void BackupService::VerifyShard(const kv::v1::VerifyShardRequest& request, Duration timeout,
                                 Done<kv::v1::VerifyShardResponse> done) {
-  if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
-  troupe::VerifyShard(cluster_, router_, static_cast<ShardId>(request.shard()), request.place(), LeaveWayBack(timeout))
-      .Then([done = std::move(done)](absl::StatusOr<VerifiedShard> verified) mutable {
-        if (!verified.ok()) return done(verified.status());
-        kv::v1::VerifyShardResponse response;
-        response.set_keys(verified->total.keys);
-        response.set_bytes(verified->total.bytes);
-        response.set_place(verified->place);
-        for (const VerifiedCopy& copy : verified->copies) {
-          kv::v1::VerifyShardResponse::Copy& out = *response.add_copies();
-          out.set_node(copy.node);
-          if (!copy.status.ok()) out.set_error(std::string(copy.status.message()));
-          out.set_not_ready(absl::IsDeadlineExceeded(copy.status));
-          for (const int bucket : copy.differs_in) {
-            out.add_first_slots(static_cast<uint32_t>(bucket * kSlotsPerBucket));
-            out.add_last_slots(static_cast<uint32_t>((bucket + 1) * kSlotsPerBucket - 1));
-          }
-        }
-        done(std::move(response));
-      });
+  const auto verify = [this, place = request.place()](ShardMap map, ShardId shard, Duration left) {
+    return troupe::VerifyShard(cluster_, router_, shard, IndexOfPlace(map, place), left);
+  };
+  AskAtPosition<VerifiedShard>(router_, request.shard(), LeaveWayBack(timeout), verify, &VerifyResponseOf,
+                               std::move(done));
 }
 
 void BackupService::VerifyFiles(const kv::v1::VerifyFilesRequest& request, Duration timeout,
@@ -235,24 +285,24 @@ void BackupService::VerifyFiles(const kv::v1::VerifyFilesRequest& request, Durat
 
 void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout,
                               Done<kv::v1::HoldShardResponse> done) {
-  if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
-  const ShardId shard = static_cast<ShardId>(request.shard());
-  const SlotRange slots = router_.map().RangeOf(shard);
   // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
-  router_
-      .Scan(shard,
-            {.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
-             .hold_view = true,
-             .checks_system_rows = request.with_system_rows()},
-            timeout)
-      .Then([slots, done = std::move(done)](const absl::StatusOr<ScanResult>& scan) mutable {
-        if (!scan.ok()) return done(scan.status());
-        if ((scan->more || scan->has_system_rows) && scan->view == 0) {
-          return done(
-              absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
-        }
-        done(HeldShardOf(*scan, slots));
-      });
+  const auto hold = [this, with_system_rows = request.with_system_rows()](ShardMap, ShardId shard, Duration left) {
+    return router_.Scan(shard,
+                        {.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
+                         .hold_view = true,
+                         .checks_system_rows = with_system_rows},
+                        left);
+  };
+  const auto finish = [counted = request.shards()](const ScanResult& scan, ShardMap map,
+                                                   ShardId shard) -> absl::StatusOr<kv::v1::HoldShardResponse> {
+    if ((scan.more || scan.has_system_rows) && scan.view == 0) {
+      return absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment");
+    }
+    kv::v1::HoldShardResponse held = HeldShardOf(scan, map.RangeOf(shard));
+    if (MayHaveShifted(map, counted)) held.set_moment(MarkShifted(scan.view));
+    return held;
+  };
+  AskAtPosition<ScanResult>(router_, request.shard(), timeout, hold, finish, std::move(done));
 }
 
 void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration timeout,
@@ -263,8 +313,8 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration ti
       [map = router_.map(), done = std::move(done)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
         if (!snapshot.ok()) return done(AsReadError(snapshot.status()));
         kv::v1::OpenSnapshotResponse response;
-        for (ShardId shard = 0; shard < snapshot->shards.size(); ++shard) {
-          *response.add_shards() = HeldShardOf(snapshot->shards[shard], map.RangeOf(shard));
+        for (size_t i = 0; i < snapshot->shards.size(); ++i) {
+          *response.add_shards() = HeldShardOf(snapshot->shards[i], map.RangeOf(snapshot->ShardAt(i, map)));
         }
         done(std::move(response));
       });
@@ -273,25 +323,34 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration ti
 void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout,
                                Done<kv::v1::ReadBucketResponse> done) {
   if (request.bucket() >= kBuckets) return done(absl::InvalidArgumentError("there is no such bucket"));
+  const ShardMap map = router_.map();
+  const int position = map.PositionOf(map.ShardOfSlot(static_cast<uint16_t>(request.bucket() * kSlotsPerBucket)));
+  const absl::StatusOr<HeldBuckets> buckets =
+      BucketsOfMoment(router_, request.moment(), static_cast<uint32_t>(position));
+  if (!buckets.ok()) return done(buckets.status());
+  if (!buckets->Contains(request.bucket()))
+    return done(absl::InvalidArgumentError("the moment is that of another bucket's shard"));
   ReadBucketPart read{request.moment(), static_cast<int>(request.bucket()), request.after()};
   if (request.has_known_hash()) read.known_hash = request.known_hash();
-  router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
-    if (!part.ok()) return done(part.status());
-    kv::v1::ReadBucketResponse response;
-    response.set_more(part->more);
-    response.set_same(part->same);
-    // A leader of an earlier release does not set `next`.
-    response.set_last_key(part->next.empty() && !part->records.empty() ? part->records.back().key : part->next);
-    MoveKeysToResponse(*part, response);
-    done(std::move(response));
-  });
+  router_.ReadPart(buckets->shard, std::move(read), timeout)
+      .Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+        if (!part.ok()) return done(part.status());
+        kv::v1::ReadBucketResponse response;
+        response.set_more(part->more);
+        response.set_same(part->same);
+        // A leader of an earlier release does not set `next`.
+        response.set_last_key(part->next.empty() && !part->records.empty() ? part->records.back().key : part->next);
+        MoveKeysToResponse(*part, response);
+        done(std::move(response));
+      });
 }
 
 void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout,
                               Done<kv::v1::ReadShardResponse> done) {
-  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.shard(), request.cursor());
+  const absl::StatusOr<HeldBuckets> buckets =
+      BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
-  const auto in_shard = [&](uint32_t bucket) { return bucket - buckets->first < buckets->count; };
+  const auto in_shard = [&](uint32_t bucket) { return buckets->Contains(bucket); };
   const auto& skipped = request.skip_buckets();
   if (std::cmp_greater(skipped.size(), buckets->count) || !std::all_of(skipped.begin(), skipped.end(), in_shard)) {
     return done(absl::InvalidArgumentError(absl::StrCat("skip_buckets may list the buckets ", buckets->first, " to ",
@@ -300,18 +359,20 @@ void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration 
   ReadBucketPart read{.view = request.moment(),
                       .bucket = static_cast<int>(buckets->first),
                       .pass = ShardPass{.cursor = request.cursor(), .skip_buckets = {skipped.begin(), skipped.end()}}};
-  router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
-    if (!part.ok()) return done(part.status());
-    kv::v1::ReadShardResponse response;
-    response.set_cursor(part->next);
-    MoveKeysToResponse(*part, response);
-    done(std::move(response));
-  });
+  router_.ReadPart(buckets->shard, std::move(read), timeout)
+      .Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+        if (!part.ok()) return done(part.status());
+        kv::v1::ReadShardResponse response;
+        response.set_cursor(part->next);
+        MoveKeysToResponse(*part, response);
+        done(std::move(response));
+      });
 }
 
 void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration timeout,
                               Done<kv::v1::HashShardResponse> done) {
-  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.shard(), request.cursor());
+  const absl::StatusOr<HeldBuckets> buckets =
+      BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
   if (std::cmp_not_equal(request.hashes_size(), request.cursor().empty() ? 0 : buckets->count)) {
     return done(absl::InvalidArgumentError("pass the cursor and all hashes of the previous response, or neither"));
@@ -319,7 +380,7 @@ void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration 
   ShardPass pass{.cursor = request.cursor(), .hashes = {request.hashes().begin(), request.hashes().end()}};
   pass.hashes.resize(buckets->count);
   ReadBucketPart read{.view = request.moment(), .bucket = static_cast<int>(buckets->first), .pass = std::move(pass)};
-  router_.ReadPart(std::move(read), timeout)
+  router_.ReadPart(buckets->shard, std::move(read), timeout)
       .Then([done = std::move(done)](const absl::StatusOr<BucketPart>& part) mutable {
         if (!part.ok()) return done(part.status());
         kv::v1::HashShardResponse response;
@@ -346,16 +407,17 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
 
 void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
                                    Done<kv::v1::ReadSystemRowsResponse> done) {
-  if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
+  const uint64_t view = ViewOfMoment(request.moment());
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfMoment(router_, view, request.shard());
+  if (!buckets.ok()) return done(buckets.status());
   const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());
   if (!after_kind.ok()) return done(after_kind.status());
-  const auto shard = static_cast<ShardId>(request.shard());
-  ReadBucketPart read{.view = request.moment(),
-                      .bucket = router_.map().RangeOf(shard).first / kSlotsPerBucket,
+  ReadBucketPart read{.view = view,
+                      .bucket = static_cast<int>(buckets->first),
                       .after = request.after_key(),
                       .system_rows_after = *after_kind};
-  if (request.renew_only()) read = ViewRenewal(router_, shard, request.moment());
-  router_.ReadPart(std::move(read), timeout)
+  if (request.renew_only()) read = ViewRenewal(router_, buckets->shard, view);
+  router_.ReadPart(buckets->shard, std::move(read), timeout)
       .Then(
           [with_keyspaces = request.with_keyspaces(), done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
             if (!part.ok()) return done(part.status());
@@ -387,22 +449,16 @@ void BackupService::RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request,
     return done(absl::UnavailableError("this node has not received the cluster map yet; try again"));
   }
   const uint64_t revision = request.highest_old_revision() + kRevisionGap;
-  const auto raised = std::make_shared<FanIn<absl::Status>>(
-      absl::OkStatus(), [revision, done = std::move(done)](const absl::Status& status) mutable {
+  const auto pass = [this, revision](const ShardMap& map, Duration left) {
+    return RaiseEachRevision(router_, map, revision, left);
+  };
+  Replan<void>(router_, router_.executor().Now() + LeaveWayBack(timeout), pass)
+      .Then([revision, done = std::move(done)](const absl::Status& status) mutable {
         if (!status.ok()) return done(status);
         kv::v1::RaiseRevisionsResponse response;
         response.set_revision(revision);
         done(response);
       });
-  const ShardMap shards = router_.map();
-  const uint32_t version = router_.routes().shared_map()->version;
-  for (ShardId shard = 0; shard < shards.size(); ++shard) {
-    const WriteKeys raise = RaiseRevisionAbove(revision, shards.RangeOf(shard), version);
-    router_.Write(raise, LeaveWayBack(timeout))
-        .Then([raised, key = raise.writes.front().key](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
-          raised->Update([&](absl::Status& status) { status.Update(StatusOfRaise(outcomes, key)); });
-        });
-  }
 }
 
 void BackupService::RestoreActorRows(const kv::v1::RestoreActorRowsRequest& request, Duration timeout,

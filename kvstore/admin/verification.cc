@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {
@@ -13,10 +14,10 @@ namespace {
 
 // Answers come on many threads.
 struct Comparing {
-  Comparing(const Routes& known, ShardId of, uint64_t at, Reply<VerifiedShard> to)
+  Comparing(const Routes& known, ShardId of, std::vector<std::string> on, uint64_t at, Reply<VerifiedShard> to)
       : routes(known),
         id(of),
-        nodes(known.StayingNodesOf(of)),
+        nodes(std::move(on)),
         place(at),
         outstanding(nodes.size()),
         answers(nodes.size()),
@@ -29,6 +30,8 @@ struct Comparing {
     VerifiedShard shard = Compare();
     Reply<VerifiedShard> to_caller = std::move(reply);
     lock.Unlock();
+    // Its replicas may have been erased before they answered.
+    if (routes.shard_map().IsRetired(id)) return to_caller(SplitError(id));
     if (shard.copies.empty()) {
       return to_caller(absl::UnavailableError(absl::StrCat(ShardName(id), " moved while it was verified; try again")));
     }
@@ -95,7 +98,10 @@ Future<VerifiedShard> VerifyShard(Cluster& cluster, Router& router, ShardId shar
   std::move(mark).Then(
       [&cluster, &router, shard, deadline, reply = std::move(reply)](absl::StatusOr<uint64_t> index) mutable {
         if (!index.ok()) return reply(index.status());
-        const auto comparing = std::make_shared<Comparing>(router.routes(), shard, *index, std::move(reply));
+        std::vector<std::string> staying = router.routes().StayingNodesOf(shard);
+        if (router.map().IsRetired(shard)) return reply(SplitError(shard));
+        const auto comparing =
+            std::make_shared<Comparing>(router.routes(), shard, std::move(staying), *index, std::move(reply));
         const std::vector<std::string>& nodes = comparing->nodes;
         for (size_t i = 0; i < nodes.size(); ++i) {
           const absl::StatusOr<Address<Replica>> copy = cluster.Lookup<Replica>(ReplicaName(shard, nodes[i]));

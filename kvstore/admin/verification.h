@@ -26,7 +26,7 @@ struct VerifiedShard {
 };
 
 // Marks a place in the shard's log, unless one is given, and compares the hashes that all copies take there.
-// Replicas that are joining or leaving are left out.
+// Replicas that are joining or leaving are left out. A shard that splits meanwhile gives SplitError.
 Future<VerifiedShard> VerifyShard(Cluster& cluster, Router& router, ShardId shard, uint64_t place, Duration timeout);
 
 // Finds out who differs. Where no majority of copies agrees, all differ.

@@ -16,18 +16,18 @@ constexpr Duration kLasts = absl::Hours(1);
 // The epoch of the shard's placement; none while it moves.
 std::optional<uint64_t> SettledEpoch(const Routes& routes, ShardId shard) {
   const std::shared_ptr<const ClusterMap> map = routes.shared_map();
-  const auto group = map->groups.find(shard);
-  if (group == map->groups.end()) return 0;
-  return group->second.Moving() ? std::nullopt : std::optional(group->second.epoch);
+  const ClusterMap::Group* group = map->GroupFor(shard);
+  if (group == nullptr) return 0;
+  return group->Moving() ? std::nullopt : std::optional(group->epoch);
 }
 
 }  // namespace
 
 void Verifier::Handle(VerifyNext, Context& context) {
   const std::string self = cluster_.self().name;
-  const int shards = router_.map().size();
-  for (int tries = 0; tries < shards; ++tries) {
-    last_ = static_cast<ShardId>((last_ + 1) % shards);
+  const ShardMap shards = router_.map();
+  for (int tries = 0; tries < shards.size(); ++tries) {
+    if (!shards.IsLive(++last_)) last_ = shards.next_to_split();
     const raft::ReplicaId leader = router_.routes().LeaderOf(last_);
     if (leader == raft::kNobody || router_.routes().NodeNameOf(leader) != self) continue;
     // During a move too few replicas are compared to outvote a bad one.

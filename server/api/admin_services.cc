@@ -7,10 +7,12 @@
 #include "cluster/operators/trace_service.h"
 #include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
+#include "kvstore/admin/backup_positions.h"
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/etcd/admin/keyspace_admin.h"
 #include "server/api/handlers.h"
 #include "server/api/query_message.h"
+#include "server/api/told_shards.h"
 #include "server/node/node.h"
 #include "troupe/internal/v1/peer.pb.h"
 
@@ -55,6 +57,40 @@ void ServeIdentify(const ApiCall& call, const internal::v1::IdentifyRequest&) {
   call.rpc->Finish(absl::OkStatus(), &response);
 }
 
+void ServeGetStatus(const ApiCall& call, const cluster::v1::GetStatusRequest& request) {
+  call.backend.node.cluster_service().GetStatus(request, TimeoutOf(call.rpc->timeout()),
+                                                [told = ToldShards(call.rpc), finish = FinishCall(call)](
+                                                    const absl::StatusOr<cluster::v1::GetStatusResponse>& status) {
+                                                  if (status.ok()) told.Tell(status->shards());
+                                                  finish(status);
+                                                });
+}
+
+void ServeHoldShard(const ApiCall& call, kv::v1::HoldShardRequest request) {
+  const ToldShards told(call.rpc);
+  if (request.shards() == 0) request.set_shards(told.count());
+  call.backend.node.backup().HoldShard(
+      request, TimeoutOf(call.rpc->timeout()),
+      [told, finish = FinishCall(call)](const absl::StatusOr<kv::v1::HoldShardResponse>& held) {
+        if (held.ok() && IsShifted(held->moment())) told.Forget();
+        finish(held);
+      });
+}
+
+// Success tells the caller that the shards that it has held have all actors.
+void ServeResumeDelivery(const ApiCall& call, const kv::v1::ResumeDeliveryRequest& request) {
+  auto check = [&router = call.backend.node.kv().router(), told = ToldShards(call.rpc),
+                finish = FinishCall(call)](absl::StatusOr<kv::v1::ResumeDeliveryResponse> resumed) {
+    if (resumed.ok() && MayHaveShifted(router.map(), told.count())) {
+      told.Forget();
+      resumed = ShiftedError();
+    }
+    finish(resumed);
+  };
+  ServiceOf(call.backend, ServiceTag<durable::DeliveryPause>())
+      .ResumeDelivery(request, TimeoutOf(call.rpc->timeout()), std::move(check));
+}
+
 absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& request) {
   if (ReadQuery(query, request).ok()) return absl::OkStatus();
   return absl::InvalidArgumentError("history_seconds must be a number, such as 3600");
@@ -63,7 +99,7 @@ absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& re
 ApiService ClusterRpcs() {
   const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
-      {"GetStatus", Unary<&ClusterService::GetStatus>(), allow::kMonitor, operating,
+      {"GetStatus", Unary<ServeGetStatus>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/status", kMonitoringRoutes, ReadLeniently}},
       {"ListMembers", Unary<&ClusterService::ListMembers>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/members", kMonitoringRoutes, ReadLeniently}},
@@ -99,14 +135,14 @@ ApiService BackupRpcs() {
       {"VerifyShard", Unary<&BackupService::VerifyShard>(), allow::kAdmin},
       {"VerifyFiles", Unary<&BackupService::VerifyFiles>(), allow::kAdmin},
       // Every read of a backup names the moment that one of these two calls gives.
-      {"HoldShard", Unary<&BackupService::HoldShard>(), allow::kAdminDataTransfer},
+      {"HoldShard", Unary<ServeHoldShard>(), allow::kAdminDataTransfer},
       {"OpenSnapshot", Unary<&BackupService::OpenSnapshot>(), allow::kAdminDataTransfer},
       {"ReadBucket", Unary<&BackupService::ReadBucket>(), allow::kAdmin, reading},
       {"ReadShard", Unary<&BackupService::ReadShard>(), allow::kAdmin, reading},
       {"ReadSystemRows", Unary<&BackupService::ReadSystemRows>(), allow::kAdmin, reading},
       {"HashShard", Unary<&BackupService::HashShard>(), allow::kAdmin},
       {"PauseDelivery", Unary<&durable::DeliveryPause::PauseDelivery>(), allow::kAdminAction, operating},
-      {"ResumeDelivery", Unary<&durable::DeliveryPause::ResumeDelivery>(), allow::kAdmin, operating},
+      {"ResumeDelivery", Unary<ServeResumeDelivery>(), allow::kAdmin, operating},
       {"RestoreKeys", Unary<&BackupService::RestoreKeys>(), allow::kAdminDataTransfer},
       {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
       {"RaiseRevisions", Unary<&BackupService::RaiseRevisions>(), allow::kAdminDataTransfer},

@@ -77,7 +77,7 @@ absl::Status ActorRestore::VerifyFiles() {
   return absl::OkStatus();
 }
 
-absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_version, bool again) {
+absl::Status ActorRestore::CheckCluster(uint32_t cluster_version, bool again) {
   if (files_ == 0) return absl::OkStatus();
   // A cluster that cannot have actors at all gets its own message below.
   if (needed_version_ > kActorsVersion && cluster_version < needed_version_) {
@@ -93,7 +93,7 @@ absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_versio
         "`troupe upgrade finalize`, or leave the actors out with --skip-actors");
   }
   if (!mark.ok()) return mark.status();
-  if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(shards); });
+  if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(); });
   if (!again) {
     return absl::AlreadyExistsError(
         "the cluster has actors from this backup already; to resume an interrupted restore, add --again");
@@ -102,20 +102,18 @@ absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_versio
   return absl::OkStatus();
 }
 
-absl::Status ActorRestore::CompareWithCluster(uint32_t shards) {
+absl::Status ActorRestore::CompareWithCluster() {
   RowsDigest found;
-  for (uint32_t shard = 0; shard < shards; ++shard) {
-    const auto held = call_.api.backup().HoldShard(shard, patience_.left());
-    if (!held.ok()) return held.status();
-    const auto take = [&](const BackupReader::SystemRows& rows) {
-      found.Add(rows);
-      return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
-    };
-    const auto read = ReadRowsBetween(call_.api.backup(), shard, *held, {"", SystemKind::kActor},
-                                      {"", SystemKind::kEtcd}, patience_, take);
-    if (!read.ok()) return read.status();
-    patience_.Renew();
-  }
+  const auto take = [&](const BackupReader::SystemRows& rows) {
+    found.Add(rows);
+    return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
+  };
+  BackupApi& api = call_.api.backup();
+  absl::Status read = HoldEachShard(api, patience_, [&](uint32_t shard, const BackupApi::HeldShard& held) {
+    return ReadRowsBetween(api, shard, held, {"", SystemKind::kActor}, {"", SystemKind::kEtcd}, patience_, take)
+        .status();
+  });
+  if (!read.ok()) return read;
   if (found == digest_) complete_files_ = files_;
   return found == digest_ || found.rows == 0 ? absl::OkStatus() : OtherActorsError();
 }

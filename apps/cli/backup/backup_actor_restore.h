@@ -29,7 +29,7 @@ class ActorRestore {
   absl::Status VerifyFiles();
   // Finds out what is left to write, and changes nothing. Two sets of actors are never merged, since the messages
   // between them would not fit.
-  absl::Status CheckCluster(uint32_t shards, uint32_t cluster_version, bool again);
+  absl::Status CheckCluster(uint32_t cluster_version, bool again);
   // Whether the backup has actors, and none is left to write.
   bool complete() const { return files_ != 0 && complete_files_ >= files_; }
   absl::Status Write();
@@ -44,7 +44,7 @@ class ActorRestore {
     bool operator==(const RowsDigest&) const = default;
   };
 
-  absl::Status CompareWithCluster(uint32_t shards);
+  absl::Status CompareWithCluster();
   absl::Status WriteFile(const BackupReader::SystemRows& rows);
   absl::Status RecordProgress();
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "apps/cli/backup/shard_walk.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/system_kind.h"
@@ -15,10 +16,9 @@ namespace {
 using RowsByKindAndKey = std::map<std::pair<uint32_t, std::string>, BackupApi::SystemRow>;
 using RowsByTag = std::map<std::string, RowsByKindAndKey, std::less<>>;
 
-absl::Status DropRowsThatShardHas(BackupApi& api, uint32_t shard, RowsByTag& missing, Patience& patience) {
-  const auto held = api.HoldShard(shard, patience.left());
-  if (!held.ok()) return held.status();
-  const absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, *held, patience);
+absl::Status DropRowsThatShardHas(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held, RowsByTag& missing,
+                                  Patience& patience) {
+  const absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, held, patience);
   if (!users.ok()) return users.status();
   for (const BackupApi::SystemRow& row : users->rows) {
     const auto tag = missing.find(TagOf(row.key));
@@ -47,6 +47,20 @@ absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patien
 }
 
 }  // namespace
+
+absl::Status HoldEachShard(BackupApi& api, Patience& patience,
+                           const std::function<absl::Status(uint32_t, const BackupApi::HeldShard&)>& visit) {
+  for (ShardWalk walk; !walk.done();) {
+    const uint32_t shard = walk.position();
+    const auto held = api.HoldShard(shard, patience.left());
+    if (!held.ok()) return held.status();
+    const absl::StatusOr<bool> is_next = walk.Advance(held->first_bucket, held->last_bucket);
+    absl::Status visited = is_next.value_or(false) ? visit(shard, *held) : is_next.status();
+    if (!visited.ok()) return visited;
+    patience.Renew();
+  }
+  return absl::OkStatus();
+}
 
 absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
                                         Patience& patience) {
@@ -100,13 +114,13 @@ std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<co
   return batches;
 }
 
-absl::Status RestoreSystemRows(BackupApi& api, uint32_t shards, const std::vector<BackupApi::SystemRow>& rows,
-                               Patience& patience) {
+absl::Status RestoreSystemRows(BackupApi& api, const std::vector<BackupApi::SystemRow>& rows, Patience& patience) {
   RowsByTag missing;
   for (const BackupApi::SystemRow& row : rows) missing[std::string(TagOf(row.key))][{row.kind, row.key}] = row;
-  for (uint32_t shard = 0; shard < shards; ++shard) {
-    if (absl::Status compared = DropRowsThatShardHas(api, shard, missing, patience); !compared.ok()) return compared;
-  }
+  absl::Status compared = HoldEachShard(api, patience, [&](uint32_t shard, const BackupApi::HeldShard& held) {
+    return DropRowsThatShardHas(api, shard, held, missing, patience);
+  });
+  if (!compared.ok()) return compared;
   for (const auto& [tag, rows_of_tag] : missing) {
     if (absl::Status written = WriteRowsOfTag(api, rows_of_tag, patience); !written.ok()) return written;
   }

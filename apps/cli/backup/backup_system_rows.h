@@ -15,6 +15,10 @@
 
 namespace troupe {
 
+// Holds one shard after the other, so that `visit` gets each bucket once, also while shards split.
+absl::Status HoldEachShard(BackupApi& api, Patience& patience,
+                           const std::function<absl::Status(uint32_t shard, const BackupApi::HeldShard&)>& visit);
+
 struct ShardUsers {
   std::vector<BackupApi::SystemRow> rows;
   bool has_actors = false;  // whether the shard has other rows too
@@ -36,8 +40,7 @@ std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<co
 //   kFailedPrecondition: the cluster version is too low; nothing was written.
 //   kUnimplemented:      the node runs an earlier release; nothing was written.
 //   kAborted:            rows appeared meanwhile; call again.
-absl::Status RestoreSystemRows(BackupApi& api, uint32_t shards, const std::vector<BackupApi::SystemRow>& rows,
-                               Patience& patience);
+absl::Status RestoreSystemRows(BackupApi& api, const std::vector<BackupApi::SystemRow>& rows, Patience& patience);
 
 }  // namespace troupe
 

@@ -21,6 +21,15 @@ namespace {
 // Each needs up to 18 MiB of memory, and a large backup may use only 64 MiB more than a small one.
 constexpr size_t kShardsAtOnce = 3;
 
+bool HaveAllBuckets(const std::vector<BackupApi::HeldShard>& views) {
+  uint32_t next = 0;
+  for (const BackupApi::HeldShard& view : views) {
+    if (view.first_bucket != next) return false;
+    next = view.last_bucket + 1;
+  }
+  return next == kBuckets;
+}
+
 }  // namespace
 
 absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
@@ -56,7 +65,9 @@ absl::StatusOr<ClusterBackup::Views> ClusterBackup::OpenSnapshot(absl::Duration 
   // A node died with the call, which writes nothing.
   if (absl::IsUnknown(views.status())) return absl::AbortedError(views.status().message());
   if (!views.ok()) return views;
-  if (views->size() != shards_.size()) return absl::InternalError("the node's snapshot does not have all shards");
+  if (!HaveAllBuckets(*views)) return absl::InternalError("the node's snapshot does not have all shards");
+  // Shards may have split since the backup began.
+  shards_.assign(views->size(), {});
   point_in_time_ = true;
   return views;
 }
@@ -125,7 +136,6 @@ absl::Status ClusterBackup::ForEachShard(const std::function<absl::Status(uint32
 }
 
 absl::Status ClusterBackup::CopyAll(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
-  shards_[shard] = {};
   const absl::Status copied = CopyKeysAndUsers(shard, held, patience);
   return copied.ok() && shards_[shard].users.has_actors ? CopyActors(shard, held, patience) : copied;
 }

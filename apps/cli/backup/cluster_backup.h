@@ -1,7 +1,7 @@
 // Copies a cluster's keys, users, durable actors and keyspaces to a BackupWriter, several shards at a time.
 //
-// From cluster version 11 on, all come from one snapshot, which outlasts changes of leader. If a replica that holds it
-// stops, another snapshot is taken, and unchanged buckets are not copied again. An older cluster gives each shard's
+// From cluster version 11 on, all come from one snapshot, which outlasts failovers and splits. If a replica that holds
+// it stops, another snapshot is taken, and unchanged buckets are not copied again. An older cluster gives each shard's
 // keys from a view of its own, and then the actors from a cut (backup_cut.h).
 //
 // Nodes leave the leased keys out, because a CLI of release 0.2 would restore them as permanent ones. Deliveries

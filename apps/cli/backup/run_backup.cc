@@ -208,11 +208,9 @@ ExitCode VerifyBackup(CommandCall call) {
   return ExitCode::kUnhealthy;
 }
 
-ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupReader::SystemRows& rows,
-                              Patience& patience) {
+ExitCode RunSystemRowsRestore(CommandCall call, const BackupReader::SystemRows& rows, Patience& patience) {
   if (rows.empty()) return ExitCode::kDone;
-  const absl::Status restored =
-      patience.Try([&] { return RestoreSystemRows(call.api.backup(), shards, rows, patience); });
+  const absl::Status restored = patience.Try([&] { return RestoreSystemRows(call.api.backup(), rows, patience); });
   if (call.print.interrupted()) return call.print.Interrupted();
   if (absl::IsAlreadyExists(restored)) {
     return call.print.Error(
@@ -365,13 +363,13 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   RestoreRecorder recorder(call, backup.manifest(), patience);
   absl::Status fits = recorder.CheckCluster(*status, *has_keys);
-  if (fits.ok()) fits = actors.CheckCluster(status->shards, status->cluster_version, AddsToCluster(call));
+  if (fits.ok()) fits = actors.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = CheckRolesFit(system_rows, status->cluster_version);
   if (!fits.ok()) return RestoreFailed(call, fits, Printer::Effect::kReads);
   const bool kept_actors = actors.complete();
   // These come first, so that a cluster that cannot take them is left unchanged.
-  const ExitCode users = RunSystemRowsRestore(call, status->shards, system_rows, patience);
+  const ExitCode users = RunSystemRowsRestore(call, system_rows, patience);
   if (users != ExitCode::kDone) return users;
   // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
   const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, backup.manifest(), patience);

@@ -9,9 +9,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "apps/cli/backup/backup_parallel.h"
+#include "apps/cli/backup/shard_walk.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -62,7 +64,7 @@ class CopyComparison {
     return *std::move(copies);
   }
 
-  void Record(uint32_t shard, const BackupApi::ShardCopies& copies) {
+  void Record(const BackupApi::ShardCopies& copies) {
     progress_.Add(copies.keys);
     bytes_ += copies.bytes;
     for (const BackupApi::Copy& copy : copies.copies) {
@@ -74,7 +76,7 @@ class CopyComparison {
         why = copy.error;
       } else if (!copy.differs_in.empty()) {
         differ_ = true;
-        TellDifference(shard, copy);
+        TellDifference(copies.shard_id, copy);
       }
     }
   }
@@ -125,6 +127,39 @@ class CopyComparison {
   uint64_t bytes_ = 0;
 };
 
+// A node of release 0.5 does not say which shard it has compared, but its cluster has never split.
+void NameUnsplitShard(uint32_t position, uint32_t shards, BackupApi::ShardCopies& copies) {
+  copies.shard_id = position;
+  copies.first_bucket = position * kBuckets / shards;
+  copies.last_bucket = (position + 1) * kBuckets / shards - 1;
+}
+
+ExitCode CompareAllShards(CommandCall call, uint32_t shards, CopyComparison& comparison) {
+  CallWindow window;
+  for (ShardWalk walk; !walk.done();) {
+    const uint32_t first = walk.position();
+    shards = std::max(shards, first + 1);
+    std::vector<absl::StatusOr<BackupApi::ShardCopies>> results(std::min<size_t>(window.size(), shards - first));
+    const auto compare = [&](size_t i) {
+      results[i] = comparison.Compare(first + static_cast<uint32_t>(i));
+      return results[i].status();
+    };
+    window.Run(results.size(), compare).IgnoreError();
+    if (call.print.interrupted()) return call.print.Interrupted();
+    for (uint32_t i = 0; i < results.size() && walk.position() == first + i; ++i) {
+      absl::StatusOr<BackupApi::ShardCopies>& copies = results[i];
+      if (!copies.ok())
+        return call.print.Failed(copies.status(), Printer::Effect::kReads, absl::StrCat("shard ", first + i));
+      if (copies->shards == 0) NameUnsplitShard(first + i, shards, *copies);
+      shards = std::max(shards, copies->shards);
+      const absl::StatusOr<bool> is_next = walk.Advance(copies->first_bucket, copies->last_bucket);
+      if (!is_next.ok()) return call.print.Failed(is_next.status(), Printer::Effect::kReads);
+      if (*is_next) comparison.Record(*copies);
+    }
+  }
+  return ExitCode::kDone;
+}
+
 // Returns whether the files of all nodes that are alive are whole.
 absl::StatusOr<bool> VerifyAllFiles(CommandCall call, const KvApi::MemberList& members, ProgressLine& progress) {
   bool whole = true;
@@ -161,22 +196,7 @@ static ExitCode RunVerify(CommandCall call) {
   if (!members.ok()) return call.print.Failed(members.status(), Printer::Effect::kReads);
   ProgressLine progress(call.print.console(), "compared");
   CopyComparison comparison(call, *members, progress);
-  CallWindow window;
-  for (uint32_t shard = 0; shard < status->shards;) {
-    std::vector<absl::StatusOr<BackupApi::ShardCopies>> results(
-        std::min<size_t>(window.size(), status->shards - shard));
-    const auto compare = [&](size_t i) {
-      results[i] = comparison.Compare(shard + static_cast<uint32_t>(i));
-      return results[i].status();
-    };
-    window.Run(results.size(), compare).IgnoreError();
-    if (call.print.interrupted()) return call.print.Interrupted();
-    for (const absl::StatusOr<BackupApi::ShardCopies>& copies : results) {
-      if (!copies.ok())
-        return call.print.Failed(copies.status(), Printer::Effect::kReads, absl::StrCat("shard ", shard));
-      comparison.Record(shard++, *copies);
-    }
-  }
+  if (const ExitCode code = CompareAllShards(call, status->shards, comparison); code != ExitCode::kDone) return code;
   bool well = comparison.Finish();
   if (call.invocation.Has("--full")) {
     const absl::StatusOr<bool> whole = VerifyAllFiles(call, *members, progress);

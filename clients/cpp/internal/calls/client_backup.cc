@@ -23,7 +23,13 @@ absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard,
   request.set_place(place);
   const auto response = calls_.Call(&BackupStub::VerifyShard, request, {timeout});
   if (!response.ok()) return response.status();
-  ShardCopies copies{.keys = response->keys(), .bytes = response->bytes(), .place = response->place()};
+  ShardCopies copies{.keys = response->keys(),
+                     .bytes = response->bytes(),
+                     .place = response->place(),
+                     .shard_id = response->shard_id(),
+                     .first_bucket = response->first_bucket(),
+                     .last_bucket = response->last_bucket(),
+                     .shards = response->shards()};
   for (const kv::v1::VerifyShardResponse::Copy& wire : response->copies()) {
     Copy& copy = copies.copies.emplace_back(Copy{wire.node(), wire.error(), {}, wire.not_ready()});
     for (int i = 0; i < wire.first_slots_size() && i < wire.last_slots_size(); ++i) {

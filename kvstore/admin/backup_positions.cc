@@ -1,0 +1,62 @@
+#include "kvstore/admin/backup_positions.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/replica/commands/requests.h"
+
+namespace troupe {
+namespace {
+
+static_assert(kShardIdLimit <= 1 << kViewShardBits);
+// Above the term of a LeaderView.
+constexpr uint64_t kShiftedMark = uint64_t{1} << 62;
+// A place has the number of splits above its index.
+constexpr int kPlaceIndexBits = 52;
+
+}  // namespace
+
+absl::Status NoSuchPosition(const Routes& routes, uint32_t position) {
+  const int shards = routes.shard_map().size();
+  const std::string message = absl::StrCat("there is no shard ", position, "; this cluster has ", shards);
+  // The caller may have heard of a split before this node.
+  const bool coming = std::cmp_less(position, routes.shared_map()->wanted_shards);
+  return coming ? absl::UnavailableError(message) : absl::InvalidArgumentError(message);
+}
+
+absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment, uint32_t position) {
+  const ShardMap map = routes.shard_map();
+  // Until a split is ordered, the view may be one of release 0.5, and positions are the shards' numbers.
+  if (map.size() == map.founding() && routes.shared_map()->wanted_shards == 0) {
+    if (!map.IsLive(position)) return NoSuchPosition(routes, position);
+    return static_cast<ShardId>(position);
+  }
+  if (map.IsValid(ShardOfView(moment))) return ShardOfView(moment);
+  return absl::AbortedError("the read snapshot is unknown; read the shard again");
+}
+
+bool MayHaveShifted(ShardMap map, uint32_t counted) {
+  return map.size() > map.founding() && std::cmp_not_equal(counted, map.size());
+}
+
+absl::Status ShiftedError() {
+  return absl::OutOfRangeError(
+      "a shard may have split since this backup began, which would leave it incomplete; repeat the backup, or use the "
+      "CLI of the cluster's release");
+}
+
+uint64_t MarkShifted(uint64_t view) { return view | kShiftedMark; }
+bool IsShifted(uint64_t moment) { return !IsPinned(moment) && (moment & kShiftedMark) != 0; }
+uint64_t ViewOfMoment(uint64_t moment) { return IsShifted(moment) ? moment & ~kShiftedMark : moment; }
+
+uint64_t PlaceOfIndex(ShardMap map, uint64_t index) {
+  return static_cast<uint64_t>(map.size() - map.founding()) << kPlaceIndexBits | index;
+}
+
+uint64_t IndexOfPlace(ShardMap map, uint64_t place) {
+  const uint64_t index = place % (uint64_t{1} << kPlaceIndexBits);
+  return place == PlaceOfIndex(map, index) ? index : 0;
+}
+
+}  // namespace troupe

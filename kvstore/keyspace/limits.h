@@ -66,7 +66,8 @@ inline absl::Duration TimeoutOf(uint32_t ms) {
 // the first time: it would be done again.
 inline constexpr absl::Duration kWritesComeAgain = absl::Seconds(60);
 
-// Limits of what waits in one shard. A request past them is refused before anything is done.
+// Limits of what waits in one shard. A request past them is refused before anything is done. These and the
+// limits of intents grow with the shard's width (limit_scale.h).
 inline constexpr size_t kMaxWaitingWrites = 1024;
 inline constexpr size_t kMaxWaitingWriteBytes = 8 << 20;
 inline constexpr size_t kMaxWaitingReads = 1024;

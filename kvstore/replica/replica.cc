@@ -298,7 +298,8 @@ void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
 
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
-  if (p.reads.scans() + p.reader.running_scans() >= kMaxScans) return reply(replica::BusyError(shard_));
+  if (p.reads.scans() + p.reader.running_scans() >= kMaxScans * host_.scale.requests)
+    return reply(replica::BusyError(shard_));
   if (IsPinned(scan.view) || p.IsFresh(scan.freshness, context.Now())) {
     const raft::Term term = p.raft.has_value() ? p.raft->term() : raft::Term();
     return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
@@ -310,7 +311,7 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 }
 
 void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
-  if (parts_->reads.scans() >= kMaxScans) return reply(replica::BusyError(shard_));
+  if (parts_->reads.scans() >= kMaxScans * host_.scale.requests) return reply(replica::BusyError(shard_));
   parts_->reads.Add(std::move(confirm), std::move(reply));
   Advance(context);
 }

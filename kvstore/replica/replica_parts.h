@@ -26,8 +26,8 @@ namespace troupe {
 
 struct Replica::Parts {
   Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : proposals(shard, host.tracer),
-        reads(shard),
+      : proposals(shard, host.tracer, host.scale, host.scales_replicated_limits.get()),
+        reads(shard, host.scale),
         state(shard, slots, host),
         parked(shard, host, state, proposals),
         barrier(shard, state, parked),

@@ -201,6 +201,7 @@ void ShardStateMachine::Evaluate() {
     const LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
     locks_.SetClock(reached.clock);
+    reached.scaled_limits |= command.scales_limits;
     entry = {batch.entries[i]->index, reached.clock};
     if (batch.outcomes.size() == i) {
       batch.outcomes.emplace_back();
@@ -219,8 +220,8 @@ void ShardStateMachine::Evaluate() {
       if (!answer.has_value()) return;
       outcomes.push_back(*std::move(answer));
     }
-    answered_.Forget(entry.clock);
-    history_.Trim(batch.change);
+    answered_.Forget(entry.clock, ScaleAt(reached));
+    history_.Trim(batch.change, ScaleAt(reached));
   }
   FinishChange(entry, batch.change);
   pending_->evaluated = true;

@@ -102,6 +102,10 @@ class ShardStateMachine {
 
   absl::Status StartBatch(bool leader);
   void AddInput(BatchInput input);
+  // The same on every replica, unlike that of the host.
+  LimitScale ScaleAt(const AppliedPoint& point) const {
+    return point.scaled_limits ? LimitScale::Of(slots_) : LimitScale();
+  }
   // Stops at a request that needs more reads, or a part to be written.
   void Evaluate();
   // Whether the values that the request writes again are loaded. If not, it arranges their reads.

@@ -39,7 +39,7 @@ std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
   const std::string& attempt = lock.part->attempt;
   if (locks_.Find(attempt) == nullptr) {
     if (locks_.Blocks(lock)) return OnlyProgress(TxnProgress::kConflict);
-    if (!locks_.HasSpaceFor(1, IntentBytes(lock))) return OnlyProgress(TxnProgress::kBusy);
+    if (!locks_.HasSpaceFor(1, IntentBytes(lock), ScaleAt(reached))) return OnlyProgress(TxnProgress::kBusy);
     // A key that is always locked by somebody would never be deleted otherwise.
     if (lock.HasAge()) DeleteExpiredKeys(lock);
     Intent intent{lock, reached.clock, EarliestSharedExpiry(lock, pending_->input.records)};

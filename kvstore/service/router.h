@@ -4,6 +4,9 @@
 // again. When the leader changes while another replica has the request, it is sent to the new one. A write is done once
 // all the same, since it has an id (keyspace/request_id.h).
 //
+// A method that finds its shards by key follows their splits. One that is given a shard returns a SplitError once that
+// has split, and belongs in a pass of the loop in replan.h. A view that is open stays readable.
+//
 // Read next: kv_service.h, key_listing.h, cluster_service.h.
 #ifndef TROUPE_KVSTORE_SERVICE_ROUTER_H_
 #define TROUPE_KVSTORE_SERVICE_ROUTER_H_
@@ -47,19 +50,24 @@ class Router {
   // Up to kMaxBatchKeys keys, which may be anywhere. Those of a shard go in one message, with the freshness of the
   // first. It fails if any shard does, also with StuckLockError.
   Future<KeyReadings> ReadEach(std::vector<ReadKey> reads, Duration timeout);
-  // All keys are in one shard.
+  // All keys are in one bucket, as those with one tag are. So no split can part them.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);
+  // All keys are in this shard. If the request's ID is from an earlier pass, see OutcomesOfPart (shard_steps.h).
+  Future<std::vector<WriteOutcome>> WriteToShard(ShardId shard, WriteKeys request, Duration timeout);
   // For kvstore/txn. The request gets no ID, and one with a TxnPart may have fewer outcomes than writes.
   Future<std::vector<WriteOutcome>> WritePart(ShardId shard, WriteKeys request, Duration timeout);
   // Gives the request an ID unless it has one. The ID counts as acknowledged when the result is destroyed.
   std::shared_ptr<void> AssignId(WriteKeys& request);
-  // Like Write, but only through this node's replica, and without retries: kUnavailable if another node leads.
-  Future<std::vector<WriteOutcome>> WriteLocally(WriteKeys request, Duration timeout);
+  // Like WriteToShard, but only through this node's replica, and without retries: kUnavailable if another node leads,
+  // or a SplitError.
+  Future<std::vector<WriteOutcome>> WriteLocally(ShardId shard, WriteKeys request, Duration timeout);
   // The keys may be anywhere. Each write is done for itself, and has its own end.
   using Ends = std::vector<absl::StatusOr<WriteOutcome>>;
   Future<Ends> WriteEach(WriteKeys request, Duration timeout);
   // Scans a part of one shard. Here and in ReadPart, a pinned view is read from its holder: kAborted if that is gone.
   Future<ScanResult> Scan(ShardId shard, ScanShard scan, Duration timeout);
+  // Scans the shard that has the tag of the scan's prefix. Not with views.
+  Future<ScanResult> ScanByTag(ScanShard scan, Duration timeout);
   // Scans the shards that the node with this number leads. It is tried once.
   Future<ShardScans> ScanNode(uint32_t node, ScanShards scan, Duration timeout);
   // Asks the leader of a shard something else.
@@ -67,7 +75,7 @@ class Router {
   // A write runs at most once unless it is repeatable. After kUnknown and kDeadlineExceeded, it may have run.
   Future<ListenerAnswer> CallListener(ShardId shard, ListenerCall call, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
-  Future<BucketPart> ReadPart(ReadBucketPart read, Duration timeout);
+  Future<BucketPart> ReadPart(ShardId shard, ReadBucketPart read, Duration timeout);
   // Goes to the holder of `view`, or with 0 to the leader.
   Future<ScanResult> Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout);
   // Gives one page over all shards, in byte order.
@@ -78,20 +86,25 @@ class Router {
   Future<KeyReading> ReadMapRow(Duration timeout);
   Future<std::vector<WriteOutcome>> WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout);
   Future<ShardState> State(ShardId shard, Duration timeout);
-  // Gives the states of all shards in order; none for a shard that does not answer in time.
+  // Gives the states of all shards in slot order; none for a shard that does not answer in time. Their number
+  // identifies the map: map().WithSize(states.size()).
   Future<std::vector<std::optional<ShardState>>> States(Duration timeout);
   // The same for the shards that this node leads; none for the others.
   Future<std::vector<std::optional<ShardState>>> StatesHere(Duration timeout);
+  // For the shard count that a client's token claims. Gives map() once that has at least `size` shards, and
+  // kInvalidArgument if the cluster has fewer: the shard that would have split next tells which is the case.
+  Future<ShardMap> ConfirmShardCount(int64_t size, Duration timeout);
 
   // Names the shard of a key and its node, for people: "shard/17 on n1". Without a leader, says what is known of that.
   std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
   // Whether `what` may be used. kFailedPrecondition says how to upgrade; kUnavailable, that no map has arrived yet.
   absl::Status CheckClusterVersion(uint32_t needed, const std::string& what) const;
   const StoreBudget& budget() const { return budget_; }
+  LimitScale ScaleOf(ShardId shard) const { return LimitScale::Of(map().RangeOf(shard), budget_.shard_queue_bytes); }
   const ReadMemory& read_memory() const { return read_memory_; }
   Routes& routes() { return routes_; }
   const Routes& routes() const { return routes_; }
-  // May change once, when the first cluster map arrives. Listings and scans are refused until then.
+  // Grows with each split. It is a guess until the first cluster map arrives, so listings are refused until then.
   ShardMap map() const { return routes_.shard_map(); }
   Executor& executor() const { return cluster_.system().executor(); }
   Tracer& tracer() const { return cluster_.tracer(); }
@@ -106,15 +119,26 @@ class Router {
   template <typename M>
   class Request;
   using ShardStates = std::vector<std::optional<ShardState>>;
-  Future<ShardStates> StatesOf(const std::vector<ShardId>& shards, Duration timeout);
+  Future<ShardStates> StatesOf(const std::vector<ShardId>& asked, const ShardMap& shards, Duration timeout);
+  Future<KeyReadings> ReadEachOnce(const std::vector<ReadKey>& reads, const ShardMap& shards, Duration timeout);
+  Future<KeyReadings> ReadBatch(ShardId shard, ReadKeyBatch batch, Duration timeout);
 
+  // With kReplan, a get or set enters the loop of replan.h when it meets a split, and pays nothing for it before.
+  enum class AtSplit { kFail, kReplan };
+  Future<KeyReading> AskByKey(ReadKey&& read, const ShardMap& shards, Duration timeout, AtSplit at_split);
+  Future<std::vector<WriteOutcome>> AskByKey(WriteKeys&& request, const ShardMap& shards, Duration timeout,
+                                             AtSplit at_split);
   template <typename M>
-  Future<ResultOf<M>> AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<void> id = nullptr);
+  Future<ResultOf<M>> AskShard(ShardId shard, M message, Duration timeout, AtSplit at_split = AtSplit::kFail,
+                               std::shared_ptr<void> id = nullptr);
   // Asks one copy after the other; if none is new enough, the leader.
   template <typename M>
-  Future<ResultOf<M>> AskAnyCopy(ShardId shard, M message, Duration timeout);
+  Future<ResultOf<M>> AskAnyCopy(ShardId shard, M message, Duration timeout, AtSplit at_split = AtSplit::kFail);
   template <typename M>
   Future<ResultOf<M>> AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout);
+  // For a view that is not pinned. A retired shard has neither a leader nor a row in the map, so all nodes are asked.
+  template <typename M>
+  Future<ResultOf<M>> AskRetiredShard(ShardId shard, const M& message, Duration timeout);
   void WaitForNewLeader(ShardId shard, const std::shared_ptr<Away>& request);
   void OnNewLeader(ShardId shard);
   absl::Status NobodyServed(ShardId shard, const absl::Status& why) const;

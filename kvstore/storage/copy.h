@@ -3,9 +3,11 @@
 #define TROUPE_KVSTORE_STORAGE_COPY_H_
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "actor/base/strong_int.h"
+#include "kvstore/keyspace/ids.h"
 #include "kvstore/raft/types.h"
 
 namespace troupe {
@@ -25,6 +27,8 @@ inline uint32_t NodeOf(raft::ReplicaId replica) { return static_cast<uint32_t>(r
 
 // The first node of a cluster has the first copy of each shard.
 inline constexpr uint32_t kFounder = 1;
+// The only voter that an empty replica of a split's child knows, until it gets a snapshot. No node has this ID.
+inline constexpr raft::ReplicaId kNoVoter{1};
 
 // What the log store knows of a shard's copy on this node.
 struct Copy {
@@ -67,9 +71,15 @@ struct AppliedPoint {
   ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
   HistoryExtent history = {};
   bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped
+  // Whether the limits of history, intents and deduplication follow the shard's width. Set by command format 9.
+  bool scaled_limits = false;
   // So many requests of the entry after `point` are applied too. Only releases up to 0.3 propose entries that are too
   // costly to apply at once.
   uint64_t partial_requests = 0;
+  // The Seal entry, once the shard has split. From then on only `point` changes.
+  std::optional<raft::LogPoint> sealed = std::nullopt;
+  // The state's shard if a split has made that, otherwise 0. Without the log, rows cannot tell a child from its parent.
+  ShardId shard = 0;
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -147,8 +147,11 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   row.set_target_epoch(applied.target.epoch);
   for (const raft::ReplicaId voter : applied.target.voters) row.add_target_voters(voter.value());
   if (applied.history != HistoryExtent()) Set(applied.history, *row.mutable_history());
+  row.set_scaled_limits(applied.scaled_limits);
   row.set_has_stamped_rows(applied.has_stamped_rows);
   row.set_partial_requests(applied.partial_requests);
+  if (applied.sealed.has_value()) ToProto(*applied.sealed, *row.mutable_sealed());
+  row.set_shard(applied.shard);
   return Encode(row, applied.partial_requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
@@ -160,8 +163,11 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   applied.target.epoch = from.target_epoch();
   for (const uint64_t voter : from.target_voters()) applied.target.voters.emplace_back(voter);
   applied.history = Get(from.history());
+  applied.scaled_limits = from.scaled_limits();
   applied.has_stamped_rows = from.has_stamped_rows();
   applied.partial_requests = from.partial_requests();
+  if (from.has_sealed()) applied.sealed = FromProto(from.sealed());
+  applied.shard = static_cast<ShardId>(from.shard());
   return applied;
 }
 

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -30,8 +31,8 @@ constexpr size_t kMostWhoCheck = 1000;
 // A fetch ends by itself when it does not get on, so this is for the impossible.
 constexpr Duration kFetchTimeout = absl::Hours(12);
 
-SpawnOptions ShardOptions() {
-  return {.mailbox_capacity = kMaxWaitingWrites + kMaxWaitingReads,
+SpawnOptions ShardOptions(LimitScale scale) {
+  return {.mailbox_capacity = std::min((kMaxWaitingWrites + kMaxWaitingReads) * scale.requests, kMaxMailboxCapacity),
           .on_failure = OnFailure::kRestart,
           // The pauses alone keep the restarts under this limit: a shard is never given up while its node lives.
           .restart_limit = {.max_restarts = 1000, .within = absl::Seconds(60)},
@@ -107,6 +108,7 @@ void Store::TakeNumber(uint32_t number, Context& context) {
 void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
   TakeNumber(NodeOf(id), context);
   const std::shared_ptr<ShardClock> shard_clock = shard_clocks_.Of(shard, context.Now());
+  const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
   const ReplicaHost host{
       .disk = around_.disk,
       .send = [links = around_.links, shard_clock](
@@ -133,13 +135,14 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
       .max_log_bytes = around_.max_log_bytes,
       .uncut_bytes = uncut_bytes_,
+      .scale = shard == kMapShard ? LimitScale() : LimitScale::Of(slots, around_.budget.shard_queue_bytes),
+      .scales_replicated_limits = shard == kMapShard ? nullptr : scales_replicated_limits_,
       .max_unapplied_bytes = around_.budget.unapplied_bytes,
       .listener = shard == kMapShard ? nullptr : around_.listener,
       .tracer = &around_.cluster.tracer(),
       .loads = loads_,
       .bulk_loads = bulk_loads_};
-  const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
-  Address<Replica> replica = context.Spawn<Replica>(ShardOptions(), shard, slots, host);
+  Address<Replica> replica = context.Spawn<Replica>(ShardOptions(host.scale), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);
   if (!registered.ok()) return context.Fail(registered);
   on_disk_[shard] = id;
@@ -350,6 +353,7 @@ void Store::Handle(PeerLost lost, Context&) {
 void Store::Handle(CarryOutMap wanted, Context& context) {
   wanted_ = std::move(wanted.map);
   around_.terms->SetClusterVersion(wanted_.version);
+  *scales_replicated_limits_ = wanted_.version >= kSplitVersion;
   const ClusterMap::Node* self = wanted_.Find(around_.cluster.self().id);
   if (self == nullptr) return;
   TakeNumber(self->number, context);

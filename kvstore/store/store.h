@@ -149,6 +149,7 @@ class Store : public Actor<Store> {
   ClusterMap wanted_;
   absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
+  const std::shared_ptr<std::atomic<bool>> scales_replicated_limits_ = std::make_shared<std::atomic<bool>>(false);
   const ReadBudget loads_{around_.budget.read_bytes};
   const ReadBudget bulk_loads_{around_.budget.read_bytes};
   size_t kept_bytes_ = 0;     // the part of `uncut_bytes_` that was there at the last truncation in memory

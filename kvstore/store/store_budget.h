@@ -5,6 +5,7 @@
 
 #include <cstddef>
 
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -31,6 +32,8 @@ struct StoreBudget {
   size_t read_bytes = 512 << 20;
   // The largest reply of etcd's API. Its other budgets follow from this (kvstore/etcd).
   size_t etcd_reply_bytes = 256 << 20;
+  // The queued writes of all shards, unless their minimums add up to more. Their other limits follow from this.
+  size_t shard_queue_bytes = LimitScale::kFullBudget;
 };
 
 struct SessionLimits {

@@ -54,6 +54,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);
   scale(budgets.store.read_bytes, 16);
+  scale(budgets.store.shard_queue_bytes, 16);
   scale(budgets.store.etcd_reply_bytes, 16);
   scale(budgets.store.active_actor_bytes, 8);
   scale(budgets.lane_queue_bytes, 32);

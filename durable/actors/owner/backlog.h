@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "durable/actors/activation/activation.h"
+#include "kvstore/keyspace/limit_scale.h"
 
 namespace troupe::durable {
 
@@ -20,7 +21,7 @@ class Backlog {
  public:
   static constexpr size_t kMaxNames = 256;
 
-  explicit Backlog(size_t window) : window_(window) {}
+  Backlog(size_t window, LimitScale scale) : window_(window), max_running_(kMaxRunning * scale.memory) {}
 
   // Whether another actor may go to a host without passing one that waits here.
   bool open() const { return has_room() && names_.empty(); }
@@ -66,11 +67,12 @@ class Backlog {
 
  private:
   // Hosts in C++ have no limit of their own.
-  static constexpr int kMaxRunning = 2048;
+  static constexpr size_t kMaxRunning = 2048;
 
-  bool has_room() const { return std::cmp_less(awaiting_, window_) && running_ < kMaxRunning; }
+  bool has_room() const { return std::cmp_less(awaiting_, window_) && std::cmp_less(running_, max_running_); }
 
   const size_t window_;
+  const size_t max_running_;
   int awaiting_ = 0;
   int running_ = 0;
   std::deque<std::string> names_;

@@ -61,10 +61,10 @@ Task<absl::Status> CensusTaker::Count() {
   // By now, a new leader has applied the entries of earlier terms.
   const ShardCensus::Rows before = census_->state().rows;
   revision_ = before.revision;
+  const size_t max_rows = kMaxCountedRowsOfType * env_.router.ScaleOf(shard_).requests;
   for (const char* prefix : kCountedRows) {
     if (heads->empty() && before.by_type.empty()) break;
-    const absl::StatusOr<std::map<std::string, size_t>> counted =
-        co_await CountRows(prefix, kMaxCountedRowsOfType, rows);
+    const absl::StatusOr<std::map<std::string, size_t>> counted = co_await CountRows(prefix, max_rows, rows);
     if (!counted.ok()) co_return counted.status();
   }
   census_->OnCounted(before, rows);
@@ -118,7 +118,8 @@ Task<absl::Status> CensusTaker::WakeOrUnmark(KeyRecord row) {
   // The actor has ended its suspension before a restore wrote the row.
   const WriteKeys removal =
       OneWrite({.key = row.key, .condition = Condition::IfVersion(row.record.version), .kind = SystemKind::kActor});
-  const absl::StatusOr<std::vector<WriteOutcome>> removed = co_await env_.router.WriteLocally(removal, kDefaultTimeout);
+  const absl::StatusOr<std::vector<WriteOutcome>> removed =
+      co_await env_.router.WriteLocally(shard_, removal, kDefaultTimeout);
   co_return removed.status();
 }
 

@@ -12,17 +12,21 @@
 #include <vector>
 
 #include "actor/base/time.h"
+#include "kvstore/keyspace/limit_scale.h"
 
 namespace troupe::durable {
 
 class Congestion {
  public:
+  explicit Congestion(LimitScale scale = {}) : max_senders_(kMaxSenders * scale.memory) {}
+
   // `load` is a fraction of an outbox's limit.
   void OnDelivered(const std::string& sender, const std::string& congested, double load, Instant now) {
     if (sender == congested || (inboxes_.size() >= kMaxInboxes && !inboxes_.contains(congested))) return;
     Overflow& inbox = inboxes_[congested];
-    if (inbox.loads.size() >= kMaxSenders) std::erase_if(inbox.loads, [](const auto& each) { return each.second < 1; });
-    if (inbox.loads.size() < kMaxSenders) inbox.loads[sender] += load;
+    if (inbox.loads.size() >= max_senders_)
+      std::erase_if(inbox.loads, [](const auto& each) { return each.second < 1; });
+    if (inbox.loads.size() < max_senders_) inbox.loads[sender] += load;
     inbox.used = now;
   }
 
@@ -63,6 +67,7 @@ class Congestion {
     Instant used;
     bool checking = false;
   };
+  const size_t max_senders_;
   std::map<std::string, Overflow> inboxes_;
 };
 

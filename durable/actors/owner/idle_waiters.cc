@@ -9,8 +9,8 @@
 namespace troupe::durable {
 
 void IdleWaiters::Add(const std::string& actor, Reply<actor::v1::Reply> reply) {
-  constexpr ptrdiff_t kMaxWaitersOfShard = 32768;
-  if (size_ >= kMaxWaitersOfShard) {
+  constexpr size_t kMaxWaitersOfShard = 32768;
+  if (std::cmp_greater_equal(size_, kMaxWaitersOfShard * scale_.memory)) {
     return reply(Undelivered(CallError::OVERLOADED, "too many calls wait in the shard of " + actor + ": retry later"));
   }
   waiters_[actor].push_back(std::move(reply));

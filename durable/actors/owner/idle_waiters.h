@@ -14,12 +14,13 @@
 #include "durable/actors/activation/activation.h"
 #include "durable/actors/type_stats.h"
 #include "durable/actors/wire_messages.h"
+#include "kvstore/keyspace/limit_scale.h"
 
 namespace troupe::durable {
 
 class IdleWaiters {
  public:
-  explicit IdleWaiters(TypeStatsTable& stats) : stats_(stats) {}
+  IdleWaiters(TypeStatsTable& stats, LimitScale scale) : stats_(stats), scale_(scale) {}
   IdleWaiters(const IdleWaiters&) = delete;
   IdleWaiters& operator=(const IdleWaiters&) = delete;
   ~IdleWaiters() { ReleaseAll(); }
@@ -40,6 +41,7 @@ class IdleWaiters {
   void Count(const std::string& actor, ptrdiff_t change);
 
   TypeStatsTable& stats_;
+  const LimitScale scale_;
   std::map<std::string, std::vector<Reply<actor::v1::Reply>>> waiters_;
   ptrdiff_t size_ = 0;
 };

@@ -1,21 +1,25 @@
 #include "durable/actors/owner/owner_table.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/owner/census_taker.h"
 #include "durable/actors/owner/shard_owner.h"
+#include "kvstore/keyspace/split_error.h"
+#include "kvstore/service/router.h"
 
 namespace troupe::durable {
 
 void OwnerTable::OnLeadershipGained(ShardId shard, SlotRange, raft::Term term) {
   constexpr size_t kOwnerMailbox = 16384;
   OnLeadershipLost(shard);
+  const LimitScale scale = env_.router.ScaleOf(shard);
+  const SpawnOptions options{.mailbox_capacity = std::min(kOwnerMailbox * scale.requests, kMaxMailboxCapacity)};
   Owned owned{.leads = std::make_shared<std::atomic<bool>>(true),
-              .census = std::make_shared<ShardCensus>(shard, term.value())};
-  owned.owner = system_.Spawn<ShardOwner>(SpawnOptions{.mailbox_capacity = kOwnerMailbox}, &env_, settings_, shard,
-                                          owned.leads, owned.census);
+              .census = std::make_shared<ShardCensus>(shard, term.value(), scale)};
+  owned.owner = system_.Spawn<ShardOwner>(options, &env_, settings_, shard, owned.leads, owned.census);
   owned.census_taker = system_.Spawn<CensusTaker>(SpawnOptions{}, &env_, shard, owned.census, owned.owner);
   MutexLock lock(mutex_);
   owners_[shard] = std::move(owned);
@@ -60,7 +64,9 @@ Address<ShardOwner> OwnerTable::Find(uint32_t shard) const {
 
 void OwnerTable::Forward(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply) const {
   const Address<ShardOwner> owner = Find(call.shard());
-  if (!owner) return reply(NotOwnerError());
+  // The caller's node may have no other way to learn of a split.
+  const auto shard = static_cast<ShardId>(call.shard());
+  if (!owner) return reply(env_.router.routes().HasSplit(shard) ? SplitError(shard) : NotOwnerError());
   owner.Forward(std::move(call), std::move(reply));
 }
 

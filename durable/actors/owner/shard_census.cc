@@ -68,7 +68,7 @@ bool ShardCensus::SetWaiting(const std::string& actor, Waiting waiting) {
     type.unschedulable_reminders -= before.mapped().unschedulable_reminders;
     --waiting_actors_;
   }
-  if (waiting.any() && waiting_actors_ == kMaxWaitingActors) {
+  if (waiting.any() && waiting_actors_ == kMaxWaitingActors * scale_.memory) {
     waiting_capped_ = true;
   } else if (waiting.any()) {
     type.by_actor.emplace(hash,

@@ -20,6 +20,7 @@
 
 #include "actor/base/mutex.h"
 #include "durable/actors/wire_messages.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/keyspace/record.h"
 
 namespace troupe::durable {
@@ -60,7 +61,7 @@ class ShardCensus {
     bool any() const { return overdue_reminders > 0 || blocked || flooded || unschedulable_reminders > 0; }
   };
 
-  ShardCensus(ShardId shard, uint64_t term) : shard_(shard), term_(term) {}
+  ShardCensus(ShardId shard, uint64_t term, LimitScale scale) : shard_(shard), scale_(scale), term_(term) {}
 
   // Whether rows of SystemKind::kActor with such a key are counted.
   static bool Counts(std::string_view key);
@@ -93,6 +94,7 @@ class ShardCensus {
   };
 
   const ShardId shard_;
+  const LimitScale scale_;
   const uint64_t term_;
   mutable Mutex mutex_;
   State state_ TROUPE_GUARDED_BY(mutex_);

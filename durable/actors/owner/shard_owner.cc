@@ -38,6 +38,7 @@ ShardOwner::ShardOwner(const OwnerEnv* env, OwnerSettings settings, ShardId shar
                        std::shared_ptr<const std::atomic<bool>> leads, std::shared_ptr<ShardCensus> census)
     : env_(*env),
       shard_(shard),
+      scale_(env->router.ScaleOf(shard)),
       leads_(std::move(leads)),
       census_(std::move(census)),
       table_(env->new_token(), settings, env->stats, env->memory) {}
@@ -67,7 +68,7 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
   }
   const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
-  if (table_.at_work() >= kMaxBusyActors && !cancels) {
+  if (table_.at_work() >= kMaxBusyActors * scale_.memory && !cancels) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
   }

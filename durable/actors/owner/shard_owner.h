@@ -32,6 +32,7 @@
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
 #include "durable/actors/wire_messages.h"
+#include "kvstore/keyspace/limit_scale.h"
 
 namespace troupe::durable {
 
@@ -144,6 +145,7 @@ class ShardOwner : public Actor<ShardOwner> {
 
   const OwnerEnv& env_;
   const ShardId shard_;
+  const LimitScale scale_;
   const std::shared_ptr<const std::atomic<bool>> leads_;
   const std::shared_ptr<ShardCensus> census_;
   ActivationTable table_;
@@ -153,8 +155,8 @@ class ShardOwner : public Actor<ShardOwner> {
   DueWindow due_;
   size_t waking_ = 0;
   std::map<std::string, Backlog, std::less<>> backlogs_;  // by type
-  Congestion congestion_;
-  IdleWaiters waiters_{env_.stats};
+  Congestion congestion_{scale_};
+  IdleWaiters waiters_{env_.stats, scale_};
   size_t waiter_reads_ = 0;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;

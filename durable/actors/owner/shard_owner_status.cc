@@ -40,7 +40,7 @@ void ShardOwner::AwaitIdle(const pb::OwnerCall& call, Reply<actor::v1::Reply> re
   if (const auto busy = table_.busy().find(name); busy != table_.busy().end()) {
     return waiters_.ReleaseIfIdle(busy->second->activation, TimeOf(context));
   }
-  if (call.number() == 0 || waiter_reads_ >= kMaxWaiterReads) return waiters_.Release(name);
+  if (call.number() == 0 || waiter_reads_ >= kMaxWaiterReads * scale_.requests) return waiters_.Release(name);
   ++waiter_reads_;
   ReadKey read{.key = ActorKeys(name).Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
   context.Then(env_.router.Read(std::move(read), kDefaultTimeout),

@@ -41,9 +41,11 @@ void ShardOwner::Handle(DueChanged changed, Context& context) {
 
 void ShardOwner::WakeDue(Context& context) {
   if (!*leads_) return;
-  if (table_.busy().size() >= kMaxBusyForWakes) return Later("due", kWakeRetryPause, &ShardOwner::WakeDue, context);
+  if (table_.busy().size() >= kMaxBusyForWakes * scale_.memory)
+    return Later("due", kWakeRetryPause, &ShardOwner::WakeDue, context);
   const int64_t now_ms = TimeOf(context).wall_ms;
-  while (const std::optional<DueWindow::Due> due = waking_ < kMaxConcurrentWakes ? due_.Pop(now_ms) : std::nullopt) {
+  const size_t max_wakes = kMaxConcurrentWakes * scale_.requests;
+  while (const std::optional<DueWindow::Due> due = waking_ < max_wakes ? due_.Pop(now_ms) : std::nullopt) {
     WakeActor wake{ActorOfKey(due->key).value_or(""), due->is_row ? TimeOfDueKey(due->key) : 0};
     if (wake.name.empty()) continue;
     ++waking_;
@@ -119,7 +121,7 @@ void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const 
 Backlog& ShardOwner::BacklogOf(std::string_view type) {
   if (const auto found = backlogs_.find(type); found != backlogs_.end()) return found->second;
   const size_t window = std::max(kBacklogWindow / env_.router.map().size(), kMinBacklogWindowOfShard);
-  return backlogs_.emplace(type, window).first->second;
+  return backlogs_.emplace(type, Backlog(window, scale_)).first->second;
 }
 
 void ShardOwner::SetStage(OwnedActor& actor, InboxStage stage) {
@@ -140,7 +142,7 @@ void ShardOwner::DrainBacklog(std::string_view type, Context& context) {
 }
 
 void ShardOwner::CheckInvariants(std::string_view type) {
-  CHECK_LE(waking_, kMaxConcurrentWakes);
+  CHECK_LE(waking_, kMaxConcurrentWakes * scale_.requests);
   if (table_.busy().size() > Invariants::kMaxRecounted) return;
   int awaiting = 0, running = 0;
   for (const auto& [name, actor] : table_.busy()) {

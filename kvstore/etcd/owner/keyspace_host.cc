@@ -193,7 +193,7 @@ absl::Status KeyspaceHost::Subscribe(ServePage& page, Instant deadline) {
                          : hosted->second.head == nullptr || poll.WaitsAt(*hosted->second.head);
   if (!waits) return absl::OkStatus();
   std::erase_if(led.polls, [](const LongPoll& each) { return !each.wake.awaited(); });
-  if (led.polls.size() >= kMaxPollsPerShard) return kTooManyRequests();
+  if (led.polls.size() >= kMaxPollsPerShard * router_.ScaleOf(page.shard).requests) return kTooManyRequests();
   const Instant now = router_.executor().Now();
   // The router may have given this attempt less time than the caller has.
   const Duration wait = std::min(absl::Milliseconds(page.read.wait_ms()), (deadline - now) * 3 / 4);

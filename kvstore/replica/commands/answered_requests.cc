@@ -142,10 +142,10 @@ bool AnsweredRequests::Remember(const RequestId& id, Entry entry, std::vector<Wr
   return is_new;
 }
 
-void AnsweredRequests::Forget(uint64_t clock) {
+void AnsweredRequests::Forget(uint64_t clock, LimitScale scale) {
   while (!clients_.empty()) {
     const Entry last = clients_.front().last;
-    const uint64_t kept = clients_.size() > kMaxClients ? kKeptWhenFull : kKept;
+    const uint64_t kept = clients_.size() > kMaxClients * scale.requests ? kKeptWhenFull : kKept;
     if (last.clock + kept >= clock) return;
     Drop(last.index);
     forgotten_ = last.index;

@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/keyspace/request_id.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/storage/state_store.h"
@@ -68,7 +69,7 @@ class AnsweredRequests {
   Known Find(const RequestId& id, uint64_t clock, std::vector<WriteOutcome>& outcomes) const;
   void Add(const RequestId& id, Entry entry, const std::vector<WriteOutcome>& outcomes);
   // Called after each entry.
-  void Forget(uint64_t clock);
+  void Forget(uint64_t clock, LimitScale scale = {});
 
   // Clients whose last write is at or before this entry are forgotten.
   raft::LogIndex forgotten() const { return forgotten_; }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/checksum_command.h"
 #include "kvstore/replica/commands/expire_command.h"
 #include "kvstore/replica/commands/renew_history_command.h"
@@ -174,7 +175,7 @@ bool IsValidTxnPart(const internal::v1::ShardTxnPart& part) {
          part.phase() <= static_cast<uint32_t>(TxnPart::Phase::kRelease) &&
          TxnAttempt::Parse(part.attempt()).has_value() &&
          part.refusal() <= static_cast<uint32_t>(TxnRefusal::kCannotAdd) && part.other_shards_size() < kBuckets &&
-         std::ranges::all_of(part.other_shards(), [](uint32_t shard) { return shard < kBuckets; });
+         std::ranges::all_of(part.other_shards(), [](uint32_t shard) { return shard < kShardIdLimit; });
 }
 
 TxnPart DecodeTxnPart(const internal::v1::ShardTxnPart& part) {
@@ -240,9 +241,9 @@ KeyChange DecodeChange(internal::v1::ShardChange& from) {
           .txn_continues = from.txn_continues()};
 }
 
-std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests) {
+std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, bool scales_limits) {
   internal::v1::ShardCommand command;
-  char format = replica::kBaseFormat;
+  char format = scales_limits ? replica::kSplitFormat : replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
     if (request->part != nullptr)
@@ -304,7 +305,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   }
   // Fields that are newer than the entry's format are ignored, as they are by the release that introduced that format.
   const char format = bytes.front();
-  LogCommand command{.clock = StampOf(bytes)};
+  LogCommand command{.clock = StampOf(bytes), .scales_limits = format >= replica::kSplitFormat};
   for (const CommandType& type : kCommandTypes) {
     if (type.format > format) continue;
     if (auto operation = type.decode(from)) command.operations.push_back(std::move(operation));

@@ -26,10 +26,11 @@ struct LogCommand {
   uint64_t clock = 0;  // the shard's, when the entry was made (shard_clock.h)
   std::vector<WriteKeys> requests;
   std::vector<std::unique_ptr<replica::LogOperation>> operations;  // applied before the requests
+  bool scales_limits = false;                                      // sets AppliedPoint::scaled_limits
 };
 
 // The first byte is the format (operation.h). A format that this program does not know is kDataLoss.
-std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests);
+std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests, bool scales_limits = false);
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
 std::string EncodeContentMark(uint64_t clock);
 std::string EncodeTarget(uint64_t clock, const ShardTarget& target);

@@ -74,7 +74,7 @@ void ShardHistory::DropThrough(uint64_t position, StateChange& change) const {
 }
 
 // Whole generations are dropped, because each deleted range slows reads a little, and because that needs no read.
-void ShardHistory::Trim(StateChange& change) const {
+void ShardHistory::Trim(StateChange& change, LimitScale scale) const {
   HistoryExtent& extent = change.applied->history;
   const uint64_t clock = change.applied->clock;
   if (!extent.enabled) return;
@@ -82,7 +82,8 @@ void ShardHistory::Trim(StateChange& change) const {
     extent.enabled = false;
     return DropThrough(extent.last, change);
   }
-  if (clock < extent.marked_at + kHistoryRetentionMs && extent.bytes_since_mark < kHistoryRetentionBytes) return;
+  if (clock < extent.marked_at + kHistoryRetentionMs && extent.bytes_since_mark < kHistoryRetentionBytes * scale.memory)
+    return;
   DropThrough(extent.mark, change);
   extent.mark = extent.last;
   extent.marked_at = clock;
@@ -117,7 +118,10 @@ absl::StatusOr<ChangePage> ShardHistory::Read(StateView& view, const ReadChanges
       change.position = page.position;
       const bool may_end = !change.txn_continues;
       scanned_bytes += BytesOf(change);
-      if (IsWanted(change, read)) page_bytes += BytesOf(page.changes.emplace_back(std::move(change)));
+      // A child of a split also has the changes of its sibling's keys from before it.
+      if (IsWanted(change, read) && slots_.Contains(SlotOf(change.key))) {
+        page_bytes += BytesOf(page.changes.emplace_back(std::move(change)));
+      }
       if (may_end && (page_bytes >= kChangePageBytes || scanned_bytes >= kScannedBytesPerPage)) {
         page.more = page.position < extent.last;
         return page;

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/replica/commands/changes.h"
 #include "kvstore/storage/state_store.h"
@@ -23,7 +24,7 @@ namespace troupe::replica {
 // The outcome of applying an entry depends on these three, so changing one needs a new command format.
 // A change is retained until it is this old or this many bytes follow it. A busy shard keeps up to twice as much.
 inline constexpr uint64_t kHistoryRetentionMs = 5 * 60'000;
-inline constexpr uint64_t kHistoryRetentionBytes = 8 << 20;
+inline constexpr uint64_t kHistoryRetentionBytes = 8 << 20;  // times the LimitScale
 // Without a renewal for so long, recording stops and the history is dropped.
 inline constexpr uint64_t kHistoryLapseMs = 60 * 60'000;
 
@@ -36,7 +37,7 @@ class ShardHistory {
   // If recording is enabled, adds history rows for `change.writes` from `first` on, and appends them to `recorded`.
   void Record(size_t first, bool atomic, StateChange& change, std::vector<KeyChange>& recorded) const;
   // Drops what need not be retained. Called after each entry.
-  void Trim(StateChange& change) const;
+  void Trim(StateChange& change, LimitScale scale = {}) const;
 
   // kOutOfRange unless all changes after this position are retained.
   static absl::Status CheckPosition(const HistoryExtent& extent, uint64_t position);

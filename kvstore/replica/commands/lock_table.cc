@@ -60,8 +60,8 @@ bool LockTable::DefersExpiry(const std::string& key) const {
   return NamesAny({.key = key}, rows_, [](const RowLock& lock) { return !lock.holder->released; });
 }
 
-bool LockTable::HasSpaceFor(size_t intents, size_t bytes) const {
-  return holders_.size() + intents <= kMaxIntents && bytes_ + bytes <= kMaxIntentBytes;
+bool LockTable::HasSpaceFor(size_t intents, size_t bytes, LimitScale scale) const {
+  return holders_.size() + intents <= kMaxIntents * scale.requests && bytes_ + bytes <= kMaxIntentBytes * scale.memory;
 }
 
 void LockTable::Add(Intent intent, uint64_t revision) {

@@ -17,6 +17,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/key_bounds.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/replica/commands/txn_rows.h"
 
@@ -61,7 +62,7 @@ class LockTable {
   // Whether `matches` is true of any holder that blocks the request.
   bool AnyBlocker(const WriteKeys& request, absl::FunctionRef<bool(const Intent&)> matches) const;
   bool DefersExpiry(const std::string& key) const;
-  bool HasSpaceFor(size_t intents, size_t bytes) const;
+  bool HasSpaceFor(size_t intents, size_t bytes, LimitScale scale) const;
   void Add(Intent intent, uint64_t revision);
   void Release(const std::string& attempt);
   // Must be called after each change that the store has taken.

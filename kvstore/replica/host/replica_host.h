@@ -12,6 +12,7 @@
 
 #include "actor/actor.h"
 #include "kvstore/keyspace/key_bounds.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/replica/host/beats.h"
@@ -143,6 +144,9 @@ struct ReplicaHost {
   size_t max_log_bytes = 64 << 20;
   // The bytes of all logs of the node that are applied and not cut yet.
   std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
+  LimitScale scale = {};
+  // Whether the cluster version lets a leader set AppliedPoint::scaled_limits. Null: never.
+  std::shared_ptr<const std::atomic<bool>> scales_replicated_limits = nullptr;
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;
   Tracer* tracer = nullptr;  // null: nothing is traced

@@ -20,7 +20,7 @@ size_t MemoryOf(const KeyChange& change) { return sizeof(change) + change.key.si
 }  // namespace
 
 bool ChangeReader::IsFull() const {
-  return parked_.size() + awaiting_history_.size() + for_disk_.size() >= kMaxWaitingReads;
+  return parked_.size() + awaiting_history_.size() + for_disk_.size() >= kMaxWaitingReads * host_.scale.requests;
 }
 
 void ChangeReader::Add(ReadChanges read, Reply<ChangePage> reply, bool leads, Instant now) {
@@ -98,7 +98,8 @@ void ChangeReader::OnApplied(std::vector<KeyChange> changes, bool leads) {
     }
   }
   // Only now, so that a large batch does not send every parked read to the disk.
-  for (; recent_bytes_ > kMaxRecentBytes; recent_.pop_front()) recent_bytes_ -= MemoryOf(recent_.front());
+  for (; recent_bytes_ > kMaxRecentBytes * host_.scale.memory; recent_.pop_front())
+    recent_bytes_ -= MemoryOf(recent_.front());
   if (extent().enabled && !awaiting_history_.empty()) AddConfirmed(std::exchange(awaiting_history_, {}), leads);
 }
 

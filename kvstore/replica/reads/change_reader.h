@@ -42,7 +42,7 @@ class ChangeReader {
   // Starts the reads that need the disk. `on_error` is as for StateReader.
   template <typename Context, typename OnError>
   void ReadFromDisk(Context& context, OnError on_error) {
-    for (; !for_disk_.empty() && disk_reads_ < kMaxDiskReads; for_disk_.pop_front()) {
+    for (; !for_disk_.empty() && disk_reads_ < kMaxDiskReads * host_.scale.memory; for_disk_.pop_front()) {
       auto& [read, reply] = for_disk_.front();
       if (!reply.awaited()) continue;
       ++disk_reads_;

@@ -37,7 +37,7 @@ void LockedReads::TakeFrom(ReadBatch& batch) {
   const auto take = [&](auto list, size_t& count, size_t limit) {
     std::erase_if(batch.*list, [&](auto& read) {
       if (!MustWait(read.first, horizon)) return false;
-      if (count >= limit) {
+      if (count >= limit * scale_.requests) {
         read.second(BusyError(shard_));
       } else {
         ++count;

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/replica/commands/lock_table.h"
 #include "kvstore/replica/reads/read_queue.h"
 
@@ -21,7 +22,8 @@ inline KeyBounds OnlyKey(const std::string& key) { return {key, key + '\0'}; }
 
 class LockedReads {
  public:
-  LockedReads(ShardId shard, const LockTable& locks) : shard_(shard), locks_(locks) {}
+  LockedReads(ShardId shard, const LockTable& locks, LimitScale scale = {})
+      : shard_(shard), scale_(scale), locks_(locks) {}
 
   // Takes the reads that must wait out of the batch. Rejects them if too many wait.
   void TakeFrom(ReadBatch& batch);
@@ -54,6 +56,7 @@ class LockedReads {
   ReadBatch Sift(Predicate leaves);
 
   const ShardId shard_;
+  const LimitScale scale_;
   const LockTable& locks_;
   std::map<uint64_t, Waiting> waiting_;  // by horizon
   size_t keys_ = 0;

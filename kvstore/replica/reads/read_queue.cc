@@ -20,25 +20,25 @@ void ReadQueue::RemoveIf(ReadBatch& batch, Predicate remove) {
 }
 
 void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
-  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
   ++keys_;
   waiting_.keys.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ReadKeyBatch&& read, Reply<KeyReadings>&& reply) {
-  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
   ++keys_;
   waiting_.key_batches.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
-  if (changes_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  if (changes_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
   ++changes_;
   waiting_.changes.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ListenerCall&& call, Reply<ListenerAnswer>&& reply) {
-  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
   ++keys_;
   waiting_.calls.emplace_back(std::move(call), std::move(reply));
 }

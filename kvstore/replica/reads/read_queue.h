@@ -13,6 +13,7 @@
 
 #include "absl/status/status.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/changes.h"
 #include "kvstore/replica/commands/requests.h"
@@ -42,7 +43,7 @@ struct ReadBatch {
 
 class ReadQueue {
  public:
-  explicit ReadQueue(ShardId shard) : shard_(shard) {}
+  explicit ReadQueue(ShardId shard, LimitScale scale = {}) : shard_(shard), scale_(scale) {}
 
   // Rejects the read if the queue is full.
   void Add(ReadKey&& read, Reply<KeyReading>&& reply);
@@ -96,6 +97,7 @@ class ReadQueue {
   void RemoveIf(ReadBatch& batch, Predicate remove);
 
   const ShardId shard_;
+  const LimitScale scale_;
   ReadBatch waiting_;
   uint64_t last_round_ = 0;
   std::map<uint64_t, ReadBatch> rounds_;

@@ -231,9 +231,9 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
   ++reads_served_;
   page.result.view = scan.view;
   page.result.clock = ClockOfView(scan.view, now);
-  if (scan.hold_view && scan.view == 0 && NeedsView(page.result) && views_.size() < kMaxViews) {
+  if (scan.hold_view && scan.view == 0 && NeedsView(page.result) && views_.size() < kMaxViews * host_.scale.requests) {
     // A term has one leader, so no other replica assigns this ID.
-    page.result.view = term.value() << 32 | ++last_view_;
+    page.result.view = LeaderView(shard_, term.value(), ++last_view_);
     views_[page.result.view] = {std::move(page.view), now};
   }
   return std::move(page.result);
@@ -247,7 +247,7 @@ uint64_t StateReader::ClockOfView(uint64_t id, Instant now) const {
 
 absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instant now) {
   // Plain scans cannot use up the second half.
-  if (views_.size() >= 2 * kMaxViews) return BusyError(shard_);
+  if (views_.size() >= 2 * kMaxViews * host_.scale.requests) return BusyError(shard_);
   views_[id] = {std::move(page.view), now, host_.shard_clock->Now(now)};
   page.result.view = id;
   return std::move(page.result);

@@ -33,7 +33,7 @@ namespace troupe::replica {
 class StateReader {
  public:
   StateReader(ShardId shard, SlotRange slots, const ReplicaHost& host, const ShardStateMachine& state)
-      : shard_(shard), slots_(slots), host_(host), state_(state), locked_(shard, state.locks()) {}
+      : shard_(shard), slots_(slots), host_(host), state_(state), locked_(shard, state.locks(), host.scale) {}
 
   // Serves the reads that are ready. Returns false if some are left for a later turn, after ResetBudget.
   template <typename Context, typename OnError>
@@ -259,7 +259,7 @@ class StateReader {
 
   template <typename Context, typename OnError>
   void ReadMany(ReadKeyBatch read, Reply<KeyReadings> reply, Context& context, OnError on_error) {
-    if (batches_ >= kMaxRunningBatches) return reply(BusyError(shard_));
+    if (batches_ >= kMaxRunningBatches * host_.scale.requests) return reply(BusyError(shard_));
     ++batches_;
     const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
     LoadCallers callers{CallerOf(reply)};

@@ -64,7 +64,7 @@ void ParkedWrites::Park(const Entry& waiter, Instant now) {
   if (CannotExpectTurn(*waiter, now)) return Dismiss(waiter, ContendedError(shard_));
   if (host_.tracer != nullptr) waiter->span = host_.tracer->Start(waiter->request.traceparent, "txn.wait");
   queue_.Insert(waiter);
-  while (queue_.overflows()) Dismiss(Entry(*queue_.entries().rbegin()), BusyError(shard_));
+  while (queue_.Overflows(host_.scale)) Dismiss(Entry(*queue_.entries().rbegin()), BusyError(shard_));
 }
 
 void ParkedWrites::Pass(const Entry& waiter) {
@@ -127,7 +127,9 @@ bool ParkedWrites::WaitsForHolders(const Entry& waiter, Instant now) {
 }
 
 bool ParkedWrites::WaitsForSpace(const Entry& lock) {
-  if (locks_.HasSpaceFor(claims_->locking.size() + 1, claims_->bytes + IntentBytes(lock->request))) return false;
+  // A leader with little memory admits less than the state machine would.
+  const LimitScale scale = state_.applied().scaled_limits ? host_.scale : LimitScale();
+  if (locks_.HasSpaceFor(claims_->locking.size() + 1, claims_->bytes + IntentBytes(lock->request), scale)) return false;
   lacks_space_ = lock;
   size_t freed = 0;
   for (const Intent* holder : locks_.YoungerThan(lock->age)) {

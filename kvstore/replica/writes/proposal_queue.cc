@@ -35,8 +35,9 @@ ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
           .alone = HasAction(steps, TxnStep::Action::kDeletePrefix)};
 }
 
-bool ProposalQueue::Fits(size_t bytes, size_t scale) const {
-  return waiting_.size() < scale * kMaxWaitingWrites && waiting_bytes_ + bytes <= scale * kMaxWaitingWriteBytes;
+bool ProposalQueue::Fits(size_t bytes, size_t factor) const {
+  return waiting_.size() < factor * kMaxWaitingWrites * scale_.requests &&
+         waiting_bytes_ + bytes <= factor * kMaxWaitingWriteBytes * scale_.memory;
 }
 
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
@@ -76,7 +77,8 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
       command.push_back(&waiting.write);
       if (cost.alone) break;
     }
-    const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command));
+    const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
+    const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
     if (proposed.refusal != raft::Refusal::kNone) return;
     std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];

@@ -5,6 +5,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 
+#include <atomic>
 #include <cstddef>
 #include <map>
 #include <memory>
@@ -13,6 +14,7 @@
 
 #include "absl/status/status.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/replica/host/shard_clock.h"
@@ -30,13 +32,16 @@ class ProposalQueue {
  public:
   using Outcomes = std::vector<WriteOutcome>;
 
-  explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr) : shard_(shard), tracer_(tracer) {}
+  // ReplicaHost explains the arguments.
+  explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr, LimitScale scale = {},
+                         const std::atomic<bool>* scales_replicated_limits = nullptr)
+      : shard_(shard), tracer_(tracer), scale_(scale), scales_replicated_limits_(scales_replicated_limits) {}
 
   // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
   // Commit or Finish will run, if they are known.
   void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
            const WriteKeys* intent = nullptr);
-  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*scale=*/1); }
+  bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*factor=*/1); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
   // leader is known, they keep waiting.
   void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
@@ -71,10 +76,12 @@ class ProposalQueue {
   };
 
   static Cost CostOf(const WriteKeys& steps);
-  bool Fits(size_t bytes, size_t scale) const;
+  bool Fits(size_t bytes, size_t factor) const;
 
   const ShardId shard_;
   Tracer* const tracer_;
+  const LimitScale scale_;
+  const std::atomic<bool>* const scales_replicated_limits_;
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
   // Keyed by index and term, because a later leader's entry may take the same index.

@@ -78,7 +78,9 @@ void WaitQueue::RecordTurn(Duration duration) {
 // where other shards may have given it its turn already.
 Duration WaitQueue::ExpectedWait(size_t position) const { return pace_ * (position + 1) * 9 / 8; }
 
-bool WaitQueue::overflows() const { return entries_.size() > kMaxWaitingWrites || bytes_ > kMaxWaitingWriteBytes; }
+bool WaitQueue::Overflows(LimitScale scale) const {
+  return entries_.size() > kMaxWaitingWrites * scale.requests || bytes_ > kMaxWaitingWriteBytes * scale.memory;
+}
 
 void WaitQueue::CheckInvariants() const {
   if (std::max(entries_.size(), rows_.size()) > Invariants::kMaxRecounted) return;

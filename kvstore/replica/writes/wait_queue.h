@@ -16,6 +16,7 @@
 #include "actor/base/time.h"
 #include "actor/message/future.h"
 #include "cluster/tracing/tracer.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/replica/commands/requests.h"
 
 namespace troupe::replica {
@@ -57,7 +58,7 @@ class WaitQueue {
   Duration ExpectedWait(size_t position) const;
 
   const Entries& entries() const { return entries_; }
-  bool overflows() const;
+  bool Overflows(LimitScale scale) const;
   void CheckInvariants() const;
 
  private:

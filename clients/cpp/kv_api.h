@@ -195,6 +195,9 @@ class KvApi {
     uint64_t transaction_locks = 0;
     uint64_t requests_waiting_for_locks = 0;
     absl::Duration oldest_transaction_lock = {};
+    // The number of shards when all splits are done, and until then the state of the current split. Since release 0.6.
+    uint32_t wanted_shards = 0;
+    std::string split = {};
   };
 
   struct MemberView {

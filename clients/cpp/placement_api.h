@@ -24,7 +24,7 @@ class PlacementApi {
   // Starts or cancels moving all replicas off a node, which then leaves the cluster.
   virtual absl::StatusOr<cluster::v1::DecommissionNodeResponse> DecommissionNode(
       const cluster::v1::DecommissionNodeRequest& request, absl::Duration timeout) = 0;
-  // Pauses or resumes rebalancing, or changes the replication factor.
+  // Pauses or resumes rebalancing, changes the replication factor, or splits shards.
   virtual absl::Status ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                           absl::Duration timeout) = 0;
   // The cluster version, and what each node supports.

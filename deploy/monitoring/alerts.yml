@@ -153,6 +153,14 @@ groups:
         annotations:
           summary: "Rebalancing has been paused for a day."
           description: "Run troupe rebalance resume, unless the pause is still needed."
+      - alert: TroupeSplitWaiting
+        expr: max by (job, reason) (troupe_split_waiting) > 0
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "A split of shards has been waiting for an hour ({{ $labels.reason }})."
+          description: "Run troupe rebalance, which names the cause."
       - alert: TroupeDiskLow
         expr: troupe_disk_free_bytes / troupe_disk_size_bytes < 0.15
         for: 5m

@@ -68,23 +68,23 @@ std::string NodesText(const std::set<std::string>& names) {
 
 // Assigns each shard to one node, by name, so that a change of leader neither doubles nor omits its keys.
 std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const Routes& routes,
-                                                       const std::vector<std::optional<ShardState>>& shards) {
+                                                       const StatesByShard& shards) {
   const std::shared_ptr<const ClusterMap> map = routes.shared_map();
   const std::string self = cluster.self().name;
   const auto leader_of = [&](const ShardState& state) { return routes.NodeNameOf(MakeReplicaId(state.leader, 0)); };
   if (map->version < kScaleOutVersion) {
     // A node of release 0.2 always counts all shards, and one that leads a shard holds them all.
-    const auto led = std::ranges::find_if(shards, [](const auto& shard) { return shard.has_value(); });
-    return {{led == shards.end() ? self : leader_of(**led), {}}};
+    const auto led = std::ranges::find_if(shards, [](const auto& shard) { return shard.second.has_value(); });
+    return {{led == shards.end() ? self : leader_of(*led->second), {}}};
   }
   std::map<std::string, GetStorageStats> requests;
-  for (ShardId shard = 0; shard < shards.size(); ++shard) {
+  for (const auto& [shard, state] : shards) {
     std::string node;
-    if (shards[shard].has_value()) {
-      node = leader_of(*shards[shard]);
-    } else if (const auto group = map->groups.find(shard); group != map->groups.end()) {
+    if (state.has_value()) {
+      node = leader_of(*state);
+    } else if (const ClusterMap::Group* group = map->GroupFor(shard)) {
       // Without a leader any member will do, and this node answers for certain.
-      for (const raft::ReplicaId member : group->second.members) {
+      for (const raft::ReplicaId member : group->members) {
         const std::string name = routes.NodeNameOf(member);
         if (name == self || (node.empty() && cluster.Lookup<Store>(StoreName(name)).ok())) node = name;
       }
@@ -109,10 +109,10 @@ std::vector<swim::Member> MembersWithMissingNodes(Cluster& cluster, const Routes
   return members;
 }
 
-void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) {
+void AddTransactionLocks(const ShardMap& map, const StatesByShard& shards, cluster::v1::GetStatusResponse& status) {
   constexpr uint64_t kStuckAfterMs = 10'000;
   const ShardState* oldest = nullptr;
-  for (const std::optional<ShardState>& shard : shards) {
+  for (const auto& [id, shard] : shards) {
     if (!shard.has_value()) continue;
     status.set_transaction_locks(status.transaction_locks() + shard->intents);
     status.set_requests_waiting_for_locks(status.requests_waiting_for_locks() + shard->lock_waiters);
@@ -127,10 +127,12 @@ void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, c
                                    oldest->oldest_intent_ms / 1000, " s; its outcome is decided in ",
                                    ShardName(oldest->oldest_intent_home)));
   const ShardId home = oldest->oldest_intent_home;
-  warning.set_remedy(
-      home < shards.size() && shards[home].has_value()
-          ? "send fewer transactions for the same key, or give their keys one {tag}"
-          : absl::StrCat("restore the quorum of ", ShardName(home), "; the locks then end by themselves"));
+  const std::vector<ShardId> deciders = map.IsValid(home) ? map.LiveShardsOf(home) : std::vector<ShardId>();
+  const auto silent = std::ranges::find_if(
+      deciders, [&](ShardId shard) { return shards.contains(shard) && !shards.at(shard).has_value(); });
+  warning.set_remedy(silent == deciders.end() ? "send fewer transactions for the same key, or give their keys one {tag}"
+                                              : absl::StrCat("restore the quorum of ", ShardName(*silent),
+                                                             "; the locks then end by themselves"));
 }
 
 void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::GetStatusResponse& status) {
@@ -144,6 +146,12 @@ void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::Ge
   status.set_replication_factor(placement.replication_factor());
   status.set_cluster_version(placement.cluster_version());
   status.set_supported_cluster_version(kNewestClusterVersion);
+  status.set_wanted_shards(std::max(placement.wanted_shards(), status.shards()));
+  status.set_split(placement.split().description());
+  if (placement.split().remedy().empty()) return;
+  cluster::v1::Problem& warning = *status.add_warnings();
+  warning.set_summary(placement.split().description());
+  warning.set_remedy(placement.split().remedy());
 }
 
 }  // namespace
@@ -201,7 +209,7 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
     const auto gathering = std::make_shared<Gathering>(StatusOf(snapshot), std::move(done));
     AskForProblems(gathering, patience);
     AskForWarnings(gathering, patience);
-    AskForStats(gathering, snapshot.shards, patience);
+    AskForStats(gathering, snapshot, patience);
     FindUnfinishedRestore(router_, snapshot.shards, patience,
                           [gathering](const Problem& warning) { gathering->AddWarning(warning); });
   });
@@ -240,9 +248,9 @@ void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering,
   }
 }
 
-void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering,
-                                 const std::vector<std::optional<ShardState>>& shards, Duration timeout) {
-  for (const auto& [node, request] : AssignKeyCounts(cluster_, router_.routes(), shards)) {
+void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot,
+                                 Duration timeout) {
+  for (const auto& [node, request] : AssignKeyCounts(cluster_, router_.routes(), snapshot.shards)) {
     absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(node));
     if (!store.ok()) continue;
     store->Ask(request, timeout).Then([gathering, name = node](const absl::StatusOr<StateStats>& stats) {
@@ -270,7 +278,8 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   if (under_replication.has_value() && replication.serving_shards == snapshot.shards.size()) {
     AddProblem(*under_replication, status);
   }
-  AddTransactionLocks(snapshot.shards, status);
+  AddTransactionLocks(router_.map(), snapshot.shards, status);
+  status.set_shards(static_cast<uint32_t>(snapshot.shards.size()));
   SetPlacementFields(ReportPlacement(snapshot, replication), status);
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {
@@ -280,7 +289,6 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   }
   status.set_nodes_may_fail(static_cast<uint32_t>(replication.nodes_may_fail));
   status.set_copies_per_shard(static_cast<uint32_t>(replication.fewest_voters));
-  status.set_shards(static_cast<uint32_t>(router_.map().size()));
   status.set_shards_serving(static_cast<uint32_t>(replication.serving_shards));
   const ActorSystemStats actors = cluster_.system().stats();
   status.set_actors(actors.alive);
@@ -303,11 +311,12 @@ void ClusterService::AddProblems(const PlacementSnapshot& snapshot, cluster::v1:
   if (const auto stalled = StalledShardsProblem(observer_.Stalled(), router_.routes(), cluster_.self().name)) {
     AddProblem(*stalled, status);
   }
-  const std::vector<std::optional<ShardState>>& shards = snapshot.shards;
-  const auto out = std::find_if(shards.begin(), shards.end(), [](const auto& shard) { return !shard.has_value(); });
+  const StatesByShard& shards = snapshot.shards;
+  const auto is_silent = [](const auto& shard) { return !shard.second.has_value(); };
+  const auto out = std::ranges::find_if(shards, is_silent);
   if (out == shards.end()) return;
-  const auto count = std::count_if(out, shards.end(), [](const auto& shard) { return !shard.has_value(); });
-  const auto first = static_cast<ShardId>(out - shards.begin());
+  const auto count = std::count_if(out, shards.end(), is_silent);
+  const ShardId first = out->first;
   AddProblem({.summary = absl::StrCat(count, " of ", shards.size(), " shards do not serve; ",
                                       router_.routes().Describe(first)),
               .remedy = NoLeaderRemedy(snapshot, first)},
@@ -353,13 +362,15 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
         const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
         response.set_epoch(map->epoch);
         const StalledShards stalled = observer_.Stalled();
-        for (ShardId shard = 0; shard < router_.map().size(); ++shard) {
-          const SlotRange range = router_.map().RangeOf(shard);
+        const ShardMap known = router_.map();
+        const StatesByShard shards = IndexByShard(known, *states);
+        for (const ShardId shard : known.WithSize(static_cast<int>(shards.size())).shards()) {
+          const SlotRange range = known.RangeOf(shard);
           cluster::v1::Shard& out = *response.add_shards();
           out.set_id(shard);
           out.set_first_slot(range.first);
           out.set_last_slot(range.last);
-          const std::optional<ShardState>& state = (*states)[shard];
+          const std::optional<ShardState>& state = shards.at(shard);
           out.set_serving(state.has_value() && !stalled.contains(shard));
           if (state.has_value()) {
             out.set_leader(NameOf(state->leader));
@@ -374,8 +385,8 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
               of_copy.set_entries_behind(copy.entries_behind);
               out.set_entries_behind(std::max(out.entries_behind(), copy.entries_behind));
             }
-          } else if (auto group = map->groups.find(shard); group != map->groups.end()) {
-            for (raft::ReplicaId copy : KnownMembers(group->second)) out.add_copies(router_.routes().NodeNameOf(copy));
+          } else if (const ClusterMap::Group* group = map->GroupFor(shard)) {
+            for (raft::ReplicaId copy : KnownMembers(*group)) out.add_copies(router_.routes().NodeNameOf(copy));
           }
         }
         done(std::move(response));

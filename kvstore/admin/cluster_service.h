@@ -48,8 +48,7 @@ class ClusterService {
   // These ask other nodes, and add what they answer.
   void AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout);
   void AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout);
-  void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::vector<std::optional<ShardState>>& shards,
-                   Duration timeout);
+  void AskForStats(const std::shared_ptr<Gathering>& gathering, const PlacementSnapshot& snapshot, Duration timeout);
   cluster::v1::GetStatusResponse StatusOf(const PlacementSnapshot& snapshot) const;
   void AddProblems(const PlacementSnapshot& snapshot, cluster::v1::GetStatusResponse& status) const;
   std::string NameOf(uint32_t node) const;

@@ -39,15 +39,10 @@ size_t ReachableReplicas(size_t factor, size_t nodes) {
   return nodes == 0 ? 1 : std::min(factor, nodes % 2 == 1 ? nodes : nodes - 1);
 }
 
-const ClusterMap::Group* GroupOrNull(const ClusterMap& map, ShardId shard) {
-  const auto found = map.groups.find(shard);
-  return found == map.groups.end() ? nullptr : &found->second;
-}
-
 VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const std::optional<ShardState>& state,
                         size_t wanted) {
   const NodeConditions& conditions = snapshot.conditions;
-  const ClusterMap::Group* group = GroupOrNull(snapshot.map, shard);
+  const ClusterMap::Group* group = snapshot.map.GroupFor(shard);
   VoterCounts counts;
   if (!state.has_value()) {
     if (group == nullptr) return counts;
@@ -60,9 +55,11 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
   // A step of a move keeps the quorum that the group had. A group that is still growing has not had one yet.
   const bool mid_move = std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr &&
                         snapshot.map.version >= kScaleOutVersion && group->members.size() >= wanted;
+  const bool dividing = snapshot.dividing.contains(shard);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
-    const bool keeps_up = mid_move && conditions.IsUp(replica.node) && replica.entries_behind <= kLagDuringChange;
+    const bool keeps_up =
+        conditions.IsUp(replica.node) && (dividing || (mid_move && replica.entries_behind <= kLagDuringChange));
     ++counts.voters;
     const bool in_sync = (replica.ready || keeps_up) && conditions.Of(replica.node) != Liveness::kFailed;
     counts.in_sync += in_sync;
@@ -72,7 +69,7 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
 }
 
 void AssessMapGroup(const PlacementSnapshot& snapshot, ReplicationHealth& health) {
-  const ClusterMap::Group* group = GroupOrNull(snapshot.map, kMapShard);
+  const ClusterMap::Group* group = snapshot.map.GroupFor(kMapShard);
   if (group == nullptr) return;
   // Its growth from three replicas to five is routine, unless the shards have five as well.
   const size_t wanted =
@@ -90,9 +87,9 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
   ReplicationHealth health{.storage_nodes = CountStorageNodes(snapshot)};
   health.wanted_replicas = ReachableReplicas(factor, health.storage_nodes);
   const size_t reachable = health.wanted_replicas;
-  for (size_t shard = 0; shard < snapshot.shards.size(); ++shard) {
-    const std::optional<ShardState>& state = snapshot.shards[shard];
-    const ClusterMap::Group* group = GroupOrNull(snapshot.map, shard);
+  for (const auto& [shard, state] : snapshot.shards) {
+    const bool first = shard == snapshot.shards.begin()->first;
+    const ClusterMap::Group* group = snapshot.map.GroupFor(shard);
     // A shard does not shrink because nodes are leaving.
     const size_t wanted = std::max(reachable, group == nullptr ? 0 : std::min(factor, group->target.size()));
     const VoterCounts counts = CountVoters(snapshot, shard, state, wanted);
@@ -100,8 +97,8 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
     const size_t may_fail = serves ? counts.MayFail() : 0;
     health.wanted_replicas = std::max(health.wanted_replicas, wanted);
     health.serving_shards += serves;
-    health.fewest_voters = shard == 0 ? counts.voters : std::min(health.fewest_voters, counts.voters);
-    health.nodes_may_fail = shard == 0 ? may_fail : std::min(health.nodes_may_fail, may_fail);
+    health.fewest_voters = first ? counts.voters : std::min(health.fewest_voters, counts.voters);
+    health.nodes_may_fail = first ? may_fail : std::min(health.nodes_may_fail, may_fail);
     if (counts.in_sync < wanted) health.under_replicated.push_back(shard);
   }
   AssessMapGroup(snapshot, health);

@@ -25,19 +25,26 @@ struct RemoteObservations {
 // sync only if a second answer says so too.
 void RecheckIfOutOfSync(Router& router, const ShardState& state, const NodeConditions& conditions, Instant deadline,
                         const std::shared_ptr<FanIn<RemoteObservations>>& answers) {
-  const auto is_doubtful = [&](const CopyState& each) {
-    return each.voter && !each.ready && conditions.IsUp(each.node);
-  };
   const Instant when = router.executor().Now() + kRecheckPause;
-  if (when + kRecheckPause > deadline || std::ranges::none_of(state.copies, is_doubtful)) return;
+  if (when + kRecheckPause > deadline || LiveVotersAreInSync(state, conditions)) return;
   (void)router.executor().RunAt(when, [&router, shard = state.shard, timeout = deadline - when, answers] {
-    router.State(shard, timeout).Then([shard, answers](absl::StatusOr<ShardState> again) {
+    router.State(shard, timeout).Then([shard, answers](const absl::StatusOr<ShardState>& again) {
       if (!again.ok()) return;
       answers->Update([&](RemoteObservations& remote) {
-        (shard == kMapShard ? remote.map_group : remote.shards.at(shard)) = *std::move(again);
+        if (shard == kMapShard) remote.map_group = *again;
+        for (std::optional<ShardState>& first : remote.shards) {
+          if (first.has_value() && first->shard == shard) first = *again;
+        }
       });
     });
   });
+}
+
+void MarkDividing(const ClusterMap& published, const ShardMap& known, PlacementSnapshot& snapshot) {
+  for (const auto& [shard, state] : snapshot.shards) {
+    const bool is_new = known.ParentOf(shard).has_value() && !published.groups.contains(shard);
+    if (is_new || known.IsRetired(shard)) snapshot.dividing.insert(shard);
+  }
 }
 
 }  // namespace
@@ -51,17 +58,16 @@ PlacementObserver::PlacementObserver(Cluster& cluster, Router& router, std::shar
       started_(router.executor().Now()) {}
 
 void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(PlacementSnapshot)> done) const {
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
   // The local part comes last, so that a change during the wait cannot pass for balance.
   const auto answers = std::make_shared<FanIn<RemoteObservations>>(
-      RemoteObservations(), [this, done = std::move(done)](RemoteObservations remote) mutable {
-        PlacementSnapshot snapshot = ObserveLocally();
-        snapshot.shards = std::move(remote.shards);
-        snapshot.shards.resize(static_cast<size_t>(router_.map().size()));
+      RemoteObservations(), [this, map, done = std::move(done)](RemoteObservations remote) mutable {
+        PlacementSnapshot snapshot = ObserveLocally(remote.shards);
+        MarkDividing(*map, router_.map(), snapshot);
         snapshot.map_group = std::move(remote.map_group);
         for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
         done(std::move(snapshot));
       });
-  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
   const auto recheck = [&router = router_, conditions = Conditions(*map), deadline = router_.executor().Now() + timeout,
                         answers](const ShardState& state) {
     RecheckIfOutOfSync(router, state, conditions, deadline, answers);
@@ -87,12 +93,14 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
   });
 }
 
-PlacementSnapshot PlacementObserver::ObserveLocally() const {
+PlacementSnapshot PlacementObserver::ObserveLocally(const std::vector<std::optional<ShardState>>& states) const {
   // The epoch that heartbeats are compared with rises just before the routes get the map.
   const bool peer_is_ahead = beats_->NodeWithNewerMap(router_.executor().Now()).has_value();
   const uint64_t announced = beats_->map_epoch();
   PlacementSnapshot snapshot{.map = router_.routes().map()};
   snapshot.newer_map_exists = peer_is_ahead || announced > snapshot.map.epoch;
+  snapshot.shards = IndexByShard(router_.map(), states);
+  MarkDividing(snapshot.map, router_.map(), snapshot);
   snapshot.conditions = Conditions(snapshot.map);
   const std::string self = cluster_.self().id;
   for (const ClusterMap::Node& node : snapshot.map.nodes) {
@@ -105,7 +113,11 @@ PlacementSnapshot PlacementObserver::ObserveLocally() const {
   return snapshot;
 }
 
-StalledShards PlacementObserver::Stalled() const { return StalledAmong(beats_->Leaderships(router_.executor().Now())); }
+StalledShards PlacementObserver::Stalled() const {
+  StalledShards stalled = StalledAmong(beats_->Leaderships(router_.executor().Now()));
+  std::erase_if(stalled, [shards = router_.map()](const auto& each) { return shards.IsRetired(each.first); });
+  return stalled;
+}
 
 NodeConditions PlacementObserver::Conditions(const ClusterMap& map) const {
   return ConditionsOf(map, ObserveNodes(map, cluster_, *beats_, started_, replace_after_));

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_ADMIN_PLACEMENT_OBSERVER_H_
 
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "absl/functional/any_invocable.h"
@@ -22,8 +23,8 @@ class PlacementObserver {
 
   // Groups that do not answer within `timeout` have no state in the snapshot.
   void Observe(Duration timeout, absl::AnyInvocable<void(PlacementSnapshot)> done) const;
-  // Sends no request, so the snapshot has no states of groups.
-  PlacementSnapshot ObserveLocally() const;
+  // Sends no request. `states` are those that the caller has from the router.
+  PlacementSnapshot ObserveLocally(const std::vector<std::optional<ShardState>>& states) const;
   NodeConditions Conditions(const ClusterMap& map) const;
   StalledShards Stalled() const;
 

@@ -95,8 +95,8 @@ std::string MassFailureRemedy(const PlacementSnapshot& snapshot) {
 }
 
 std::string NoLeaderRemedy(const PlacementSnapshot& snapshot, ShardId shard) {
-  const auto group = snapshot.map.groups.find(shard);
-  if (group == snapshot.map.groups.end() || snapshot.conditions.HasQuorum(group->second)) {
+  const ClusterMap::Group* group = snapshot.map.GroupFor(shard);
+  if (group == nullptr || snapshot.conditions.HasQuorum(*group)) {
     return "wait for an election; if this lasts, check the nodes' logs and the network between them";
   }
   return StartAgain(DownHolders(snapshot)) +

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/admin/split_report.h"
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
 
@@ -79,7 +80,7 @@ void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, c
     for (const raft::ReplicaId member : KnownMembers(group)) ++replicas[NodeOf(member)];
     for (const uint32_t node : layout.at(shard)) ++planned[node];
   }
-  for (const std::optional<ShardState>& state : snapshot.shards) {
+  for (const auto& [shard, state] : snapshot.shards) {
     if (state.has_value()) ++leaders[state->leader];
   }
   std::multimap<std::string, const ClusterMap::Node*> by_name;
@@ -109,8 +110,8 @@ bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& re
     return state.has_value() && (state->leader == NodeOf(preferred) || declines) &&
            snapshot.map.groups.at(shard).leader == preferred;
   };
-  for (size_t shard = 0; shard < static_cast<size_t>(balanced.shards()); ++shard) {
-    const bool settled = shard < snapshot.shards.size() && is_settled(shard, snapshot.shards[shard]);
+  for (const ShardId shard : balanced.shard_map().shards()) {
+    const bool settled = snapshot.shards.contains(shard) && is_settled(shard, snapshot.shards.at(shard));
     if (!settled) report.set_leader_moves(report.leader_moves() + 1);
   }
   return report.leader_moves() == 0 && is_settled(kMapShard, snapshot.map_group);
@@ -185,6 +186,10 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   report.set_cluster_version(map.version);
   report.set_replication_factor(map.replication_factor);
   report.set_paused(map.paused);
+  report.set_shards(static_cast<uint32_t>(map.shards()));
+  report.set_wanted_shards(static_cast<uint32_t>(map.ShardsWanted()));
+  report.set_max_shards(static_cast<uint32_t>(map.shard_map().max_size()));
+  if (const auto split = ReportSplit(snapshot)) *report.mutable_split() = *split;
   report.set_mass_failure(snapshot.conditions.mass_failure);
   for (const ShardId shard : health.under_replicated) report.add_under_replicated_shards(shard);
   for (const raft::ReplicaId member : KnownMembers(map.groups.at(kMapShard))) {
@@ -216,7 +221,7 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   const bool moving = std::ranges::any_of(map.groups, [](const auto& entry) { return entry.second.Moving(); });
   const bool replicated = health.under_replicated.empty() && !health.map_group_under_replicated;
   report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && unused.empty() &&
-                      !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
+                      !report.has_split() && !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
   return report;
 }
 

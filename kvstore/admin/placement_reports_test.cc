@@ -7,6 +7,8 @@
 #include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_upgrade.h"
+#include "kvstore/placement/operator_changes.h"
+#include "kvstore/placement/reconcile.h"
 
 namespace troupe {
 namespace {
@@ -41,7 +43,7 @@ PlacementSnapshot Settled(uint32_t nodes) {
     state.leader = NodeOf(snapshot.map.groups[shard].leader);
     return state;
   };
-  for (ShardId shard = 0; shard < kShards; ++shard) snapshot.shards.emplace_back(add_group(shard));
+  for (ShardId shard = 0; shard < kShards; ++shard) snapshot.shards[shard] = add_group(shard);
   snapshot.map_group = add_group(kMapShard);
   return snapshot;
 }
@@ -182,6 +184,76 @@ TEST(ReplicationHealthTest, TheMapGroupLimitsToleranceOnlyWhileItGrows) {
   EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 1U);
   snapshot.map.groups[kMapShard].members.resize(1);
   EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U);
+}
+
+class SplitReportTest : public testing::Test {
+ protected:
+  using Split = cluster::v1::ShardSplit;
+
+  SplitReportTest() {
+    snapshot_.map.version = kSplitVersion;
+    EXPECT_EQ(SetWantedShards(snapshot_.map, kShards + 1), absl::OkStatus());
+  }
+  void Divide() {
+    snapshot_.shards[6] = snapshot_.shards[7] = snapshot_.shards[0];
+    snapshot_.shards.erase(0);
+    snapshot_.dividing = {6, 7};
+  }
+  Split Current() const { return Report(snapshot_).split(); }
+
+  PlacementSnapshot snapshot_ = Settled(3);
+};
+
+TEST_F(SplitReportTest, IsBalancedOnlyOnceTheChildrenArePublished) {
+  snapshot_.shards[0]->copies[1].split = split::CopyStatus::kCopied;
+  EXPECT_THAT(Current().description(), HasSubstr("1 of 3 replicas done"));
+  EXPECT_FALSE(Report(snapshot_).balanced());
+  Divide();
+  EXPECT_EQ(Current().description(), "the split of shard 0 is handing over to shards 6 and 7");
+  EXPECT_FALSE(Report(snapshot_).balanced());
+  PublishSplit(snapshot_.map);
+  EXPECT_FALSE(Report(snapshot_).has_split());
+  EXPECT_TRUE(Report(snapshot_).balanced());
+  EXPECT_EQ(AssessReplication(snapshot_).nodes_may_fail, 1U);
+  EXPECT_EQ(AssessReplication(snapshot_).fewest_voters, 3U);
+}
+
+TEST_F(SplitReportTest, NamesWhatTheSplitWaitsFor) {
+  snapshot_.shards[0]->copies[2].split = split::CopyStatus::kNeedsSpace;
+  EXPECT_EQ(Current().description(), "the split of shard 0 waits for disk space on n3");
+  snapshot_.conditions.liveness[3] = Liveness::kDown;
+  EXPECT_EQ(Current().state(), Split::COPYING);
+  AddNode(snapshot_, "n4");
+  snapshot_.map.groups[0].target.back() = MakeReplicaId(4, 9);
+  EXPECT_EQ(Current().state(), Split::WAITING_FOR_MOVE);
+  EXPECT_EQ(Current().remedy(), "");
+  snapshot_.conditions.liveness[4] = Liveness::kDown;
+  EXPECT_THAT(Current().description(), HasSubstr("n4, which is down"));
+  snapshot_.map.paused = true;
+  EXPECT_EQ(Current().state(), Split::PAUSED);
+  Divide();
+  EXPECT_EQ(Current().state(), Split::DIVIDING);
+  snapshot_.conditions.liveness[2] = Liveness::kDown;
+  EXPECT_EQ(Current().state(), Split::WAITING_FOR_QUORUM);
+  EXPECT_THAT(Current().remedy(), HasSubstr("start n2, n3, n4 again"));
+}
+
+TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
+  Divide();
+  snapshot_.shards[7]->copies[2].ready = false;
+  EXPECT_THAT(AssessReplication(snapshot_).under_replicated, IsEmpty());
+  snapshot_.conditions.liveness[3] = Liveness::kDown;
+  EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
+  snapshot_.conditions.liveness[3] = Liveness::kUp;
+  snapshot_.dividing.clear();
+  EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
+}
+
+TEST_F(SplitReportTest, StatesKeepTheShardsOfTheirTime) {
+  using testing::Key;
+  const StatesByShard states = IndexByShard(ShardMap::Founding(2).WithSize(4), {ShardState{.shard = 2}, {}, {}});
+  ASSERT_THAT(states, ElementsAre(Key(1), Key(2), Key(3)));
+  EXPECT_TRUE(states.at(2).has_value());
 }
 
 TEST(UpgradeTest, InvolvesLiveNodesAndThoseThatMayHoldReplicas) {

@@ -104,8 +104,11 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     absl::Status status;
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
+    if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (!status.ok()) return status;
-    return Response();
+    Response response;
+    response.set_wanted_shards(static_cast<uint32_t>(map.ShardsWanted()));
+    return response;
   };
   Change<Response>(edit, router_.executor().Now() + timeout, std::move(done));
 }

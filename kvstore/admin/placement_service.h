@@ -1,7 +1,7 @@
 // The logic of troupe.cluster.v1.PlacementService, below gRPC. A change reads the cluster map from its leader, applies
 // a function of placement/operator_changes.h, and writes the result by compare-and-swap.
 //
-// Read next: placement_observer.h, placement_report.h, placement_health.h, placement_upgrade.h.
+// Read next: placement_observer.h, placement_report.h, placement_health.h, placement_upgrade.h, split_report.h.
 #ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_SERVICE_H_
 #define TROUPE_KVSTORE_ADMIN_PLACEMENT_SERVICE_H_
 

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_SNAPSHOT_H_
 #define TROUPE_KVSTORE_ADMIN_PLACEMENT_SNAPSHOT_H_
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -12,6 +13,20 @@
 #include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
+
+// Every live shard, with what its leader reports; nothing for one that did not answer.
+using StatesByShard = std::map<ShardId, std::optional<ShardState>>;
+
+// `states` has an element for each shard of `shards`, or of an earlier map if a shard has split since.
+inline StatesByShard IndexByShard(const ShardMap& shards, const std::vector<std::optional<ShardState>>& states) {
+  const ShardMap asked = ShardMap::FromCounts(shards.founding(), std::ssize(states)).value_or(shards);
+  StatesByShard indexed;
+  for (const ShardId shard : asked.shards()) indexed.try_emplace(shard);
+  for (const std::optional<ShardState>& state : states) {
+    if (state.has_value() && asked.IsLive(state->shard)) indexed[state->shard] = state;
+  }
+  return indexed;
+}
 
 struct PlacementSnapshot {
   // A live gossip member that is not in the map.
@@ -25,10 +40,11 @@ struct PlacementSnapshot {
   std::set<uint32_t> unwritable;  // the nodes that have lost files, or have no space at all
   std::vector<Joining> joining;
   bool newer_map_exists = false;
-  // What the leaders report; nothing for a group that did not answer.
-  std::vector<std::optional<ShardState>> shards;
+  StatesByShard shards;  // during a split, `map` may be ahead of these or behind them
   std::optional<ShardState> map_group;
   std::set<ShardId> stalled;  // the groups whose leaders cannot commit or apply
+  // The shards that a split was creating or retiring when they reported. Their replicas divide one by one.
+  std::set<ShardId> dividing;
 };
 
 // The confirmed members. Just after an upgrade is finalized there are none, and the target stands in for them.

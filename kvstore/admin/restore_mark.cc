@@ -70,12 +70,12 @@ void UpdateRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& r
       });
 }
 
-void FindUnfinishedRestore(Router& router, const std::vector<std::optional<ShardState>>& shards, Duration timeout,
+void FindUnfinishedRestore(Router& router, const StatesByShard& shards, Duration timeout,
                            std::function<void(const Problem&)> warn) {
   const ShardId shard = router.map().ShardOf(kRestoreMarkKey);
-  if (shard >= shards.size()) return;
+  if (!shards.contains(shard)) return;
   // A restore raises the revisions first, so a cluster that has never had one is spared the read.
-  if (const std::optional<ShardState>& state = shards[shard]; !state.has_value() || state->revision < kRevisionGap)
+  if (const std::optional<ShardState>& state = shards.at(shard); !state.has_value() || state->revision < kRevisionGap)
     return;
   SystemRows(router)
       .Read(SystemKind::kActor, kRestoreMarkKey, timeout)

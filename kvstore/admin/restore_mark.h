@@ -3,12 +3,11 @@
 #define TROUPE_KVSTORE_ADMIN_RESTORE_MARK_H_
 
 #include <functional>
-#include <optional>
-#include <vector>
 
 #include "actor/base/time.h"
 #include "cluster/health/health.h"
 #include "cluster/operators/done.h"
+#include "kvstore/admin/placement_snapshot.h"
 #include "kvstore/service/router.h"
 #include "troupe/kv/v1/backup.pb.h"
 
@@ -23,7 +22,7 @@ void UpdateRestoreMark(Router& router, const kv::v1::TrackActorRestoreRequest& r
                        Done<RestoreMark> done);
 
 // Calls `warn` if the row can be read and names an unfinished restore. `shards` has the states of all shards.
-void FindUnfinishedRestore(Router& router, const std::vector<std::optional<ShardState>>& shards, Duration timeout,
+void FindUnfinishedRestore(Router& router, const StatesByShard& shards, Duration timeout,
                            std::function<void(const Problem&)> warn);
 
 }  // namespace troupe

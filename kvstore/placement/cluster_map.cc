@@ -21,14 +21,21 @@ std::vector<raft::ReplicaId> ReplicaIds(const google::protobuf::RepeatedField<ui
   return replicas;
 }
 
+bool HasValidCounts(const ClusterMap& map) {
+  if (map.founding_shards == 0) return map.wanted_shards == 0 && map.shards() >= 1 && map.shards() <= kBuckets;
+  const std::optional<ShardMap> shards = ShardMap::FromCounts(map.founding_shards, map.shards());
+  return shards.has_value() && map.wanted_shards >= shards->size() && map.wanted_shards <= shards->max_size();
+}
+
 // Everything that uses a map relies on this, and maps also arrive from the network.
 bool IsWellFormed(const ClusterMap& map) {
   const auto out_of_order = [](const ClusterMap::Node& a, const ClusterMap::Node& b) { return a.number >= b.number; };
   if (map.nodes.empty() || std::ranges::adjacent_find(map.nodes, out_of_order) != map.nodes.end()) return false;
-  if (map.shards() < 1 || map.shards() > kBuckets || !map.groups.contains(kMapShard)) return false;
+  if (!map.groups.contains(kMapShard) || !HasValidCounts(map)) return false;
+  const ShardMap shards = map.shard_map();
   return std::ranges::all_of(map.groups, [&](const auto& entry) {
     const auto& [shard, group] = entry;
-    return (shard == kMapShard || shard < map.shards()) && std::ranges::count(group.target, group.leader) == 1 &&
+    return (shard == kMapShard || shards.IsLive(shard)) && std::ranges::count(group.target, group.leader) == 1 &&
            std::ranges::all_of(group.Replicas(), [&](auto replica) { return map.Find(NodeOf(replica)) != nullptr; });
   });
 }
@@ -50,6 +57,23 @@ std::vector<raft::ReplicaId> ClusterMap::Group::Replicas() const {
     }
   }
   return all;
+}
+
+ShardMap ClusterMap::shard_map() const {
+  return ShardMap::Founding(founding_shards == 0 ? shards() : founding_shards).WithSize(shards());
+}
+
+std::optional<ShardId> ClusterMap::SplittingShard() const {
+  if (wanted_shards <= shards()) return std::nullopt;
+  return shard_map().next_to_split();
+}
+
+const ClusterMap::Group* ClusterMap::GroupFor(ShardId shard) const {
+  if (const auto own = groups.find(shard); own != groups.end()) return &own->second;
+  if (shards() == 0) return nullptr;
+  const ShardMap published = shard_map();
+  if (published.IsRetired(shard) || !published.IsValid(shard)) return nullptr;
+  return &groups.at(published.ShardOfSlot(published.RangeOf(shard).first));
 }
 
 const ClusterMap::Node* ClusterMap::Find(uint32_t number) const {
@@ -113,6 +137,8 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_paused(map.paused);
     row.set_awaited_nodes(map.awaited_nodes);
     row.set_last_node_number(map.last_node_number);
+    row.set_founding_shards(map.founding_shards);
+    row.set_wanted_shards(map.wanted_shards);
   }
   std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
   row.AppendToString(&bytes);
@@ -136,6 +162,8 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     map.paused = row.paused();
     map.awaited_nodes = row.awaited_nodes();
     map.last_node_number = row.last_node_number();
+    map.founding_shards = row.founding_shards();
+    map.wanted_shards = row.wanted_shards();
   }
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;

@@ -9,6 +9,9 @@
 //   3. When the leader reports that its committed members are the target, the controller confirms that in the map.
 //   4. The source no longer finds its replica in the map, and erases it.
 //
+// While more shards are wanted, the lowest one splits by itself (kvstore/split). The map follows: when both children
+// serve, the controller publishes them in place of their parent, which lets the next shard split.
+//
 // The row is the key "map" of shard 65535: `0x02 ClusterMapRow`, or in format 5 `0x01` and only identities and targets.
 // A replica ID has the node's number in its top 24 bits. The other 40 come from the epoch, so it is never reused.
 //
@@ -17,8 +20,10 @@
 #ifndef TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 #define TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -26,6 +31,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/ids.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/storage/copy.h"
 
 namespace troupe {
@@ -85,9 +91,20 @@ struct ClusterMap {
   // While a new cluster forms, the number of nodes that it waits for before it serves; otherwise 0.
   uint32_t awaited_nodes = 0;
   uint32_t last_node_number = 0;
+  // The number of shards that the cluster was created with, and the number that it splits to. Both are 0 until a split
+  // is first ordered, so read them through shard_map() and ShardsWanted().
+  int founding_shards = 0;
+  int wanted_shards = 0;
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }
+  // The published shards. A node may know of a later split (Routes::shard_map). The map must not be empty.
+  ShardMap shard_map() const;
+  int ShardsWanted() const { return std::max(wanted_shards, shards()); }
+  // The shard that should split now, or has split and is not published yet. It does not depend on `paused`.
+  std::optional<ShardId> SplittingShard() const;
+  // The group of a shard or, until the shard is published, that of its ancestor. Null for a retired or invalid shard.
+  const Group* GroupFor(ShardId shard) const;
   const Node* Find(uint32_t number) const;
   const Node* Find(std::string_view id) const;
   // The newest node of the same name, if that is another one; otherwise null.

@@ -17,6 +17,8 @@ constexpr Duration kBusyFor = absl::Seconds(2);
 constexpr Duration kAskTimeout = absl::Seconds(2);
 // Heartbeats tell of an operator's change sooner. A read ends the map group's quiescence.
 constexpr Duration kRereadInterval = absl::Seconds(5);
+// How long a split waits for live replicas that are still dividing, so that the next one does not leave them behind.
+constexpr Duration kTimeToDivide = absl::Seconds(2);
 
 }  // namespace
 
@@ -34,6 +36,11 @@ NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Bea
     if (!disk.fit()) observed.unfit.insert(node.number);
   }
   return observed;
+}
+
+bool LiveVotersAreInSync(const ShardState& state, const NodeConditions& conditions) {
+  return std::ranges::none_of(
+      state.copies, [&](const CopyState& each) { return each.voter && !each.ready && conditions.IsUp(each.node); });
 }
 
 void PlacementController::Started(Context& context) {
@@ -60,6 +67,7 @@ void PlacementController::Step(Context& context) {
   ContactPeers(context);
   if (map_.version < kScaleOutVersion) return PlanLegacyMap(context);
   AskMovingShards(context);
+  AskNewChildren(context);
   PlanNextMap(context);
 }
 
@@ -105,6 +113,7 @@ void PlacementController::Adopt(ClusterMap map, Context& context) {
   map_ = std::move(map);
   next_read_ = context.Now() + kRereadInterval;
   planned_for_ = {};
+  std::erase_if(publish_at_, [this](const auto& child) { return child.first < map_.shard_map().end(); });
   host_.placement.Tell(TakeMap{map_});
   ContactPeers(context);
 }
@@ -166,11 +175,37 @@ void PlacementController::AskMovingShards(Context& context) {
   }
 }
 
+// A child's leader answers only after it has committed an entry.
+void PlacementController::AskNewChildren(Context& context) {
+  const ShardMap published = map_.shard_map();
+  if (!host_.known_shards().IsRetired(published.next_to_split())) return;
+  for (const ShardId child : published.ChildrenOf(published.next_to_split())) {
+    if (!asked_.insert(child).second) continue;
+    context.Then(host_.ask_shard(child, kAskTimeout), [this, context, child](const absl::StatusOr<ShardState>& state) {
+      asked_.erase(child);
+      if (!state.ok() || !leading_since_.has_value()) return;
+      const Instant now = context.Now();
+      Instant& publish_at = publish_at_.try_emplace(child, now + kTimeToDivide).first->second;
+      if (LiveVotersAreInSync(*state, ConditionsOf(map_, Observe(map_)))) publish_at = now;
+      busy_until_ = now + kBusyFor;
+    });
+  }
+}
+
+bool PlacementController::SplitIsDone(Instant now) const {
+  const ShardMap published = map_.shard_map();
+  return std::ranges::all_of(published.ChildrenOf(published.next_to_split()), [&](ShardId child) {
+    const auto found = publish_at_.find(child);
+    return found != publish_at_.end() && found->second <= now;
+  });
+}
+
+NodeObservations PlacementController::Observe(const ClusterMap& map) const {
+  return ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
+}
+
 void PlacementController::PlanNextMap(Context& context) {
-  const auto observe = [this](const ClusterMap& map) {
-    return ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
-  };
-  Inputs inputs{map_.epoch, reports_, ConditionsOf(map_, observe(map_))};
+  Inputs inputs{map_.epoch, reports_, ConditionsOf(map_, Observe(map_)), SplitIsDone(context.Now())};
   if (inputs == planned_for_) return;
   planned_for_ = std::move(inputs);
   std::vector<NodeProfile> live;
@@ -180,7 +215,8 @@ void PlacementController::PlanNextMap(Context& context) {
   std::ranges::sort(live, {}, &NodeProfile::name);
   ClusterMap next = map_;
   AdmitNodes(next, live);
-  NodeObservations observed = observe(next);
+  if (planned_for_.split_is_done) PublishSplit(next);
+  NodeObservations observed = Observe(next);
   auto& versions = observed.supported_versions.emplace();
   for (const NodeProfile& profile : live) versions[profile.id] = profile.supported_version;
   Reconcile(next, ConditionsOf(next, observed), settled_);

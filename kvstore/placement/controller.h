@@ -35,6 +35,8 @@ struct ControllerHost {
   std::function<Future<ShardState>(ShardId, Duration timeout)> ask_shard;
   // Does that for all shards.
   std::function<Future<GroupStates>(Duration timeout)> ask_all_shards;
+  // The shards that this node routes to. They include a split that is not published yet.
+  std::function<ShardMap()> known_shards;
   // For the first map of a new cluster.
   ClusterSettings settings;
   NodeProfile self;
@@ -44,6 +46,8 @@ struct ControllerHost {
 // What a node sees of the others now.
 NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Beats& beats, Instant watching_since,
                               Duration replace_after);
+
+bool LiveVotersAreInSync(const ShardState& state, const NodeConditions& conditions);
 
 struct ControllerTick {};
 // A step between two ticks, so that a new node need not wait for the next.
@@ -70,6 +74,7 @@ class PlacementController : public Actor<PlacementController> {
     uint64_t epoch = 0;
     uint64_t reports = 0;
     NodeConditions conditions;
+    bool split_is_done = false;
     bool operator==(const Inputs&) const = default;
   };
 
@@ -80,6 +85,9 @@ class PlacementController : public Actor<PlacementController> {
   void ContactPeers(Context& context);
   void Contact(const swim::Node& node, Peer& peer, Context& context);
   void AskMovingShards(Context& context);
+  void AskNewChildren(Context& context);
+  bool SplitIsDone(Instant now) const;
+  NodeObservations Observe(const ClusterMap& map) const;
   void PlanNextMap(Context& context);
   void PlanLegacyMap(Context& context);
   void ForgetRemovedNodes(const ClusterMap& map, Context& context);
@@ -96,7 +104,8 @@ class PlacementController : public Actor<PlacementController> {
   std::map<std::string, Peer> peers_;  // by node ID
   std::set<ShardId> asked_;            // the shards whose answers are outstanding
   std::map<ShardId, uint64_t> settled_;
-  uint64_t reports_ = 0;  // counts the changes of the profiles and of `settled_`
+  std::map<ShardId, Instant> publish_at_;  // for the unpublished children that serve
+  uint64_t reports_ = 0;                   // counts the changes of the profiles and of `settled_`
   Inputs planned_for_;
 };
 

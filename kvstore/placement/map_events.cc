@@ -46,12 +46,21 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
   if (after.replication_factor != before.replication_factor) {
     add("cluster", absl::StrCat("has the replication factor ", after.replication_factor));
   }
+  if (after.ShardsWanted() != before.ShardsWanted()) {
+    add("cluster", absl::StrCat("begins to split into ", after.ShardsWanted(), " shards"));
+  }
+  if (after.shards() > before.shards()) {
+    const ShardId parent = before.shard_map().next_to_split();
+    const auto [left, right] = before.shard_map().ChildrenOf(parent);
+    add(ShardName(parent), absl::StrCat("has split into ", ShardName(left), " and ", ShardName(right)));
+    if (!after.SplittingShard().has_value()) add("cluster", absl::StrCat("has ", after.shards(), " shards"));
+  }
   for (const ClusterMap::Node& node : after.nodes) {
     const ClusterMap::Node* was = before.Find(node.number);
     if (was != nullptr && was->state != node.state) add("node " + node.name, StateChangeText(node.state));
   }
   for (const auto& [shard, group] : after.groups) {
-    const ClusterMap::Group& was = before.groups.at(shard);
+    const ClusterMap::Group& was = *before.GroupFor(shard);
     const bool confirmed = group.members == was.target && (!group.Moving() || group.epoch != was.epoch);
     if (was.Moving() && !was.members.empty() && confirmed) {
       add(ShardName(shard), absl::StrCat("has moved to ", NodeNames(before, was.target)));

@@ -1,6 +1,7 @@
 #include "kvstore/placement/operator_changes.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
@@ -114,6 +115,27 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
     return ready;
   }
   map.replication_factor = replicas;
+  return absl::OkStatus();
+}
+
+absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
+  const ShardMap present = map.shard_map();
+  const bool splitting = map.SplittingShard().has_value();
+  const int least = present.size() + (splitting ? 1 : 0);
+  if (std::cmp_less(shards, least)) {
+    return absl::InvalidArgumentError(absl::StrCat("shards cannot be merged, and the cluster has ", least,
+                                                   splitting ? " after the current split" : "", "; choose ", least,
+                                                   " or more, or restore a backup into a new cluster"));
+  }
+  if (std::cmp_greater(shards, present.max_size())) {
+    return absl::InvalidArgumentError(absl::StrCat("this cluster can have at most ", present.max_size(),
+                                                   " shards, the last doubling of its initial ", present.founding(),
+                                                   " within ", kBuckets, "; choose a lower number"));
+  }
+  if (std::cmp_equal(shards, present.size())) return absl::OkStatus();
+  if (absl::Status ready = RequireVersion(map.version, kSplitVersion, "splitting shards"); !ready.ok()) return ready;
+  map.founding_shards = present.founding();
+  map.wanted_shards = static_cast<int>(shards);
   return absl::OkStatus();
 }
 

@@ -21,6 +21,8 @@ absl::Status CancelDecommission(ClusterMap& map, const std::string& name);
 
 absl::Status SetPaused(ClusterMap& map, bool paused);
 absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
+// May lower an earlier order, but never cancels the current split, whose shard may be sealed already.
+absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 
 // Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
 void RaiseVersion(ClusterMap& map);

@@ -150,10 +150,11 @@ void Placement::Take(ClusterMap map, Context& context) {
     });
   }
   const bool was_formed = Formed();
+  const bool shards_change = map.shards() != map_.shards() || map.wanted_shards != map_.wanted_shards;
   map_ = std::move(map);
   // The first save also precedes the node's first replica in the log, and so tells a restart the number of shards.
   const ClusterMap::Node* self = map_.Find(host_.self.id);
-  if (!was_formed || (self != nullptr && map_.IsRemoved(*self))) next_save_ = Instant();
+  if (!was_formed || shards_change || (self != nullptr && map_.IsRemoved(*self))) next_save_ = Instant();
   SaveIfDue(context.Now());
   Announce();
 }

@@ -1,6 +1,7 @@
 #include "kvstore/placement/planner.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <string_view>
 #include <tuple>
@@ -66,7 +67,7 @@ class MovePlanner {
     const ClusterMap::Group* group = nullptr;
     size_t wanted = 0;
     bool has_quorum = false;
-    bool busy = false;  // a move is running or planned
+    bool busy = false;  // a move is running or planned, or the shard is splitting
     bool rebalances = false;
     std::vector<Host*> hosts;
 
@@ -105,10 +106,11 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
                       .draining = node.state == ClusterMap::NodeState::kDraining,
                       .provisional = awaited.contains(node.name)});
   }
+  const std::optional<ShardId> splitting = map.SplittingShard();
   for (const auto& [id, group] : map.groups) {
     const size_t wanted = id == kMapShard ? MapGroupSize(map, conditions) : replication_factor_;
     shards_.insert(id == kMapShard ? shards_.begin() : shards_.end(),
-                   {id, &group, wanted, conditions.HasQuorum(group), group.Moving()});
+                   {id, &group, wanted, conditions.HasQuorum(group), group.Moving() || id == splitting});
   }
   for (Shard& shard : shards_) {
     for (const raft::ReplicaId replica : shard.group->target) {

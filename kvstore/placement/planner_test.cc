@@ -93,12 +93,12 @@ class PlannerTest : public testing::Test {
   }
   int Replicas(uint32_t node) const {
     int count = 0;
-    for (int shard = 0; shard < map_.shards(); ++shard) count += std::ranges::count(NodesOf(shard), node) > 0;
+    for (const ShardId shard : map_.shard_map().shards()) count += std::ranges::count(NodesOf(shard), node) > 0;
     return count;
   }
   int Leaders(uint32_t node) const {
     int count = 0;
-    for (int shard = 0; shard < map_.shards(); ++shard) count += NodeOf(map_.groups.at(shard).leader) == node;
+    for (const ShardId shard : map_.shard_map().shards()) count += NodeOf(map_.groups.at(shard).leader) == node;
     return count;
   }
   void ExpectBalanced() const {
@@ -127,6 +127,76 @@ TEST_F(PlannerTest, ShardsStayOnTheFirstNodeUntilTheyCanBeReplicated) {
   EXPECT_THAT(NodesOf(kMapShard), UnorderedElementsAre(1, 2, 3));
   Settle();
   ExpectBalanced();
+}
+
+TEST_F(PlannerTest, ShardsAreBalancedAfterEverySplit) {
+  Create(7, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  ASSERT_EQ(SetWantedShards(map_, 24), absl::OkStatus());
+  for (ShardId parent = 0; parent < 21; ++parent) {
+    ASSERT_EQ(map_.SplittingShard(), parent);
+    PublishSplit(map_);
+    Settle();
+    ExpectBalanced();
+  }
+  EXPECT_EQ(map_.SplittingShard(), std::nullopt);
+  EXPECT_EQ(map_.shard_map(), ShardMap::Founding(3).WithSize(24));
+}
+
+TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  ASSERT_EQ(SetWantedShards(map_, 4), absl::OkStatus());
+  Join(1);
+  EXPECT_EQ(Settle(), 2U);
+  EXPECT_THAT(NodesOf(0), UnorderedElementsAre(1, 2, 3));
+}
+
+TEST_F(PlannerTest, AMoveContinuesInBothChildrenAndEachConfirmsItsOwn) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/1);
+  Join(1);
+  ASSERT_EQ(SetWantedShards(map_, 2), absl::OkStatus());
+  ASSERT_TRUE(Decommission(map_, Conditions(), "n3").ok());
+  Step(/*finish_moves=*/false);
+  const ClusterMap before = map_;
+  const ClusterMap::Group& parent = before.groups.at(0);
+  EXPECT_EQ(before.GroupFor(2), &parent);
+  Reconcile(map_, Conditions(), {{1, parent.epoch}});
+  PublishSplit(map_);
+  EXPECT_EQ(map_.GroupFor(0), nullptr);
+  EXPECT_EQ(map_.GroupFor(kShardIdLimit), nullptr);
+  EXPECT_EQ(DescribeMapChange(before, map_).at(0).text, "has split into shard/1 and shard/2");
+  Reconcile(map_, Conditions(), {{0, parent.epoch}, {1, parent.epoch}});
+  EXPECT_FALSE(map_.groups.at(1).Moving());
+  EXPECT_TRUE(map_.groups.at(2).Moving());
+}
+
+TEST_F(PlannerTest, ARefusedShardCountChangesNothing) {
+  Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  const auto refusal = [&](uint32_t shards) {
+    const ClusterMap before = map_;
+    const absl::Status status = SetWantedShards(map_, shards);
+    EXPECT_EQ(map_, before);
+    return std::string(status.message());
+  };
+  EXPECT_THAT(refusal(2), HasSubstr("cannot be merged"));
+  EXPECT_THAT(refusal(769), HasSubstr("at most 768"));
+  map_.version = kSplitVersion - 1;
+  EXPECT_THAT(refusal(4), HasSubstr("troupe upgrade finalize"));
+  EXPECT_EQ(refusal(3), "");
+  map_.version = kSplitVersion;
+  EXPECT_EQ(SetWantedShards(map_, 768), absl::OkStatus());
+  EXPECT_THAT(refusal(3), HasSubstr("4 after the current split"));
+  EXPECT_EQ(SetWantedShards(map_, 4), absl::OkStatus());
+}
+
+TEST_F(PlannerTest, AMapWhoseCountsContradictItsGroupsIsDamaged) {
+  Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  PublishSplit(map_);
+  ASSERT_TRUE(DecodeClusterMap(EncodeClusterMap(map_), 1).ok());
+  for (const auto& [founding, wanted] : {std::pair{0, 0}, {0, 4}, {-1, 4}, {2, 4}, {5, 5}, {3, 3}, {3, 769}}) {
+    map_.founding_shards = founding;
+    map_.wanted_shards = wanted;
+    EXPECT_TRUE(absl::IsDataLoss(DecodeClusterMap(EncodeClusterMap(map_), 1).status())) << founding << " " << wanted;
+  }
 }
 
 TEST_F(PlannerTest, AJoinMovesNoMoreThanTheNewNodesShare) {

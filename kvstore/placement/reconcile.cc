@@ -19,9 +19,9 @@ bool IsRepair(const ReplicaMove& move) { return move.reason <= ReplicaMove::Reas
 bool IsOptional(const ReplicaMove& move) { return move.reason >= ReplicaMove::Reason::kZoneSpread; }
 
 void ConfirmMoves(ClusterMap& map, const std::map<ShardId, uint64_t>& settled) {
-  for (const auto& [shard, epoch] : settled) {
-    ClusterMap::Group& group = map.groups.at(shard);
-    if (epoch == 0 || epoch != group.epoch) continue;
+  for (auto& [shard, group] : map.groups) {
+    const auto reported = settled.find(shard);
+    if (reported == settled.end() || group.epoch == 0 || reported->second != group.epoch) continue;
     group.members = group.target;
     group.leaving.clear();
   }
@@ -131,6 +131,15 @@ void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live) {
     node->zone = profile.zone;
     node->storage = profile.storage;
   }
+}
+
+void PublishSplit(ClusterMap& map) {
+  const ShardMap before = map.shard_map();
+  const ShardId parent = before.next_to_split();
+  for (const ShardId child : before.ChildrenOf(parent)) map.groups[child] = map.groups.at(parent);
+  map.groups.erase(parent);
+  map.founding_shards = before.founding();
+  map.wanted_shards = map.ShardsWanted();
 }
 
 void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map<ShardId, uint64_t>& settled) {

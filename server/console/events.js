@@ -21,7 +21,7 @@ const BAD = ['EVENT_KIND_PROBLEM_BEGAN', 'EVENT_KIND_ACTOR_FAILED'];
 const ROUTINE = {
   EVENT_KIND_ELECTION: ['election', 'elections'],
   EVENT_KIND_CONFIGURATION: ['replica change', 'replica changes'],
-  EVENT_KIND_PLACEMENT: ['step of a shard move', 'steps of shard moves'],
+  EVENT_KIND_PLACEMENT: ['step of a shard move or split', 'steps of shard moves or splits'],
   EVENT_KIND_SNAPSHOT: ['snapshot transfer', 'snapshot transfers'],
   EVENT_KIND_STALL: ['brief internal stall', 'brief internal stalls'],
 };

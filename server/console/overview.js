@@ -59,6 +59,7 @@ const storeFigures = (status) => figures(
   ['Keys (estimated)', number(status.approximate_keys)],
   ['Data size', bytes(status.approximate_bytes)],
   ['Shards serving', `${status.shards_serving} of ${status.shards}`],
+  status.split && ['Splitting', h('a', {href: '#placement'}, `${status.shards} of ${status.wanted_shards} shards`)],
   ['Replicas per shard', status.copies_per_shard],
   ['Under-replicated shards', h('span', {id: 'under', class: status.under_replicated_shards > 0 && 'bad'}, status.under_replicated_shards)],
   [status.rebalancing_paused ? 'Moves (paused)' : 'Moves',

@@ -13,6 +13,7 @@ function summary(report) {
   const under = report.under_replicated_shards.length;
   const facts = [
     report.paused && 'Rebalancing is paused.',
+    report.split && `Splitting: ${report.shards} of ${report.wanted_shards} shards; ${report.split.description}.`,
     report.moves.length > 0 &&
       `${counted(running, 'move', 'moves')} running, ${number(report.moves.length - running)} planned.`,
     report.leader_moves > 0 && `${counted(report.leader_moves, 'leader', 'leaders')} to move.`,
@@ -33,6 +34,7 @@ function settings(report) {
 function warnings(report) {
   const all = [...report.warnings];
   if (report.mass_failure) all.unshift('so many nodes are down that their replicas are not replaced automatically');
+  if (report.split?.remedy) all.push(`${report.split.description}; ${report.split.remedy}`);
   return all.length > 0 && h('ul', {class: 'problems', id: 'warnings'}, all.map((text) => h('li', null, text)));
 }
 

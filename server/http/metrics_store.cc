@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "kvstore/admin/placement_health.h"
+#include "kvstore/admin/split_report.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/leases/lease_service.h"
@@ -147,12 +148,24 @@ void AddRaft(const States& states, const LogWriter& log, const EventLog& events,
                static_cast<double>(rounds.entries));
 }
 
+void AddSplit(const PlacementSnapshot& snapshot, MetricsText& page) {
+  using cluster::v1::ShardSplit;
+  page.Gauge("troupe_shards_wanted", "Number of shards when all splits are done.", {}, snapshot.map.ShardsWanted());
+  const ShardSplit::State current = ReportSplit(snapshot).value_or(ShardSplit()).state();
+  for (const auto& [state, reason] : {std::pair{ShardSplit::PAUSED, "pause"},
+                                      {ShardSplit::WAITING_FOR_MOVE, "move"},
+                                      {ShardSplit::WAITING_FOR_DISK, "disk"},
+                                      {ShardSplit::WAITING_FOR_QUORUM, "quorum"}}) {
+    page.Gauge("troupe_split_waiting", "1 while a split waits for this reason. Only its leader knows of disk space.",
+               {{"reason", reason}}, state == current ? 1 : 0);
+  }
+}
+
 // `led` has the states of this node's leaders. No other node is asked.
-void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
-  PlacementSnapshot snapshot = node.placement_observer().ObserveLocally();
+void AddPlacement(TroupeNode& node, const States& led, MetricsText& page) {
+  const PlacementSnapshot snapshot = node.placement_observer().ObserveLocally(led);
   const ClusterMap& map = snapshot.map;
   if (map.epoch == 0) return;
-  snapshot.shards = std::move(led);
   const ClusterMap::Node* self = map.Find(node.identity().id);
   const auto is_here = [self](const auto& entry) {
     return self != nullptr && entry.first != kMapShard && entry.second.ReplicaOn(self->number) != raft::kNobody;
@@ -177,6 +190,7 @@ void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
   gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
   gauge("troupe_cluster_version", "The cluster version in force.", map.version);
   gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);
+  AddSplit(snapshot, page);
 }
 
 void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {

@@ -87,9 +87,9 @@ swim::Config SwimConfigOf(const GossipSettings& gossip) {
 // A map that cannot be read is fetched again.
 ClusterMap SavedMapOf(const Env& env) { return DecodeSavedMap(env.disk.logs.SavedMap()).value_or(ClusterMap()); }
 
-// Until it has saved a map, the bootstrap node has a replica of every shard.
-int ShardsAtStart(const Env& env, const ClusterMap& saved) {
-  if (saved.epoch > 0) return saved.shards();
+// Until it has saved a map, the bootstrap node has a replica of every shard, and none has split.
+int FoundingShardsOf(const Env& env, const ClusterMap& saved) {
+  if (saved.epoch > 0) return saved.shard_map().founding();
   const std::map<ShardId, Copy> replicas = env.disk.logs.Copies();
   const bool bootstrapped = replicas.size() > 1 && NodeOf(replicas.begin()->second.replica) == kFounder;
   return bootstrapped ? static_cast<int>(replicas.size()) - 1 : env.shards;
@@ -139,7 +139,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       decommissioned_(env.decommissioned),
       clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
       beats_(std::make_shared<Beats>(clock_)),
-      routes_(cluster_, ShardsAtStart(env, saved)),
+      routes_(cluster_, FoundingShardsOf(env, saved)),
       router_(cluster_, routes_, env.random.Split("router"), env.budget),
       has_copies_(!env.disk.logs.Copies().empty()),
       is_member_(!cluster_.self().cluster_id.empty()),
@@ -184,7 +184,11 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   quarantine_.Attach(cluster_, env.probation, env.save_probation);
   cluster_.Start();
-  if (saved.epoch > 0) routes_.SetMap(saved);
+  if (saved.epoch > 0) {
+    routes_.SetMap(saved);
+    // A replica divides before the map has its children.
+    for (const auto& [shard, replica] : env.disk.logs.Copies()) routes_.LearnShard(shard);
+  }
   transactions_->Start();
   watch_->Start();
   virtual_actors_->Start();
@@ -258,7 +262,7 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                                                        .save_format = env.save_format,
                                                        .take = [this](const ClusterMap& map) { OnMap(map); }},
                                          saved);
-  const ClusterSettings settings{static_cast<ShardId>(router_.map().size()), env.placement.replication_factor,
+  const ClusterSettings settings{static_cast<ShardId>(router_.map().founding()), env.placement.replication_factor,
                                  env.placement.awaited_nodes};
   system_->Spawn<PlacementController>(
       SpawnOptions{},
@@ -268,6 +272,7 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                      .leads_map = std::move(leads_map),
                      .ask_shard = [this](ShardId shard, Duration timeout) { return router_.State(shard, timeout); },
                      .ask_all_shards = [this](Duration timeout) { return router_.States(timeout); },
+                     .known_shards = [this] { return router_.map(); },
                      .settings = settings,
                      .self = self,
                      .replace_after = env.placement.replace_after});

@@ -20,7 +20,8 @@ QuorumContact MeasureQuorumContact(const ClusterMap& map, std::string_view node_
   }
   if (silent.empty()) return QuorumContact::kAtLeastHalf;
 
-  const auto leaders = beats.Leaderships(now);
+  std::set<const ClusterMap::Group*> led;
+  for (const auto& [shard, leader] : beats.Leaderships(now)) led.insert(map.GroupFor(shard));
   const auto hears_quorum = [&](const std::vector<raft::ReplicaId>& replicas) {
     const auto heard =
         std::ranges::count_if(replicas, [&](raft::ReplicaId id) { return !silent.contains(NodeOf(id)); });
@@ -32,7 +33,7 @@ QuorumContact MeasureQuorumContact(const ClusterMap& map, std::string_view node_
     if (shard == kMapShard) continue;
     ++shards;
     // The map learns late that a shard has reached its target, and without a quorum never.
-    if (leaders.contains(shard) || (hears_quorum(group.members) && hears_quorum(group.target))) ++in_contact;
+    if (led.contains(&group) || (hears_quorum(group.members) && hears_quorum(group.target))) ++in_contact;
   }
   if (2 * in_contact >= shards) return QuorumContact::kAtLeastHalf;
   return in_contact == 0 ? QuorumContact::kNone : QuorumContact::kLessThanHalf;

@@ -46,10 +46,14 @@ std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options)
 
 void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
   if (map.epoch == 0) return;
-  const auto shards = static_cast<uint32_t>(map.shards());
-  LOG_IF(WARNING, ParseCount(config.shards).value_or(shards) != shards)
-      << "--shards=" << config.shards << " is ignored: the cluster was created with " << shards
-      << " shards; remove the setting, or back up the cluster and restore it into a new one";
+  const int founding = map.shard_map().founding();
+  const int shards = static_cast<int>(ParseCount(config.shards).value_or(founding));
+  LOG_IF(WARNING, shards != founding && shards != map.ShardsWanted())
+      << "--shards=" << config.shards << " is ignored: the cluster was created with " << founding
+      << " shards; remove the setting, or "
+      << (shards > map.shards() && shards <= map.shard_map().max_size()
+              ? "run: troupe rebalance --shards=" + config.shards
+              : "back up the cluster and restore it into a new one");
   LOG_IF(WARNING, ParseCount(config.replicas).value_or(map.replication_factor) != map.replication_factor)
       << "--replicas=" << config.replicas << " is ignored: the cluster's replication factor is "
       << map.replication_factor << "; remove the setting, or run: troupe rebalance --replicas=" << config.replicas;

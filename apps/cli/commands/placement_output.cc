@@ -16,6 +16,8 @@ namespace troupe {
 std::string BalanceText(const KvApi::ClusterStatus& status) {
   std::string text = status.balanced ? "balanced" : "not balanced";
   if (status.rebalancing_paused) text += ", rebalancing paused";
+  if (!status.split.empty())
+    absl::StrAppend(&text, ", splitting: ", status.shards, " of ", status.wanted_shards, " shards");
   if (status.moves_active + status.moves_planned > 0) {
     absl::StrAppend(&text, ", ", Counted(status.moves_active, "move", "moves"), " running, ",
                     Grouped(status.moves_planned), " planned");
@@ -30,6 +32,9 @@ std::string BalanceText(const cluster::v1::Placement& placement) {
   KvApi::ClusterStatus status;
   status.balanced = placement.balanced();
   status.rebalancing_paused = placement.paused();
+  status.shards = placement.shards();
+  status.wanted_shards = placement.wanted_shards();
+  status.split = placement.split().description();
   for (const cluster::v1::ReplicaMove& move : placement.moves()) {
     ++(move.active() ? status.moves_active : status.moves_planned);
   }

@@ -212,6 +212,7 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Bool("balanced", status.balanced).Number("under_replicated_shards", status.under_replicated_shards);
   json.Number("moves_active", status.moves_active).Number("moves_planned", status.moves_planned);
   json.Bool("rebalancing_paused", status.rebalancing_paused).Number("replication_factor", status.replication_factor);
+  if (status.wanted_shards != 0) json.Number("wanted_shards", status.wanted_shards).Text("split", status.split);
   json.Number("cluster_version", status.cluster_version);
   json.Number("supported_cluster_version", status.supported_cluster_version);
   return json.Bool("can_finalize_upgrade", can_finalize).ToString();
@@ -248,6 +249,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       {"Data", Data(status)},
   };
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
+  if (!status.split.empty()) lines.emplace_back("Split", Harmless(status.split));
   if (status.transaction_locks != 0 || status.requests_waiting_for_locks != 0) {
     lines.emplace_back("Txn locks",
                        absl::StrCat(Grouped(status.transaction_locks), " held, the oldest for ",
@@ -333,7 +335,9 @@ static ExitCode RunShards(CommandCall call) {
     if (status.ok()) call.print.Note(Tolerance(status->nodes_may_fail, status->copies_per_shard, "each shard"));
   }
   if (found || all) return ExitCode::kDone;
-  call.print.Note(absl::StrCat("no: there is no shard ", only, " among the ", map->shards.size()));
+  const bool has_split = !map->shards.empty() && only < std::ranges::min(map->shards, {}, &KvApi::ShardView::id).id;
+  call.print.Note(absl::StrCat("no: there is no shard ", only, " among the ", map->shards.size(),
+                               has_split ? "; it has split" : ""));
   return ExitCode::kNo;
 }
 
@@ -345,7 +349,8 @@ Command DefineShards() {
           .summary = "list the shards with their leaders and replicas",
           .details =
               "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
-              "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.",
+              "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.\n"
+              "A shard that splits is replaced by two with new numbers.",
           .examples = "shards\nshards 11"};
 }
 

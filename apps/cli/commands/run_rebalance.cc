@@ -1,5 +1,6 @@
-// rebalance: prints the placement and its plan, or changes the settings of rebalancing.
+// rebalance: prints the placement and its plan, or changes the settings of rebalancing and the number of shards.
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -25,6 +26,8 @@ std::string MoveReasonText(cluster::v1::MoveReason reason) {
 
 void PrintPlacementSummary(Printer& print, const cluster::v1::Placement& placement) {
   PrintLabeled(print, "Placement", BalanceText(placement));
+  if (placement.has_split()) PrintLabeled(print, "Split", Harmless(placement.split().description()));
+  if (!placement.split().remedy().empty()) PrintLabeled(print, "  remedy", Harmless(placement.split().remedy()));
   if (placement.leader_moves() > 0) {
     PrintLabeled(print, "Leaders", absl::StrCat(Grouped(placement.leader_moves()), " to move"));
   }
@@ -90,6 +93,7 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
     json.Bool("ok", true);
     if (request.has_paused()) json.Bool("paused", request.paused());
     if (request.has_replication_factor()) json.Number("replication_factor", request.replication_factor());
+    if (request.has_shards()) json.Number("wanted_shards", request.shards());
     call.print.Line(json.ToString());
     return ExitCode::kDone;
   }
@@ -101,11 +105,19 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
     call.print.Ok(absl::StrCat("the replication factor is ", request.replication_factor(),
                                "; to wait for the moves: status --wait=balanced"));
   }
+  if (request.has_shards()) {
+    call.print.Ok(absl::StrCat("the cluster will have ", Counted(request.shards(), "shard", "shards"),
+                               "; to wait for the splits: status --wait=balanced"));
+  }
   return ExitCode::kDone;
 }
 
 absl::Status CheckRebalance(Invocation& invocation) {
-  if (!invocation.Has("--replicas") || !invocation.Has("--watch")) return absl::OkStatus();
+  const bool replicas = invocation.Has("--replicas");
+  const bool shards = invocation.Has("--shards");
+  // A node of release 0.5 would make one change and ignore the other.
+  if (replicas && shards) return absl::InvalidArgumentError("set --replicas and --shards in separate commands");
+  if ((!replicas && !shards) || !invocation.Has("--watch")) return absl::OkStatus();
   return absl::InvalidArgumentError("--watch cannot repeat a change");
 }
 
@@ -121,24 +133,31 @@ static ExitCode RunRebalance(CommandCall call) {
     }
     request.set_replication_factor(static_cast<uint32_t>(replicas));
   }
-  if (!request.has_paused() && !request.has_replication_factor()) return ShowPlacement(call);
+  if (call.invocation.Has("--shards")) {
+    request.set_shards(static_cast<uint32_t>(std::min<uint64_t>(call.invocation.NumberOf("--shards", 0), UINT32_MAX)));
+  }
+  if (!request.has_paused() && !request.has_replication_factor() && !request.has_shards()) return ShowPlacement(call);
   return ChangePlacementSettings(call, request);
 }
 
 Command DefineRebalance() {
-  return {
-      .name = "rebalance",
-      .run = RunRebalance,
-      .check = CheckRebalance,
-      .usage = "[pause|resume] [--replicas=N] [--watch[=2s]]",
-      .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber}, kWatchFlag},
-      .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
-                      {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
-      .summary = "show replica placement and moves, or pause and resume rebalancing",
-      .details =
-          "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
-          "all moves. Repairs and decommissions continue during a pause.",
-      .examples = "rebalance\nrebalance pause\nrebalance --replicas=5"};
+  return {.name = "rebalance",
+          .run = RunRebalance,
+          .check = CheckRebalance,
+          .usage = "[pause|resume] [--replicas=N] [--shards=N] [--watch[=2s]]",
+          .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
+                    {"--shards", "N", "split shards until there are N; they cannot be merged again",
+                     Argument::Kind::kNumber},
+                    kWatchFlag},
+          .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
+                          {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
+          .summary = "show replica placement, pause or resume rebalancing, or split shards",
+          .details =
+              "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
+              "all moves. Repairs and decommissions continue during a pause.\n"
+              "Shards split one at a time while the cluster serves. They are equal in size when N is the initial\n"
+              "number times a power of two. A pause also holds up splits.",
+          .examples = "rebalance\nrebalance pause\nrebalance --replicas=5\nrebalance --shards=128"};
 }
 
 }  // namespace troupe

@@ -102,6 +102,8 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.under_replicated_shards = response.under_replicated_shards();
   result.moves_active = response.moves_active();
   result.moves_planned = response.moves_planned();
+  result.wanted_shards = response.wanted_shards();
+  result.split = response.split();
   result.rebalancing_paused = response.rebalancing_paused();
   result.replication_factor = response.replication_factor();
   result.cluster_version = response.cluster_version();

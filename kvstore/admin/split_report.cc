@@ -1,0 +1,81 @@
+#include "kvstore/admin/split_report.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/admin/placement_remedies.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+using cluster::v1::ShardSplit;
+
+struct SplitFinding {
+  ShardSplit::State state;
+  std::string text;  // follows "the split of shard 3"
+  std::string remedy = {};
+};
+
+SplitFinding AwaitedMove(const PlacementSnapshot& snapshot, const ClusterMap::Group& group) {
+  for (const raft::ReplicaId replica : group.target) {
+    if (snapshot.conditions.IsUp(NodeOf(replica)) || std::ranges::count(group.members, replica) > 0) continue;
+    const std::string& name = snapshot.map.Find(NodeOf(replica))->name;
+    return {ShardSplit::WAITING_FOR_MOVE, absl::StrCat("waits for a replica to move to ", name, ", which is down"),
+            LostNodeRemedy(snapshot, name)};
+  }
+  return {ShardSplit::WAITING_FOR_MOVE, "waits for a replica to move"};
+}
+
+SplitFinding ProgressOfCopies(const PlacementSnapshot& snapshot, const ShardState& state) {
+  std::set<std::string> full;
+  for (const CopyState& replica : state.copies) {
+    if (replica.split != split::CopyStatus::kNeedsSpace || !snapshot.conditions.IsUp(replica.node)) continue;
+    full.insert(snapshot.map.Find(replica.node)->name);
+  }
+  if (!full.empty()) {
+    return {ShardSplit::WAITING_FOR_DISK, absl::StrCat("waits for disk space on ", absl::StrJoin(full, ", ")),
+            "free space there for a copy of the shard, beyond --disk-reserve; the split resumes by itself"};
+  }
+  const auto copied = std::ranges::count(state.copies, split::CopyStatus::kCopied, &CopyState::split);
+  return {ShardSplit::COPYING, absl::StrCat("is copying rows: ", SizeText(state.split_copied_bytes), " on the leader, ",
+                                            copied, " of ", state.copies.size(), " replicas done")};
+}
+
+SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
+  const ClusterMap& map = snapshot.map;
+  for (const ShardId needed : {shard, kMapShard}) {
+    if (snapshot.conditions.HasQuorum(map.groups.at(needed))) continue;
+    return {ShardSplit::WAITING_FOR_QUORUM,
+            absl::StrCat("waits for a quorum of ", needed == shard ? "its replicas" : "the map group"),
+            NoLeaderRemedy(snapshot, needed)};
+  }
+  if (const auto [left, right] = map.shard_map().ChildrenOf(shard); snapshot.shards.contains(left)) {
+    return {ShardSplit::DIVIDING, absl::StrCat("is handing over to shards ", left, " and ", right)};
+  }
+  if (map.paused) return {ShardSplit::PAUSED, "is paused", "run `troupe rebalance resume`"};
+  if (map.groups.at(shard).Moving()) return AwaitedMove(snapshot, map.groups.at(shard));
+  const auto reported = snapshot.shards.find(shard);
+  if (reported == snapshot.shards.end() || !reported->second.has_value()) return {ShardSplit::COPYING, "has begun"};
+  return ProgressOfCopies(snapshot, *reported->second);
+}
+
+}  // namespace
+
+std::optional<ShardSplit> ReportSplit(const PlacementSnapshot& snapshot) {
+  const std::optional<ShardId> shard = snapshot.map.SplittingShard();
+  if (!shard.has_value()) return std::nullopt;
+  SplitFinding finding = ExamineSplit(snapshot, *shard);
+  ShardSplit report;
+  report.set_shard(*shard);
+  report.set_state(finding.state);
+  report.set_description(absl::StrCat("the split of shard ", *shard, " ", finding.text));
+  report.set_remedy(std::move(finding.remedy));
+  return report;
+}
+
+}  // namespace troupe

@@ -27,6 +27,10 @@ struct HeldPage {
 
 struct CatchUpReads {
   bool Has(ShardId shard) const { return running.contains(shard) || held.contains(shard); }
+  void Forget(ShardId shard) {
+    running.erase(shard);
+    held.erase(shard);
+  }
   size_t HeldBytes() const {
     size_t bytes = 0;
     for (const auto& [shard, page] : held) bytes += page.batch->bytes();

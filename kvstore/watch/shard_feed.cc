@@ -34,6 +34,23 @@ void ShardFeed::AddWatcher(WatcherId id, const KeyFilter& filter, Instant now) {
   filter_ = abandons_poll && ++widenings_ > kMaxWidenings ? KeyFilter() : std::move(wider);
 }
 
+ShardFeed ShardFeed::ForChild() const {
+  ShardFeed child;
+  child.position_ = position_;
+  child.answered_at_ = answered_at_;
+  child.error_ = error_;
+  child.shard_is_busy_ = true;  // its first poll must end soon, since `answered_at_` may be seconds ago
+  child.bytes_since_mark_ = bytes_since_mark_;
+  child.marked_at_ = marked_at_;
+  child.stale_before_ = stale_before_;
+  return child;
+}
+
+void ShardFeed::InheritWatcher(WatcherId id, bool waits) {
+  ++watchers_;
+  if (waits) awaiting_read_.push_back(id);
+}
+
 bool ShardFeed::StartPositionRead() {
   if (watchers_ == 0 || backing_off_ || reads_position_ || (position_ != 0 && awaiting_read_.empty())) return false;
   reads_position_ = true;

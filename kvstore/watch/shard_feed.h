@@ -28,6 +28,11 @@ class ShardFeed {
   // A poll in flight is kept, so that short watches do not pile up polls at the leader.
   void RemoveWatcher() { --watchers_; }
 
+  // The feed of a child of this shard, which continues from the same position. It has no watchers until it inherits
+  // them. One that `waits` has not been returned by OnPosition yet.
+  ShardFeed ForChild() const;
+  void InheritWatcher(WatcherId id, bool waits);
+
   // Whether to read the position now. One such read runs at a time.
   bool StartPositionRead();
   // Returns the watchers that arrived before the read began.

@@ -4,32 +4,62 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "troupe/internal/v1/watch_cursor.pb.h"
 
 namespace troupe {
 namespace {
 
-// Above the size with 1,024 shards and the longest key.
-constexpr size_t kMaxCursorBytes = 32 << 10;
+using WatchLoadingFields = internal::v1::WatchCursorFields::Loading;
+
+// Above the size with 1,024 shards, of which InitialLoad::kMaxPartialShards have the longest key.
+constexpr size_t kMaxCursorBytes = 128 << 10;
 
 absl::Status MalformedCursor() {
   return absl::InvalidArgumentError("the cursor is malformed; pass the cursor of a watch's message unchanged");
 }
 
-// Only a shard of which nothing was sent has no position.
-bool IsConsistent(const WatchProgress& progress) {
-  for (size_t i = 0; i < progress.positions.size(); ++i) {
-    const bool begun = progress.positions[i] != 0;
-    if (i < progress.loaded_shards && !begun) return false;
-    if (i == progress.loaded_shards && !begun && !progress.loaded_through.empty()) return false;
-    if (i > progress.loaded_shards && begun) return false;
+std::optional<InitialLoad> DecodeInitialLoad(const WatchScope& scope, const WatchLoadingFields& fields) {
+  InitialLoad load{.loaded_shards = fields.loaded_shards()};
+  if (load.loaded_shards > scope.size() || fields.loaded_through().size() > kMaxKeyBytes) return std::nullopt;
+  if (load.loaded_shards == scope.size()) return load;
+  for (const auto& other : fields.other_shards()) {
+    if (other.shard() >= scope.map.end() || other.loaded_through().size() > kMaxKeyBytes) return std::nullopt;
+    std::optional<std::string>& key = load.partial[static_cast<ShardId>(other.shard())];
+    if (other.has_loaded_through()) key = other.loaded_through();
   }
-  return progress.loaded_shards <= progress.positions.size() && progress.loaded_through.size() <= kMaxKeyBytes;
+  if (!fields.loaded_through().empty()) load.partial[scope.ShardAt(load.loaded_shards)] = fields.loaded_through();
+  if (load.partial.size() > InitialLoad::kMaxPartialShards) return std::nullopt;
+  return load;
 }
 
-absl::StatusOr<WatchProgress> DecodeWatchCursor(const WatchScope& scope, const std::string& cursor) {
+void EncodeInitialLoad(const WatchScope& scope, const InitialLoad& load, WatchLoadingFields& fields) {
+  fields.set_loaded_shards(static_cast<uint32_t>(load.loaded_shards));
+  for (const auto& [shard, key] : load.partial) {
+    if (shard == scope.ShardAt(load.loaded_shards) && key.has_value()) {
+      fields.set_loaded_through(*key);
+      continue;
+    }
+    auto& other = *fields.add_other_shards();
+    other.set_shard(shard);
+    if (key.has_value()) other.set_loaded_through(*key);
+  }
+}
+
+// Only a shard of which nothing was sent has no position, and it may have one once it is its turn.
+bool IsConsistent(const WatchScope& scope, const WatchProgress& progress) {
+  if (progress.positions.size() != scope.size()) return false;
+  for (size_t i = 0; i < scope.size(); ++i) {
+    const std::optional<std::string> key = progress.initial.LoadedThrough(scope, i);
+    const bool has_turn = i == progress.initial.loaded_shards;
+    if (has_turn && !key.has_value()) return false;
+    if (progress.positions[i] == 0 ? key != "" : key == "" && !has_turn) return false;
+  }
+  return true;
+}
+
+absl::Status ResumeFromCursor(const std::string& cursor, std::string_view cluster_id, WatchSpec& spec) {
+  WatchScope& scope = spec.scope;
   std::string bytes;
   internal::v1::WatchCursorFields fields;
   if (cursor.size() > kMaxCursorBytes || !absl::WebSafeBase64Unescape(cursor, &bytes) ||
@@ -40,29 +70,19 @@ absl::StatusOr<WatchProgress> DecodeWatchCursor(const WatchScope& scope, const s
     return absl::InvalidArgumentError(
         "the cursor belongs to a watch of another key or prefix; watch that one, or leave the cursor out");
   }
-  if (fields.cluster() != scope.cluster_hash || fields.shards() != scope.cluster_shards) {
+  const std::optional<ShardMap> map = ShardMap::FromCounts(scope.map.founding(), fields.shards());
+  if (fields.cluster() != scope.cluster_hash || !map.has_value()) {
     return WatchCannotResume("the cursor is from another cluster, or from before a restore or recovery");
   }
-  WatchProgress progress{.positions = {fields.positions().begin(), fields.positions().end()},
-                         .loaded_shards = fields.has_loading() ? fields.loading().loaded_shards() : scope.size(),
-                         .loaded_through = fields.loading().loaded_through()};
-  if (progress.positions.size() != scope.size() || !IsConsistent(progress)) return MalformedCursor();
-  return progress;
+  scope = WatchScope::Of(std::move(scope.filter), cluster_id, *map);
+  std::optional<InitialLoad> load =
+      fields.has_loading() ? DecodeInitialLoad(scope, fields.loading()) : InitialLoad{scope.size()};
+  if (!load.has_value()) return MalformedCursor();
+  spec.start = {.positions = {fields.positions().begin(), fields.positions().end()}, .initial = *std::move(load)};
+  return IsConsistent(scope, spec.start) ? absl::OkStatus() : MalformedCursor();
 }
 
 }  // namespace
-
-WatchScope WatchScope::Of(KeyFilter filter, std::string_view cluster_id, const ShardMap& map) {
-  const std::optional<uint16_t> slot = filter.is_prefix ? SlotOfPrefix(filter.key) : SlotOf(filter.key);
-  const ShardId first = slot.has_value() ? map.ShardOfSlot(*slot) : ShardId{0};
-  const uint64_t filter_hash = ChecksumOf((filter.is_prefix ? "p" : "k") + filter.key);
-  return {.filter = std::move(filter),
-          .first_shard = first,
-          .end_shard = static_cast<ShardId>(slot.has_value() ? first + 1 : map.size()),
-          .cluster_shards = static_cast<uint32_t>(map.size()),
-          .cluster_hash = ChecksumOf(cluster_id),
-          .filter_hash = filter_hash};
-}
 
 absl::StatusOr<WatchSpec> ParseWatchRequest(const kv::v1::WatchRequest& request, std::string_view cluster_id,
                                             const ShardMap& map) {
@@ -73,12 +93,10 @@ absl::StatusOr<WatchSpec> ParseWatchRequest(const kv::v1::WatchRequest& request,
                  .keys_only = request.keys_only()};
   if (request.cursor().empty()) {
     spec.start = {.positions = std::vector<uint64_t>(spec.scope.size()),
-                  .loaded_shards = request.initial_state() ? 0 : spec.scope.size()};
+                  .initial = {.loaded_shards = request.initial_state() ? 0 : spec.scope.size()}};
     return spec;
   }
-  absl::StatusOr<WatchProgress> start = DecodeWatchCursor(spec.scope, request.cursor());
-  if (!start.ok()) return start.status();
-  spec.start = *std::move(start);
+  if (absl::Status valid = ResumeFromCursor(request.cursor(), cluster_id, spec); !valid.ok()) return valid;
   return spec;
 }
 
@@ -86,11 +104,9 @@ std::string EncodeWatchCursor(const WatchScope& scope, const WatchProgress& prog
   internal::v1::WatchCursorFields fields;
   fields.set_cluster(scope.cluster_hash);
   fields.set_filter(scope.filter_hash);
-  fields.set_shards(scope.cluster_shards);
-  if (progress.loaded_shards < progress.positions.size()) {
-    fields.mutable_loading()->set_loaded_shards(static_cast<uint32_t>(progress.loaded_shards));
-    fields.mutable_loading()->set_loaded_through(progress.loaded_through);
-  }
+  fields.set_shards(static_cast<uint32_t>(scope.map.size()));
+  if (progress.initial.loaded_shards < scope.size())
+    EncodeInitialLoad(scope, progress.initial, *fields.mutable_loading());
   fields.mutable_positions()->Add(progress.positions.begin(), progress.positions.end());
   return absl::WebSafeBase64Escape(fields.SerializeAsString());
 }

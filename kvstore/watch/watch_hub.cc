@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <iterator>
 #include <span>
 #include <string>
 #include <utility>
@@ -32,6 +31,11 @@ absl::Status ShardIsSilent(ShardId shard, const absl::Status& error) {
                                              "; resume the watch with its last cursor, on any node"));
 }
 
+absl::Status SplitIsUnknown() {
+  return absl::UnavailableError(
+      "the cursor is from after a shard split that this node has not heard of; resume the watch on another node");
+}
+
 absl::Status HistoryIsGone(ShardId shard) {
   return WatchCannotResume(absl::StrCat("shard ", shard, " no longer has the changes after this watch's position: ",
                                         "the cursor is too old, or the watcher was too slow"));
@@ -54,21 +58,71 @@ WatchSubscriber* WatchHub::Find(WatcherId id) {
 }
 
 WatchIndex& WatchHub::IndexOf(const WatchScope& scope) {
-  return scope.size() == 1 ? shards_[scope.first_shard].index : all_shards_index_;
+  return scope.slot.has_value() ? shards_[scope.first_shard].index : all_shards_index_;
 }
 
 void WatchHub::Add(WatcherId id, WatchSpec spec, WatchCaller caller, Instant now) {
-  if (watchers_.size() >= limits_.watchers || watched_shards_ + spec.scope.size() > limits_.watched_shards) {
-    return caller.end(TooManyWatchers());
+  if (shards_.empty()) {
+    map_ = host_.map();
+    shards_.resize(map_.end());
   }
+  FollowSplits(now);
+  if (watchers_.size() + early_.size() >= limits_.watchers) return caller.end(TooManyWatchers());
+  if (spec.scope.map.size() <= map_.size()) return Subscribe(id, std::move(spec), std::move(caller), now);
+  early_.emplace(id, EarlyWatcher{std::move(spec), std::move(caller), now});
+}
+
+void WatchHub::Subscribe(WatcherId id, WatchSpec spec, WatchCaller caller, Instant now) {
+  const size_t shards = spec.scope.slot.has_value() ? 1 : static_cast<size_t>(map_.size());
+  if (watched_shards_ + shards > limits_.watched_shards) return caller.end(TooManyWatchers());
   WatchSubscriber& watcher =
       watchers_.try_emplace(id, id, std::move(spec), std::move(caller), queued_bytes_, now).first->second;
+  watcher.tracker.FollowSplits(map_);
   const WatchScope& scope = watcher.tracker.scope();
-  if (shards_.size() < scope.cluster_shards) shards_.resize(scope.cluster_shards);
   watched_shards_ += scope.size();
   IndexOf(scope).Add(scope.filter, id, &watcher);
   for (ShardId shard = scope.first_shard; shard < scope.end_shard; ++shard) {
     shards_[shard].feed.AddWatcher(id, scope.filter, now);
+  }
+}
+
+void WatchHub::FollowSplits(Instant now) {
+  const int size = host_.map().size();
+  if (shards_.empty() || size <= map_.size()) return;
+  while (map_.size() < size) SplitNext(now);
+  for (auto next = early_.begin(); next != early_.end();) {
+    const auto early = next++;
+    if (early->second.spec.scope.map.size() > size) continue;
+    Subscribe(early->first, std::move(early->second.spec), std::move(early->second.caller), now);
+    early_.erase(early);
+  }
+}
+
+bool WatchHub::IsStillLive(ShardId shard, Instant now) {
+  FollowSplits(now);
+  return map_.IsLive(shard);
+}
+
+void WatchHub::SplitNext(Instant now) {
+  const ShardId parent = map_.next_to_split();
+  const ShardFeed inherited = std::exchange(shards_[parent], {}).feed.ForChild();
+  map_ = map_.WithSize(map_.size() + 1);
+  shards_.resize(map_.end(), {inherited, {}});
+  for (auto& [id, watcher] : watchers_) {
+    const WatchScope& scope = watcher.tracker.scope();
+    const bool affected = scope.Contains(parent);
+    watcher.tracker.FollowSplits(map_);
+    if (!affected) continue;
+    if (scope.slot.has_value()) {
+      IndexOf(scope).Add(scope.filter, id, &watcher);
+    } else {
+      ++watched_shards_;
+    }
+    for (const ShardId child : map_.ChildrenOf(parent)) {
+      if (scope.Contains(child)) shards_[child].feed.InheritWatcher(id, watcher.tracker.IsWaiting(child));
+    }
+    watcher.reads.Forget(parent);
+    Schedule(watcher, now);
   }
 }
 
@@ -81,6 +135,7 @@ void WatchHub::OnCallerReady(WatcherId id, Instant now) {
 }
 
 void WatchHub::End(WatcherId id, const absl::Status& status) {
+  if (const auto early = early_.extract(id); !early.empty()) return early.mapped().caller.end(status);
   const auto ended = watchers_.extract(id);
   if (ended.empty()) return;
   const WatchScope& scope = ended.mapped().tracker.scope();
@@ -92,6 +147,7 @@ void WatchHub::End(WatcherId id, const absl::Status& status) {
 }
 
 void WatchHub::EndAll(const absl::Status& status) {
+  while (!early_.empty()) End(early_.begin()->first, status);
   while (!watchers_.empty()) End(watchers_.begin()->first, status);
 }
 
@@ -119,9 +175,13 @@ std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, co
 }
 
 void WatchHub::Tick(Instant now) {
+  // IDs are in the order of arrival.
+  while (!early_.empty() && now >= early_.begin()->second.arrived_at + kMaxShardSilence) {
+    End(early_.begin()->first, SplitIsUnknown());
+  }
   std::vector<ShardId> silent;
   Instant any_stale_before;
-  for (size_t shard = 0; shard < shards_.size(); ++shard) {
+  for (size_t shard = map_.next_to_split(); shard < shards_.size(); ++shard) {
     ShardFeed& feed = shards_[shard].feed;
     feed.AllowRetry();
     any_stale_before = std::max(any_stale_before, feed.stale_before());
@@ -148,7 +208,10 @@ void WatchHub::Tick(Instant now) {
 }
 
 bool WatchHub::Flush(Instant now) {
-  for (size_t shard = 0; shard < shards_.size(); ++shard) StartFeedReads(static_cast<ShardId>(shard), now);
+  FollowSplits(now);
+  for (size_t shard = map_.next_to_split(); shard < shards_.size(); ++shard) {
+    StartFeedReads(static_cast<ShardId>(shard), now);
+  }
   for (; !to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads; to_catch_up_.pop_front()) {
     if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher, now);
   }
@@ -167,8 +230,9 @@ bool WatchHub::Flush(Instant now) {
 void WatchHub::StartFeedReads(ShardId shard, Instant now) {
   ShardFeed& feed = shards_[shard].feed;
   if (feed.StartPositionRead()) {
-    host_.read(shard, {}, kShardReadTimeout,
-               [this, shard](const absl::StatusOr<ChangePage>& page, Instant then) { OnPosition(shard, page, then); });
+    host_.read(shard, {}, kShardReadTimeout, [this, shard](const absl::StatusOr<ChangePage>& page, Instant then) {
+      if (IsStillLive(shard, then)) OnPosition(shard, page, then);
+    });
   }
   std::optional<ShardFeed::Poll> poll = feed.StartPoll(now, [&] {
     std::optional<KeyFilter> needed;
@@ -180,7 +244,7 @@ void WatchHub::StartFeedReads(ShardId shard, Instant now) {
   const Duration timeout = absl::Milliseconds(poll->read.wait_ms) + kShardReadTimeout;
   host_.read(shard, std::move(poll->read), timeout,
              [this, shard, number = poll->number](const absl::StatusOr<ChangePage>& page, Instant then) {
-               if (shards_[shard].feed.EndPoll(number)) OnPoll(shard, page, then);
+               if (IsStillLive(shard, then) && shards_[shard].feed.EndPoll(number)) OnPoll(shard, page, then);
              });
 }
 
@@ -269,6 +333,7 @@ void WatchHub::StartCatchUp(WatchSubscriber& watcher, Instant now) {
              kShardReadTimeout,
              [this, id = watcher.id, read = *read](const absl::StatusOr<ChangePage>& page, Instant now) {
                --catch_up_reads_;
+               if (!IsStillLive(read.shard, now)) return;
                if (WatchSubscriber* reader = Find(id)) OnCatchUp(*reader, read, page, now);
              });
   // Its next read comes after those of the other watchers.
@@ -310,10 +375,11 @@ void WatchHub::HoldPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& r
 }
 
 void WatchHub::TakeHeldPages(WatchSubscriber& watcher, Instant now) {
-  std::map<ShardId, HeldPage>& held = watcher.reads.held;
-  for (auto next = held.begin(); next != held.end() && !watcher.tracker.IsAhead(next->first);) {
-    next = TakePage(watcher, next->second, now) ? held.erase(next) : std::next(next);
-  }
+  const auto take = [&](const auto& held) {
+    return !watcher.tracker.IsAhead(held.first) && TakePage(watcher, held.second, now);
+  };
+  // A page may pass the turn to a shard with a lower ID.
+  for (bool again = true; again;) again = std::erase_if(watcher.reads.held, take) > 0;
 }
 
 bool WatchHub::TakePage(WatchSubscriber& watcher, const HeldPage& page, Instant now) {
@@ -358,7 +424,7 @@ void WatchHub::Send(WatchSubscriber& watcher, Instant now) {
 
 WatchStats WatchHub::stats() const {
   WatchStats stats = stats_;
-  stats.watchers = watchers_.size();
+  stats.watchers = watchers_.size() + early_.size();
   stats.queued_bytes = queued_bytes_;
   return stats;
 }

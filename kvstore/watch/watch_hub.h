@@ -1,5 +1,8 @@
 // All watchers and feeds of a node, as a state machine without threads, clock or I/O. Inputs only change its state;
 // Flush then starts the reads and sends the messages, so whatever arrives together is handled together.
+//
+// Both children of a split continue their parent's history, so they inherit its feed and each watcher's position. The
+// parent's outstanding reads are ignored, and callers notice nothing.
 #ifndef TROUPE_KVSTORE_WATCH_WATCH_HUB_H_
 #define TROUPE_KVSTORE_WATCH_WATCH_HUB_H_
 
@@ -29,6 +32,8 @@ namespace troupe {
 struct WatchHubHost {
   using OnPage = std::function<void(const absl::StatusOr<ChangePage>& page, Instant now)>;
 
+  // The shards that the node knows of. It has a split by the time that a read fails because of it.
+  std::function<ShardMap()> map;
   // Calls back within the timeout, unless the hub is gone.
   std::function<void(ShardId shard, ReadChanges read, Duration timeout, OnPage on_page)> read;
   // Makes the `next` for WatchCaller::take, which leads to OnCallerReady.
@@ -62,6 +67,19 @@ class WatchHub {
     ShardFeed feed;
     WatchIndex index;  // the watchers that need only this shard
   };
+
+  // Its cursor is from a node that knew of a later split. That is no proof, so it waits until this node does too.
+  struct EarlyWatcher {
+    WatchSpec spec;
+    WatchCaller caller;
+    Instant arrived_at;
+  };
+
+  void Subscribe(WatcherId id, WatchSpec spec, WatchCaller caller, Instant now);
+  void FollowSplits(Instant now);
+  void SplitNext(Instant now);
+  // For the result of a read. It follows the splits first.
+  bool IsStillLive(ShardId shard, Instant now);
 
   WatchSubscriber* Find(WatcherId id);
   WatchIndex& IndexOf(const WatchScope& scope);
@@ -101,7 +119,9 @@ class WatchHub {
   size_t watched_shards_ = 0;
   std::map<WatcherId, WatchSubscriber> watchers_;
   WatchIndex all_shards_index_;
-  std::vector<WatchedShard> shards_;
+  std::map<WatcherId, EarlyWatcher> early_;
+  ShardMap map_ = ShardMap::Founding(1);  // that of all watchers
+  std::vector<WatchedShard> shards_;  // by ID; empty until the first watcher arrives, since the node may have no map
   // These three may name watchers that have ended.
   SendPacer pacer_;
   std::deque<WatcherId> to_send_;

@@ -43,7 +43,7 @@ class WatchDriver : public Actor<WatchDriver> {
     const auto make_next = [this](WatcherId id) {
       return [inbox = inbox_, id] { inbox->Post(WatchItemKind::kReady, id); };
     };
-    hub_.emplace(WatchHubHost{read, make_next}, limits_);
+    hub_.emplace(WatchHubHost{[this] { return router_.map(); }, read, make_next}, limits_);
     inbox_->Open([self = context.self()] { self.Tell(FlushWatches{}); });
   }
 

@@ -5,7 +5,7 @@
 // has caught up with that feed. So a slow watcher costs bounded memory, and delays neither writes nor other watchers.
 //
 // The initial state is loaded without a snapshot. Each page brings the changes to the keys of earlier pages, so a
-// failover loses nothing. Shards are read in parallel but delivered in order, so a cursor holds only one key.
+// failover loses nothing. Shards are read in parallel but delivered in order, which keeps a cursor small.
 //
 // Read next: watch_hub.h (the logic), shard_feed.h, watch_tracker.h, watch_queue.h, watch_cursor.h.
 #ifndef TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_

@@ -18,6 +18,22 @@ WatchTracker::WatchTracker(WatchScope scope, WatchProgress start)
       from_now_(synced() && progress_.positions.front() == 0),
       waiting_(modes_.size()) {}
 
+void WatchTracker::FollowSplits(const ShardMap& map) {
+  while (scope_.map.size() < map.size()) {
+    const std::optional<size_t> index = scope_.SplitNext();
+    if (!index.has_value()) continue;
+    progress_.initial.OnSplit(*index);
+    saved_initial_.OnSplit(*index);
+    const auto second_child = static_cast<ptrdiff_t>(*index + 1);
+    const uint64_t position = LoadedThrough(*index) == "" ? 0 : progress_.positions[*index];
+    progress_.positions.insert(progress_.positions.begin() + second_child, position);
+    const Mode mode = modes_[*index];
+    modes_.insert(modes_.begin() + second_child, mode);
+    if (mode == Mode::kWaiting) ++waiting_;
+    if (mode == Mode::kLagging) ++lagging_;
+  }
+}
+
 void WatchTracker::SetMode(size_t index, Mode mode) {
   const Mode former = std::exchange(modes_[index], mode);
   if (former == Mode::kWaiting) --waiting_;
@@ -30,7 +46,7 @@ bool WatchTracker::Place(ShardId shard, uint64_t present, uint64_t feed_position
   uint64_t& position = progress_.positions[index];
   if (position > present) return false;
   if (from_now_) position = std::max(present, feed_position);
-  SetMode(index, index < progress_.loaded_shards && position >= feed_position ? Mode::kLive : Mode::kLagging);
+  SetMode(index, !LoadedThrough(index).has_value() && position >= feed_position ? Mode::kLive : Mode::kLagging);
   return true;
 }
 
@@ -40,16 +56,16 @@ uint64_t WatchTracker::PositionIn(ShardId shard, uint64_t feed_position) const {
 }
 
 void WatchTracker::FallBack(ShardId shard, uint64_t position) {
-  progress_.positions[IndexOf(shard)] = position;
-  SetMode(IndexOf(shard), Mode::kLagging);
+  for (const ShardId live : scope_.map.LiveShardsOf(shard)) {
+    if (!scope_.Contains(live)) continue;
+    progress_.positions[IndexOf(live)] = position;
+    SetMode(IndexOf(live), Mode::kLagging);
+  }
 }
 
 std::optional<WatchTracker::CatchUp> WatchTracker::CatchUpOf(size_t index) const {
   if (modes_[index] != Mode::kLagging) return std::nullopt;
-  CatchUp read{.shard = ShardAt(index), .after = progress_.positions[index]};
-  if (index == progress_.loaded_shards) read.loaded_through = progress_.loaded_through;
-  if (index > progress_.loaded_shards) read.loaded_through.emplace();
-  return read;
+  return CatchUp{.shard = ShardAt(index), .after = progress_.positions[index], .loaded_through = LoadedThrough(index)};
 }
 
 std::optional<WatchTracker::CatchUp> WatchTracker::NextCatchUp(absl::FunctionRef<bool(ShardId)> reachable) {
@@ -65,7 +81,7 @@ std::optional<WatchTracker::CatchUp> WatchTracker::NextCatchUp(absl::FunctionRef
 }
 
 std::optional<WatchTracker::CatchUp> WatchTracker::NextReadAhead(absl::FunctionRef<bool(ShardId)> reachable) const {
-  for (size_t i = progress_.loaded_shards + 1; i < modes_.size(); ++i) {
+  for (size_t i = progress_.initial.loaded_shards + 1; i < modes_.size(); ++i) {
     if (modes_[i] == Mode::kLagging && reachable(ShardAt(i))) return CatchUpOf(i);
   }
   return std::nullopt;
@@ -75,26 +91,19 @@ void WatchTracker::Apply(const CatchUp& read, const ChangePage& page, uint64_t f
   const size_t index = IndexOf(read.shard);
   progress_.positions[index] = page.position;
   if (read.loaded_through.has_value()) {
-    if (!page.initial.empty()) progress_.loaded_through = page.initial.back().key;
+    progress_.initial.Apply(scope_, index, page);
     if (!page.initial_complete) return;
-    ++progress_.loaded_shards;
-    progress_.loaded_through.clear();
   }
   if (feed_position != 0 && page.position >= feed_position) SetMode(index, Mode::kLive);
 }
 
-void WatchTracker::SaveLoading() {
-  saved_loaded_shards_ = progress_.loaded_shards;
-  saved_loaded_through_ = progress_.loaded_through;
-}
-
 void WatchTracker::RestoreLoading() {
-  for (size_t i = saved_loaded_shards_; i < modes_.size() && i <= progress_.loaded_shards; ++i) {
-    if (modes_[i] == Mode::kLive) SetMode(i, Mode::kLagging);
-    if (i > saved_loaded_shards_) progress_.positions[i] = 0;
+  progress_.initial = saved_initial_;
+  for (size_t i = saved_initial_.loaded_shards; i < modes_.size(); ++i) {
+    const std::optional<std::string> key = LoadedThrough(i);
+    if (key.has_value() && modes_[i] == Mode::kLive) SetMode(i, Mode::kLagging);
+    if (key == "") progress_.positions[i] = 0;
   }
-  progress_.loaded_shards = saved_loaded_shards_;
-  progress_.loaded_through = saved_loaded_through_;
 }
 
 std::string WatchTracker::Cursor(absl::FunctionRef<uint64_t(ShardId)> feed_position) const {

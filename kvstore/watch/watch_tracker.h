@@ -32,6 +32,9 @@ class WatchTracker {
 
   WatchTracker(WatchScope scope, WatchProgress start);
 
+  // Moves on to a later map. In each child, the watcher stands where it stood in the parent.
+  void FollowSplits(const ShardMap& map);
+
   // Ends the wait for a shard. `present` was read after the watcher arrived. Returns false if its cursor lies beyond.
   [[nodiscard]] bool Place(ShardId shard, uint64_t present, uint64_t feed_position);
 
@@ -40,21 +43,21 @@ class WatchTracker {
   uint64_t PositionIn(ShardId shard, uint64_t feed_position) const;
   // For a live shard.
   void Advance(ShardId shard, uint64_t position) { progress_.positions[IndexOf(shard)] = position; }
-  // Makes the watcher read the changes after `position` by itself.
+  // Makes the watcher read the changes after `position` by itself. The shard may have split since.
   void FallBack(ShardId shard, uint64_t position);
 
   // Takes the lagging shards in turn.
   std::optional<CatchUp> NextCatchUp(absl::FunctionRef<bool(ShardId)> reachable);
   // The first page of a shard whose turn in the initial state has not come. It cannot be applied while IsAhead.
   std::optional<CatchUp> NextReadAhead(absl::FunctionRef<bool(ShardId)> reachable) const;
-  bool IsAhead(ShardId shard) const { return IndexOf(shard) > progress_.loaded_shards; }
+  bool IsAhead(ShardId shard) const { return progress_.initial.IsAhead(scope_, IndexOf(shard)); }
   // False if the watcher was set back since.
   bool IsCurrent(const CatchUp& read) const { return CatchUpOf(IndexOf(read.shard)) == read; }
   // Joins the feed if the page reaches it.
   void Apply(const CatchUp& read, const ChangePage& page, uint64_t feed_position);
 
   // Saves how far the initial state has got, and goes back there. The positions are set back with FallBack first.
-  void SaveLoading();
+  void SaveLoading() { saved_initial_ = progress_.initial; }
   void RestoreLoading();
 
   // A watch from now has no cursor before it knows all positions.
@@ -62,19 +65,22 @@ class WatchTracker {
   std::string Cursor(absl::FunctionRef<uint64_t(ShardId)> feed_position) const;
 
   const WatchScope& scope() const { return scope_; }
-  bool synced() const { return progress_.loaded_shards == modes_.size(); }
+  bool synced() const { return progress_.initial.loaded_shards == modes_.size(); }
   bool waits() const { return waiting_ > 0; }
   bool lags() const { return lagging_ > 0; }
 
  private:
   enum class Mode : uint8_t { kWaiting, kLagging, kLive };
 
-  size_t IndexOf(ShardId shard) const { return shard - scope_.first_shard; }
-  ShardId ShardAt(size_t index) const { return static_cast<ShardId>(scope_.first_shard + index); }
+  size_t IndexOf(ShardId shard) const { return scope_.IndexOf(shard); }
+  ShardId ShardAt(size_t index) const { return scope_.ShardAt(index); }
+  std::optional<std::string> LoadedThrough(size_t index) const {
+    return progress_.initial.LoadedThrough(scope_, index);
+  }
   void SetMode(size_t index, Mode mode);
   std::optional<CatchUp> CatchUpOf(size_t index) const;
 
-  const WatchScope scope_;
+  WatchScope scope_;
   WatchProgress progress_;
   std::vector<Mode> modes_;
   const bool from_now_;
@@ -82,8 +88,7 @@ class WatchTracker {
   size_t lagging_ = 0;
   size_t turn_ = 0;  // the shard that was read last
   int reads_in_turn_ = 0;
-  size_t saved_loaded_shards_ = 0;
-  std::string saved_loaded_through_;
+  InitialLoad saved_initial_;
 };
 
 }  // namespace troupe

@@ -15,13 +15,12 @@ Task<KeyReading> ReadWithinBudget(Router& router, const ReadKey& read, Instant d
   return LoadWithinBudget<KeyReading>(router, kMaxValueBytes, deadline, memory, load, missing);
 }
 
-Task<ScanResult> ScanWithinBudget(Router& router, ShardId shard, const ScanShard& scan, Instant deadline,
-                                  ResultMemory& memory) {
+Task<ScanResult> ScanWithinBudget(Router& router, const ScanShard& scan, Instant deadline, ResultMemory& memory) {
   const size_t max_bytes = scan.request.max_bytes;
-  const auto load = [&router, shard, scan, deadline, max_bytes](size_t bytes) {
+  const auto load = [&router, scan, deadline, max_bytes](size_t bytes) {
     ScanShard limited = scan;
     if (bytes < max_bytes) limited.request.max_bytes = limited.request.max_value_bytes = bytes;
-    return ScanWithRetry(router, shard, std::move(limited), deadline);
+    return ScanWithRetry(router, kShardOfTag, std::move(limited), deadline);
   };
   const auto missing = [max_bytes, max_entries = scan.request.max_entries](const ScanResult& page) {
     size_t bytes = page.more && page.entries.size() < max_entries ? max_bytes : 0;

@@ -41,10 +41,9 @@ Task<Result> LoadWithinBudget(Router& router, size_t max_bytes, Instant deadline
   }
 }
 
-// As Router::Read and ScanWithRetry.
+// As Router::Read and ScanWithRetry of one tag.
 Task<KeyReading> ReadWithinBudget(Router& router, const ReadKey& read, Instant deadline, ResultMemory& memory);
-Task<ScanResult> ScanWithinBudget(Router& router, ShardId shard, const ScanShard& scan, Instant deadline,
-                                  ResultMemory& memory);
+Task<ScanResult> ScanWithinBudget(Router& router, const ScanShard& scan, Instant deadline, ResultMemory& memory);
 
 }  // namespace troupe
 

@@ -7,6 +7,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/lease_id.h"
+#include "kvstore/keyspace/split_error.h"
 
 namespace troupe::leases {
 namespace {
@@ -15,7 +16,8 @@ namespace {
 constexpr uint64_t kImpossibleVersion = std::numeric_limits<uint64_t>::max();
 
 // Whatever became of the lease's own rows, the caller's write has not been sent.
-absl::Status NotAttached(uint64_t lease, const absl::Status& why) {
+absl::Status NotAttached(uint64_t lease, ShardId shard, const absl::Status& why) {
+  if (IsSplit(why)) return SplitError(shard);
   if (!absl::IsUnknown(why) && !absl::IsDeadlineExceeded(why)) return why;
   return absl::UnavailableError(
       absl::StrCat("lease ", FormatLeaseId(lease), " could not be checked in time; nothing was done; try again"));
@@ -49,7 +51,7 @@ void LeaseAttacher::FinishJoin(Participant participant, Instant deadline, const 
   const auto [lease, shard] = participant;
   if (version.ok()) versions_.Put(participant, *version);
   absl::StatusOr<WriteKey> guard = Guard(lease, shard, version.value_or(kImpossibleVersion));
-  if (!version.ok() && !absl::IsNotFound(version.status())) guard = NotAttached(lease, version.status());
+  if (!version.ok() && !absl::IsNotFound(version.status())) guard = NotAttached(lease, shard, version.status());
   ReleasableMutexLock lock(mutex_);
   const Joins::node_type join = joins_.extract({participant, deadline});
   lock.Unlock();
@@ -65,7 +67,7 @@ Task<uint64_t> LeaseAttacher::Join(uint64_t lease, ShardId shard, Instant deadli
 
   const std::string cluster_id = table_.cluster_id();
   WriteKey create = LeaseRowWrite(table_.ParticipantIn(shard, lease), cluster_id, Condition::IfAbsent());
-  const absl::StatusOr<WriteOutcome> row = co_await table_.Write(std::move(create), deadline);
+  const absl::StatusOr<WriteOutcome> row = co_await table_.Write(shard, std::move(create), deadline);
   if (!row.ok()) co_return row.status();
   if (row->before.has_value() && row->before->value != cluster_id) co_return LeaseEnded(lease);
 

@@ -13,6 +13,7 @@
 #include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/replan.h"
 #include "proto/rpc_status.h"
 
 namespace troupe::leases {
@@ -101,7 +102,7 @@ Task<kv::v1::KeepLeaseAliveResponse> LeaseCalls::KeepAlive(kv::v1::KeepLeaseAliv
   const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(request.lease(), request.owner(), deadline);
   if (!live.ok()) co_return live.status();
   WriteKey renewal = StampedLease(request.lease(), live->lease.terms, Condition::IfPresent());
-  const absl::StatusOr<WriteOutcome> renewed = co_await table_.Write(std::move(renewal), deadline);
+  const absl::StatusOr<WriteOutcome> renewed = co_await table_.Write(kShardOfTag, std::move(renewal), deadline);
   if (!renewed.ok()) co_return renewed.status();
   if (!renewed->condition_held) co_return LeaseEnded(request.lease());
   table_.seen().Put(request.lease(), {renewed->version, live->lease.terms.owner});
@@ -114,7 +115,7 @@ Task<LeaseTable::WrittenAndScanned> LeaseCalls::End(uint64_t lease, std::string 
   const auto remove = [&](uint64_t version) {
     table_.seen().Erase(lease);
     const Condition condition = version == 0 ? Condition::IfPresent() : Condition::IfVersion(version);
-    return table_.WriteAndScan(OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, condition)),
+    return table_.WriteAndScan(kShardOfTag, OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, condition)),
                                ShardRecordScan(lease), deadline);
   };
   const std::optional<LeaseTable::SeenLease> seen = table_.seen().Find(lease);
@@ -162,7 +163,9 @@ Task<kv::v1::DescribeLeaseResponse> LeaseCalls::Describe(kv::v1::DescribeLeaseRe
   kv::v1::DescribeLeaseResponse response;
   FillInfo(request.lease(), live->lease, live->clock, *response.mutable_info());
   if (!request.keys()) co_return std::move(response);
-  const absl::Status added = co_await AddKeys(request.lease(), response, deadline);
+  Task<absl::Status> adding = ReplanTask<absl::Status>(
+      table_.router(), [&](ShardMap map) { return SetKeys(map, request.lease(), response, deadline); });
+  const absl::Status added = co_await std::move(adding);
   if (!added.ok()) co_return added;
   std::sort(response.mutable_keys()->begin(), response.mutable_keys()->end());
   co_return std::move(response);
@@ -170,11 +173,14 @@ Task<kv::v1::DescribeLeaseResponse> LeaseCalls::Describe(kv::v1::DescribeLeaseRe
 
 // The shards are read at once, and share the limits of a few pages. If only some exceed their share, those are read
 // again with a larger one. If most do, that fills the response.
-Task<absl::Status> LeaseCalls::AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response,
+Task<absl::Status> LeaseCalls::SetKeys(ShardMap map, uint64_t lease, kv::v1::DescribeLeaseResponse& response,
                                        Instant deadline) const {
   constexpr size_t kPagesAtOnce = 4;
   absl::StatusOr<std::vector<ShardId>> shards = co_await table_.RecordedShards(lease, deadline);
   if (!shards.ok()) co_return shards.status();
+  shards = LiveShardsOfRecords(*shards, map);
+  response.clear_keys();
+  response.clear_more_keys();
   size_t bytes = 0;
   while (!shards->empty()) {
     const std::vector<ShardId> asked = std::exchange(*shards, {});

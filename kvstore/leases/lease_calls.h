@@ -35,7 +35,8 @@ class LeaseCalls {
   // kPermissionDenied if it is another owner's.
   Task<LeaseTable::WrittenAndScanned> End(uint64_t lease, std::string owner, Instant deadline) const;
   uint64_t NewLeaseId(const RequestId& id);
-  Task<absl::Status> AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response, Instant deadline) const;
+  Task<absl::Status> SetKeys(ShardMap map, uint64_t lease, kv::v1::DescribeLeaseResponse& response,
+                             Instant deadline) const;
 
   const LeaseTable& table_;
   const LeaseCleaner& cleaner_;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/replan.h"
 
 namespace troupe::leases {
 namespace {
@@ -36,15 +37,27 @@ Task<absl::Status> LeaseCleaner::DeleteKeys(uint64_t lease, std::vector<ShardId>
 
 Task<absl::Status> LeaseCleaner::ReleaseAll(uint64_t lease, std::vector<ShardId> shards, Until until,
                                             Instant deadline) const {
+  return ReplanTask<absl::Status>(table_.router(),
+                                  [this, lease, shards = std::move(shards), until, deadline](ShardMap map) {
+                                    return ReleaseIn(map, lease, shards, until, deadline);
+                                  });
+}
+
+Task<absl::Status> LeaseCleaner::ReleaseIn(ShardMap map, uint64_t lease, std::vector<ShardId> recorded, Until until,
+                                           Instant deadline) const {
   std::vector<Future<void>> releases;
-  releases.reserve(shards.size());
-  for (const ShardId shard : shards) {
-    releases.push_back(runner_.Start(ReleaseAndForget(lease, shard, until, deadline), deadline));
+  for (const ShardId shard : LiveShardsOfRecords(recorded, map)) {
+    const bool has_own_record = std::erase(recorded, shard) > 0;
+    releases.push_back(runner_.Start(
+        has_own_record ? ReleaseAndForget(lease, shard, until, deadline) : Release(lease, shard, deadline), deadline));
   }
   absl::Status status;
   for (Future<void>& release : releases) {
     const absl::Status released = co_await std::move(release);
     status.Update(released);
+  }
+  for (const ShardId ancestor : recorded) {
+    if (status.ok()) status = co_await Forget(lease, ancestor, until, deadline);
   }
   co_return status;
 }
@@ -52,6 +65,10 @@ Task<absl::Status> LeaseCleaner::ReleaseAll(uint64_t lease, std::vector<ShardId>
 Task<absl::Status> LeaseCleaner::ReleaseAndForget(uint64_t lease, ShardId shard, Until until, Instant deadline) const {
   const absl::Status released = co_await Release(lease, shard, deadline);
   if (!released.ok()) co_return released;
+  co_return co_await Forget(lease, shard, until, deadline);
+}
+
+Task<absl::Status> LeaseCleaner::Forget(uint64_t lease, ShardId shard, Until until, Instant deadline) const {
   WriteKeys forget = OneWrite(LeaseRowWrite(ShardRecordKey(lease, shard), std::nullopt));
   Future<std::vector<WriteOutcome>> forgetting = table_.router().Write(std::move(forget), deadline - table_.Now());
   if (until == Until::kKeysDeleted) co_return absl::OkStatus();
@@ -69,21 +86,22 @@ Task<absl::Status> LeaseCleaner::Release(uint64_t lease, ShardId shard, Instant 
       .lease = lease};
   const std::string participant = table_.ParticipantIn(shard, lease);
   WriteKeys close = OneWrite(LeaseRowWrite(participant, kClosedParticipant, Condition::IfPresent()));
-  absl::StatusOr<LeaseTable::WrittenAndScanned> step = co_await table_.WriteAndScan(std::move(close), scan, close_by);
+  absl::StatusOr<LeaseTable::WrittenAndScanned> step =
+      co_await table_.WriteAndScan(shard, std::move(close), scan, close_by);
   // Without a participant row there are no keys.
   if (!step.ok() || !step->outcome.condition_held) co_return step.status();
 
   while (step->page.ok() && step->page->more) {
     WriteKeys some = ReleaseSteps(lease, std::move(step->page->entries));
     if (some.writes.empty()) co_return absl::InternalError("a shard has more keys of a lease, but lists none");
-    step = co_await table_.WriteAndScan(std::move(some), scan, deadline);
+    step = co_await table_.WriteAndScan(shard, std::move(some), scan, deadline);
     if (!step.ok()) co_return step.status();
   }
   if (!step->page.ok()) co_return step->page.status();
   WriteKeys last = ReleaseSteps(lease, std::move(step->page->entries));
   last.writes.push_back(LeaseRowWrite(participant, std::nullopt));
   const absl::StatusOr<std::vector<WriteOutcome>> released =
-      co_await router.Write(std::move(last), deadline - table_.Now());
+      co_await router.WriteToShard(shard, std::move(last), deadline - table_.Now());
   co_return released.status();
 }
 

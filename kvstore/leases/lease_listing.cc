@@ -19,12 +19,12 @@ struct ListPosition {
   uint64_t after = 0;
 };
 
-absl::StatusOr<ListPosition> ParsePosition(const std::string& token, int shards) {
-  ListPosition position;
+absl::StatusOr<ListPosition> ParsePosition(const std::string& token, const ShardMap& map) {
+  ListPosition position{.shard = map.ShardAt(0)};
   if (token.empty()) return position;
   const std::pair<std::string, std::string> parts = absl::StrSplit(token, absl::MaxSplits('.', 1));
   if (absl::SimpleAtoi(parts.first, &position.shard) && absl::SimpleAtoi(parts.second, &position.after) &&
-      std::cmp_less(position.shard, shards)) {
+      map.IsValid(position.shard)) {
     return position;
   }
   return absl::InvalidArgumentError("the page token is not one that a listing of leases returned; start without one");
@@ -49,7 +49,7 @@ void FillInfo(uint64_t id, const StoredLease& lease, uint64_t clock, kv::v1::Lea
 
 Task<kv::v1::ListLeasesResponse> ListLeases(Router& router, std::string cluster_id, kv::v1::ListLeasesRequest request,
                                             Instant deadline) {
-  const absl::StatusOr<ListPosition> start = ParsePosition(request.page_token(), router.map().size());
+  const absl::StatusOr<ListPosition> start = ParsePosition(request.page_token(), router.map());
   if (!start.ok()) co_return start.status();
   PageRequest rows{.prefix = kHomeRowsPrefix,
                    .after = LeaseRowKey(start->after),
@@ -70,14 +70,17 @@ Task<kv::v1::ListLeasesResponse> ListLeases(Router& router, std::string cluster_
   for (const PageEntry& row : page->entries) {
     const uint64_t lease = ParseLeaseRowKey(row.key)->lease;
     FillInfo(lease, DecodeLease(row.record.value), row.clock, *response.add_leases());
-    if (row.shard == page->next_shard) after = lease;
+    if (row.listed_shard == page->next_shard) after = lease;
   }
   if (page->next_after.has_value()) response.set_next_page_token(absl::StrCat(page->next_shard, ".", after));
   co_return std::move(response);
 }
 
-std::string PageTokenAfter(uint64_t lease, const ShardMap& map) {
-  return absl::StrCat(map.ShardOf(LeaseRowKey(lease)), ".", lease);
+std::string PageTokenAfter(uint64_t lease, const std::string& page_token, const ShardMap& map) {
+  const uint16_t slot = SlotOf(LeaseRowKey(lease));
+  const absl::StatusOr<ListPosition> start = ParsePosition(page_token, map);
+  const bool in_first = start.ok() && map.RangeOf(static_cast<ShardId>(start->shard)).Contains(slot);
+  return absl::StrCat(in_first ? start->shard : map.ShardOfSlot(slot), ".", lease);
 }
 
 }  // namespace troupe::leases

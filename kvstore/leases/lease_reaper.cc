@@ -100,7 +100,7 @@ Task<absl::Status> LeaseReaper::Expire(ReaperJob job, Instant deadline) {
   WriteKeys change = OneWrite(LeaseRowWrite(key, extended, Condition::IfVersion(row->record->version)));
   change.adds_data = false;
   const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
-      co_await host_.table.router().WriteLocally(std::move(change), deadline - host_.table.Now());
+      co_await host_.table.router().WriteLocally(job.shard, std::move(change), deadline - host_.table.Now());
   // If the row has changed, the agenda has heard of it.
   if (!outcomes.ok() || !outcomes->front().condition_held || extended.has_value()) co_return outcomes.status();
   ++host_.expired;
@@ -121,11 +121,11 @@ Task<absl::Status> LeaseReaper::Verify(ReaperJob job, Instant deadline) {
   const absl::StatusOr<KeyReading> row = co_await table.Read(table.ParticipantIn(job.shard, job.lease), deadline);
   if (!row.ok() || !row->record.has_value()) co_return row.status();
   if (row->record->value == table.cluster_id()) {
-    const absl::StatusOr<KeyReading> record = co_await table.Read(ShardRecordKey(job.lease, job.shard), deadline);
-    if (!record.ok()) co_return record.status();
+    const absl::StatusOr<bool> has_record = co_await table.IsRecorded(job.lease, job.shard, deadline);
+    if (!has_record.ok()) co_return has_record.status();
     const absl::StatusOr<LeaseTable::LiveLease> live = co_await table.Find(job.lease, "", deadline);
     absl::Status recorded = live.status();
-    if (live.ok() && !record->record.has_value()) recorded = co_await table.RecordShard(job.lease, job.shard, deadline);
+    if (live.ok() && !*has_record) recorded = co_await table.RecordShard(job.lease, job.shard, deadline);
     if (!absl::IsNotFound(recorded)) co_return recorded;
   }
   co_return co_await host_.cleaner.Release(job.lease, job.shard, deadline);

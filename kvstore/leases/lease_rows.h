@@ -6,6 +6,8 @@
 //
 // {T} is a tag that routes to S. Keys are attached only under a guard on the version of the participant row, and that
 // row is deleted only together with the last of them.
+//
+// When S splits, each child gets the participant row under its own tag, and the record stands for both.
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_ROWS_H_
 #define TROUPE_KVSTORE_LEASES_LEASE_ROWS_H_
 

@@ -1,11 +1,11 @@
 #include "kvstore/leases/lease_table.h"
 
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
 
 namespace troupe::leases {
@@ -24,6 +24,15 @@ ScanShard LeaseRowScan(std::string prefix) {
 
 ScanShard ShardRecordScan(uint64_t lease) { return LeaseRowScan(LeaseRowKey(lease) + "/"); }
 
+std::vector<ShardId> LiveShardsOfRecords(const std::vector<ShardId>& recorded, const ShardMap& map) {
+  std::set<ShardId> all;
+  for (const ShardId shard : recorded) {
+    if (!map.IsValid(shard)) continue;
+    for (const ShardId live : map.LiveShardsOf(shard)) all.insert(live);
+  }
+  return {all.begin(), all.end()};
+}
+
 absl::Status LeaseEnded(uint64_t lease) {
   return absl::NotFoundError(
       absl::StrCat("lease ", FormatLeaseId(lease), " has ended or never existed; grant a new one"));
@@ -36,19 +45,25 @@ Task<KeyReading> LeaseTable::Read(std::string key, Instant deadline) const {
   co_return std::move(reading);
 }
 
-Task<WriteOutcome> LeaseTable::Write(WriteKey write, Instant deadline) const {
+Future<std::vector<WriteOutcome>> LeaseTable::Send(std::optional<ShardId> shard, WriteKeys request,
+                                                   Instant deadline) const {
+  if (shard.has_value()) return router_.WriteToShard(*shard, std::move(request), deadline - Now());
+  return router_.Write(std::move(request), deadline - Now());
+}
+
+Task<WriteOutcome> LeaseTable::Write(std::optional<ShardId> shard, WriteKey write, Instant deadline) const {
   WriteKeys request = OneWrite(std::move(write));
-  absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await router_.Write(std::move(request), deadline - Now());
+  absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await Send(shard, std::move(request), deadline);
   if (!outcomes.ok()) co_return outcomes.status();
   co_return std::move(outcomes->front());
 }
 
-Task<LeaseTable::WrittenAndScanned> LeaseTable::WriteAndScan(WriteKeys request, ScanShard scan,
-                                                             Instant deadline) const {
-  const ShardId shard = router_.map().ShardOf(request.writes.front().key);
-  Future<std::vector<WriteOutcome>> writing = router_.Write(std::move(request), deadline - Now());
+Task<LeaseTable::WrittenAndScanned> LeaseTable::WriteAndScan(std::optional<ShardId> shard, WriteKeys request,
+                                                             ScanShard scan, Instant deadline) const {
+  Future<std::vector<WriteOutcome>> writing = Send(shard, std::move(request), deadline);
   scan.after_proposals = true;
-  Future<ScanResult> scanning = router_.Scan(shard, scan, deadline - Now());
+  Future<ScanResult> scanning =
+      shard.has_value() ? router_.Scan(*shard, scan, deadline - Now()) : router_.ScanByTag(scan, deadline - Now());
   absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await std::move(writing);
   if (!outcomes.ok()) co_return outcomes.status();
   WrittenAndScanned result;
@@ -82,7 +97,6 @@ Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, Instant de
 Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, absl::StatusOr<ScanResult> page,
                                                       Instant deadline) const {
   ScanShard scan = ShardRecordScan(lease);
-  const ShardId home = router_.map().ShardOf(scan.request.prefix);
   std::vector<ShardId> shards;
   while (true) {
     if (!page.ok()) co_return page.status();
@@ -92,8 +106,17 @@ Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, absl::Stat
       scan.request.after = row.key;
     }
     if (!page->more) co_return std::move(shards);
-    page = co_await ScanWithRetry(router_, home, scan, deadline);
+    page = co_await ScanWithRetry(router_, kShardOfTag, scan, deadline);
   }
+}
+
+Task<bool> LeaseTable::IsRecorded(uint64_t lease, ShardId shard, Instant deadline) const {
+  for (std::optional<ShardId> next = shard; next.has_value(); next = router_.map().ParentOf(*next)) {
+    const absl::StatusOr<KeyReading> row = co_await Read(ShardRecordKey(lease, *next), deadline);
+    if (!row.ok()) co_return row.status();
+    if (row->record.has_value()) co_return true;
+  }
+  co_return false;
 }
 
 Task<absl::Status> LeaseTable::RecordShard(uint64_t lease, ShardId shard, Instant deadline) const {

@@ -13,6 +13,7 @@
 #include "actor/message/task.h"
 #include "cluster/cluster.h"
 #include "kvstore/leases/lease_rows.h"
+#include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/recent_cache.h"
 
@@ -23,6 +24,9 @@ WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condit
 // A request for a page of such rows.
 ScanShard LeaseRowScan(std::string prefix);
 ScanShard ShardRecordScan(uint64_t lease);
+// The live shards that these records stand for, each once. For a shard that `map` does not have yet, that is its
+// ancestor, whose reply then tells of the split.
+std::vector<ShardId> LiveShardsOfRecords(const std::vector<ShardId>& recorded, const ShardMap& map);
 
 // Thread-safe. Reads are linearizable.
 class LeaseTable {
@@ -30,14 +34,16 @@ class LeaseTable {
   LeaseTable(Cluster& cluster, Router& router) : cluster_(cluster), router_(router) {}
 
   Task<KeyReading> Read(std::string key, Instant deadline) const;
-  Task<WriteOutcome> Write(WriteKey write, Instant deadline) const;
+  // A participant row belongs to its `shard`, and gets a SplitError once that has split. Others take kShardOfTag.
+  Task<WriteOutcome> Write(std::optional<ShardId> shard, WriteKey write, Instant deadline) const;
 
   struct WrittenAndScanned {
     WriteOutcome outcome;  // that of the first write
     absl::StatusOr<ScanResult> page;
   };
   // Writes, and scans the same shard at that write's revision or later. Both usually share their round trips.
-  Task<WrittenAndScanned> WriteAndScan(WriteKeys request, ScanShard scan, Instant deadline) const;
+  Task<WrittenAndScanned> WriteAndScan(std::optional<ShardId> shard, WriteKeys request, ScanShard scan,
+                                       Instant deadline) const;
 
   struct LiveLease {
     StoredLease lease;
@@ -49,6 +55,8 @@ class LeaseTable {
   Task<std::vector<ShardId>> RecordedShards(uint64_t lease, Instant deadline) const;
   // The same for a caller who has the result of ShardRecordScan.
   Task<std::vector<ShardId>> RecordedShards(uint64_t lease, absl::StatusOr<ScanResult> page, Instant deadline) const;
+  // Whether the shard or an ancestor has a record.
+  Task<bool> IsRecorded(uint64_t lease, ShardId shard, Instant deadline) const;
   // kNotFound if the lease has ended.
   Task<absl::Status> RecordShard(uint64_t lease, ShardId shard, Instant deadline) const;
 
@@ -68,6 +76,8 @@ class LeaseTable {
   Router& router() const { return router_; }
 
  private:
+  Future<std::vector<WriteOutcome>> Send(std::optional<ShardId> shard, WriteKeys request, Instant deadline) const;
+
   Cluster& cluster_;
   Router& router_;
   mutable RecentCache<uint64_t, SeenLease> seen_;

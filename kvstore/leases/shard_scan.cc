@@ -10,11 +10,13 @@
 
 namespace troupe {
 
-Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, Instant deadline) {
+Task<ScanResult> ScanWithRetry(Router& router, std::optional<ShardId> shard, ScanShard scan, Instant deadline) {
   constexpr Duration kMaxPause = absl::Milliseconds(50);
   Executor& executor = router.executor();
   for (Duration pause = absl::Milliseconds(2);; pause = std::min(2 * pause, kMaxPause)) {
-    absl::StatusOr<ScanResult> result = co_await router.Scan(shard, scan, deadline - executor.Now());
+    const Duration left = deadline - executor.Now();
+    Future<ScanResult> scanning = shard.has_value() ? router.Scan(*shard, scan, left) : router.ScanByTag(scan, left);
+    absl::StatusOr<ScanResult> result = co_await std::move(scanning);
     if (result.ok()) co_return std::move(result);
     const Instant retry = executor.Now() + pause;
     if (!absl::IsResourceExhausted(result.status()) || retry + kMaxPause >= deadline) {

@@ -39,10 +39,9 @@ Task<QueueListing> ListQueue(Router& router, std::string name, Instant deadline)
                              .max_bytes = kMaxPageBytes,
                              .max_value_bytes = kMaxLockValueBytes},
                  .after_proposals = true};
-  const ShardId shard = router.map().ShardOf(scan.request.prefix);
   QueueListing listing;
   while (true) {
-    absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, shard, scan, deadline);
+    absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, kShardOfTag, scan, deadline);
     if (!page.ok()) co_return page.status();
     if (!scan.request.after.has_value()) listing.queue.revision = page->revision;
     listing.last_revision = page->revision;

@@ -18,6 +18,7 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
@@ -231,7 +232,8 @@ class LockService::Calls {
         co_return QueueFull(request.name());
     }
     const absl::StatusOr<WriteKey> guard = co_await std::move(attaching);
-    co_return guard.status();
+    // After a split, Join's transaction gets the child's guard.
+    co_return IsSplit(guard.status()) ? absl::OkStatus() : guard.status();
   }
 
   // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier

@@ -52,6 +52,8 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
       : node_(node), principal_(std::move(principal)), respond_(std::move(respond)), started_(Now()) {}
 
   void Start(const std::string& token) {
+    token_ = token;
+    map_ = node_.kv().router().map();
     kv::v1::ListLeasesRequest list;
     list.set_owner(principal_.visible_lease_owner());
     list.set_page_token(token);
@@ -89,6 +91,8 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
   }
 
   void TakeLeases(const kv::v1::ListLeasesResponse& page) {
+    // A page can be cut short only if its order is known.
+    if (map_ != node_.kv().router().map()) return map_.reset();
     for (const kv::v1::LeaseInfo& info : page.leases()) leases_.push_back(info.lease());
     next_token_ = page.next_page_token();
   }
@@ -109,10 +113,11 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
   }
 
   void Continue() {
+    if (!map_.has_value()) return Start(token_);
     if (!unobserved_.empty()) return ObserveLocks();
     if (leases_.empty()) return Finish(next_token_);
     if (calls_ >= kMaxCallsOfLockPage || (calls_ > 0 && Now() - started_ > kDefaultTimeout / 2)) {
-      return Finish(leases::PageTokenAfter(last_visited_, node_.kv().router().map()));
+      return Finish(leases::PageTokenAfter(last_visited_, token_, *map_));
     }
     VisitLeases();
   }
@@ -156,6 +161,8 @@ class LockListing : public std::enable_shared_from_this<LockListing> {
   const Principal principal_;
   const HttpServer::Respond respond_;
   const Instant started_;
+  std::string token_;
+  std::optional<ShardMap> map_;  // under which the leases were listed; none if a shard split meanwhile
   std::string next_token_;
   uint64_t last_visited_ = 0;
   std::atomic<int> unanswered_ = 0;

@@ -59,6 +59,11 @@ RowFilter NamesOfStoredActors(bool with_reserved_types) {
   };
 }
 
+std::string TokenOfShard(uint32_t shard, const ShardMap& map) {
+  return std::cmp_less(shard, map.founding()) ? absl::StrCat(shard, "/")
+                                              : absl::StrCat(shard, ".", map.founding(), "/");
+}
+
 bool DecodeNumberedRow(const std::string& value, std::vector<pb::QueuedMessage>& messages) {
   return messages.emplace_back().ParseFromString(value);
 }
@@ -71,13 +76,12 @@ bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& 
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
                                         Instant deadline, size_t in_row = 1, ResultMemory* memory = nullptr) {
-  const ShardId shard = router.map().ShardOf(prefix);
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
   // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
-  Task<ScanResult> scanning = memory == nullptr ? ScanWithRetry(router, shard, scan, deadline)
-                                                : ScanWithinBudget(router, shard, scan, deadline, *memory);
+  Task<ScanResult> scanning = memory == nullptr ? ScanWithRetry(router, kShardOfTag, scan, deadline)
+                                                : ScanWithinBudget(router, scan, deadline, *memory);
   const absl::StatusOr<ScanResult> page = co_await std::move(scanning);
   if (!page.ok()) co_return page.status();
   std::vector<Row> rows;
@@ -197,14 +201,16 @@ Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, siz
 }
 
 // A token is the number of a shard, a slash, and the last actor that was visited in it, if any. Nodes of all releases
-// exchange tokens, and projections store them.
+// exchange tokens, and projections store them. So a restore can take one to another cluster, where the number of a
+// child means something else. That number is therefore followed by a dot and the count of founding shards.
 absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string& type, const std::string& token,
                                         size_t limit) {
-  const auto shards = static_cast<uint32_t>(router.map().size());
+  const ShardMap map = router.map();
   const size_t slash = token.find('/');
-  uint32_t shard = 0;
-  if (!token.empty() && (slash == std::string::npos || !absl::SimpleAtoi(token.substr(0, slash), &shard) ||
-                         shard >= shards || token.size() > kMaxKeyBytes || !IsUtf8(token))) {
+  uint32_t shard = map.ShardAt(0);
+  if (!token.empty() &&
+      (!absl::SimpleAtoi(token.substr(0, token.find_first_of("./")), &shard) || !map.IsValid(shard) ||
+       !token.starts_with(TokenOfShard(shard, map)) || token.size() > kMaxKeyBytes || !IsUtf8(token))) {
     return absl::InvalidArgumentError("invalid page token: pass that of the previous page, or none");
   }
   const std::string last = token.substr(slash + 1);
@@ -212,15 +218,15 @@ absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string&
                      .after = last.empty() ? std::nullopt : std::optional(ActorKeys(last).Head()),
                      .max_entries = limit,
                      .kind = SystemKind::kActor,
-                     .shards = ShardsFrom(shard, router.map()),
+                     .shards = ShardsFrom(shard, map),
                      .max_chunk_value_bytes = kMaxVacantHeadBytes};
 }
 
-absl::StatusOr<std::string> TokenAfterHeads(const Page& page) {
+absl::StatusOr<std::string> TokenAfterHeads(const Router& router, const Page& page) {
   if (!page.next_after.has_value()) return std::string();
   const std::optional<std::string> last = ActorOfKey(*page.next_after);
   if (!last.has_value() && !page.next_after->empty()) return UnparsableRow(*page.next_after);
-  return absl::StrCat(page.next_shard, "/", last.value_or(""));
+  return TokenOfShard(page.next_shard, router.map()) + last.value_or("");
 }
 
 Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline,
@@ -232,7 +238,7 @@ Task<ActorNamePage> ListActors(Router& router, std::string type, std::string tok
   Future<Page> pending = router.List(*std::move(request), deadline - router.executor().Now());
   const absl::StatusOr<Page> page = co_await std::move(pending);
   if (!page.ok()) co_return page.status();
-  const absl::StatusOr<std::string> next_token = TokenAfterHeads(*page);
+  const absl::StatusOr<std::string> next_token = TokenAfterHeads(router, *page);
   if (!next_token.ok()) co_return next_token.status();
   ActorNamePage names{.next_token = *next_token};
   for (const PageEntry& entry : page->entries) {

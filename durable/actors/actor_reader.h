@@ -34,7 +34,7 @@ absl::Status UnparsableRow(const std::string& key);
 absl::StatusOr<PageRequest> PageOfHeads(const Router& router, const std::string& type, const std::string& token,
                                         size_t limit);
 // Empty after the last page.
-absl::StatusOr<std::string> TokenAfterHeads(const Page& page);
+absl::StatusOr<std::string> TokenAfterHeads(const Router& router, const Page& page);
 
 // Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router. A read for a client passes

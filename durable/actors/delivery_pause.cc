@@ -10,6 +10,7 @@
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/owner/virtual_router.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/fan_in.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
@@ -17,25 +18,34 @@
 namespace troupe::durable {
 namespace {
 
-// Replies when all shards have, with the first error if there is one.
+// Ends when all shards have replied, with the first error if there is one.
+Future<void> CallOwnersOf(const ShardMap& map, VirtualRouter& owners, pb::OwnerCall call, Duration timeout) {
+  auto [all, reply] = MakeFuture<void>();
+  const auto replies = std::make_shared<FanIn<absl::Status>>(absl::OkStatus(), std::move(reply));
+  for (const ShardId shard : map.shards()) {
+    call.set_shard(shard);
+    owners.Route(call, timeout, [replies](const absl::StatusOr<actor::v1::Reply>& result) {
+      replies->Update([&](absl::Status& status) { status.Update(result.status()); });
+    });
+  }
+  return std::move(all);
+}
+
+// The children of a split inherit no pause, so they refuse to resume it, as any new leader does.
 template <typename Response>
 void CallAllOwners(Router& router, VirtualRouter& owners, pb::OwnerCall call, Duration timeout, Done<Response> done) {
   if (call.number() == 0) return done(absl::InvalidArgumentError("the token of a pause is a random number, and not 0"));
   absl::Status supported = router.CheckClusterVersion(kActorsVersion, "pausing the messages of durable actors");
   if (!supported.ok()) return done(std::move(supported));
-  const auto replies =
-      std::make_shared<FanIn<absl::Status>>(absl::OkStatus(), [done = std::move(done)](absl::Status status) mutable {
-        if (!status.ok()) return done(std::move(status));
-        done(Response());
-      });
-  const ShardId shards = router.map().size();
-  for (ShardId shard = 0; shard < shards; ++shard) {
-    call.set_shard(static_cast<uint32_t>(shard));
-    // The rest of the time brings the error back to the caller.
-    owners.Route(call, timeout * 3 / 4, [replies](const absl::StatusOr<actor::v1::Reply>& reply) {
-      replies->Update([&](absl::Status& status) { status.Update(reply.status()); });
-    });
-  }
+  // The rest of the time brings the error back to the caller.
+  const Instant deadline = router.executor().Now() + timeout * 3 / 4;
+  const auto pass = [&owners, call = std::move(call)](const ShardMap& map, Duration left) {
+    return CallOwnersOf(map, owners, call, left);
+  };
+  Replan<void>(router, deadline, pass).Then([done = std::move(done)](absl::Status status) mutable {
+    if (!status.ok()) return done(std::move(status));
+    done(Response());
+  });
 }
 
 }  // namespace

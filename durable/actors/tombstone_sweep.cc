@@ -83,7 +83,7 @@ Task<absl::Status> MoveIntoTable(Router& router, ShardId shard, const std::strin
                           .value = table->Encode(),
                           .condition = row.has_value() ? Condition::IfVersion(row->version) : Condition::IfAbsent(),
                           .kind = SystemKind::kActor});
-  const auto written = co_await router.WriteLocally(std::move(write), kDefaultTimeout);
+  const auto written = co_await router.WriteLocally(shard, std::move(write), kDefaultTimeout);
   co_return written.status();
 }
 

@@ -89,7 +89,7 @@ Task<BackingPage> BackingActors::List(std::string token, StatePredicate is_delet
   Future<Page> pending = node_.router.List(*std::move(request), deadline - executor().Now());
   const absl::StatusOr<Page> heads = co_await std::move(pending);
   if (!heads.ok()) co_return heads.status();
-  const absl::StatusOr<std::string> next_token = durable::TokenAfterHeads(*heads);
+  const absl::StatusOr<std::string> next_token = durable::TokenAfterHeads(node_.router, *heads);
   if (!next_token.ok()) co_return next_token.status();
   BackingPage page{.next_token = *next_token};
   for (const PageEntry& row : heads->entries) {

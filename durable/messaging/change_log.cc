@@ -79,6 +79,7 @@ void ChangeLog::Handle(const HeadCommitted& commit, Context&) {
 
 void ChangeLog::Handle(ReleasePolls, Context&) {
   for (auto& [shard, log] : logs_) AnswerPolls(log, {});
+  std::erase_if(logs_, [this](const auto& log) { return !owners_.Find(log.first); });
   // The next polls get a reset.
   if (overflowed_->exchange(false)) logs_.clear();
 }

@@ -68,6 +68,10 @@ void ChangeNotifier::Handle(NotifierTick, Context& context) {
   ++ticks_;
   for (auto& [shard, state] : shards_) {
     if ((ticks_ + shard) % kTicksPerSweep == 0) Sweep(state);
+    if (routes_.HasSplit(shard)) {
+      Retire(state);
+      continue;
+    }
     FollowLeader(shard, context);
     if (state.followed) continue;
     for (auto& [name, watched] : state.names) Invalidate(shard, name, watched, context);
@@ -138,6 +142,15 @@ void ChangeNotifier::StartProbe(ShardId shard, const std::string& name, WatchedN
                  }
                  if (shards_.at(shard).followed) StartProbe(shard, name, watched, context);
                });
+}
+
+void ChangeNotifier::Retire(WatchedShard& shard) {
+  shard.poll = 0;
+  shard.followed = false;
+  for (auto& [name, watched] : shard.names) {
+    for (WaitingReader& reader : std::exchange(watched.readers, {})) reader.reply(absl::OkStatus());
+  }
+  Sweep(shard);
 }
 
 void ChangeNotifier::Sweep(WatchedShard& shard) {

@@ -95,6 +95,8 @@ class ChangeNotifier : public Actor<ChangeNotifier> {
   void Invalidate(ShardId shard, const std::string& name, WatchedName& watched, Context& context);
   // Does nothing unless a reader needs it.
   void StartProbe(ShardId shard, const std::string& name, WatchedName& watched, Context& context);
+  // For a shard that has split. It wakes the readers, who then wait in its children.
+  void Retire(WatchedShard& shard);
   // Drops the readers that have left, and the names that nobody uses.
   void Sweep(WatchedShard& shard);
 

@@ -90,8 +90,7 @@ Task<absl::Status> CatalogLoader::Load() {
                                    .max_bytes = kMaxPageBytes,
                                    .keys_only = true,
                                    .kind = SystemKind::kActorType}};
-  const ShardId shard = router_.map().ShardOf(scan.request.prefix);
-  const absl::StatusOr<ScanResult> rows = co_await ScanWithRetry(router_, shard, scan, deadline);
+  const absl::StatusOr<ScanResult> rows = co_await ScanWithRetry(router_, kShardOfTag, scan, deadline);
   if (!rows.ok()) co_return rows.status();
   std::map<std::string, uint64_t> versions;
   for (const KeyRecord& row : rows->entries) versions[row.key.substr(scan.request.prefix.size())] = row.record.version;

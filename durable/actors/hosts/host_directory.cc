@@ -189,7 +189,8 @@ bool HostDirectory::upgraded() const { return routes_.shared_map()->version >= k
 
 bool HostDirectory::HasLaterOwner(const pb::TurnBatch& batch) const {
   if (!batch.durable() || batch.term() == 0) return false;
-  return routes_.LeaderWithTerm(static_cast<ShardId>(batch.shard())).term.value() > batch.term();
+  const auto shard = static_cast<ShardId>(batch.shard());
+  return routes_.HasSplit(shard) || routes_.LeaderWithTerm(shard).term.value() > batch.term();
 }
 
 std::vector<HostDirectory::Target> HostDirectory::PeersOf(std::string_view type) {

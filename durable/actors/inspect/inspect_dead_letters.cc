@@ -32,13 +32,15 @@ struct LetterCursor {
   // For a replay: the last message that the actor of `after` had received when the replay reached it. A message that
   // fails again gets a higher number, and is left alone.
   uint64_t through = 0;
+  bool ended = false;
 
-  void MovePast(const Page& page, const Inspection& inspection) {
-    shard = page.next_after.has_value() ? page.next_shard : inspection.shards();
+  void MovePast(const Page& page) {
+    ended = !page.next_after.has_value();
+    shard = page.next_shard;
     after = page.next_after.value_or("");
   }
-  std::string Token(const Inspection& inspection) const {
-    if (shard == inspection.shards()) return "";
+  std::string Token() const {
+    if (ended) return "";
     return absl::WebSafeBase64Escape(absl::StrCat(shard, "/", through, "/", after));
   }
 };
@@ -46,13 +48,15 @@ struct LetterCursor {
 absl::StatusOr<LetterCursor> ParseLetterCursor(const Inspection& inspection, const std::string& type,
                                                const std::string& token) {
   if (absl::Status valid = inspection.CheckType(type); !valid.ok()) return valid;
+  const ShardMap map = inspection.router.map();
   LetterCursor cursor;
+  cursor.shard = map.ShardAt(0);
   if (token.empty()) return cursor;
   std::string text;
   if (token.size() > kMaxKeyBytes || !absl::WebSafeBase64Unescape(token, &text)) return InvalidPageTokenError();
   const std::vector<std::string> parts = absl::StrSplit(text, absl::MaxSplits('/', 2));
   if (parts.size() != 3 || !absl::SimpleAtoi(parts[0], &cursor.shard) || !absl::SimpleAtoi(parts[1], &cursor.through) ||
-      cursor.shard >= inspection.shards() || !(parts[2].empty() || TypeOfKey(parts[2]) == type)) {
+      !map.IsValid(cursor.shard) || !(parts[2].empty() || TypeOfKey(parts[2]) == type)) {
     return InvalidPageTokenError();
   }
   cursor.after = parts[2];
@@ -107,8 +111,8 @@ Task<api::ListDeadLettersResponse> ListLettersOfType(Inspection inspection, api:
     if (!letter.ParseFromString(row.record.value)) co_return UnparsableRow(row.key);
     *response.add_dead_letters() = DescribeDeadLetter(ActorOfKey(row.key).value_or(""), letter);
   }
-  cursor->MovePast(*page, inspection);
-  response.set_next_page_token(cursor->Token(inspection));
+  cursor->MovePast(*page);
+  response.set_next_page_token(cursor->Token());
   co_return response;
 }
 
@@ -238,9 +242,9 @@ Task<api::ReplayDeadLettersResponse> ReplayLettersOfType(Inspection inspection, 
       cursor->through = run->through;
     }
     if (!failure.ok()) co_return ReplayFailure(failure, response.count());
-    cursor->MovePast(*page, inspection);
-  } while (cursor->shard < inspection.shards() && response.count() < kMaxPageEntries && inspection.Now() < last_step);
-  response.set_next_page_token(cursor->Token(inspection));
+    cursor->MovePast(*page);
+  } while (!cursor->ended && response.count() < kMaxPageEntries && inspection.Now() < last_step);
+  response.set_next_page_token(cursor->Token());
   co_return response;
 }
 

@@ -167,7 +167,7 @@ Task<SummaryPage> SummarizeCounted(Inspection inspection, api::ListVirtualActors
 // the type has one.
 Task<SummaryPage> SummarizeCandidates(Inspection inspection, api::ListVirtualActorsRequest request, std::string last) {
   Future<ClusterCounts> counting = inspection.runtime.runner().Start(
-      TypeReporter::CountAll(inspection.cluster, inspection.shards(), inspection.HostTimeout()), inspection.deadline);
+      TypeReporter::CountAll(inspection.runtime, inspection.HostTimeout()), inspection.deadline);
   absl::StatusOr<SummaryPage> page = co_await SummarizeCounted(inspection, request, last);
   if (!page.ok()) co_return page.status();
   absl::StatusOr<ClusterCounts> counts = co_await std::move(counting);

@@ -72,9 +72,8 @@ Task<std::string> ReadNewestLetterError(Inspection inspection, std::string name)
   ScanShard scan = ScanOfActorRows(ActorKeys(name).DeadLetterPrefix(), std::nullopt, /*limit=*/1);
   scan.request.range.reverse = true;
   ResultMemory memory{.auxiliary = true};
-  const ShardId shard = inspection.runtime.router().ShardOf(name);
   const absl::StatusOr<ScanResult> page =
-      co_await ScanWithinBudget(inspection.router, shard, scan, inspection.deadline, memory);
+      co_await ScanWithinBudget(inspection.router, scan, inspection.deadline, memory);
   if (!page.ok()) co_return page.status();
   pb::QueuedMessage letter;
   for (const KeyRecord& row : page->entries) {

@@ -20,8 +20,8 @@ Task<actor::v1::ListTypesResponse> Inspect(Inspection inspection, actor::v1::Lis
   const Duration timeout = inspection.HostTimeout();
   const TypeCatalog& catalog = inspection.runtime.hosts().catalog();
   Future<void> reload = catalog.Reload(timeout);
-  Future<ClusterCounts> counting = inspection.runtime.runner().Start(
-      TypeReporter::CountAll(inspection.cluster, inspection.shards(), timeout), inspection.deadline);
+  Future<ClusterCounts> counting =
+      inspection.runtime.runner().Start(TypeReporter::CountAll(inspection.runtime, timeout), inspection.deadline);
   absl::StatusOr<actor::v1::ListTypesResponse> response = co_await TypeReporter::AskAll(inspection.cluster, timeout);
   if (!response.ok()) co_return response.status();
   absl::StatusOr<ClusterCounts> counts = co_await std::move(counting);

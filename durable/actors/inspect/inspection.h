@@ -35,7 +35,6 @@ struct Inspection {
 
   Instant Now() const { return router.executor().Now(); }
   int64_t WallMillis() const;
-  uint32_t shards() const { return static_cast<uint32_t>(router.map().size()); }
   Duration TimeLeft() const { return deadline - Now(); }
   Duration HostTimeout() const;
   absl::Status CheckVersion() const;

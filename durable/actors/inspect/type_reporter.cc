@@ -1,7 +1,6 @@
 #include "durable/actors/inspect/type_reporter.h"
 
 #include <algorithm>
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <string_view>
@@ -87,7 +86,8 @@ Task<ListTypesResponse> TypeReporter::AskAll(Cluster& cluster, Duration timeout)
   co_return response;
 }
 
-Task<ClusterCounts> TypeReporter::CountAll(Cluster& cluster, size_t shards, Duration timeout) {
+Task<ClusterCounts> TypeReporter::CountAll(VirtualRuntime& runtime, Duration timeout) {
+  Cluster& cluster = runtime.cluster();
   std::vector<Future<pb::NodeCounts>> reports;
   for (const swim::Member& member : cluster.Members()) {
     const auto endpoint = cluster.Lookup<VirtualEndpoint>(CountingEndpointName(member.node.name));
@@ -104,12 +104,15 @@ Task<ClusterCounts> TypeReporter::CountAll(Cluster& cluster, size_t shards, Dura
       if (pb::ShardCounts& known = newest[shard.shard()]; shard.term() >= known.term()) known.Swap(&shard);
     }
   }
-  size_t complete = 0;
+  // Only the shards of one map count, since a parent has the same actors as its children.
+  const ShardMap map = runtime.router().shard_map();
+  int complete = 0;
   for (const auto& [id, shard] : newest) {
+    if (!map.IsLive(id)) continue;
     AddShardCounts(shard, counts.by_type);
-    complete += id < shards && shard.complete() ? 1 : 0;
+    complete += shard.complete() ? 1 : 0;
   }
-  counts.complete = complete == shards;
+  counts.complete = complete == map.size();
   co_return counts;
 }
 

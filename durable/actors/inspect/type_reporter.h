@@ -3,7 +3,6 @@
 #ifndef TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 #define TROUPE_DURABLE_ACTORS_INSPECT_TYPE_REPORTER_H_
 
-#include <cstddef>
 #include <map>
 #include <string>
 #include <utility>
@@ -37,8 +36,8 @@ class TypeReporter : public Actor<TypeReporter> {
   static void Start(Cluster& cluster, VirtualRuntime& runtime);
   // Asks all nodes at once, and merges the reports that arrive in time.
   static Task<actor::v1::ListTypesResponse> AskAll(Cluster& cluster, Duration timeout);
-  // The same for the counts of the shards that they lead. The cluster has `shards` in all.
-  static Task<ClusterCounts> CountAll(Cluster& cluster, size_t shards, Duration timeout);
+  // The same for the counts of the shards that they lead.
+  static Task<ClusterCounts> CountAll(VirtualRuntime& runtime, Duration timeout);
 
   TypeReporter(std::string node, VirtualRuntime* runtime) : node_(std::move(node)), runtime_(*runtime) {}
 

@@ -102,8 +102,7 @@ std::vector<Problem> WarningsOf(const ClusterCounts& counts, const HostDirectory
 }
 
 Task<std::vector<Problem>> CollectTypeWarnings(VirtualRuntime& runtime, Duration timeout) {
-  const absl::StatusOr<ClusterCounts> counts =
-      co_await TypeReporter::CountAll(runtime.cluster(), /*shards=*/0, timeout);
+  const absl::StatusOr<ClusterCounts> counts = co_await TypeReporter::CountAll(runtime, timeout);
   if (!counts.ok()) co_return counts.status();
   co_return WarningsOf(*counts, runtime.hosts());
 }

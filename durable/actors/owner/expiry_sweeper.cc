@@ -44,7 +44,7 @@ Task<absl::Status> ExpirySweeper::Sweep(ShardId shard, Context& context) {
     }
     const bool many = deletes.writes.size() * 10 >= page->entries.size();
     if (!deletes.writes.empty()) {
-      const auto deleted = co_await router_.WriteLocally(std::move(deletes), kDefaultTimeout);
+      const auto deleted = co_await router_.WriteLocally(shard, std::move(deletes), kDefaultTimeout);
       if (!deleted.ok()) co_return deleted.status();
     }
     if (!page->more || page->entries.empty()) break;

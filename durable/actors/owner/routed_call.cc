@@ -12,6 +12,7 @@
 #include "durable/actors/owner/call_checks.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_owner.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/replica/links/raft_links.h"
 
 namespace troupe::durable {
@@ -58,6 +59,11 @@ VirtualRouter::RoutedCall::~RoutedCall() {
   if (!finished_) Finish(CallFailure(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED, "this node is stopping"));
 }
 
+ShardId VirtualRouter::RoutedCall::CurrentShard() const {
+  const auto first = static_cast<ShardId>(call_.shard());
+  return routes().HasSplit(first) && !IsForShard(call_) ? router_.ShardOf(call_.call().actor()) : first;
+}
+
 void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const absl::Status& refusal) {
   ++unanswered_;  // before the attempt counts, so that Fail cannot miss it
   if (!attempts_.compare_exchange_strong(last, last + 1)) {
@@ -65,23 +71,26 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
     return;
   }
   const int attempt = last + 1;
-  const absl::StatusOr<Routes::Target> target = router_.router_.routes().Find(shard(), tried);
+  const ShardId shard = CurrentShard();
+  if (IsForShard(call_) && routes().HasSplit(shard)) return Finish(SplitError(shard));
+  if (shard_.exchange(shard) != shard) tried = {};
+  const absl::StatusOr<Routes::Target> target = routes().Find(shard, tried);
   if (!target.ok()) {
     --unanswered_;
     const absl::Status& why = refusal.ok() ? target.status() : refusal;
-    return RetryLater(attempt,
-                      Undelivered(CallError::HOST_UNAVAILABLE,
-                                  absl::StrCat(router_.router_.routes().Describe(shard()), " (", CauseOf(why), ")")));
+    return RetryLater(attempt, Undelivered(CallError::HOST_UNAVAILABLE,
+                                           absl::StrCat(routes().Describe(shard), " (", CauseOf(why), ")")));
   }
   term_ = target->term.value();
   if (span_) {
     span_.SetAttribute("troupe.owner", router_.NodeNameOf(target->replica));
     span_.SetAttribute("troupe.attempts", absl::StrCat(attempt));
   }
-  Send(*target).Then([self = shared_from_this(), attempt, replica = target->replica,
-                      tried = std::move(tried)](CallResult&& result) mutable {
-    self->OnResult(attempt, replica, std::move(tried), std::move(result));
-  });
+  Send(shard, *target)
+      .Then([self = shared_from_this(), attempt, shard, replica = target->replica,
+             tried = std::move(tried)](CallResult&& result) mutable {
+        self->OnResult(attempt, shard, replica, std::move(tried), std::move(result));
+      });
   // A pause must hold at the leader that confirms it, so its attempts do not overlap.
   const bool may_overlap = call_.durable() && !IsForShard(call_);
   if (!target->here && may_overlap && !watched_.exchange(true)) router_.WatchLeader(shared_from_this());
@@ -90,12 +99,13 @@ void VirtualRouter::RoutedCall::Attempt(int last, Routes::Tried tried, const abs
 bool VirtualRouter::RoutedCall::FollowLeader() {
   const int last = attempts_;
   if (finished_) return false;
-  const Routes::Leader leader = router_.router_.routes().LeaderWithTerm(shard());
-  if (last != kNoMoreAttempts && leader.replica != raft::kNobody && leader.term.value() > term_) {
+  const ShardId shard = CurrentShard();
+  const Routes::Leader leader = routes().LeaderWithTerm(shard);
+  const bool moved = shard != shard_ || (leader.replica != raft::kNobody && leader.term.value() > term_);
+  if (last != kNoMoreAttempts && moved) {
     Attempt(last);
-  } else if (last != kNoMoreAttempts && ShouldReturnToClient() && !router_.router_.routes().IsLed(shard())) {
-    Fail(last, Undelivered(CallError::HOST_UNAVAILABLE,
-                           router_.router_.routes().Describe(shard()) + " (this node is cut off)"));
+  } else if (last != kNoMoreAttempts && ShouldReturnToClient() && !routes().IsLed(shard)) {
+    Fail(last, Undelivered(CallError::HOST_UNAVAILABLE, routes().Describe(shard) + " (this node is cut off)"));
   }
   return true;
 }
@@ -105,18 +115,20 @@ bool VirtualRouter::RoutedCall::ShouldReturnToClient() const {
   return router_.cut_off_ && IsUserMessage(call_) && client_retries && executor().Now() - began_ >= kWaitWhileCutOff;
 }
 
-Future<actor::v1::Reply> VirtualRouter::RoutedCall::Send(const Routes::Target& target) {
+Future<actor::v1::Reply> VirtualRouter::RoutedCall::Send(ShardId shard, const Routes::Target& target) {
+  pb::OwnerCall call = call_;
+  call.set_shard(shard);
   const Duration left = deadline_ - executor().Now();
   if (target.here) {
-    const Address<ShardOwner> owner = router_.owners_.Find(call_.shard());
-    return owner ? owner.Ask(call_, left) : ResolvedFuture<actor::v1::Reply>(NotOwnerError());
+    const Address<ShardOwner> owner = router_.owners_.Find(shard);
+    return owner ? owner.Ask(std::move(call), left) : ResolvedFuture<actor::v1::Reply>(NotOwnerError());
   }
   const absl::StatusOr<Address<VirtualEndpoint>> endpoint = router_.EndpointOf(target.replica);
-  if (endpoint.ok()) return endpoint->Ask(call_, left);
+  if (endpoint.ok()) return endpoint->Ask(std::move(call), left);
   return ResolvedFuture<actor::v1::Reply>(absl::UnavailableError(endpoint.status().message()));
 }
 
-void VirtualRouter::RoutedCall::OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried,
+void VirtualRouter::RoutedCall::OnResult(int attempt, ShardId shard, raft::ReplicaId replica, Routes::Tried tried,
                                          CallResult&& result) {
   if (result.ok()) {
     result->set_node(router_.NodeNameOf(replica));
@@ -124,10 +136,11 @@ void VirtualRouter::RoutedCall::OnResult(int attempt, raft::ReplicaId replica, R
   }
   const bool from_owner = CallErrorOf(result.status()).has_value();
   if (!from_owner) router_.ForgetEndpoint(replica);
+  if (IsSplitOf(result.status(), shard)) routes().LearnSplit(shard);
   const absl::Status error =
       from_owner ? result.status()
-                 : ClassifyRouteError(result.status(), "the owner of " + (IsForShard(call_) ? ShardName(shard())
-                                                                                            : call_.call().actor()));
+                 : ClassifyRouteError(result.status(),
+                                      "the owner of " + (IsForShard(call_) ? ShardName(shard) : call_.call().actor()));
   const CallError details = ErrorOfCall(error);
   if (from_owner && details.delivery() == CallError::DELIVERED) return Finish(error);
   const bool undelivered = details.delivery() == CallError::NOT_DELIVERED;

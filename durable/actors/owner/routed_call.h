@@ -1,5 +1,6 @@
 // One call, with all its attempts. They overlap when a new leader is asked before the old one has replied. Any of them
-// may bring the result, but only the latest decides on a retry.
+// may bring the result, but only the latest decides on a retry. Each attempt finds the actor's shard again, so a
+// split is like a change of leader. A call for a whole shard ends with a SplitError instead.
 #ifndef TROUPE_DURABLE_ACTORS_OWNER_ROUTED_CALL_H_
 #define TROUPE_DURABLE_ACTORS_OWNER_ROUTED_CALL_H_
 
@@ -29,11 +30,12 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   static constexpr int kNoMoreAttempts = -1;
 
   Executor& executor() const { return router_.router_.executor(); }
-  ShardId shard() const { return static_cast<ShardId>(call_.shard()); }
+  Routes& routes() const { return router_.router_.routes(); }
+  ShardId CurrentShard() const;
 
   bool ShouldReturnToClient() const;
-  Future<actor::v1::Reply> Send(const Routes::Target& target);
-  void OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult&& result);
+  Future<actor::v1::Reply> Send(ShardId shard, const Routes::Target& target);
+  void OnResult(int attempt, ShardId shard, raft::ReplicaId replica, Routes::Tried tried, CallResult&& result);
   void RetryLater(int attempt, const absl::Status& error);
   void Fail(int attempt, const absl::Status& error);
   void Finish(CallResult&& result);
@@ -52,6 +54,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   std::atomic<int> attempts_ = 0;
   std::atomic<int> unanswered_ = 0;
   std::atomic<int64_t> retries_while_stopping_since_ = 0;  // in nanoseconds
+  std::atomic<ShardId> shard_ = 0;                         // that of the latest attempt
   std::atomic<uint64_t> term_ = 0;                         // the shard's, as known at the latest attempt
 };
 

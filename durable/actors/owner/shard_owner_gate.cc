@@ -8,6 +8,7 @@
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::durable {
@@ -25,8 +26,10 @@ Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context&
   while (pauses && !gate_.drained() && reply.awaited()) co_await context.Sleep(absl::Milliseconds(2));
   // This write proves that the term lasts, and follows every commit whose outcome is unknown.
   const WriteKeys barrier = Barrier();
-  const absl::StatusOr<std::vector<WriteOutcome>> written = co_await env_.router.WriteLocally(barrier, kDefaultTimeout);
+  const absl::StatusOr<std::vector<WriteOutcome>> written =
+      co_await env_.router.WriteLocally(shard_, barrier, kDefaultTimeout);
   if (written.ok() && *leads_) co_return reply(actor::v1::Reply());
+  if (env_.router.routes().HasSplit(shard_) || IsSplitOf(written.status(), shard_)) co_return reply(SplitError(shard_));
   reply(aborted("could not be confirmed by a quorum"));
 }
 

@@ -64,7 +64,7 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
   const bool adds_data = commit.adds_data.value_or(true);
   SharedSpans spans = SharedSpans::ForStorage(env_.router.tracer(), "actor.commit", actor->activation.record());
   commit.traceparent = spans.context();
-  Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
+  Await(actor, env_.router.WriteLocally(shard_, std::move(commit), kDefaultTimeout), context,
         [this, context, removes, adds_data, actor, spans = std::move(spans)](
             Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
           if (IsDiskFull(outcomes.status())) OnDisksFull(outcomes.status(), adds_data, context);
@@ -120,7 +120,7 @@ void ShardOwner::ProbeDisks(Context& context) {
   const bool adds_data = !shortage_.total;
   WriteKeys probe = Barrier();
   probe.adds_data = adds_data;
-  context.Then(env_.router.WriteLocally(std::move(probe), kDefaultTimeout),
+  context.Then(env_.router.WriteLocally(shard_, std::move(probe), kDefaultTimeout),
                [this, context, adds_data](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
                  if (IsDiskFull(written.status())) shortage_.refusal = written.status();
                  if (written.ok()) shortage_ = {adds_data ? absl::OkStatus() : shortage_.refusal};

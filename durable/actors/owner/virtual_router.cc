@@ -180,7 +180,7 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   }
   call.set_durable(true);
   if (IsForShard(call)) {
-    if (std::cmp_less(call.shard(), router_.map().size())) return absl::OkStatus();
+    if (call.shard() < router_.map().end()) return absl::OkStatus();
     return Undelivered(CallError::MALFORMED, absl::StrCat("there is no shard ", call.shard()));
   }
   const std::string& name = call.call().actor();
@@ -189,6 +189,8 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   if (call.kind() == pb::OwnerCall::DELETE) return CheckDurableCall(call);
   return IsUserMessage(call) ? PrepareUserMessage(hosts_, call) : absl::OkStatus();
 }
+
+ShardMap VirtualRouter::shard_map() const { return router_.map(); }
 
 ShardId VirtualRouter::ShardOf(const std::string& actor) const { return router_.map().ShardOf(ActorKeys(actor).tag()); }
 

@@ -121,6 +121,11 @@ Task<absl::Status> ProjectionBase::ReadJournals(ProjectedView& view, Context& co
 
 Task<absl::Status> ProjectionBase::ListSources(internal::v1::ProjectionState::Rebuild& rebuild, Context& context) {
   const absl::StatusOr<ActorNamePage> page = co_await context.ListActors(*rebuild.types().rbegin(), rebuild.token());
+  if (absl::IsInvalidArgument(page.status()) && !rebuild.token().empty()) {
+    // A restore or recovery has changed the shards, so the listing begins again.
+    rebuild.clear_token();
+    co_return absl::OkStatus();
+  }
   if (!page.ok()) co_return absl::UnavailableError(absl::StrCat("cannot list the sources: ", page.status().message()));
   ViewUpdater updater(view_type_, rebuild.next());
   for (const std::string& actor : page->actors) {

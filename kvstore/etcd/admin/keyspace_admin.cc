@@ -11,6 +11,7 @@
 #include "kvstore/etcd/owner/keyspace_client.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/store/fan_in.h"
 
@@ -18,6 +19,7 @@ namespace troupe::etcd {
 namespace {
 
 using keyspace::v1::Keyspace;
+using keyspace::v1::ListKeyspacesResponse;
 using keyspace::v1::LoadKeyspaceRequest;
 
 // Keeps a response within a client's 8 MiB.
@@ -138,6 +140,28 @@ void ScanHeads(Router& router, ScanRequest scan, Instant deadline, const std::sh
       });
 }
 
+// An empty name stands for all.
+Future<ListKeyspacesResponse> ListKeyspacesIn(Router& router, const ShardMap& map, const std::string& name,
+                                              Instant deadline) {
+  auto [result, reply] = MakeFuture<ListKeyspacesResponse>();
+  auto finish = [reply = std::move(reply)](ListedKeyspaces listed) mutable {
+    if (!listed.status.ok()) return reply(listed.status);
+    ListKeyspacesResponse response;
+    for (auto& entry : listed.by_name) *response.add_keyspaces() = std::move(entry.second);
+    reply(std::move(response));
+  };
+  const auto all = std::make_shared<FanIn<ListedKeyspaces>>(ListedKeyspaces(), std::move(finish));
+  ScanRequest scan{.prefix = name.empty() ? std::string{RowKeys::kHead} : RowKeys(name).Head(),
+                   .max_entries = kMaxPageEntries,
+                   .max_bytes = 64 << 10,
+                   .kind = SystemKind::kEtcd};
+  for (const ShardId shard : map.shards()) {
+    scan.shard = shard;
+    if (name.empty() || shard == map.ShardOf(scan.prefix)) ScanHeads(router, scan, deadline, all);
+  }
+  return std::move(result);
+}
+
 }  // namespace
 
 void KeyspaceAdmin::Create(const keyspace::v1::CreateKeyspaceRequest& request, Duration timeout,
@@ -221,24 +245,11 @@ void KeyspaceAdmin::List(const keyspace::v1::ListKeyspacesRequest& request, Dura
   possible.Update(router_.CheckClusterVersion(kKeyspacesVersion, "a keyspace"));
   if (absl::IsFailedPrecondition(possible)) return done(keyspace::v1::ListKeyspacesResponse());
   if (!possible.ok()) return done(possible);
-  const auto all = std::make_shared<FanIn<ListedKeyspaces>>(ListedKeyspaces(),
-                                                            [done = std::move(done)](ListedKeyspaces listed) mutable {
-                                                              if (!listed.status.ok()) return done(listed.status);
-                                                              keyspace::v1::ListKeyspacesResponse response;
-                                                              for (auto& entry : listed.by_name)
-                                                                *response.add_keyspaces() = std::move(entry.second);
-                                                              done(std::move(response));
-                                                            });
-  ScanRequest scan{.prefix = name.empty() ? std::string{RowKeys::kHead} : RowKeys(name).Head(),
-                   .max_entries = kMaxPageEntries,
-                   .max_bytes = 64 << 10,
-                   .kind = SystemKind::kEtcd};
-  const ShardMap shards = router_.map();
-  for (int shard = 0; shard < shards.size(); ++shard) {
-    scan.shard = static_cast<ShardId>(shard);
-    if (name.empty() || scan.shard == shards.ShardOf(scan.prefix))
-      ScanHeads(router_, scan, router_.executor().Now() + timeout, all);
-  }
+  const Instant deadline = router_.executor().Now() + timeout;
+  const auto pass = [&router = router_, name, deadline](const ShardMap& map, Duration) {
+    return ListKeyspacesIn(router, map, name, deadline);
+  };
+  Replan<ListKeyspacesResponse>(router_, deadline, pass).Then(std::move(done));
 }
 
 }  // namespace troupe::etcd

@@ -6,6 +6,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::etcd {
@@ -18,14 +19,20 @@ absl::Status ToEtcdError(const absl::Status& routing) {
 }
 
 template <typename Result>
-Future<Result> Unwrap(Future<ListenerAnswer> sent, Result* (EtcdAnswer::*field)(), bool etcd_errors = true) {
+absl::StatusOr<Result> Decode(absl::StatusOr<ListenerAnswer> bytes, EtcdAnswer& answer, Result* (EtcdAnswer::*field)(),
+                              bool etcd_errors = true) {
+  if (bytes.ok() && !answer.ParseFromString(bytes->payload)) bytes = absl::UnknownError("the answer is malformed");
+  if (!bytes.ok()) return etcd_errors ? ToEtcdError(bytes.status()) : bytes.status();
+  if (answer.error_code() != 0) return FromWireStatus(answer.error_code(), answer.error_message());
+  return std::move(*(answer.*field)());
+}
+
+template <typename Result>
+Future<Result> Unwrap(Future<ListenerAnswer> sent, Result* (EtcdAnswer::*field)()) {
   auto [result, reply] = MakeFuture<Result>();
-  std::move(sent).Then([field, etcd_errors, reply = std::move(reply)](absl::StatusOr<ListenerAnswer> bytes) mutable {
+  std::move(sent).Then([field, reply = std::move(reply)](absl::StatusOr<ListenerAnswer> bytes) mutable {
     EtcdAnswer answer;
-    if (bytes.ok() && !answer.ParseFromString(bytes->payload)) bytes = absl::UnknownError("the answer is malformed");
-    if (!bytes.ok()) return reply(etcd_errors ? ToEtcdError(bytes.status()) : bytes.status());
-    if (answer.error_code() != 0) return reply(FromWireStatus(answer.error_code(), answer.error_message()));
-    reply(std::move(*(answer.*field)()));
+    reply(Decode(std::move(bytes), answer, field));
   });
   return std::move(result);
 }
@@ -39,16 +46,41 @@ ShardId KeyspaceClient::ShardOf(const std::string& keyspace) const {
 Future<ListenerAnswer> KeyspaceClient::Send(const std::string& keyspace, ListenerCall call, Duration timeout) const {
   absl::Status possible = router_.CheckClusterVersion(kKeyspacesVersion, "etcd's API");
   if (!possible.ok()) return ResolvedFuture<ListenerAnswer>(std::move(possible));
-  return router_.CallListener(ShardOf(keyspace), std::move(call), timeout);
+  auto pass = [&router = router_, slot = SlotOf(RowKeys(keyspace).Head()), call = std::move(call)](const ShardMap& map,
+                                                                                                   Duration left) {
+    return router.CallListener(map.ShardOfSlot(slot), call, left);
+  };
+  return Replan<ListenerAnswer>(router_, router_.executor().Now() + timeout, std::move(pass));
 }
 
 Future<EtcdWriteResult> KeyspaceClient::Write(const std::string& keyspace, EtcdWrite write, Duration timeout) const {
   write.set_keyspace(keyspace);
   const bool repeatable = write.has_renew() || write.has_time_to_live() || write.has_list_leases() ||
-                          (write.has_txn() && IsReadOnly(write.txn()));
+                          write.has_await_deletion() || (write.has_txn() && IsReadOnly(write.txn()));
   ListenerCall call{.payload = write.SerializeAsString(), .writes = true, .repeatable = repeatable};
-  return Unwrap(Send(keyspace, std::move(call), timeout), &EtcdAnswer::mutable_written,
-                /*etcd_errors=*/!write.has_admin());
+  auto [result, reply] = MakeFuture<EtcdWriteResult>();
+  auto finish = [client = *this, keyspace, deadline = router_.executor().Now() + timeout,
+                 etcd_errors = !write.has_admin(),
+                 reply = std::move(reply)](absl::StatusOr<ListenerAnswer> bytes) mutable {
+    EtcdAnswer answer;
+    absl::StatusOr<EtcdWriteResult> written =
+        Decode(std::move(bytes), answer, &EtcdAnswer::mutable_written, etcd_errors);
+    if (!answer.has_unfinished_deletion()) return reply(std::move(written));
+    client.AwaitDeletion(keyspace, answer.unfinished_deletion(), deadline, std::move(reply));
+  };
+  Send(keyspace, std::move(call), timeout).Then(std::move(finish));
+  return std::move(result);
+}
+
+void KeyspaceClient::AwaitDeletion(const std::string& keyspace, EtcdWriteResult unfinished, Instant deadline,
+                                   Reply<EtcdWriteResult> reply) const {
+  EtcdWrite await;
+  *await.mutable_await_deletion() = std::move(unfinished);
+  Write(keyspace, std::move(await), deadline - router_.executor().Now())
+      .Then([reply = std::move(reply)](absl::StatusOr<EtcdWriteResult> result) mutable {
+        // Any other error would say that nothing was done.
+        result.ok() ? reply(std::move(result)) : reply(kTimedOut());
+      });
 }
 
 Future<EtcdRangePage> KeyspaceClient::ReadRange(const std::string& keyspace, EtcdRangeQuery query,

@@ -34,6 +34,8 @@ class KeyspaceClient {
   ShardId ShardOf(const std::string& keyspace) const;
 
  private:
+  void AwaitDeletion(const std::string& keyspace, EtcdWriteResult unfinished, Instant deadline,
+                     Reply<EtcdWriteResult> reply) const;
   Future<ListenerAnswer> Send(const std::string& keyspace, ListenerCall call, Duration timeout) const;
 
   Router& router_;

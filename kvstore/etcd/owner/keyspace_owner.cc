@@ -97,7 +97,8 @@ void KeyspaceOwner::Commit(BatchResult result, Context& context) {
   // The replica may lead again, and this commit would then disturb the next owner.
   if (core_.resigned()) return Fail(NotOwner(), nullptr, context);
   if (!result.writes.changed) return CheckHead(std::move(result), context);
-  auto written = assignment_.router.WriteLocally(TakeCommit(assignment_.source.keyspace, result), kMaxTimeout);
+  auto written =
+      assignment_.router.WriteLocally(assignment_.shard, TakeCommit(assignment_.source.keyspace, result), kMaxTimeout);
   context.Then(std::move(written), [this, context, result = std::move(result)](
                                        const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
     if (!outcomes.ok()) return Fail(outcomes.status(), &result, context);

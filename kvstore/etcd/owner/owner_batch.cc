@@ -129,6 +129,7 @@ class BatchEvaluation {
       case EtcdWrite::kTimeToLive:
         return Describe(request.time_to_live(), answer);
       case EtcdWrite::kListLeases:
+      case EtcdWrite::kAwaitDeletion:
         return absl::OkStatus();  // the core has them in memory
       default:
         return absl::UnimplementedError("the keyspace's owner does not know this request");

@@ -41,7 +41,7 @@ void OwnerCore::Add(OwnerRequest request, Reply<ListenerAnswer> reply) {
 void OwnerCore::Resign() {
   resigned_ = true;
   RejectWaiting(NotOwner());
-  if (plan_ == nullptr) deleter_(OutcomeUnknown());
+  if (plan_ == nullptr) deleter_(UnfinishedDeletion(head_, txn_outcome_));
 }
 
 void OwnerCore::OnClockJumped(Instant now) { fence_due_ = now + kClockSettlesIn; }
@@ -133,6 +133,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
     next_purge_due_ = Instant::Never();
   }
   if (fence) {
+    inherited_.OnFenced(head_);
     expiry_of_.clear();
     expiries_.clear();
   }
@@ -140,6 +141,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
     ScheduleExpiry(lease, fence ? std::max(*delay, leases::ReaperSchedule::kGracePeriod) : delay, now);
 
   if (result.finished_deletion.has_value()) {
+    inherited_.OnFinished(*result.finished_deletion);
     EtcdWriteResult deleted;
     *deleted.mutable_outcome() = std::exchange(txn_outcome_, std::nullopt).value_or(*result.finished_deletion);
     deleted.mutable_head()->set_revision(head_.revision());
@@ -148,6 +150,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
   for (size_t i = 0; i < taken_.size(); ++i) {
     std::optional<absl::StatusOr<EtcdWriteResult>>& answer = result.requests[i].answer;
     if (!answer.has_value()) continue;
+    if (plan_->requests[i].has_await_deletion()) answer = inherited_.ResultFor(plan_->requests[i].await_deletion());
     if (result.requests[i].staged) {
       deleter_ = std::move(taken_[i].reply);
       txn_outcome_ = plan_->requests[i].has_txn() ? std::optional((*answer)->outcome()) : std::nullopt;
@@ -189,7 +192,7 @@ void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, In
   }
   if (may_land || absl::IsUnavailable(error)) {
     fenced_ = false;
-    deleter_(OutcomeUnknown());
+    deleter_(UnfinishedDeletion(head_, txn_outcome_));
   }
   if (plan_->kind == BatchPlan::Kind::kFence) RejectWaiting(error);
   if (plan_->kind != BatchPlan::Kind::kRequests) paused_until_ = now + kPauseAfterFailure;

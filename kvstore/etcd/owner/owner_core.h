@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "actor/message/future.h"
+#include "kvstore/etcd/owner/inherited_deletion.h"
 #include "kvstore/etcd/owner/owner_batch.h"
 
 namespace troupe::etcd {
@@ -100,6 +101,7 @@ class OwnerCore {
   std::vector<WaitingRequest> taken_;       // its requests, whose writes are in the plan
   Reply<ListenerAnswer> deleter_;           // waits for the last stage of its deletion
   std::optional<EtcdOutcome> txn_outcome_;  // the deleter's, if it sent a Txn
+  InheritedDeletion inherited_;
   bool maintained_last_ = false;
   std::optional<size_t> retried_writes_;  // the next batch repeats one that a full disk refused, and takes no more
   Instant paused_until_;                  // for the owner's own work, after a failure

@@ -8,6 +8,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/test_parts.h"
+#include "kvstore/storage/rows.h"
 
 namespace troupe::replica {
 namespace {
@@ -193,6 +194,19 @@ TEST_F(ShardLocksTest, AReadSeesALockUntilItsReleaseIsWritten) {
   EXPECT_FALSE(locks.DelaysRead(SystemKind::kNone, {}, horizon)) << "the later lock holds it up";
   EXPECT_TRUE(locks.DelaysRead(SystemKind::kNone, {"a", "b"}, locks.changes()));
   EXPECT_FALSE(locks.DelaysRead(SystemKind::kNone, {"", "a"}, locks.changes()));
+}
+
+TEST_F(ShardLocksTest, OnlyTheLogRaisesTheLimitOfIntents) {
+  const auto large = [](uint64_t attempt) {
+    return Lock(attempt, {{.key = absl::StrCat(attempt), .value = std::string(kMaxValueBytes, 'v')}});
+  };
+  host_.scale = LimitScale::Of(kRange);
+  for (int i = 1; i < 8; ++i) ASSERT_EQ(Progress(large(i)), TxnProgress::kLocked);
+  EXPECT_EQ(Progress(large(8)), TxnProgress::kBusy);
+  host_.scale = {};
+  Commit(EncodeCommand(clock_, {}, /*scales_limits=*/true));
+  EXPECT_EQ(Progress(large(8)), TxnProgress::kLocked) << "also for a leader that has not heard of the upgrade";
+  EXPECT_TRUE(DecodeApplied(EncodeApplied(state_.applied())).value().scaled_limits);
 }
 
 TEST_F(ShardLocksTest, IntentsAreLimitedInNumberAndSize) {

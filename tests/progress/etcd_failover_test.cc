@@ -15,6 +15,7 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
+#include "kvstore/etcd/reply_memory.h"
 #include "tests/progress/etcd_history.h"
 #include "tests/progress/findings.h"
 #include "tests/sim/harness/sim_cluster.h"
@@ -379,13 +380,22 @@ class FailoverTrial {
   void Disturb() {
     Await("nothing is written", kHeavyLoad, [this] { return seen_.acknowledged > 20; });
     for (int round = 0; round < 6; ++round) {
+      if (random_.PerMille(400)) cluster_.RequestShards(cluster_.shard_map().size() + 1);
       const int64_t revision = seen_.acknowledged;
       Await("writes do not resume", kHeavyLoad, [&] { return seen_.acknowledged > revision + 3; });
       if (round % 3 == 1) Await("no deletion is staged", kHeavyLoad, [this] { return head_.staged().deleted() > 0; });
       if (round % 3 == 2) Await("no purge begins", kHeavyLoad, [this] { return etcd::NeedsPurge(head_, 0); });
-      if (seen_.findings.status().ok()) DeposeLeader();
+      if (seen_.findings.status().ok()) random_.PerMille(150) ? SplitAllShards() : DeposeLeader();
     }
+    Await("a split does not finish", kLightLoad, [this] { return cluster_.CheckSplits().empty(); });
     disturbed_ = false;
+  }
+
+  void SplitAllShards() {
+    const int shards = std::min(2 * cluster_.shard_map().size(), 8);
+    seen_.findings.Note(absl::StrCat("split to ", shards, " at ", head_.revision()));
+    cluster_.RequestShards(shards);
+    Await("a shard is not sealed", 5 * kLightLoad, [&] { return cluster_.shard_map().size() >= shards; });
   }
 
   void DeposeLeader() {
@@ -429,6 +439,7 @@ class FailoverTrial {
       const int64_t last = std::max(head_.revision(), seen_.acknowledged);
       return std::ranges::all_of(kNodes, [&](auto node) { return watchers_[node]->next() > last; });
     });
+    Await("idle nodes hold memory for replies", 0, [] { return etcd::ReplyPool::ReservedInSimulation() == 0; });
   }
 
   void CheckHistory() {

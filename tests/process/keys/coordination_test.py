@@ -471,13 +471,19 @@ class WatchTest(SharedClusterTest):
 
     def test_a_watcher_that_does_not_read_delays_no_write_and_its_cursor_gets_too_old(self):
         key, count = b"slow", 40
+        # One of 64 shards retains 8 MiB, and those of the shared cluster far more.
+        own = node.NodeTest()
+        self.addCleanup(own.doCleanups)
+        own.setUp()
+        narrow = own.start_node("--shards=64")
+        client = DirectClient(narrow.channel)
         # Without these options, gRPC would read megabytes ahead on the watcher's behalf.
         options = [("grpc.http2.bdp_probe", 0), ("grpc.use_local_subchannel_pool", 1)]
-        channel = self.enterContext(grpc.insecure_channel(cluster.nodes[1].address, options))
-        slow, prompt = self.watch(DirectClient(channel), key, timeout=120), self.watch(self.n2, key, timeout=120)
+        channel = self.enterContext(grpc.insecure_channel(narrow.address, options))
+        slow, prompt = self.watch(DirectClient(channel), key, timeout=120), self.watch(client, key, timeout=120)
         old_cursor, versions = slow.last.cursor, []
         for _ in range(count):
-            versions.append(self.n1.set(key, bytes(MIB)).version)
+            versions.append(client.set(key, bytes(MIB)).version)
             self.assertEqual([event.version for event in prompt.take(1)], versions[-1:])
 
         received = []
@@ -486,8 +492,8 @@ class WatchTest(SharedClusterTest):
                 received += [event.version for event in slow.take(1)]
         self.assertEqual(caught.exception.code(), Code.OUT_OF_RANGE, caught.exception.details())
         self.assertEqual(received, versions[:len(received)])
-        self.assert_fails(Code.OUT_OF_RANGE, lambda: self.watch(self.n3, key, cursor=old_cursor).take(1))
-        self.assertEqual([event.version for event in self.watch(self.n3, key, initial_state=True).take(1)],
+        self.assert_fails(Code.OUT_OF_RANGE, lambda: self.watch(client, key, cursor=old_cursor).take(1))
+        self.assertEqual([event.version for event in self.watch(client, key, initial_state=True).take(1)],
                          versions[-1:])
 
     def test_bad_requests_are_rejected(self):

@@ -292,6 +292,7 @@ TEST_F(CrossShardTest, LinearizableReadsWaitForTheLocksThatCoverThem) {
 }
 
 TEST_F(CrossShardTest, WritesWaitInOrderWithoutLogEntriesAndCannotKeepOutAFinish) {
+  cluster_.budget.shard_queue_bytes = 0;  // for the lowest limits
   StartOne();
   const std::string attempt = NewAttempt();
   Lock(attempt, {b_, "0"});

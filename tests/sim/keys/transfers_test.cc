@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/replica/host/read_budget.h"
 #include "tests/sim/harness/any_node_caller.h"
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/sim_cluster.h"
@@ -37,6 +38,7 @@ struct TransferCoverage {
   int reads = 0;
   int snapshots = 0;
   int restores = 0;
+  int splits = 0;
 };
 
 std::string Account(uint64_t number) { return absl::StrCat("account", number); }
@@ -77,7 +79,11 @@ class TransferTrial {
     caller_.After(Milliseconds(10), [this] { Audit(); });
     caller_.After(caller_.Within(Seconds(3)), [this] { ScanSnapshot(); });
     caller_.After(caller_.Within(kLength), [this] { BackUp(); });
-    caller_.After(kLength, [this] { stopping_ = true; });
+    caller_.After(kLength, [this] {
+      stopping_ = true;
+      coverage_.splits += cluster_.splits();
+    });
+    cluster_.SplitAtRandom(kLength);
     cluster_.Run(plan);
     // A disk that was told to fail does so with its next write.
     const auto settled = [this] {
@@ -85,6 +91,7 @@ class TransferTrial {
       return running_ == 0;
     };
     ASSERT_TRUE(cluster_.simulator().RunUntil(settled, Seconds(40))) << "a client never got its answer";
+    ASSERT_EQ(cluster_.FinishSplits(), "");
     cluster_.simulator().RunUntil([&] { return !settled(); }, Seconds(5));
     CheckThatNothingIsLeft();
     Restore();
@@ -210,7 +217,9 @@ class TransferTrial {
   }
 
   void CheckThatNothingIsLeft() {
-    for (ShardId shard = 0; shard < kShards; ++shard) {
+    EXPECT_TRUE(cluster_.simulator().RunUntil([] { return ReadBudget::ReservedInSimulation() == 0; }, kMaxTimeout))
+        << "idle nodes hold memory for reads";
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       absl::StatusOr<ScanResult> rows;
       bool answered = false;
       const ScanShard scan{.request = {.max_entries = 1000, .max_bytes = 1 << 20, .kind = SystemKind::kTxn}};
@@ -263,12 +272,13 @@ TEST(TransferSeedsTest, EachHappensOnceAndTheSumIsAlwaysWhole) {
   }
   std::cout << count << " seeds, " << coverage.transfers << " transfers, " << coverage.retries << " retries, "
             << coverage.reads << " atomic reads, " << coverage.snapshots << " snapshots, " << coverage.restores
-            << " restored backups\n";
+            << " restored backups, " << coverage.splits << " splits\n";
   if (count < kDefaultSeeds) return;
   EXPECT_GT(coverage.transfers, 30 * count);
   EXPECT_GT(coverage.retries, count);
   EXPECT_GT(coverage.reads, 5 * count);
   EXPECT_GT(coverage.snapshots, count / 2);
+  EXPECT_GT(coverage.splits, count / 4);
   EXPECT_GT(coverage.restores, count * 3 / 4);
 }
 

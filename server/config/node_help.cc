@@ -40,7 +40,7 @@ constexpr std::string_view kClusterHelp =
                        and needs --join (default on)
 --replace-after=TIME   rebuild a node's replicas elsewhere once it has been down for this long,
                        1s to 720h, or off (default 5m); give all nodes the same value
---snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
+--snapshot-rate=SIZE   limit on outgoing snapshots, and on splits, per second (default 64MiB)
 
 Raise these on all nodes if the network is slower than a LAN:
 --gossip-period=TIME   time between probes of other nodes, 100ms to 10s (default 500ms)

@@ -139,7 +139,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       decommissioned_(env.decommissioned),
       clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
       beats_(std::make_shared<Beats>(clock_)),
-      routes_(cluster_, FoundingShardsOf(env, saved)),
+      routes_(cluster_, ShardMap::Founding(FoundingShardsOf(env, saved))),
       router_(cluster_, routes_, env.random.Split("router"), env.budget),
       has_copies_(!env.disk.logs.Copies().empty()),
       is_member_(!cluster_.self().cluster_id.empty()),

@@ -141,8 +141,10 @@ TEST_F(PlacementCommandsTest, RebalanceSendsOnlyTheGivenSettings) {
 }
 
 TEST_F(PlacementCommandsTest, UsageErrorsChangeNothing) {
-  for (const char* command : {"rebalance stop", "rebalance --replicas=2", "rebalance pause --replicas=4294967299",
-                              "rebalance pause --watch", "upgrade finalise", "drain", "decommission n1 n2"}) {
+  for (const char* command :
+       {"rebalance stop", "rebalance --replicas=2", "rebalance pause --replicas=4294967299", "rebalance --shards=many",
+        "rebalance --shards=4 --watch", "rebalance --shards=4 --replicas=3", "rebalance pause --shards=4",
+        "rebalance pause --watch", "upgrade finalise", "drain", "decommission n1 n2"}) {
     EXPECT_THAT(Run(command), EndsWith("|2")) << command;
   }
   EXPECT_THAT(placement_.changes, ElementsAre());

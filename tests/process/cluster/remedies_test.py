@@ -127,6 +127,14 @@ class LostNodeTest(remedies.RemedyTest):
             self.assertIn("n3", self.follow())
         self.await_health()
 
+    def test_a_paused_split(self):
+        self.create_cluster(1, shards=1)
+        self.troupe("rebalance", "pause")
+        self.troupe("rebalance", "--shards=2")
+        with self.remedy("troupe rebalance resume"):
+            self.follow()
+        self.assertEqual(self.await_balance().shards, 2)
+
     def test_too_many_dead_nodes_for_automatic_replacement(self):
         lost = self.create_cluster(6, shards=3, zones="abaccc")[3:]
         for each in lost:

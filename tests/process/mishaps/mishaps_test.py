@@ -33,6 +33,8 @@ RAISE_QUOTA = [follow("troupe keyspace set"), put_into_keyspace("n3", 1)]
 SAVED_KEYSPACE = [restart("n2", etcd_api.LISTEN), run("troupe status --wait=balanced"), etcd_puts("a", then_lists="a"),
                   run("troupe backup saved"), etcd_puts("b", then_lists="a b")]
 ROLL_BACK = "troupe restore saved --keyspace=default"
+SPLIT = run("troupe rebalance --shards=5")
+SPLIT_ENDS = status_says(r"Data\t5 shards.*\nPlacement\tbalanced")
 
 TABLE = [
     # Files change under a running node.
@@ -149,6 +151,20 @@ TABLE = [
     Row("clocks_jump", [restart(ALL, env=JUMPING_CLOCK)]),
     # https://github.com/hashicorp/consul/issues/907
     Row("client_leaks_connections", [leak_connections("n3", 600)], given=[restart("n3", descriptors=512)]),
+
+    # Shards split at a bad time, or by mistake.
+    Row("split_during_a_forgotten_pause", [SPLIT], given=[run("troupe rebalance pause")],
+        cause="split of shard 0 is paused", alert="TroupeSplitWaiting",
+        remedy=[follow("troupe rebalance resume"), SPLIT_ENDS]),
+    Row("split_on_a_full_disk", [fill_volume("n3"), status_says("n3 is nearly full"), SPLIT],
+        given=[mount_volume("n3")], cause="split of shard 0 waits for disk space on n3", alert="TroupeSplitWaiting",
+        remedy=[told("free space"), free_volume("n3"), SPLIT_ENDS]),
+    Row("split_loses_its_quorum", [SPLIT, kill("n1 n3")],
+        cause="split of shard . waits for a quorum", alert="TroupeSplitWaiting",
+        remedy=[told("start n1, n3"), start("n1 n3"), SPLIT_ENDS]),
+    Row("all_nodes_crash_during_a_split", [SPLIT, kill(ALL), start(ALL, join=False), SPLIT_ENDS]),
+    Row("shard_count_mistyped", [run("troupe rebalance --shards=500"), run("troupe rebalance --shards=16"),
+                                 status_says(r"Data\t16 shards.*\nPlacement\tbalanced")]),
 
     # An etcd keyspace is rolled back while its client runs.
     Row("default_keyspace_deleted",

@@ -268,6 +268,21 @@ class ConsoleTest(BrowserCase):
         self.find("#shards", "The shard is under-replicated.")
         self.assert_no_complaints()
 
+    def test_a_split_shows_its_progress_and_its_children(self):
+        self.cli("rebalance", "pause")
+        self.cli("rebalance", "--shards=65")
+        self.open("overview")
+        self.find(".figures a", "64 of 65 shards")
+        self.open("placement")
+        self.find("#balance", "Splitting: 64 of 65 shards")
+        self.find("#warnings", "troupe rebalance resume")
+        self.cli("rebalance", "resume")
+        self.find("#balance", "Balanced.")
+        self.open("shards")
+        self.find('#heat .cell[data-shard="65"]').click()
+        self.find("#shards", "Slots 0200–03ff")
+        self.assert_no_complaints()
+
     def test_the_tree_shows_a_crash_and_its_reason(self):
         status = self.n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
         # What a node tells a copy that is not like the others. It then begins anew with the data of another one.

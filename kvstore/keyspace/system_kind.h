@@ -22,6 +22,10 @@ enum class SystemKind : uint8_t {
   kActorType = 131,  // {types}TYPE: a TypeDeclaration (durable/actors/hosts/type_catalog.h)
 };
 
+// Like the history, these rows belong to a whole shard, so a split does not go by their tag (split/division.h).
+inline constexpr char kIntentRowPrefix[] = "i/";       // in kTxn
+inline constexpr char kParticipantRowPrefix[] = "p/";  // in kLease
+
 constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease; }
 
 // For kinds that come from another process.

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/lease_id.h"
+#include "kvstore/keyspace/system_kind.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/lease_rows.pb.h"
@@ -12,7 +13,6 @@
 namespace troupe::leases {
 namespace {
 
-constexpr char kParticipantsPrefix[] = "p/";
 constexpr size_t kHexDigits = 16;
 
 template <typename Number>
@@ -36,13 +36,13 @@ std::string LeaseRowKey(uint64_t lease) { return absl::StrCat(kHomeRowsPrefix, "
 std::string ShardRecordKey(uint64_t lease, ShardId shard) { return absl::StrCat(LeaseRowKey(lease), "/", shard); }
 
 std::string ParticipantKey(uint64_t lease, SlotRange slots) {
-  return absl::StrCat(kParticipantsPrefix, TagWithin(slots), "/", FormatLeaseId(lease));
+  return absl::StrCat(kParticipantRowPrefix, TagWithin(slots), "/", FormatLeaseId(lease));
 }
 
 std::optional<LeaseRowName> ParseLeaseRowKey(std::string_view key) {
   LeaseRowName name;
   const std::string_view last_part = key.substr(key.rfind('/') + 1);
-  if (key.starts_with(kParticipantsPrefix)) {
+  if (key.starts_with(kParticipantRowPrefix)) {
     name.type = LeaseRowName::Type::kParticipant;
     return ParseWhole(last_part, 16, name.lease) ? std::optional(name) : std::nullopt;
   }

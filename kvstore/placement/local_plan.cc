@@ -16,9 +16,36 @@ LocalPlan PlanLocalReplicas(const ClusterMap& map, uint32_t node, const Replicas
     }
     const auto tombstone = tombstones.find(shard);
     const bool erased = tombstone != tombstones.end() && wanted <= tombstone->second;
-    if (!erased && std::ranges::count(group.target, wanted) > 0) plan.create[shard] = wanted;
+    // A leaving voter that has missed a split may be needed for its children's quorum.
+    const bool needed = IsChild(map, shard) ? wanted != raft::kNobody : std::ranges::count(group.target, wanted) > 0;
+    if (!erased && needed) plan.create[shard] = wanted;
   }
   return plan;
+}
+
+bool IsChild(const ClusterMap& map, ShardId shard) {
+  return shard != kMapShard && map.shard_map().ParentOf(shard).has_value();
+}
+
+split::SplitOrder SplitOrderOf(const ClusterMap& map, ShardId shard) {
+  if (map.groups.empty()) return split::SplitOrder::kNone;
+  if (map.shard_map().IsRetired(shard)) return split::SplitOrder::kPublished;
+  if (map.SplittingShard() != shard) return split::SplitOrder::kNone;
+  return map.paused ? split::SplitOrder::kPaused : split::SplitOrder::kWanted;
+}
+
+std::vector<ShardId> SupersededReplicas(const ClusterMap& map, uint32_t node, const std::map<ShardId, Copy>& present) {
+  const auto lacks_data = [&](ShardId heir) {
+    if (map.groups.at(heir).ReplicaOn(node) == raft::kNobody) return false;
+    const auto here = present.find(heir);
+    return here == present.end() || here->second.start.index == raft::LogIndex();
+  };
+  std::vector<ShardId> superseded;
+  for (const auto& [shard, replica] : present) {
+    if (SplitOrderOf(map, shard) != split::SplitOrder::kPublished) continue;
+    if (std::ranges::none_of(map.shard_map().LiveShardsOf(shard), lacks_data)) superseded.push_back(shard);
+  }
+  return superseded;
 }
 
 }  // namespace troupe

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/split/split_types.h"
 
 namespace troupe {
 
@@ -20,6 +21,12 @@ struct LocalPlan {
 // The map may be older than what is on disk, as after a restart.
 LocalPlan PlanLocalReplicas(const ClusterMap& map, uint32_t node, const ReplicasByShard& present,
                             const ReplicasByShard& tombstones);
+
+// Whether a split has made the shard. The map must not be empty.
+bool IsChild(const ClusterMap& map, ShardId shard);
+split::SplitOrder SplitOrderOf(const ClusterMap& map, ShardId shard);
+// The replicas of shards that have split, whose data the node has in all replicas that it should have of their slots.
+std::vector<ShardId> SupersededReplicas(const ClusterMap& map, uint32_t node, const std::map<ShardId, Copy>& present);
 
 }  // namespace troupe
 

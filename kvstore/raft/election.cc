@@ -24,6 +24,14 @@ void Raft::Campaign() {
   CheckInvariants();
 }
 
+void Raft::TakeOver() {
+  // An earlier run of this replica has campaigned or voted already.
+  if (term_ != log_.start().term || vote_ != kNobody || leader_ != kNobody || !IsVoter()) return;
+  StartVote(/*transfer=*/true);
+  takeover_term_ = term_;
+  CheckInvariants();
+}
+
 // Asks whether anyone would vote for this replica, without a new term, so that a replica that cannot win disturbs
 // nobody (thesis 9.6).
 void Raft::StartPreVote() {

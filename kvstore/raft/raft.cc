@@ -39,6 +39,7 @@ void Raft::Tick() {
     ++contact_elapsed_;
     // When only time has passed, the invariants are not checked: a node may tick a thousand replicas at once.
     if (election_elapsed_ >= election_timeout_) Campaign();
+    if (role_ == Role::kCandidate && term_ == takeover_term_) AskForVotes(MessageKind::kVote, term_, /*transfer=*/true);
   }
 }
 

@@ -154,6 +154,9 @@ class Raft {
   Refusal TransferLeadership(ReplicaId to);
   // Campaigns now, as if the election timeout had passed.
   void Campaign();
+  // Campaigns as in a transfer, in a new group whose other replicas may not have started yet. So it repeats its
+  // requests for votes at each tick, until that election ends.
+  void TakeOver();
   // Tells a follower that its leader's process has ended. It then campaigns within a fifth of the election timeout, and
   // lets others do so.
   void LeaderGone(ReplicaId leader);
@@ -265,6 +268,7 @@ class Raft {
 
   // The votes that this candidate has been told, by voter; true for a granted one.
   std::map<ReplicaId, bool> votes_;
+  Term takeover_term_;  // that of the election which TakeOver began
 
   // State that only a leader uses.
   std::map<ReplicaId, Progress> progress_;  // every replica but this one

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/conversion_step.h"
 #include "kvstore/replica/disk_tasks.h"
@@ -24,6 +25,7 @@ Replica::~Replica() = default;
 
 void Replica::Started(Context& context) {
   parts_->quiescence.Withdraw();  // an earlier incarnation may have led, or been quiescent
+  parts_->splitter.Withdraw();
   if (host_.listener != nullptr) host_.listener->OnLeadershipLost(shard_);
   const auto load = [shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); };
   // The empty write is a fence behind the writes of earlier incarnations. A log that was read before it could lack
@@ -58,6 +60,7 @@ void Replica::Open(RestoredCopy restored, Context& context) {
   p.truncator.OnRestored(restored.raft);
   host_.clock->AtLeast(p.state.applied().clock, context.Now());
   UpdateClock(context.Now());
+  if (host_.splits.takes_over) p.raft->TakeOver();
   // A sole voter need not wait for an election timeout.
   const raft::Configuration& members = p.raft->configuration();
   if (members.voters.size() == 1 && members.IsVoter(options.id)) p.raft->Campaign();
@@ -72,6 +75,7 @@ void Replica::Restarting(const absl::Status&, Context&) {
 
 // Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
 void Replica::Stopping(Context&) {
+  parts_->splitter.Withdraw();
   parts_->quiescence.Withdraw();
   host_.terms->Set(shard_, std::nullopt);
   if (parts_->notifier.Update(raft::Term())) parts_->changes.OnLeadershipLost();
@@ -125,6 +129,8 @@ void Replica::Handle(RaftTick, Context& context) {
   for (const auto& [serial, holder] : p.reader.locked().OverdueHolders(now)) p.parked.AskToYield(*holder);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
+  if (p.splitter.has_split()) return Advance(context);
+  p.splitter.Tick(*p.raft, now);
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
   p.transfer.Tick(*p.raft, p.desired(), now);
   p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {
@@ -217,6 +223,7 @@ void Replica::RejectWaiting(const absl::Status& error) {
 }
 
 void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
+  if (parts_->splitter.has_split()) return replica::RejectEach(writes, SplitError(shard_));
   Parts& p = *parts_;
   p.Wake();
   const Instant now = context.Now();
@@ -238,6 +245,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
 }
 
 void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
+  if (parts_->splitter.has_split()) return replica::RejectEach(reads, SplitError(shard_));
   Parts& p = *parts_;
   replica::KeyReads fresh;
   for (auto& [read, reply] : reads) {
@@ -258,6 +266,7 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
 }
 
 void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   Parts& p = *parts_;
   const bool linearizable = batch.freshness.linearizable();
   if (!linearizable || !p.leads()) p.Wake();
@@ -280,6 +289,7 @@ void Replica::Handle(ReadKeyBatch batch, Reply<KeyReadings> reply, Context& cont
 }
 
 void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
+  if (parts_->splitter.has_split()) return replica::RejectEach(calls, SplitError(shard_));
   Parts& p = *parts_;
   if (!p.leads()) p.Wake();
   for (auto& [call, reply] : calls) {
@@ -298,9 +308,10 @@ void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
 
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
+  if (p.splitter.has_split() && scan.view == 0) return reply(SplitError(shard_));
   if (p.reads.scans() + p.reader.running_scans() >= kMaxScans * host_.scale.requests)
     return reply(replica::BusyError(shard_));
-  if (IsPinned(scan.view) || p.IsFresh(scan.freshness, context.Now())) {
+  if (IsPinned(scan.view) || p.splitter.has_split() || p.IsFresh(scan.freshness, context.Now())) {
     const raft::Term term = p.raft.has_value() ? p.raft->term() : raft::Term();
     return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
   }
@@ -311,6 +322,7 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 }
 
 void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   if (parts_->reads.scans() >= kMaxScans * host_.scale.requests) return reply(replica::BusyError(shard_));
   parts_->reads.Add(std::move(confirm), std::move(reply));
   Advance(context);
@@ -333,6 +345,7 @@ void Replica::Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Conte
 
 void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context) {
   if (!parts_->raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
+  if (parts_->splitter.copying()) return reply(absl::UnavailableError("a split is copying the rows"));
   auto done = [this, context, reply = std::move(reply)](absl::StatusOr<ConversionProgress> progress) mutable {
     if (!RestartIfDamaged(progress.status(), context)) Advance(context);
     reply(std::move(progress));
@@ -341,6 +354,7 @@ void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& co
 }
 
 void Replica::Handle(ReadChanges read, Reply<ChangePage> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   parts_->changes.Add(std::move(read), std::move(reply), parts_->leads(), context.Now());
   Advance(context);
 }
@@ -361,9 +375,15 @@ void Replica::Handle(ReadBucketPart read, Reply<BucketPart> reply, Context& cont
 }
 
 void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   const Parts& p = *parts_;
   if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
+  // A split is published when both children answer, so that must prove that each has a quorum with data.
+  if (p.state.applied().shard != 0 && p.raft->commit() == p.raft->log().start().index &&
+      p.raft->log().start().term != p.raft->term()) {
+    return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " has not committed an entry yet")));
+  }
   ShardState state{.shard = shard_,
                    .revision = p.state.applied().revision,
                    .leader = NodeOf(p.raft->options().id),
@@ -377,10 +397,12 @@ void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
     state.oldest_intent_ms = std::max(host_.shard_clock->Now(context.Now()), oldest->clock) - oldest->clock;
     state.oldest_intent_home = TxnAttempt::Parse(oldest->lock.part->attempt).value().home;
   }
+  p.splitter.AddProgress(state, context.Now());
   reply(std::move(state));
 }
 
 void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
+  if (parts_->splitter.has_split()) return reply(SplitError(shard_));
   Parts& p = *parts_;
   p.Wake();
   if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));

@@ -13,6 +13,7 @@
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
 //   progress_monitor.h    finds a leader that cannot commit or apply
+//   splitter.h            copies the state for a split; once it is sealed, all requests but those for views get Split
 //   expiry_scheduler.h, checksums.h, log_truncator.h, conversion_step.h
 //
 //   Replies:  a write is decided by the entry that is applied at its index. If that is another leader's entry, the
@@ -47,11 +48,14 @@ namespace troupe {
 struct GoOnReading {};
 // Its timer for reads that wait for changes, because a quiescent replica gets no ticks.
 struct EndChangeWaits {};
+// Its timer for the next step of a split.
+struct ContinueSplit {};
 
 class Replica : public Actor<Replica> {
  public:
   static constexpr size_t kMaxBatch = 256;
-  using Control = ControlMessages<RaftTick, RaftMessages, StatesFlushed, WantedCopies, NodeGone, GiveUpLead>;
+  using Control =
+      ControlMessages<RaftTick, RaftMessages, StatesFlushed, WantedCopies, NodeGone, GiveUpLead, ContinueSplit>;
 
   Replica(ShardId shard, SlotRange slots, ReplicaHost host);
   ~Replica() override;
@@ -67,6 +71,8 @@ class Replica : public Actor<Replica> {
   void Handle(NodeGone gone, Context& context);
   void Handle(GiveUpLead, Context& context);
   void Handle(GoOnReading, Context& context);
+  void Handle(ContinueSplit, Context& context);
+  void Handle(IsReplicaInUse, Reply<bool> reply, Context& context);
   void Handle(Batch<WriteKeys>& writes, Context& context);
   void Handle(Batch<ReadKey>& reads, Context& context);
   void Handle(Batch<ListenerCall>& calls, Context& context);
@@ -109,6 +115,7 @@ class Replica : public Actor<Replica> {
   void Persist(raft::Ready& ready, Context& context);
   void Install(raft::Ready& ready, Context& context);
   void Apply(Context& context);
+  void AdvanceSplit(Context& context);
   void ServeChanges(Context& context);
   void UpdateClock(Instant now);
 

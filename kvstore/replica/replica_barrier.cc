@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
@@ -23,9 +24,10 @@ void Replica::ConfirmLeadership(Instant deadline, Context& context, Done done) {
 
 void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
+  if (p.splitter.has_split() && step.kind != BarrierStep::Kind::kDrop) return reply(SplitError(shard_));
   if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   const Instant now = context.Now(), deadline = std::min(reply.deadline(), now + replica::ShardBarrier::kMaxLapse);
-  const uint64_t token = step.token, view = PinnedView(NodeOf(p.raft->options().id), token);
+  const uint64_t token = step.token, view = PinnedView(shard_, NodeOf(p.raft->options().id), token);
   p.Wake();
   p.barrier.Update(p.led_term(), now);
   switch (step.kind) {

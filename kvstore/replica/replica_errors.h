@@ -78,6 +78,11 @@ bool IsNearDeadline(const Reply<R>& reply, Instant now) {
   return reply.awaited() && reply.deadline() - now <= kDeadlineMargin;
 }
 
+template <typename Requests>
+void RejectEach(Requests& requests, const absl::Status& error) {
+  for (auto& [request, reply] : requests) reply(error);
+}
+
 // For a request that waits for a leader. Returns whether it was rejected.
 template <typename R>
 bool RejectIfNearDeadline(ShardId shard, Reply<R>& reply, Instant now) {

@@ -2,6 +2,7 @@
 #include <optional>
 #include <utility>
 
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
@@ -26,6 +27,7 @@ void Replica::Advance(Context& context) {
   DriveRaft(context);
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
+  if (!p.splitter.idle()) AdvanceSplit(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
   const bool woken = p.parked.Wake(context.Now());
   if (woken) p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
@@ -130,7 +132,8 @@ void Replica::Apply(Context& context) {
   using Step = replica::ShardStateMachine::Step;
   Parts& p = *parts_;
   while (true) {
-    Step step = p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed());
+    Step step =
+        p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed() || p.splitter.awaits_seal());
     switch (step.kind) {
       case Step::Kind::kIdle:
         return;
@@ -157,6 +160,8 @@ void Replica::Apply(Context& context) {
         p.proposals.Complete(step.batch->entries, step.batch->outcomes);
         p.changes.OnApplied(std::move(step.batch->recorded), p.leads());
         p.notifier.OnApplied(step.batch->change.writes);
+        p.splitter.OnApplied(std::move(step.batch->change));
+        if (p.state.sealed()) p.proposals.RejectProposed(SplitError(shard_));
     }
   }
 }

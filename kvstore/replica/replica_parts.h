@@ -2,6 +2,8 @@
 #ifndef TROUPE_KVSTORE_REPLICA_REPLICA_PARTS_H_
 #define TROUPE_KVSTORE_REPLICA_REPLICA_PARTS_H_
 
+#include <glog/logging.h>
+
 #include <optional>
 
 #include "kvstore/replica/checksums.h"
@@ -16,6 +18,7 @@
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/snapshot_receiver.h"
+#include "kvstore/replica/split/splitter.h"
 #include "kvstore/replica/state_repair.h"
 #include "kvstore/replica/writes/barrier.h"
 #include "kvstore/replica/writes/expiry_scheduler.h"
@@ -30,7 +33,7 @@ struct Replica::Parts {
         reads(shard, host.scale),
         state(shard, slots, host),
         parked(shard, host, state, proposals),
-        barrier(shard, state, parked),
+        barrier(shard, slots, state, parked),
         reader(shard, slots, host, state),
         changes(shard, host, state, reads),
         notifier(shard, slots, host.listener.get()),
@@ -43,9 +46,11 @@ struct Replica::Parts {
         repair(shard, slots, host),
         expiry(host, state),
         checksums(shard, slots, host.disk.states),
-        truncator(shard, host) {}
+        truncator(shard, host),
+        splitter(shard, host, state, membership, peers) {}
 
-  bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader; }
+  // After a split, only Raft still has a leader.
+  bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader && !splitter.has_split(); }
   raft::Term led_term() const { return leads() ? raft->term() : raft::Term(); }
   replica::DesiredPlacement desired() const { return membership.Desired(state.applied()); }
   void Wake() {
@@ -56,7 +61,7 @@ struct Replica::Parts {
   }
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
-    if (!proposals.empty() || !reads.idle() || !reader.idle() || state.defers()) return false;
+    if (!proposals.empty() || !reads.idle() || !reader.idle() || state.defers() || !splitter.idle()) return false;
     if (barrier.active() || parked.size() > 0 || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
@@ -65,6 +70,8 @@ struct Replica::Parts {
     proposals.CheckInvariants();
     parked.CheckInvariants();
     reads.CheckInvariants();
+    CHECK(!state.sealed() || (proposals.empty() && parked.size() == 0 && !barrier.active()))
+        << "nothing waits in a sealed shard";
   }
 
   std::optional<raft::Raft> raft;  // none while the replica is loaded or repaired
@@ -87,6 +94,7 @@ struct Replica::Parts {
   replica::ExpiryScheduler expiry;
   replica::Checksums checksums;
   replica::LogTruncator truncator;
+  replica::Splitter splitter;
   raft::ReplicaId reported_leader;
   raft::Term heartbeat_term;  // the highest that was received since the start
   std::optional<ReplicaTerm> published_term;

@@ -144,8 +144,9 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   size_t loaded_bytes = 0;
   bool records_changes = applied_.history.enabled;
   raft::LogPoint& reached = next.batch.change.applied->point;
-  // Checksums cover the state right after their entry, so that entry ends the batch.
-  while (next.commands.size() < entries.size() && !next.batch.takes_checksums && loaded_bytes < kFullLoadBytes) {
+  // Checksums and a seal are of the state right after their entry, so that entry ends the batch.
+  bool ends = false;
+  while (next.commands.size() < entries.size() && !ends && loaded_bytes < kFullLoadBytes) {
     const raft::Entry& entry = *entries[next.commands.size()];
     absl::StatusOr<LogCommand> command = LogCommand();
     if (entry.kind == raft::EntryKind::kCommand) command = DecodeCommand(entry.data);
@@ -164,6 +165,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     }
     for (const auto& operation : command->operations) {
       if (operation->TakesChecksums()) next.batch.takes_checksums = true;
+      if (operation->TakesChecksums() || operation->Seals()) ends = true;
       if (operation->EnablesHistory()) records_changes = true;
       operation->AddKeys(operation_keys);
     }
@@ -181,14 +183,14 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   for (const RowKey& key : operation_keys) next.reads.keys.try_emplace(key, 0);
   // Checksums open their view only once, so it must not be refused. Nor is a membership change deferred: after damage,
   // the store reads the stored members to decide whether it can be replaced.
-  next.batch.change.deferrable =
-      leader && !next.batch.takes_checksums && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
-        return entry->kind == raft::EntryKind::kCommand;
-      });
+  next.batch.change.deferrable = leader && !ends && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
+                                   return entry->kind == raft::EntryKind::kCommand;
+                                 });
   if (const uint64_t done = std::exchange(next.batch.change.applied->partial_requests, 0); done > 0) {
     next.batch.outcomes.emplace_back(done);
     next.batch.change.deferrable = false;
   }
+  next.evaluated = sealed();  // only the point moves
   pending_ = std::move(next);
   return absl::OkStatus();
 }

@@ -79,6 +79,8 @@ class ShardStateMachine {
   const AppliedPoint& applied() const { return applied_; }
   const ShardHistory& history() const { return history_; }
   const LockTable& locks() const { return locks_; }
+  const AnsweredRequests& answered() const { return answered_; }
+  bool sealed() const { return applied_.sealed.has_value(); }
   raft::LogIndex applied_index() const { return applied_.point.index; }
   // Whether changes were deferred, so that more ticks are needed to have them written.
   bool defers() const { return defer_ticks_left_.has_value(); }

@@ -28,6 +28,10 @@ uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve) {
   return std::clamp(use.free - std::min(use.free, use.pending), wanted / 4, wanted) - wanted / 4;
 }
 
+uint64_t SpareBytes(const DiskUse& use, const DiskReserve& reserve) {
+  return use.free - std::min(use.free, use.pending + ReservedBytes(use, reserve));
+}
+
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before) {
   const uint64_t left = use.free - std::min(use.free, use.pending);
   const uint64_t wanted = ReservedBytes(use, reserve);

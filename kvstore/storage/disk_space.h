@@ -45,6 +45,8 @@ uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
 
 // How much of the reserve deletions may still use before DiskRoom::kNone.
 uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve);
+// How much may be written before DiskRoom::kLow.
+uint64_t SpareBytes(const DiskUse& use, const DiskReserve& reserve);
 
 // A disk that was low is so until it has a quarter more than the reserve: otherwise a file that comes and goes would
 // change the leaders all the time.

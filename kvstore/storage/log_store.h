@@ -41,6 +41,8 @@ struct LogWrite {
   bool erase = false;
   // Becomes LogStore::SavedMap. It belongs to no shard.
   std::optional<std::string> cluster_map;
+  // With `take_state`: nothing is fetched under the number, so it does not become LogStore::Unfinished.
+  bool only_reserves = false;
 
   bool empty() const {
     return !begin && !compact && !hard_state && append.empty() && !take_state && !erase && !cluster_map;

@@ -34,22 +34,49 @@ void LogWriter::Write(LogWrite write, Done done) {
       lock.Unlock();
       return done();
     }
-    ++under_way_[write.shard];
-    queued_bytes_ += bytes;
-    queue_.push_back({std::move(write), std::move(done), bytes});
+    Enqueue(std::move(write), std::move(done), bytes);
     if (std::exchange(busy_, true)) return;
   }
   AskForRound();
 }
 
-void LogWriter::TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done) {
-  StateId state;
+// TakeRound takes all such writes that are in the queue.
+void LogWriter::WriteTogether(std::vector<LogWrite> writes, Done done) {
+  if (writes.empty()) return done();
+  const ShardId last = writes.back().shard;
   {
     MutexLock lock(mutex_);
-    // The copies of a new cluster were made without this writer.
-    state = next_state_ = std::max(next_state_, store_.highest_state() + 1);
-    ++next_state_;
+    for (LogWrite& write : writes)
+      Enqueue(
+          std::move(write), [] {}, sizeof(LogWrite));
+    Enqueue({.shard = last}, std::move(done), sizeof(LogWrite));
+    if (std::exchange(busy_, true)) return;
   }
+  AskForRound();
+}
+
+void LogWriter::Enqueue(LogWrite&& write, Done&& done, size_t bytes) {
+  ++under_way_[write.shard];
+  queued_bytes_ += bytes;
+  queue_.push_back({std::move(write), std::move(done), bytes});
+}
+
+StateId LogWriter::NextStates(uint64_t count) {
+  MutexLock lock(mutex_);
+  // The copies of a new cluster were made without this writer.
+  const StateId first = std::max(next_state_, store_.highest_state() + 1);
+  next_state_ = first + count;
+  return first;
+}
+
+void LogWriter::ReserveStates(ShardId shard, uint64_t count, absl::AnyInvocable<void(StateId)> done) {
+  const StateId first = NextStates(count);
+  Write({.shard = shard, .take_state = first + (count - 1), .sync = true, .only_reserves = true},
+        [first, done = std::move(done)]() mutable { done(first); });
+}
+
+void LogWriter::TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done) {
+  const StateId state = NextStates(1);
   Write({.shard = shard, .take_state = state, .sync = true},
         [state, done = std::move(done)]() mutable { done(state); });
 }

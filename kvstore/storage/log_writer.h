@@ -61,6 +61,10 @@ class LogWriter {
 
   // Takes a number for a new state of the shard, and calls back with it once it is durable that the number is taken.
   void TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done);
+  // The same for `count` numbers, from the one that `done` gets. A start drops these states unless a log names them.
+  void ReserveStates(ShardId shard, uint64_t count, absl::AnyInvocable<void(StateId)> done);
+  // Makes all writes or none. They must have no entries, and their shards no other writes under way.
+  void WriteTogether(std::vector<LogWrite> writes, Done done);
 
   // Measures the disk with a synced write that changes nothing, unless other writes are under way.
   void Probe();
@@ -89,6 +93,8 @@ class LogWriter {
     std::atomic<bool> armed = false;
   };
 
+  void Enqueue(LogWrite&& write, Done&& done, size_t bytes) TROUPE_REQUIRES(mutex_);
+  StateId NextStates(uint64_t count);
   std::vector<Waiting> TakeRound() TROUPE_REQUIRES(mutex_);
   void AskForRound();
   void RunRound();

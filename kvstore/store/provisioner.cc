@@ -9,6 +9,15 @@ namespace {
 // A cancellation waits for one write to the disk, which has a deadline of its own.
 constexpr Duration kCancelTimeout = absl::Minutes(10);
 
+// A copy that filled the disk would make the node refuse its clients' writes.
+absl::Status CheckSpaceForChildren(const Disk& disk, const ReserveChildStates& request) {
+  if (!request.checks_space || disk.spare_bytes == nullptr) return absl::OkStatus();
+  // The copy finds and reports any damage.
+  const uint64_t data_bytes = disk.states.Stats({request.state}).value_or(StateStats()).approximate_bytes;
+  if (data_bytes + data_bytes / 4 + 2 * request.history_bytes <= *disk.spare_bytes) return absl::OkStatus();
+  return absl::FailedPreconditionError("the disk has no space for a second copy of the shard");
+}
+
 }  // namespace
 
 Future<void> Provisioner::Write(LogWrite write) {
@@ -22,11 +31,35 @@ void Provisioner::Handle(CreateReplica create, Reply<void> reply, Context& conte
   disk_.writer.TakeState(create.shard, [taken = std::move(taken)](StateId number) mutable { taken(number); });
   context.Then(std::move(state), [this, create, reply = std::move(reply)](absl::StatusOr<StateId> number) mutable {
     if (!number.ok()) return reply(number.status());
-    // Every log begins from the configuration with which its shard was bootstrapped.
-    const Copy empty{create.id, *number, {.configuration = {.voters = {MakeReplicaId(kFounder, 1)}}}};
+    // Every log begins from the configuration with which its shard was bootstrapped. A child's log begins with a
+    // snapshot instead, and the founder's empty replica must not elect itself before that.
+    const raft::ReplicaId voter = create.is_child ? kNoVoter : MakeReplicaId(kFounder, 1);
+    const Copy empty{create.id, *number, {.configuration = {.voters = {voter}}}};
     disk_.writer.Write({.shard = create.shard, .begin = empty, .hard_state = raft::HardState(), .sync = true},
                        [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
   });
+}
+
+void Provisioner::Handle(TakeChildStates take, Reply<StateId> reply, Context& context) {
+  context.RunBlocking([disk = disk_, take] { return CheckSpaceForChildren(disk, take.request); },
+                      [this, parent = take.request.parent, reply = std::move(reply)](const absl::Status& fits) mutable {
+                        if (!fits.ok()) return reply(fits);
+                        disk_.writer.ReserveStates(parent, /*count=*/2,
+                                                   [reply = std::move(reply)](StateId first) mutable { reply(first); });
+                      });
+}
+
+void Provisioner::Handle(const CreateChildren& create, Reply<void> reply, Context&) {
+  const raft::LogPoint& seal = create.parent.seal;
+  std::vector<LogWrite> writes;
+  writes.reserve(create.children.size());
+  for (const split::ChildState& child : create.children) {
+    writes.push_back({.shard = child.shard,
+                      .begin = Copy{create.parent.id, child.state, seal},
+                      .hard_state = raft::HardState{seal.term, raft::kNobody, seal.index},
+                      .sync = true});
+  }
+  disk_.writer.WriteTogether(std::move(writes), [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
 }
 
 void Provisioner::Handle(EraseReplica erase, Reply<void> reply, Context& context) {

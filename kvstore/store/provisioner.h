@@ -4,8 +4,10 @@
 #define TROUPE_KVSTORE_STORE_PROVISIONER_H_
 
 #include <utility>
+#include <vector>
 
 #include "actor/actor.h"
+#include "kvstore/replica/host/split_host.h"
 #include "kvstore/replica/links/snapshots.h"
 #include "kvstore/storage/disk.h"
 
@@ -15,10 +17,27 @@ namespace troupe {
 struct CreateReplica {
   ShardId shard = 0;
   raft::ReplicaId id;
+  bool is_child = false;  // whether a split has made the shard
 };
 // The answer comes when the tombstone is durable. The data is dropped after that.
 struct EraseReplica {
   ShardId shard = 0;
+};
+
+// Takes the numbers for ReserveChildStates, and answers with the first.
+struct TakeChildStates {
+  using Result = StateId;
+  ReserveChildStates request;
+};
+
+// Creates all of these children of `parent`, or after a crash none.
+struct CreateChildren {
+  DivideReplica parent;
+  std::vector<split::ChildState> children;
+};
+
+struct DropUnusedState {
+  StateId state;
 };
 
 class Provisioner : public Actor<Provisioner> {
@@ -27,6 +46,9 @@ class Provisioner : public Actor<Provisioner> {
 
   void Handle(CreateReplica create, Reply<void> reply, Context& context);
   void Handle(EraseReplica erase, Reply<void> reply, Context& context);
+  void Handle(TakeChildStates take, Reply<StateId> reply, Context& context);
+  void Handle(const CreateChildren& create, Reply<void> reply, Context& context);
+  void Handle(DropUnusedState drop, Context& context) { Drop(drop.state, context); }
 
  private:
   Future<void> Write(LogWrite write);

@@ -34,12 +34,14 @@ struct WireFormat<ShardState> {
     out.set_lock_waiters(state.lock_waiters);
     out.set_oldest_intent_ms(state.oldest_intent_ms);
     out.set_oldest_intent_home(state.oldest_intent_home);
+    out.set_split_copied_bytes(state.split_copied_bytes);
     for (const CopyState& copy : state.copies) {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
       to.set_voter(copy.voter);
       to.set_ready(copy.ready);
       to.set_entries_behind(copy.entries_behind);
+      to.set_split(static_cast<uint32_t>(copy.split));
     }
     return out;
   }
@@ -54,8 +56,10 @@ struct WireFormat<ShardState> {
     state.lock_waiters = proto.lock_waiters();
     state.oldest_intent_ms = proto.oldest_intent_ms();
     state.oldest_intent_home = static_cast<ShardId>(proto.oldest_intent_home());
+    state.split_copied_bytes = proto.split_copied_bytes();
     for (const Proto::Copy& copy : proto.copies()) {
-      state.copies.push_back({copy.node(), copy.voter(), copy.ready(), copy.entries_behind()});
+      state.copies.push_back(
+          {copy.node(), copy.voter(), copy.ready(), copy.entries_behind(), split::ToCopyStatus(copy.split())});
     }
     return state;
   }

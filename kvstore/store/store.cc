@@ -74,12 +74,12 @@ size_t BytesBetweenFlushes(size_t max_log_bytes) {
 
 // Whether the shard has a quorum without the node `self`, and without the others that have lost files.
 bool QuorumHasFiles(const ClusterMap& map, ShardId shard, uint32_t self, const Beats& beats, Instant now) {
-  const auto group = map.groups.find(shard);
-  if (group == map.groups.end()) return true;
-  const auto intact = std::ranges::count_if(group->second.members, [&](raft::ReplicaId voter) {
+  const ClusterMap::Group* const group = map.GroupFor(shard);
+  if (group == nullptr) return true;
+  const auto intact = std::ranges::count_if(group->members, [&](raft::ReplicaId voter) {
     return NodeOf(voter) != self && beats.DiskOf(NodeOf(voter), now).room != DiskRoom::kLost;
   });
-  return intact > std::ssize(group->second.members) / 2;
+  return intact > std::ssize(group->members) / 2;
 }
 
 }  // namespace
@@ -105,7 +105,7 @@ void Store::TakeNumber(uint32_t number, Context& context) {
   if (std::exchange(number_, number) != number) (void)around_.cluster.Register(NodeName(number), context.self());
 }
 
-void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
+void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool takes_over) {
   TakeNumber(NodeOf(id), context);
   const std::shared_ptr<ShardClock> shard_clock = shard_clocks_.Of(shard, context.Now());
   const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
@@ -141,7 +141,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .listener = shard == kMapShard ? nullptr : around_.listener,
       .tracer = &around_.cluster.tracer(),
       .loads = loads_,
-      .bulk_loads = bulk_loads_};
+      .bulk_loads = bulk_loads_,
+      .splits = SplitHostFor(shard, takes_over, context)};
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(host.scale), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);
   if (!registered.ok()) return context.Fail(registered);
@@ -177,15 +178,17 @@ void Store::Handle(RaftTick, Context& context) {
   LookAtLinks(now);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
+  DropAbandonedStates(context);
   if (again) {
     last_told_ = now;
     std::vector<ShardId> shards;
     for (const auto& [shard, replica] : replicas_) {
-      if (shard != kMapShard) shards.push_back(shard);
+      if (shard != kMapShard && !around_.routes.HasSplit(shard)) shards.push_back(shard);
     }
     health_.Look(shards);
     KeepClock(context);
     LookAtDisk(context);
+    EraseSplitParents(context);
   }
   TellOfLeaders(now);
   TellOfHandOver();
@@ -218,6 +221,7 @@ void Store::TellOfHandOver() {
   bool all = true;
   for (const auto& [shard, group] : wanted_.groups) {
     if (!replicas_.contains(shard)) continue;  // nobody tells this node who leads it
+    if (around_.routes.HasSplit(shard)) continue;
     const raft::ReplicaId leader = around_.routes.LeaderOf(shard);
     // When all nodes stop at once, the lead goes round. So once is enough.
     const bool alone = group.target.size() == 1 && !group.Moving();
@@ -238,8 +242,9 @@ void Store::TellOfHandOver() {
 
 void Store::TellOfLeaders(Instant now) {
   if (waiting_for_leaders_.empty()) return;
-  const bool all = std::all_of(replicas_.begin(), replicas_.end(),
-                               [this](const auto& replica) { return around_.routes.IsLed(replica.first); });
+  const bool all = std::all_of(replicas_.begin(), replicas_.end(), [this](const auto& replica) {
+    return around_.routes.IsLed(replica.first) || around_.routes.HasSplit(replica.first);
+  });
   if (!all && now - started_ < kPatienceForLeaders) return;
   for (Reply<void>& reply : std::exchange(waiting_for_leaders_, {})) reply(absl::OkStatus());
 }
@@ -371,23 +376,27 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
 void Store::FollowMap(Context& context) {
   const LocalPlan plan = PlanLocalReplicas(wanted_, number_, on_disk_, around_.disk.logs.Tombstones());
   for (const auto& [shard, id] : plan.create) {
-    if (!changing_.insert(shard).second) continue;
-    const CreateReplica create{shard, id};
+    // A sealed parent here is about to divide, which spares the snapshot. Any other gives up its copy.
+    if (reservations_.Prepares(shard) || !changing_.insert(shard).second) continue;
+    const CreateReplica create{shard, id, IsChild(wanted_, shard)};
     context.Then(provisioner_.Ask(create, kFetchTimeout), [this, context, create](const absl::Status& made) mutable {
       if (!made.ok()) return;
       changing_.erase(create.shard);
       Spawn(create.shard, create.id, context);
       // The map may have changed meanwhile.
-      if (wanted_.groups.at(create.shard).ReplicaOn(number_) != create.id) FollowMap(context);
+      const ClusterMap::Group* const group = wanted_.GroupFor(create.shard);
+      if (group != nullptr && group->ReplicaOn(number_) != create.id) FollowMap(context);
     });
   }
-  for (const ShardId shard : plan.erase) {
-    if (!changing_.insert(shard).second) continue;
-    const Address<Replica> replica = std::move(replicas_.extract(shard).mapped());
-    stopping_[replica.id()] = shard;
-    context.Watch(replica);
-    replica.Stop();
-  }
+  for (const ShardId shard : plan.erase) StopAndErase(shard, context);
+}
+
+void Store::StopAndErase(ShardId shard, Context& context) {
+  if (!changing_.insert(shard).second) return;
+  const Address<Replica> replica = std::move(replicas_.extract(shard).mapped());
+  stopping_[replica.id()] = shard;
+  context.Watch(replica);
+  replica.Stop();
 }
 
 void Store::Handle(const Terminated& terminated, Context& context) {
@@ -395,21 +404,25 @@ void Store::Handle(const Terminated& terminated, Context& context) {
   around_.routes.SetLeader(shard, raft::kNobody, raft::Term());
   if (shard == kMapShard) *around_.leads_map = false;
   shard_clocks_.Forget(shard);
-  context.Then(provisioner_.Ask(EraseReplica{shard}, kFetchTimeout), [this, context,
-                                                                      shard](const absl::Status& erased) mutable {
-    if (!erased.ok()) return;
-    on_disk_.erase(shard);
-    changing_.erase(shard);
-    around_.cluster.health().events().Add({NodeEvent::Kind::kPlacement, ReplicaName(shard, around_.cluster.self().name),
-                                           "is erased, since its shard has moved"});
-    FollowMap(context);
-  });
+  context.Then(
+      provisioner_.Ask(EraseReplica{shard}, kFetchTimeout), [this, context, shard](const absl::Status& erased) mutable {
+        if (!erased.ok()) return;
+        on_disk_.erase(shard);
+        changing_.erase(shard);
+        around_.cluster.health().events().Add(
+            {NodeEvent::Kind::kPlacement, ReplicaName(shard, around_.cluster.self().name),
+             absl::StrCat("is erased, since its shard has ", around_.routes.HasSplit(shard) ? "split" : "moved")});
+        FollowMap(context);
+      });
 }
 
 void Store::TellWanted(ShardId shard) {
   const auto group = wanted_.groups.find(shard);
+  const split::SplitOrder order = SplitOrderOf(wanted_, shard);
+  if (order == split::SplitOrder::kPublished) replicas_.at(shard).Tell(WantedCopies{.split_order = order});
+  // Until a child is published, it keeps the members of the seal.
   if (group == wanted_.groups.end()) return;
-  WantedCopies wanted{group->second.target, group->second.leader, group->second.epoch};
+  WantedCopies wanted{group->second.target, group->second.leader, group->second.epoch, {}, order};
   for (const raft::ReplicaId replica : group->second.Replicas()) {
     if (wanted_.Find(NodeOf(replica))->state != ClusterMap::NodeState::kActive) wanted.drained.push_back(replica);
   }
@@ -452,7 +465,8 @@ void Store::Handle(const GetStorageStats& request, Reply<StateStats> reply, Cont
   if (callers.size() > 1) return;
   std::vector<StateId> counted;
   for (const auto& [shard, copy] : around_.disk.logs.Copies()) {
-    if (request.shards.empty() ? shard != kMapShard : request.shards.contains(shard)) counted.push_back(copy.state);
+    const bool live = shard != kMapShard && !around_.routes.HasSplit(shard);
+    if (request.shards.empty() ? live : request.shards.contains(shard)) counted.push_back(copy.state);
   }
   context.RunBlocking([&states = around_.disk.states, counted] { return states.Stats(counted); },
                       [this, shards = request.shards](absl::StatusOr<StateStats> stats) {

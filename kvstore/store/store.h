@@ -37,6 +37,7 @@
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/provisioner.h"
 #include "kvstore/store/routes.h"
+#include "kvstore/store/split_reservations.h"
 #include "kvstore/store/store_budget.h"
 #include "kvstore/store/store_health.h"
 
@@ -93,13 +94,14 @@ struct StoreSurroundings {
   std::shared_ptr<ShardListener> listener = nullptr;  // hears of every shard but the map's
   // Gets the names of the live nodes that this one is cut off from, at each tick while there are any and once after.
   std::function<void(std::set<std::string>)> cut_off = [](const std::set<std::string>&) {};
+  uint64_t copy_rate = 64 << 20;  // the bytes that a split copies in a second
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of
 // other nodes. A replica that fails is restarted alone, after a pause that grows.
 class Store : public Actor<Store> {
  public:
-  using Control = ControlMessages<RaftTick, RaftFrameIn, PeerLost, CarryOutMap>;
+  using Control = ControlMessages<RaftTick, RaftFrameIn, PeerLost, CarryOutMap, DivideReplica>;
 
   explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
@@ -120,9 +122,12 @@ class Store : public Actor<Store> {
   void Handle(PeerLost lost, Context& context);
   void Handle(CarryOutMap wanted, Context& context);
   void Handle(const Terminated& terminated, Context& context);
+  void Handle(ReserveChildStates request, Reply<ChildStates> reply, Context& context);
+  void Handle(DivideReplica request, Reply<void> reply, Context& context);
 
  private:
-  void Spawn(ShardId shard, raft::ReplicaId id, Context& context);
+  void Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool takes_over = false);
+  void StopAndErase(ShardId shard, Context& context);
   void TakeNumber(uint32_t number, Context& context);
   void FollowMap(Context& context);
   void TellWanted(ShardId shard);
@@ -137,6 +142,12 @@ class Store : public Actor<Store> {
   void LookAtLinks(Instant now);
   void TellOfLeaders(Instant now);
   void TellOfHandOver();
+
+  // store_split.cc
+  SplitHost SplitHostFor(ShardId shard, bool takes_over, Context& context) const;
+  bool HasOrHadReplica(ShardId shard) const;
+  void DropAbandonedStates(Context& context);
+  void EraseSplitParents(Context& context);
 
   const StoreSurroundings around_;
   Address<Provisioner> provisioner_;
@@ -170,6 +181,8 @@ class Store : public Actor<Store> {
   std::set<ShardId> changing_;           // the shards whose replicas are being created or erased
   std::map<ActorId, ShardId> stopping_;  // the replicas that are erased once they have terminated
 
+  SplitReservations reservations_;
+  std::vector<ShardId> superseded_;  // at the last EraseSplitParents
   // Counting may take the disk a while, so one count answers all callers that ask for the same shards.
   std::map<std::set<ShardId>, std::vector<Reply<StateStats>>> waiting_for_stats_;
   std::vector<Reply<void>> waiting_for_check_;

@@ -77,6 +77,7 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
   const Instant now = Now();
   Health& health = cluster_.health();
   std::map<ShardId, Beats::Leadership> leaders = beats_.Leaderships(now);
+  std::erase_if(leaders, [this](const auto& each) { return routes_.HasSplit(each.first); });
   const StalledShards stalled = StalledAmong(leaders);
   if (std::optional<Problem> problem = StalledShardsProblem(stalled, routes_, cluster_.self().name)) {
     health.Report(now, kStalledSubject, *std::move(problem), kUntilNextLook);

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cluster/cluster.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/store/store.h"
 #include "troupe/internal/v1/shard.pb.h"
 #include "troupe/internal/v1/stats.pb.h"
@@ -34,7 +35,7 @@ struct WireFormat<GetStorageStats> {
   static absl::StatusOr<GetStorageStats> FromProto(const Proto& proto) {
     GetStorageStats request;
     for (const uint32_t shard : proto.shards()) {
-      if (shard >= static_cast<uint32_t>(kBuckets)) return absl::InvalidArgumentError("there is no such shard");
+      if (shard >= static_cast<uint32_t>(kShardIdLimit)) return absl::InvalidArgumentError("there is no such shard");
       request.shards.insert(static_cast<ShardId>(shard));
     }
     return request;

@@ -222,7 +222,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .leads_map = leads_map,
                                         .budget = env.budget,
                                         .listener = listener,
-                                        .cut_off = cut_off});
+                                        .cut_off = cut_off,
+                                        .copy_rate = env.snapshot_rate});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);

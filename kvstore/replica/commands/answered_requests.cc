@@ -21,6 +21,15 @@ constexpr size_t kLongestNumber = 20;
 static_assert(kWritesComeAgain < absl::Milliseconds(AnsweredRequests::kKeptWhenFull),
               "a write that comes again late, and waits on its way, must be known");
 
+void SetRequestOfAnswer(const RequestId& id, AnsweredRequests::Entry entry, internal::v1::ShardAnswers::Answer& row) {
+  row.set_entry(entry.index.value());
+  row.set_clock(entry.clock);
+  row.set_client_high(id.client.high);
+  row.set_client_low(id.client.low);
+  row.set_sequence(id.sequence);
+  row.set_first_unacked(id.first_unacked);
+}
+
 }  // namespace
 
 AnsweredRequests::AnsweredRequests() : unsaved_(std::make_unique<internal::v1::ShardAnswers>()) {}
@@ -73,7 +82,7 @@ AnsweredRequests::Known AnsweredRequests::Find(const RequestId& id, uint64_t clo
   if (client == by_id_.end()) return Known::kNew;
   if (id.sequence < client->second->first_unacked) return Known::kForgotten;
   const auto answer = client->second->answers.find(id.sequence);
-  if (answer == client->second->answers.end() || answer->second.clock + kKept < clock) return Known::kNew;
+  if (answer == client->second->answers.end() || answer->second.entry.clock + kKept < clock) return Known::kNew;
   outcomes = answer->second.outcomes;
   return Known::kAnswered;
 }
@@ -104,14 +113,9 @@ void AnsweredRequests::Add(const RequestId& id, Entry entry, const std::vector<W
   internal::v1::ShardAnswers::Answer& row = *unsaved_->add_answers();
   for (const WriteOutcome& outcome : kept) EncodeOutcome(outcome, *row.add_outcomes());
   const bool is_new = Remember(id, entry, std::move(kept));
-  row.set_entry(entry.index.value());
-  row.set_clock(entry.clock);
   row.set_is_new_client(is_new);
-  row.set_client_high(id.client.high);
-  row.set_client_low(id.client.low);
-  row.set_sequence(id.sequence);
   // Requests overtake each other. What counts is what the client has said so far.
-  row.set_first_unacked(clients_.back().first_unacked);
+  SetRequestOfAnswer({id.client, id.sequence, clients_.back().first_unacked}, entry, row);
   unsaved_bytes_ += row.ByteSizeLong();
 }
 
@@ -138,7 +142,7 @@ bool AnsweredRequests::Remember(const RequestId& id, Entry entry, std::vector<Wr
   client.first_unacked = std::max(client.first_unacked, id.first_unacked);
   client.last = entry;
   client.answers.erase(client.answers.begin(), client.answers.lower_bound(client.first_unacked));
-  client.answers[id.sequence] = {entry.clock, std::move(outcomes)};
+  client.answers[id.sequence] = {entry, std::move(outcomes)};
   return is_new;
 }
 
@@ -172,6 +176,25 @@ void AnsweredRequests::Save(Entry last, StateChange& change) {
     change.drop_answers = rows_.front().index;
     rows_.pop_front();
   }
+}
+
+std::vector<AnswersRow> AnsweredRequests::Export(uint64_t clock) const {
+  std::map<raft::LogIndex, internal::v1::ShardAnswers> by_entry;
+  for (const Client& client : clients_) {
+    for (const auto& [sequence, answer] : client.answers) {
+      if (answer.entry.clock + kKept < clock) continue;
+      internal::v1::ShardAnswers::Answer& row = *by_entry[answer.entry.index].add_answers();
+      SetRequestOfAnswer({client.id, sequence, client.first_unacked}, answer.entry, row);
+      for (const WriteOutcome& outcome : answer.outcomes) EncodeOutcome(outcome, *row.add_outcomes());
+    }
+  }
+  std::vector<AnswersRow> rows;
+  for (const auto& [index, answers] : by_entry) {
+    if (rows.empty() || rows.back().row.size() >= kRowBytes) rows.emplace_back();
+    rows.back().index = index;
+    answers.AppendToString(&rows.back().row);
+  }
+  return rows;
 }
 
 }  // namespace troupe

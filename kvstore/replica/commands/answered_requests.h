@@ -78,10 +78,13 @@ class AnsweredRequests {
   // Adds to the change what has been added here since the last call, and the rows that are of no use any more.
   // If `change` ends in the middle of an entry, the next call writes that entry's row again, with its further answers.
   void Save(Entry last, StateChange& change);
+  // Rows for a new state, with all that is known at `clock`. They are far smaller than those that were saved, since
+  // clients acknowledge most answers at once.
+  std::vector<AnswersRow> Export(uint64_t clock) const;
 
  private:
   struct Answer {
-    uint64_t clock = 0;
+    Entry entry;
     std::vector<WriteOutcome> outcomes;
   };
   struct Client {

@@ -9,6 +9,7 @@
 #include "kvstore/replica/commands/checksum_command.h"
 #include "kvstore/replica/commands/expire_command.h"
 #include "kvstore/replica/commands/renew_history_command.h"
+#include "kvstore/replica/commands/seal_command.h"
 #include "kvstore/replica/commands/skip_revisions_command.h"
 #include "kvstore/replica/commands/target_command.h"
 #include "kvstore/replica/commands/txn_rows.h"
@@ -30,11 +31,11 @@ constexpr CommandType kTypeOf = {Command::kFormat, &Command::Decode};
 // The command table. The operations of one entry are applied in this order.
 constexpr CommandType kCommandTypes[] = {
     kTypeOf<replica::ExpireCommand>,        kTypeOf<replica::ChecksumCommand>,     kTypeOf<replica::TargetCommand>,
-    kTypeOf<replica::SkipRevisionsCommand>, kTypeOf<replica::RenewHistoryCommand>,
+    kTypeOf<replica::SkipRevisionsCommand>, kTypeOf<replica::RenewHistoryCommand>, kTypeOf<replica::SealCommand>,
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kProgressFormat;
+constexpr char kNewestFormat = replica::kSplitFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -287,6 +288,8 @@ std::string EncodeSkipRevisions(uint64_t clock, uint64_t count) {
 }
 
 std::string EncodeRenewHistory(uint64_t clock) { return EncodeOperation<replica::RenewHistoryCommand>(clock); }
+
+std::string EncodeSeal(uint64_t clock, ShardId shard) { return EncodeOperation<replica::SealCommand>(clock, shard); }
 
 uint64_t StampOf(std::string_view bytes) {
   return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));

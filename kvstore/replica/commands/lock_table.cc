@@ -159,6 +159,11 @@ std::vector<UnfinishedAttempt> LockTable::Unfinished() const {
   return unfinished;
 }
 
+bool LockTable::HasForeignIntents(ShardId home) const {
+  return std::ranges::any_of(holders_,
+                             [home](const auto& each) { return TxnAttempt::Parse(each.first).value().home != home; });
+}
+
 std::vector<const Intent*> LockTable::YoungerThan(const TxnAge& age) const {
   std::vector<const Intent*> younger;
   for (const auto& [attempt, holder] : holders_) {

@@ -82,6 +82,8 @@ class LockTable {
   // Grows with each lock and written release.
   uint64_t changes() const { return changes_; }
   std::vector<UnfinishedAttempt> Unfinished() const;
+  // Whether any intent has another home than this.
+  bool HasForeignIntents(ShardId home) const;
   // The youngest first.
   std::vector<const Intent*> YoungerThan(const TxnAge& age) const;
   // Null if there is none.

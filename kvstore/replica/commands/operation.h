@@ -12,6 +12,7 @@
 //   6  transactions, writes with a lease, and the renewal of the history
 //   7  the phases and rows of transactions across shards
 //   8  Locks with an age and shared keys, and the rows of etcd keyspaces
+//   9  the seal of a shard that splits
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 
@@ -30,6 +31,7 @@ inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
 inline constexpr char kCoordinationFormat = 6;  // cluster version 8
 inline constexpr char kTransactionsFormat = 7;  // cluster version 11
 inline constexpr char kProgressFormat = 8;      // cluster version 12
+inline constexpr char kSplitFormat = 9;         // cluster version 14
 
 class LockTable;
 
@@ -50,6 +52,7 @@ class LogOperation {
   // Whether every replica computes checksums of its state right after this entry.
   virtual bool TakesChecksums() const { return false; }
   virtual bool EnablesHistory() const { return false; }
+  virtual bool Seals() const { return false; }
 };
 
 }  // namespace troupe::replica

@@ -21,6 +21,7 @@
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/request_id.h"
+#include "kvstore/split/split_types.h"
 
 namespace troupe {
 
@@ -290,9 +291,15 @@ struct BarrierStep {
   uint64_t token = 0;
 };
 
-// The view of such a snapshot is pinned: its ID names the node that holds it, and it is read there whoever leads.
-constexpr uint64_t PinnedView(uint32_t node, uint64_t token) {
-  return uint64_t{1} << 63 | uint64_t{node} << 39 | token >> 25;
+// A view outlasts a split, so its ID ends with its shard. Those of release 0.5 and earlier do not.
+inline constexpr int kViewShardBits = 11;
+constexpr ShardId ShardOfView(uint64_t view) { return static_cast<ShardId>(view % (1 << kViewShardBits)); }
+constexpr uint64_t LeaderView(ShardId shard, uint64_t term, uint64_t sequence) {
+  return term << 32 | static_cast<uint32_t>(sequence << kViewShardBits) | shard;
+}
+// The view of a cluster's snapshot is pinned: its ID names the node that holds it, and it is read there whoever leads.
+constexpr uint64_t PinnedView(ShardId shard, uint32_t node, uint64_t token) {
+  return uint64_t{1} << 63 | uint64_t{node} << 39 | token >> (25 + kViewShardBits) << kViewShardBits | shard;
 }
 constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
 constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
@@ -316,6 +323,7 @@ struct CopyState {
   // Whether the copy could take over at once: it is heard of, has all but the last entries, and its voters are certain.
   bool ready = false;
   uint64_t entries_behind = 0;
+  troupe::split::CopyStatus split = {};
 };
 // Only the replica that leads the shard answers.
 struct ShardState {
@@ -332,6 +340,7 @@ struct ShardState {
   uint32_t lock_waiters = 0;
   uint64_t oldest_intent_ms = 0;
   ShardId oldest_intent_home = 0;
+  uint64_t split_copied_bytes = 0;  // by the leader, while the shard prepares its split
 };
 struct GetShardState {
   using Result = ShardState;

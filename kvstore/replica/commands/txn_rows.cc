@@ -5,6 +5,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/command.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -21,7 +22,7 @@ std::optional<TxnAttempt> TxnAttempt::Parse(std::string_view name) {
   const std::vector<absl::string_view> fields = absl::StrSplit(absl::string_view(name.data(), name.size()), '/');
   TxnAttempt attempt;
   uint32_t home = 0;
-  const bool valid = fields.size() == 4 && absl::SimpleAtoi(fields[0], &home) && home < kBuckets &&
+  const bool valid = fields.size() == 4 && absl::SimpleAtoi(fields[0], &home) && home < kShardIdLimit &&
                      absl::SimpleAtoi(fields[1], &attempt.group) &&
                      absl::SimpleAtoi(fields[2], &attempt.fence_version) && fields[3].size() == 2 * kHalfDigits &&
                      absl::SimpleHexAtoi(fields[3].substr(0, kHalfDigits), &attempt.random.high) &&

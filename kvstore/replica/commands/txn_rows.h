@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/system_kind.h"
 #include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
@@ -33,11 +34,11 @@ class TxnRows {
  public:
   explicit TxnRows(SlotRange slots) : tag_(TagWithin(slots)) {}
 
-  std::string IntentKey(const std::string& attempt) const { return "i/" + tag_ + "/" + attempt; }
+  std::string IntentKey(const std::string& attempt) const { return kIntentRowPrefix + tag_ + "/" + attempt; }
   std::string DecisionKey(const std::string& attempt) const { return "d/" + tag_ + "/" + attempt; }
   std::string FenceKey(uint32_t group) const { return "f/" + tag_ + "/" + std::to_string(group); }
 
-  static bool IsIntent(std::string_view key) { return key.starts_with("i/"); }
+  static bool IsIntent(std::string_view key) { return key.starts_with(kIntentRowPrefix); }
   static bool IsDecision(std::string_view key) { return key.starts_with("d/"); }
   static std::string AttemptIn(const std::string& key) { return key.substr(std::min(key.find('}') + 2, key.size())); }
 

@@ -65,6 +65,10 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
     if (row.stall == Stall::kCommit) beat.add_commit_stalled_shards(shard);
     if (row.stall == Stall::kApply) beat.add_apply_stalled_shards(shard);
   }
+  for (const auto& [shard, status] : own_splits_) {
+    beat.add_splitting_shards(shard);
+    beat.add_split_statuses(static_cast<uint32_t>(status));
+  }
   std::string bytes;
   AppendBigEndian(bytes, clock_->Now(now), kClockBytes);
   beat.AppendToString(&bytes);
@@ -98,6 +102,10 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
                  beat.disk_slow(), beat.round_micros(), beat.partitioned()};
     node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
     node.hearing.unheard.assign(beat.unheard_nodes().begin(), beat.unheard_nodes().end());
+    node.splits.clear();
+    for (int i = 0; i < std::min(beat.splitting_shards_size(), beat.split_statuses_size()); ++i) {
+      node.splits[beat.splitting_shards(i)] = split::ToCopyStatus(beat.split_statuses(i));
+    }
     SetRows(node, RowsOf(beat));  // whoever is woken by this has rested until the beat before
   }
   node.heard = now;
@@ -169,6 +177,20 @@ void Beats::SetRows(Node& node, std::map<ShardId, Row> rows) {
     const auto rest = resting_.find(shard);
     if (rest != resting_.end() && (row == node.rows.end() || row->second != old)) Wake(rest->second);
   }
+}
+
+void Beats::SetCopyStatus(ShardId shard, split::CopyStatus status) {
+  MutexLock lock(mutex_);
+  own_splits_.erase(shard);
+  if (status != split::CopyStatus::kNone) own_splits_[shard] = status;
+}
+
+split::CopyStatus Beats::CopyStatusOf(uint32_t node, ShardId shard, Instant now) const {
+  MutexLock lock(mutex_);
+  const auto found = nodes_.find(node);
+  if (found == nodes_.end() || now - found->second.heard > kFresh) return split::CopyStatus::kNone;
+  const auto status = found->second.splits.find(shard);
+  return status == found->second.splits.end() ? split::CopyStatus::kNone : status->second;
 }
 
 void Beats::SetDisk(const DiskNews& own) {

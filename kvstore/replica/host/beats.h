@@ -38,6 +38,7 @@
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/raft/types.h"
 #include "kvstore/replica/host/cluster_clock.h"
+#include "kvstore/split/split_types.h"
 #include "kvstore/storage/disk_space.h"
 
 namespace troupe {
@@ -113,6 +114,10 @@ class Beats {
   // The live node with the newest map, if that is newer than this node's.
   std::optional<uint32_t> NodeWithNewerMap(Instant now) const;
 
+  // How far a replica has copied for its shard's split: the one here, and that of a node which was heard of late.
+  void SetCopyStatus(ShardId shard, split::CopyStatus status);
+  split::CopyStatus CopyStatusOf(uint32_t node, ShardId shard, Instant now) const;
+
   // This node's leaders.
   void Lead(ShardId shard, const Row& row, Instant now);
   void LeadNoMore(ShardId shard);
@@ -153,6 +158,7 @@ class Beats {
     bool workers_hung = false;
     uint64_t map_epoch = 0;
     std::map<ShardId, Row> rows;
+    std::map<uint32_t, split::CopyStatus> splits;  // by shard
   };
   std::optional<Row> RowOfLocked(uint32_t node, ShardId shard, Instant now) const TROUPE_REQUIRES(mutex_);
 
@@ -163,6 +169,7 @@ class Beats {
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);
   DiskNews own_disk_ TROUPE_GUARDED_BY(mutex_);
+  std::map<ShardId, split::CopyStatus> own_splits_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> watched_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> removed_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> unreachable_ TROUPE_GUARDED_BY(mutex_);

@@ -20,7 +20,9 @@
 #include "kvstore/replica/host/read_budget.h"
 #include "kvstore/replica/host/read_rounds.h"
 #include "kvstore/replica/host/shard_clock.h"
+#include "kvstore/replica/host/split_host.h"
 #include "kvstore/replica/host/term_table.h"
+#include "kvstore/split/split_types.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {
@@ -102,6 +104,7 @@ struct WantedCopies {
   uint64_t epoch = 0;
   // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
   std::vector<raft::ReplicaId> drained = {};
+  split::SplitOrder split_order = split::SplitOrder::kNone;
 
   bool operator==(const WantedCopies&) const = default;
 };
@@ -154,6 +157,7 @@ struct ReplicaHost {
   // others wait for them.
   ReadBudget loads{512 << 20};
   ReadBudget bulk_loads{512 << 20};
+  SplitHost splits = {};
 };
 
 }  // namespace troupe

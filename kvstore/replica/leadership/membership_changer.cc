@@ -29,6 +29,7 @@ DesiredPlacement MembershipChanger::Desired(const AppliedPoint& applied) const {
 }
 
 bool MembershipChanger::IsIdle(const raft::Raft& raft, const AppliedPoint& applied) const {
+  if (applied.sealed.has_value()) return true;  // a move continues in the children
   if (HasNewerTarget(applied)) return false;
   const std::span<const raft::ReplicaId> voters = Desired(applied).voters;
   return voters.empty() || HasExactly(raft.configuration(), voters);

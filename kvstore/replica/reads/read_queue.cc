@@ -144,6 +144,19 @@ void ReadQueue::RejectWaiting(const absl::Status& error) {
   });
 }
 
+void ReadQueue::RejectAllButViews(const absl::Status& error) {
+  for (auto& [id, batch] : rounds_) Retry(std::exchange(batch, {}));
+  for (auto& [id, shared] : shared_rounds_) Retry(std::exchange(shared.batch, {}));
+  for (auto& [index, batch] : std::exchange(confirmed_, {})) Retry(std::move(batch));
+  for (ReadBatch& batch : std::exchange(after_proposals_, {})) Retry(std::move(batch));
+  ReadBatch in_views;
+  for (auto& scan : std::exchange(waiting_.scans, {})) {
+    (scan.first.view != 0 ? in_views : waiting_).scans.push_back(std::move(scan));
+  }
+  if (!in_views.empty()) confirmed_.emplace_back(raft::LogIndex(), std::move(in_views));
+  RejectWaiting(error);
+}
+
 void ReadQueue::RejectNearDeadline(Instant now) {
   RemoveIf(waiting_, [&](auto& read) { return RejectIfNearDeadline(shard_, read.second, now); });
 }

@@ -4,17 +4,19 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/split_error.h"
 
 namespace troupe::replica {
 
 absl::Status ShardBarrier::LapsedError() const {
+  if (state_.sealed()) return SplitError(shard_);
   return absl::AbortedError(absl::StrCat(ShardName(shard_), " was not ready in time, or has another leader"));
 }
 
 absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, Instant lapses) {
   if (token == token_) return active() ? absl::OkStatus() : LapsedError();
   if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another snapshot is being taken");
-  if (shard_ == 0) next_admitted_ = now + kInterval;
+  if (limits_rate_) next_admitted_ = now + kInterval;
   stage_ = Stage::kDraining;
   token_ = token;
   term_ = term;
@@ -52,7 +54,7 @@ void ShardBarrier::Cancel(uint64_t token) {
 
 void ShardBarrier::Update(raft::Term term, Instant now) {
   if (!active()) return;
-  if (shard_ == 0) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
+  if (limits_rate_) next_admitted_ = std::max(next_admitted_, now + (std::min(now, lapses_) - began_));
   if (term != term_ || now >= lapses_) return End();
   const bool unlocked = queue_.has_no_claims() && state_.locks().intents() == 0;
   if (!drained_.asked() || !unlocked) return;

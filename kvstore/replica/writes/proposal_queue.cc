@@ -139,6 +139,12 @@ void ProposalQueue::RejectWaiting(const absl::Status& error) {
   waiting_bytes_ = 0;
 }
 
+void ProposalQueue::RejectProposed(const absl::Status& error) {
+  for (auto& [entry, proposals] : std::exchange(proposed_, {})) {
+    for (Proposal& proposal : proposals) proposal.reply(error);
+  }
+}
+
 void ProposalQueue::RejectNearDeadline(Instant now) {
   std::erase_if(waiting_, [&](Waiting& waiting) {
     if (!RejectIfNearDeadline(shard_, waiting.reply, now)) return false;

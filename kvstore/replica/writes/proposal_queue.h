@@ -53,6 +53,8 @@ class ProposalQueue {
   void RejectNearDeadline(Instant now);
   // Tells the callers of proposed writes that the outcome is unknown.
   void AbandonProposed() { proposed_.clear(); }
+  // For entries that can have no effect, whether they commit or not.
+  void RejectProposed(const absl::Status& error);
 
   bool has_proposed() const { return !proposed_.empty(); }
   bool empty() const { return waiting_.empty() && proposed_.empty(); }

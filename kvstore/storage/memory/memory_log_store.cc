@@ -16,7 +16,7 @@ void MemoryLogs::Apply(const std::vector<LogWrite>& round) {
     }
     if (write.take_state && *write.take_state > highest_state) {
       highest_state = *write.take_state;
-      unfinished[write.shard] = highest_state;
+      if (!write.only_reserves) unfinished[write.shard] = highest_state;
     }
     if (write.begin) unfinished.erase(write.shard);
     if (write.begin) logs[write.shard] = {*write.begin, {}, {}};

@@ -71,6 +71,9 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
     usable_reserve = std::min(usable_reserve, UsableReserve(volumes[i].use, reserve));
   }
   usable_reserve_ = usable_reserve;
+  DiskUse of_states = UseOfDisk(directory_ + "/state");
+  of_states.pending = stores_.states->pending_bytes();
+  spare_bytes_ = SpareBytes(of_states, reserve);
   {
     MutexLock lock(mutex_);
     report_.volumes = std::move(volumes);

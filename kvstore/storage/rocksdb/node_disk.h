@@ -60,7 +60,7 @@ class NodeDisk {
   DiskReport last_report() const;
 
   const std::shared_ptr<FileGuard>& guard() const { return guard_; }
-  Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit(), &usable_reserve_}; }
+  Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit(), &usable_reserve_, &spare_bytes_}; }
 
  private:
   NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env, Stores stores,
@@ -72,6 +72,7 @@ class NodeDisk {
   const Stores stores_;
   std::vector<DiskRoom> rooms_;  // by volume
   std::atomic<uint64_t> usable_reserve_ = 0;
+  std::atomic<uint64_t> spare_bytes_ = 0;
   mutable Mutex mutex_;
   DiskReport report_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;

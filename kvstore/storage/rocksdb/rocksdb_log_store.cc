@@ -228,7 +228,7 @@ void RocksDbLogStore::Add(const LogWrite& write, rocksdb::WriteBatch& batch) {
     std::string highest;
     AppendBigEndian(highest, highest_state_.value(), 8);
     Must(batch.Put(std::string(1, kHighestState), highest));
-    if (!write.begin) {
+    if (!write.begin && !write.only_reserves) {
       unfinished_[shard] = *write.take_state;
       Must(batch.Put(ShardKey(kUnfinished, shard), highest));
     }

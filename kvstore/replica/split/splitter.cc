@@ -1,0 +1,147 @@
+#include "kvstore/replica/split/splitter.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "kvstore/replica/commands/command.h"
+
+namespace troupe::replica {
+
+using split::SplitAction;
+using split::SplitOutcome;
+
+SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
+  if (host_.splits.reserve == nullptr) return SplitAction::kWait;
+  const bool votes = state_.applied().point.configuration.IsVoter(raft.options().id);
+  const SplitAction action = machine_.Next({.order = order(),
+                                            .sealed = state_.sealed(),
+                                            .may_begin = votes && !state_.paused(),
+                                            .replaced = copy_ != nullptr && copy_->parent != state_.id(),
+                                            .room = host_.beats->own_disk().room,
+                                            .unmirrored_bytes = unmirrored_bytes()},
+                                           now);
+  if (std::exchange(announced_, machine_.status()) != machine_.status()) host_.beats->SetCopyStatus(shard_, announced_);
+  if (action != SplitAction::kRelease) return action;
+  copy_ = nullptr;
+  collected_ = {};
+  handed_bytes_ = 0;
+  UpdateBackpressure();
+  return NextAction(raft, now);
+}
+
+std::optional<Instant> Splitter::TakeTimer(Instant now) {
+  const Instant next = machine_.next_step();
+  return next > now && std::exchange(timer_, next) != next ? std::optional(next) : std::nullopt;
+}
+
+Future<ChildStates> Splitter::Reserve() const {
+  const HistoryExtent& history = state_.applied().history;
+  const uint64_t bytes_per_change = history.bytes_since_mark / std::max<uint64_t>(1, history.last - history.mark);
+  return host_.splits.reserve({.parent = shard_,
+                               .state = state_.id(),
+                               .checks_space = !state_.sealed(),
+                               .history_bytes = (history.last - history.trimmed) * bytes_per_change});
+}
+
+SplitOutcome Splitter::OnReserved(absl::StatusOr<ChildStates> children) {
+  if (absl::IsAlreadyExists(children.status())) return {SplitOutcome::Kind::kChildrenExist};
+  if (absl::IsFailedPrecondition(children.status())) return {SplitOutcome::Kind::kNoSpace};
+  if (!children.ok()) return {SplitOutcome::Kind::kFailed};
+  StateStore& states = host_.disk.states;
+  split::StateDivider divider(states, state_.id(), state_.applied().revision, states, **children);
+  copy_ = std::make_shared<RunningCopy>(RunningCopy{*std::move(children), state_.id(), std::move(divider)});
+  return {};
+}
+
+std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction action) {
+  copy_->divider.queue().Append(collected_);
+  handed_bytes_ = copy_->divider.queue().bytes();
+  const auto outcome = [](const absl::Status& status) {
+    return status.ok() ? absl::StatusOr<SplitOutcome>(SplitOutcome()) : status;
+  };
+  if (action == SplitAction::kMirror) return [=, copy = copy_] { return outcome(copy->divider.Mirror()); };
+  if (action == SplitAction::kFlush) return [=, copy = copy_] { return outcome(copy->divider.Flush()); };
+  if (action == SplitAction::kFinish) {
+    return [=, copy = copy_, applied = state_.applied(), answers = state_.answered().Export(state_.applied().clock)] {
+      return outcome(copy->divider.Finish(applied, answers));
+    };
+  }
+  return [copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
+    const absl::StatusOr<split::CopiedPiece> piece = copy->divider.CopyPiece(bytes);
+    if (!piece.ok()) return piece.status();
+    return SplitOutcome{.bytes = piece->bytes, .last = piece->last};
+  };
+}
+
+Future<void> Splitter::Divide(const raft::Raft& raft) const {
+  return host_.splits.divide({.children = copy_->children,
+                              .id = raft.options().id,
+                              .seal = state_.applied().sealed.value(),
+                              .led = raft.role() == raft::Role::kLeader});
+}
+
+void Splitter::OnDone(const absl::StatusOr<SplitOutcome>& outcome, Instant now) {
+  // The store is behind with its flushes, or full, or no thread was free.
+  const bool passes = absl::IsUnavailable(outcome.status()) || absl::IsResourceExhausted(outcome.status());
+  LOG_IF(WARNING, !outcome.ok() && !passes)
+      << "the split of " << ShardName(shard_) << " starts over: " << outcome.status().message();
+  machine_.OnDone(outcome.value_or(SplitOutcome{passes ? SplitOutcome::Kind::kRetry : SplitOutcome::Kind::kFailed}),
+                  now);
+  if (copy_ != nullptr) handed_bytes_ = copy_->divider.queue().bytes();
+  UpdateBackpressure();
+}
+
+void Splitter::Mirror(StateChange change) {
+  collected_.Add(std::move(change));
+  UpdateBackpressure();
+}
+
+void Splitter::UpdateBackpressure() {
+  const bool pauses = unmirrored_bytes() > kMaxUnmirroredBytes;
+  if (std::exchange(pauses_state_, pauses) != pauses) pauses ? state_.Pause() : state_.Resume();
+}
+
+void Splitter::Tick(raft::Raft& raft, Instant now) {
+  if (order() != split::SplitOrder::kWanted || raft.role() != raft::Role::kLeader || state_.sealed()) {
+    gate_ = {};
+    return;
+  }
+  const AppliedPoint& applied = state_.applied();
+  const bool in_flight = seal_entry_.term == raft.term() && applied.point.index < seal_entry_.index;
+  split::SealFacts facts{.settled = applied.point.term == raft.term() && !in_flight && !raft.ChangePending() &&
+                                    membership_.IsIdle(raft, applied),
+                         .foreign_intents = state_.locks().HasForeignIntents(shard_),
+                         .own = machine_.status()};
+  for (const raft::ReplicaId voter : raft.configuration().voters) {
+    if (voter == raft.options().id) continue;
+    facts.followers.push_back(
+        {StatusOf(NodeOf(voter), now), peers_.IsResponsive(voter, now), peers_.IsCaughtUp(raft, voter, now)});
+  }
+  // The children's clocks go on from the stamp.
+  if (gate_.ShouldSeal(facts, now)) seal_entry_ = raft.Propose(EncodeSeal(host_.shard_clock->Now(now), shard_));
+}
+
+bool Splitter::AnnounceSeal(raft::Raft& raft) {
+  if (!state_.sealed() || std::exchange(seal_announced_, true)) return false;
+  host_.splits.sealed();
+  // Otherwise the followers would learn only from the next heartbeat that the Seal is committed.
+  return raft.Propose(EncodeCommand(/*clock=*/0, {})).refusal == raft::Refusal::kNone;
+}
+
+void Splitter::Withdraw() {
+  if (host_.beats != nullptr) host_.beats->SetCopyStatus(shard_, split::CopyStatus::kNone);
+}
+
+split::CopyStatus Splitter::StatusOf(uint32_t node, Instant now) const {
+  return host_.beats == nullptr ? split::CopyStatus::kNone : host_.beats->CopyStatusOf(node, shard_, now);
+}
+
+void Splitter::AddProgress(ShardState& report, Instant now) const {
+  report.split_copied_bytes = machine_.copied_bytes();
+  for (CopyState& each : report.copies)
+    each.split = each.node == report.leader ? machine_.status() : StatusOf(each.node, now);
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,159 @@
+#include "kvstore/split/split_machine.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "kvstore/raft/broken.h"
+
+namespace troupe::split {
+namespace {
+
+// Other shards' writes to the store wait while a piece is written.
+constexpr uint64_t kMaxPieceBytes = 64 << 10;
+constexpr uint64_t kMinPiecesPerSecond = 8;
+// While the shard takes writes, the copy pauses this many times as long as it has worked.
+constexpr int kPausePerWork = 3;
+constexpr Duration kMaxPauseForWork = absl::Milliseconds(100);
+constexpr Duration kRetryDelay = absl::Milliseconds(10);
+constexpr Duration kMinBackoff = absl::Seconds(1);
+constexpr Duration kMaxBackoff = absl::Minutes(1);
+
+}  // namespace
+
+SplitAction SplitMachine::Next(const SplitFacts& facts, Instant now) {
+  if (running_ != SplitAction::kWait) return SplitAction::kWait;
+  if (!std::exchange(sealed_, facts.sealed) && sealed_) retry_at_ = next_piece_ = Instant();
+  busy_ |= facts.unmirrored_bytes > 0;
+  const SplitAction action = Choose(facts, now);
+  if (action != SplitAction::kRelease) running_ = action;
+  began_ = now;
+  CheckInvariants();
+  return action;
+}
+
+SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
+  if (stage_ == Stage::kEnded) return SplitAction::kWait;
+  if (stage_ == Stage::kIdle) return Begin(facts, now);
+  if (stage_ == Stage::kDivided) return Release(Stage::kEnded);
+  if (stage_ == Stage::kFailed || facts.replaced) return Release(Stage::kIdle);
+  if (sealed_) return Continue(facts, now);
+  // Once the split is published, the peers that could send the seal may be gone.
+  if (facts.order == SplitOrder::kNone || facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
+  if (facts.room == DiskRoom::kEnough) return Continue(facts, now);
+  // The copy itself may have filled the disk, and would do so again.
+  needs_space_ = true;
+  BackOff(now);
+  return Release(Stage::kIdle);
+}
+
+SplitAction SplitMachine::Begin(const SplitFacts& facts, Instant now) {
+  // The node has created empty children by then, which get snapshots.
+  if (facts.order == SplitOrder::kPublished) return SplitAction::kWait;
+  if (!sealed_ && facts.order != SplitOrder::kWanted) return SplitAction::kWait;
+  const bool has_space = facts.room <= (sealed_ ? DiskRoom::kLow : DiskRoom::kEnough);
+  needs_space_ |= !has_space;
+  return has_space && facts.may_begin && now >= retry_at_ ? SplitAction::kReserve : SplitAction::kWait;
+}
+
+SplitAction SplitMachine::Continue(const SplitFacts& facts, Instant now) const {
+  if (now < retry_at_ || facts.room == DiskRoom::kLost) return SplitAction::kWait;
+  if (stage_ == Stage::kFinished) return SplitAction::kDivide;
+  if (sealed_ && stage_ != Stage::kCopying) return SplitAction::kFinish;
+  // A sealed replica may use the reserve, but not its end: a failed write to the log would stop the node.
+  if (sealed_) return facts.room == DiskRoom::kNone ? SplitAction::kWait : SplitAction::kCopy;
+  if (stage_ == Stage::kCopied) return SplitAction::kFlush;
+  if (stage_ == Stage::kCopying && facts.order == SplitOrder::kWanted && now >= next_piece_) return SplitAction::kCopy;
+  return facts.unmirrored_bytes >= kMirrorBytes ? SplitAction::kMirror : SplitAction::kWait;
+}
+
+SplitAction SplitMachine::Release(Stage next) {
+  stage_ = next;
+  copied_bytes_ = 0;
+  return SplitAction::kRelease;
+}
+
+void SplitMachine::OnDone(const SplitOutcome& outcome, Instant now) {
+  const SplitAction action = std::exchange(running_, SplitAction::kWait);
+  switch (outcome.kind) {
+    case SplitOutcome::Kind::kDone:
+      OnSuccess(action, outcome, now);
+      break;
+    case SplitOutcome::Kind::kRetry:
+      retry_at_ = now + kRetryDelay;
+      break;
+    case SplitOutcome::Kind::kNoSpace:
+      needs_space_ = true;
+      retry_at_ = now + kMinBackoff;
+      break;
+    case SplitOutcome::Kind::kChildrenExist:
+      stage_ = Stage::kEnded;
+      break;
+    case SplitOutcome::Kind::kFailed:
+      if (HasStates()) stage_ = Stage::kFailed;
+      BackOff(now);
+  }
+  CheckInvariants();
+}
+
+void SplitMachine::OnSuccess(SplitAction action, const SplitOutcome& outcome, Instant now) {
+  switch (action) {
+    case SplitAction::kReserve:
+      stage_ = Stage::kCopying;
+      needs_space_ = false;
+      break;
+    case SplitAction::kMirror:
+      break;
+    case SplitAction::kCopy: {
+      copied_bytes_ += outcome.bytes;
+      const Duration at_rate = absl::Seconds(static_cast<double>(outcome.bytes) / static_cast<double>(rate_));
+      const Duration pause = std::min(kPausePerWork * (now - began_), kMaxPauseForWork);
+      if (!sealed_) next_piece_ = std::max(began_ + at_rate, std::exchange(busy_, false) ? now + pause : now);
+      if (outcome.last) stage_ = Stage::kCopied;
+      break;
+    }
+    case SplitAction::kFlush:
+      stage_ = Stage::kFlushed;
+      break;
+    case SplitAction::kFinish:
+      stage_ = Stage::kFinished;
+      break;
+    case SplitAction::kDivide:
+      stage_ = Stage::kDivided;
+      break;
+    case SplitAction::kWait:
+    case SplitAction::kRelease:
+      raft::Broken("an outcome without a running action");
+  }
+}
+
+void SplitMachine::BackOff(Instant now) {
+  backoff_ = sealed_ ? kMinBackoff : std::clamp(2 * backoff_, kMinBackoff, kMaxBackoff);
+  retry_at_ = now + backoff_;
+}
+
+Instant SplitMachine::next_step() const {
+  return stage_ == Stage::kCopying ? std::max(retry_at_, next_piece_) : retry_at_;
+}
+
+size_t SplitMachine::piece_bytes() const {
+  return sealed_ ? kMaxPieceBytes : std::clamp<uint64_t>(rate_ / kMinPiecesPerSecond, 1, kMaxPieceBytes);
+}
+
+CopyStatus SplitMachine::status() const {
+  if (stage_ == Stage::kIdle && needs_space_) return CopyStatus::kNeedsSpace;
+  if (stage_ == Stage::kCopying || stage_ == Stage::kCopied) return CopyStatus::kCopying;
+  return stage_ == Stage::kIdle || stage_ == Stage::kFailed ? CopyStatus::kNone : CopyStatus::kCopied;
+}
+
+void SplitMachine::CheckInvariants() const {
+  using raft::Require;
+  const bool complete = stage_ == Stage::kCopied || stage_ == Stage::kFlushed;
+  Require(running_ != SplitAction::kReserve || stage_ == Stage::kIdle, "a second pair of states is reserved");
+  Require(running_ <= SplitAction::kReserve || HasStates(), "a split writes without having states");
+  Require(running_ != SplitAction::kFinish || (sealed_ && complete), "a copy is finished too early");
+  Require(running_ != SplitAction::kDivide || stage_ == Stage::kFinished, "a log would name an unfinished state");
+  Require(stage_ != Stage::kFinished || sealed_, "the copy of an unsealed state is finished");
+  Require(!HasStates() || !needs_space_, "a copy is kept on a full disk");
+}
+
+}  // namespace troupe::split

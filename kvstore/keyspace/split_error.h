@@ -14,11 +14,17 @@ inline constexpr char kSplitUrl[] = "troupe/split";
 
 inline absl::Status SplitError(ShardId shard) {
   absl::Status error = absl::UnavailableError(absl::StrCat("shard ", shard, " has split"));
-  error.SetPayload(kSplitUrl, absl::Cord());
+  error.SetPayload(kSplitUrl, absl::Cord(absl::StrCat(shard)));
   return error;
 }
 
 inline bool IsSplit(const absl::Status& error) { return error.GetPayload(kSplitUrl).has_value(); }
+
+// An error may have been handed on from another shard, so only this proves that `shard` has split.
+inline bool IsSplitOf(const absl::Status& error, ShardId shard) {
+  const auto named = error.GetPayload(kSplitUrl);
+  return named.has_value() && *named == absl::StrCat(shard);
+}
 
 }  // namespace troupe
 

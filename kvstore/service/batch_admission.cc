@@ -11,7 +11,7 @@ namespace troupe {
 std::optional<ReadKey> ProbeOfUnavailableShard(const Router& router, const std::vector<std::string_view>& keys,
                                                const ReadConsistency& consistency) {
   const ShardMap map = router.map();
-  std::vector<bool> seen(static_cast<size_t>(map.size()));
+  std::vector<bool> seen(map.end());
   const Routes& routes = router.routes();
   std::set<uint32_t> reachable;
   for (const std::string_view key : keys) {

@@ -7,14 +7,20 @@
 
 #include "actor/base/time.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/requests.h"
 
 namespace troupe {
 
 // Pinned views of all shards at one point in time. Each lasts for a minute after its last use.
 struct ClusterSnapshot {
+  // `map` is any map of the cluster.
+  ShardId ShardAt(size_t position, const ShardMap& map) const {
+    return map.WithSize(static_cast<int>(shards.size())).ShardAt(static_cast<int>(position));
+  }
+
   uint64_t token = 0;              // that of its barrier
-  std::vector<ScanResult> shards;  // with `view`, `revision` and `has_system_rows`
+  std::vector<ScanResult> shards;  // in slot order, with `view`, `revision` and `has_system_rows`
 };
 
 // Thread-safe.
@@ -22,8 +28,9 @@ class CrossShardCalls {
  public:
   virtual ~CrossShardCalls() = default;
 
-  // As Router::Write, for a transaction or an atomic batch whose keys are in several shards.
-  virtual Future<std::vector<WriteOutcome>> Commit(WriteKeys request, Duration timeout) = 0;
+  // As Router::Write, for a transaction or an atomic batch whose keys are in several shards of `map`. It is one pass
+  // (replan.h), so the request has its ID, and may get a SplitError.
+  virtual Future<std::vector<WriteOutcome>> Commit(WriteKeys request, const ShardMap& map, Duration timeout) = 0;
   // Reads the keys at one point in time. Each read asks for all of its value, or for none. kOutOfRange if those values
   // exceed kMaxPageBytes together.
   virtual Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) = 0;

@@ -1,6 +1,7 @@
 #include "kvstore/service/delete_range.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,6 +11,7 @@
 #include "absl/strings/escaping.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/store/fan_in.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -34,9 +36,11 @@ DeleteRangeResponse ResponseWith(const DeleteRangeToken& token, uint64_t deleted
   return response;
 }
 
-void BeginRange(Router& router, const kv::v1::DeleteRangeRequest& request, Duration timeout,
-                Done<DeleteRangeResponse> done) {
-  const ShardMap map = router.map();
+// A token has a revision for each shard of this map, in slot order. It keeps them through splits: the children of a
+// shard continue its revisions.
+Future<DeleteRangeResponse> BeginRange(Router& router, const kv::v1::DeleteRangeRequest& request, const ShardMap& map,
+                                       Duration timeout) {
+  auto [response, done] = MakeFuture<DeleteRangeResponse>();
   DeleteRangeToken start;
   start.set_prefix(request.prefix());
   start.set_dry_run(request.dry_run());
@@ -46,39 +50,40 @@ void BeginRange(Router& router, const kv::v1::DeleteRangeRequest& request, Durat
     all.ok() ? done(ResponseWith(*all, 0)) : done(AsReadError(all.status()));
   });
   const std::optional<uint16_t> slot = SlotOfPrefix(request.prefix());
-  for (ShardId shard = 0; shard < static_cast<ShardId>(map.size()); ++shard) {
+  for (const ShardId shard : map.shards()) {
     if (slot.has_value() && map.ShardOfSlot(*slot) != shard) continue;
     router.Scan(shard, {.request = {.prefix = request.prefix(), .max_entries = 1, .keys_only = true}}, timeout)
-        .Then([revisions, shard](const absl::StatusOr<ScanResult>& first) {
+        .Then([revisions, position = map.PositionOf(shard)](const absl::StatusOr<ScanResult>& first) {
           revisions->Update([&](Token& token) {
             if (!first.ok()) token = first.status();
-            if (token.ok() && !first->entries.empty()) token->set_revisions(shard, first->revision);
+            if (token.ok() && !first->entries.empty()) token->set_revisions(position, first->revision);
           });
         });
   }
+  return std::move(response);
 }
 
-PageRequest NextChunkOf(const DeleteRangeToken& token) {
+PageRequest NextChunkOf(const DeleteRangeToken& token, const ShardMap& map) {
   PageRequest request{.prefix = token.prefix(),
                       .after = token.has_after() ? std::optional(token.after()) : std::nullopt,
                       .max_entries = kMaxBatchKeys,
                       .max_bytes = kChunkValueBytes,
                       .max_chunk_value_bytes = 0,
                       .reads_large_values = false};
-  for (int shard = 0; shard < token.revisions_size(); ++shard) {
-    if (token.revisions(shard) != 0) request.shards.push_back(static_cast<ShardId>(shard));
+  for (int position = 0; position < map.size(); ++position) {
+    if (token.revisions(position) != 0) request.shards.push_back(map.ShardAt(position));
   }
-  request.filter = [revisions = token.revisions()](ShardId shard, KeyRecord& row) {
+  request.filter = [revisions = token.revisions(), map](ShardId shard, KeyRecord& row) {
     // A page has one limit of bytes. With this weight, it also keeps the keys within theirs.
     row.left_out_bytes = std::max(row.left_out_bytes, row.key.size() * (kChunkValueBytes / kChunkKeyBytes));
-    return row.record.version <= revisions[shard];
+    return row.record.version <= revisions[map.PositionOf(shard)];
   };
   return request;
 }
 
-DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token) {
-  const int shards_done = chunk.next_after.has_value() ? chunk.next_shard : token.revisions_size();
-  for (int shard = 0; shard < shards_done; ++shard) token.set_revisions(shard, 0);
+DeleteRangeToken TokenAfter(const Page& chunk, DeleteRangeToken token, const ShardMap& map) {
+  const int shards_done = chunk.next_after.has_value() ? map.PositionOf(chunk.next_shard) : map.size();
+  for (int position = 0; position < shards_done; ++position) token.set_revisions(position, 0);
   token.set_after(chunk.next_after.value_or(""));
   if (token.after().empty()) token.clear_after();
   return token;
@@ -99,13 +104,15 @@ absl::StatusOr<DeleteRangeResponse> ResponseToDeletes(const Router::Ends& outcom
   return ResponseWith(failure.ok() ? next : current, deleted);
 }
 
-void DeleteChunk(Router& router, DeleteRangeToken token, Instant deadline, Done<DeleteRangeResponse> done) {
-  PageRequest request = NextChunkOf(token);
+void DeleteChunk(Router& router, DeleteRangeToken token, const ShardMap& map, Instant deadline,
+                 Done<DeleteRangeResponse> done) {
+  PageRequest request = NextChunkOf(token, map);
   if (request.shards.empty()) return done(ResponseWith(token, 0));
   router.List(std::move(request), deadline - router.executor().Now())
-      .Then([&router, token = std::move(token), deadline, done = std::move(done)](absl::StatusOr<Page> chunk) mutable {
+      .Then([&router, token = std::move(token), map, deadline,
+             done = std::move(done)](absl::StatusOr<Page> chunk) mutable {
         if (!chunk.ok()) return done(chunk.status());
-        DeleteRangeToken next = TokenAfter(*chunk, token);
+        DeleteRangeToken next = TokenAfter(*chunk, token, map);
         if (token.dry_run() || chunk->entries.empty()) return done(ResponseWith(next, chunk->entries.size()));
         WriteKeys deletes;
         for (PageEntry& entry : chunk->entries) {
@@ -132,15 +139,25 @@ void ContinueDeleteRange(Router& router, const kv::v1::DeleteRangeRequest& reque
   if (!router.routes().knows_shards()) {
     return done(absl::UnavailableError("this node has not received the cluster map yet; try again"));
   }
-  if (request.token().empty()) return BeginRange(router, request, timeout, std::move(done));
+  const Instant deadline = router.executor().Now() + timeout;
+  if (request.token().empty()) {
+    return Replan<DeleteRangeResponse>(router, deadline, std::bind_front(&BeginRange, std::ref(router), request))
+        .Then(std::move(done));
+  }
   std::string bytes;
   DeleteRangeToken token;
   if (!absl::WebSafeBase64Unescape(request.token(), &bytes) || !token.ParseFromString(bytes) ||
       token.prefix() != request.prefix() || token.dry_run() != request.dry_run() ||
-      token.revisions_size() != router.map().size()) {
+      token.revisions_size() < router.map().founding()) {
     return done(absl::InvalidArgumentError("the token is not from a call with these fields; begin without one"));
   }
-  DeleteChunk(router, std::move(token), router.executor().Now() + timeout, std::move(done));
+  const int shards = token.revisions_size();
+  router.ConfirmShardCount(shards, timeout)
+      .Then([&router, token = std::move(token), shards, deadline,
+             done = std::move(done)](const absl::StatusOr<ShardMap>& map) mutable {
+        if (!map.ok()) return done(map.status());
+        DeleteChunk(router, std::move(token), map->WithSize(shards), deadline, std::move(done));
+      });
 }
 
 }  // namespace troupe

@@ -3,14 +3,16 @@
 #include <algorithm>
 #include <cmath>
 #include <iterator>
-#include <numeric>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {
@@ -38,8 +40,10 @@ size_t FirstChunkEntries(size_t page_entries, size_t shards) {
 }  // namespace
 
 std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map) {
-  std::vector<ShardId> shards(static_cast<size_t>(map.size()) - first);
-  std::iota(shards.begin(), shards.end(), static_cast<ShardId>(first));
+  std::vector<ShardId> shards = {static_cast<ShardId>(first)};
+  const ShardMap later = map.WithSize(std::max(map.size(), map.FirstSizeWith(shards.front())));
+  const int last = later.PositionOf(later.LiveShardsOf(shards.front()).back());
+  for (int position = last + 1; position < later.size(); ++position) shards.push_back(later.ShardAt(position));
   return shards;
 }
 
@@ -48,31 +52,51 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
       request_(std::move(request)),
       place_(std::move(place)),
       only_views_(!request_.pinned_views.empty() ||
-                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)),
-      merger_(router.map().size(), request_.max_entries, request_.max_bytes, request_.range.reverse) {
-  for (size_t shard = 0; shard < request_.pinned_views.size(); ++shard) {
-    views_[static_cast<ShardId>(shard)] = request_.pinned_views[shard];
-  }
-  if (in_shard_order()) {
-    merger_.OrderByShard(request_.shards);
-  } else if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
-    merger_.OrderByShard({router.map().ShardOfSlot(*slot)});
-  }
-}
+                  (request_.holds_views && router.routes().shared_map()->version >= kProgressVersion)) {}
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {
-  started_ = router_.executor().Now();
   deadline_ = deadline;
-  page_ = Page();
+  if (std::exchange(begun_, true)) {
+    BeginPage(std::move(reply));
+    return Advance();
+  }
+  auto pass = [self = shared_from_this()](const ShardMap& map, Duration) { return self->FirstPage(map); };
+  RunPasses<Page>(CallPasses(router_, deadline), std::move(pass), std::move(reply));
+}
+
+Future<Page> KeyListing::FirstPage(const ShardMap& map) {
+  const std::vector<uint64_t>& pinned = request_.pinned_views;
+  const ShardMap shards = pinned.empty() ? map : map.WithSize(static_cast<int>(pinned.size()));
+  const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix);
+  for (const auto& [shard, view] : views()) {
+    if (!IsPinned(view)) DropHeldView(router_, shard, view);  // of an earlier pass
+  }
   {
     MutexLock lock(mutex_);
-    reply_ = std::move(reply);
-    merger_.BeginPage();
+    failure_ = absl::OkStatus();
+    views_.clear();
+    for (size_t i = 0; i < pinned.size(); ++i) views_[shards.ShardAt(static_cast<int>(i))] = pinned[i];
+    merger_.emplace(shards, request_.max_entries, request_.max_bytes, request_.range.reverse);
+    if (in_shard_order()) {
+      merger_->OrderByShard(request_.shards);
+    } else if (slot.has_value()) {
+      merger_->OrderByShard({shards.ShardOfSlot(*slot)});
+    }
   }
-  const bool by_node = !std::exchange(begun_, true) && !request_.holds_views &&
-                       !SlotOfPrefix(request_.prefix).has_value() &&
-                       router_.routes().shared_map()->version >= kOrderedKeysVersion;
+  auto [page, reply] = MakeFuture<Page>();
+  BeginPage(std::move(reply));
+  const bool by_node =
+      !request_.holds_views && !slot.has_value() && router_.routes().shared_map()->version >= kOrderedKeysVersion;
   by_node ? AskNodes() : Advance();
+  return std::move(page);
+}
+
+void KeyListing::BeginPage(Reply<Page> reply) {
+  started_ = router_.executor().Now();
+  page_ = Page();
+  MutexLock lock(mutex_);
+  reply_ = std::move(reply);
+  merger_->BeginPage();
 }
 
 std::map<ShardId, uint64_t> KeyListing::views() {
@@ -85,11 +109,11 @@ void KeyListing::AskNodes() {
   std::map<std::pair<uint32_t, bool>, ScanShards> by_node;
   {
     MutexLock lock(mutex_);
-    const std::vector<ShardId> wanted = merger_.Wanted();
+    const std::vector<ShardId> wanted = merger_->Wanted();
     for (const ShardId shard : wanted) {
       const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
       if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
-      ScanShards& scan = by_node[{NodeOf(leader), in_shard_order() && shard == wanted.front()}];
+      ScanShards& scan = by_node[{NodeOf(leader), ComesFirst(shard, wanted)}];
       if (scan.shards.empty())
         scan = {.request = QuestionTo(shard, wanted).request, .shards = {}, .skip = request_.skip};
       scan.shards.push_back(shard);
@@ -109,28 +133,32 @@ void KeyListing::AskNodes() {
 void KeyListing::TakeScans(ShardScans scans) {
   {
     MutexLock lock(mutex_);
-    const int shards = router_.map().size();
     for (auto& [shard, chunk] : scans) {
-      if (shard < shards) merger_.Add(shard, std::move(chunk), request_.filter);
+      if (merger_->map().IsLive(shard)) merger_->Add(shard, std::move(chunk), request_.filter);
     }
   }
   Advance();
 }
 
+bool KeyListing::ComesFirst(ShardId shard, const std::vector<ShardId>& round) const {
+  return in_shard_order() && merger_->ListedShardOf(shard) == merger_->ListedShardOf(round.front());
+}
+
 ScanShard KeyListing::QuestionTo(ShardId shard, const std::vector<ShardId>& round) const {
-  std::optional<std::string> after = merger_.After(shard);
+  std::optional<std::string> after = merger_->After(shard);
   // What a scan has left over is for its next page.
   size_t entries = request_.max_entries;
-  size_t bytes = std::min(kChunkBytes, kRoundBytes / static_cast<size_t>(router_.map().size()));
-  if (in_shard_order() && shard == round.front()) {
-    bytes = std::min(request_.max_bytes, kFirstShardChunkBytes);
+  size_t bytes = std::min(kChunkBytes, kRoundBytes / static_cast<size_t>(merger_->map().size()));
+  const ShardId listed = merger_->ListedShardOf(shard);
+  if (ComesFirst(shard, round)) {
+    bytes = std::min(request_.max_bytes, kFirstShardChunkBytes / merger_->map().LiveShardsOf(listed).size());
   } else if (!request_.holds_views) {
     // A shard that is asked again has more than its share.
     if (!after.has_value()) entries = FirstChunkEntries(entries, round.size());
   }
   entries = std::max(entries, request_.min_chunk_entries);
   if (after.has_value() && request_.filter != nullptr) entries = kMaxPageEntries;
-  if (!after.has_value() && (!in_shard_order() || shard == request_.shards.front())) after = request_.after;
+  if (!after.has_value() && (!in_shard_order() || listed == request_.shards.front())) after = request_.after;
   const auto view = views_.find(shard);
   return {.request = {.shard = shard,
                       .prefix = request_.prefix,
@@ -157,38 +185,41 @@ void KeyListing::Advance() {
     lock.Unlock();
     return reply(absl::DeadlineExceededError("the listing did not end before its deadline"));
   }
-  std::vector<ShardId> wanted = merger_.Wanted();
+  std::vector<ShardId> wanted = merger_->Wanted();
   const Duration timeout = deadline_ - started_;
   bool has_advanced = false;
-  if (wanted.empty() && merger_.more()) {
-    page_.next_shard = merger_.page().back().shard;
-    page_.next_after = merger_.page().back().key;
+  if (wanted.empty() && merger_->more()) {
+    page_.next_shard = merger_->page().back().listed_shard;
+    page_.next_after = merger_->page().back().key;
   } else if (!wanted.empty() && in_shard_order()) {
     // A filter may reject more rows than one call can read. A token keeps only the progress of the first shard, so the
     // second quarter of the time is for that alone.
-    const ShardId first = wanted.front();
-    has_advanced = first != request_.shards.front() || merger_.After(first).has_value();
+    const ShardId first = merger_->ListedShardOf(wanted.front());
+    const std::optional<std::string> done_through = merger_->DoneThrough(first);
+    has_advanced = first != request_.shards.front() || done_through.has_value();
     if (has_advanced && left < timeout / 2) {
       page_.next_shard = first;
-      page_.next_after = merger_.After(first).value_or("");
+      page_.next_after = done_through.value_or("");
       wanted.clear();
-    } else if (merger_.After(first).has_value() && left < timeout * 3 / 4) {
-      wanted.resize(1);
+    } else if (done_through.has_value() && left < timeout * 3 / 4) {
+      while (!ComesFirst(wanted.back(), wanted)) wanted.pop_back();
     }
   }
   if (wanted.empty()) {
-    page_.entries = merger_.page();
+    page_.entries = merger_->page();
     lock.Unlock();
     return request_.reads_large_values ? ReadLargeValues() : Answer();
   }
   outstanding_ = wanted.size();
-  std::vector<std::pair<ShardId, ScanShard>> questions;
+  std::vector<std::tuple<ShardId, ScanShard, bool>> questions;
   questions.reserve(wanted.size());
-  for (const ShardId shard : wanted) questions.emplace_back(shard, QuestionTo(shard, wanted));
-  lock.Unlock();
-  for (auto& [shard, question] : questions) {
+  for (const ShardId shard : wanted) {
     // The page can end before such a shard, so that its outage does not hold up the shards before it.
-    const bool optional = in_shard_order() && (has_advanced || shard != wanted.front());
+    const bool optional = in_shard_order() && (has_advanced || !ComesFirst(shard, wanted));
+    questions.emplace_back(shard, QuestionTo(shard, wanted), optional);
+  }
+  lock.Unlock();
+  for (auto& [shard, question, optional] : questions) {
     const Instant gives_up = optional ? started_ + timeout / 2 : Instant::Never();
     router_.Scan(shard, std::move(question), optional ? left - timeout * 3 / 8 : left)
         .Then([self = shared_from_this(), shard = shard, gives_up](absl::StatusOr<ScanResult> chunk) {
@@ -212,7 +243,7 @@ void KeyListing::Take(ShardId shard, absl::StatusOr<ScanResult> chunk) {
   ReleasableMutexLock lock(mutex_);
   if (chunk.ok()) {
     views_[shard] = chunk->view;
-    merger_.Add(shard, *std::move(chunk), request_.filter);
+    merger_->Add(shard, *std::move(chunk), request_.filter);
   } else if (MayRetry(chunk.status())) {
     shard_was_busy_ = true;
   } else if (chunk.status() != LeftForNextPage()) {

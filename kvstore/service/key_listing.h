@@ -4,7 +4,7 @@
 // number of shards. Start one with Router::List. Read next: page_merger.h.
 //
 // A node scans all shards that it leads for one request. Page tokens in shard order name a shard and a position in it,
-// which every release understands.
+// which every release understands. A token keeps naming a shard that has split until all of its range is listed.
 #ifndef TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 #define TROUPE_KVSTORE_SERVICE_KEY_LISTING_H_
 
@@ -38,11 +38,12 @@ struct PageRequest {
   // Not for a listing that holds views: those are the leaders'.
   ReadConsistency consistency = {};
   ScanRange range = {};
-  // The views of a snapshot, by shard; empty for none.
+  // The views of a snapshot, in slot order; empty for none.
   std::vector<uint64_t> pinned_views = {};
   SystemKind kind = SystemKind::kNone;
-  // Empty for all shards in key order. Otherwise these, ascending, are listed in shard order, and `after` is in the
-  // first. Such a page also ends when half of its time is used, so it may be short or empty.
+  // Empty for all shards in key order. Otherwise these, in slot order, are listed one after the other, and `after` is
+  // in the first. They may be retired, or be claimed by a token before this node knows them. Such a page also ends when
+  // half of its time is used, so it may be short or empty.
   std::vector<ShardId> shards = {};
   // Runs on any thread, also after the deadline. The rows that it rejects take no room in the page.
   RowFilter filter = nullptr;
@@ -63,11 +64,12 @@ struct Page {
   std::vector<PageEntry> entries;
   // If keys remain: the one after which the next page begins. It may have been removed meanwhile.
   std::optional<std::string> next_after;
-  // In shard order, the next page begins in this shard, and at its start if `next_after` is the empty string.
+  // In shard order, the next page begins in this one of the request's shards, and at its start if `next_after` is the
+  // empty string.
   ShardId next_shard = 0;
 };
 
-// For PageRequest::shards: this shard, which must exist, and all later ones.
+// For PageRequest::shards: this shard, which must be valid, and those with the later slots.
 std::vector<ShardId> ShardsFrom(uint32_t first, const ShardMap& map);
 
 // Answers of shards come on many threads; the mutex lets them in one at a time.
@@ -82,6 +84,9 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   std::map<ShardId, uint64_t> views();
 
  private:
+  // One pass of the first page (replan.h). Later pages read only views, which outlast a split.
+  Future<Page> FirstPage(const ShardMap& map);
+  void BeginPage(Reply<Page> reply);
   // Gets the first chunks of a listing with one request to each node. Advance asks the shards that this leaves out.
   void AskNodes();
   void TakeScans(ShardScans scans);
@@ -89,7 +94,8 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   void Advance();
   void Take(ShardId shard, absl::StatusOr<ScanResult> chunk);
   bool in_shard_order() const { return !request_.shards.empty(); }
-  // `round` has all shards that are asked together.
+  // `round` has all shards that are asked together. In shard order, those of its first listed shard come first.
+  bool ComesFirst(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   ScanShard QuestionTo(ShardId shard, const std::vector<ShardId>& round) const TROUPE_REQUIRES(mutex_);
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
@@ -112,7 +118,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   bool begun_ = false;
 
   Mutex mutex_;
-  PageMerger merger_ TROUPE_GUARDED_BY(mutex_);
+  std::optional<PageMerger> merger_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, uint64_t> views_ TROUPE_GUARDED_BY(mutex_);
   size_t outstanding_ TROUPE_GUARDED_BY(mutex_) = 0;
   bool shard_was_busy_ TROUPE_GUARDED_BY(mutex_) = false;

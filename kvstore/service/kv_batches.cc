@@ -215,7 +215,7 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
   for (const std::string& key : request.keys()) {
     if (valid.ok()) valid = CheckKey(key);
   }
-  absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
+  absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency(), router_.map());
   if (valid.ok()) valid = consistency.status();
   if (!valid.ok()) return done(valid);
   const std::vector<std::string_view> keys(request.keys().begin(), request.keys().end());

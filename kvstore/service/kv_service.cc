@@ -115,9 +115,10 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
   done = Counted(Operation::kGet, std::move(done));
   absl::Status valid = CheckKey(request.key());
   if (!valid.ok()) return done(valid);
-  const absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
+  const ShardMap map = router_.map();
+  const absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency(), map);
   if (!consistency.ok()) return done(consistency.status());
-  const ShardId shard = router_.map().ShardOf(request.key());
+  const ShardId shard = map.ShardOf(request.key());
   ReadValue(router_, {request.key(), value_bytes, consistency->Of(shard)}, router_.read_memory().AllowGet(value_bytes),
             timeout, std::move(done));
 }
@@ -253,7 +254,7 @@ void KvService::List(const kv::v1::ListRequest& request, Duration timeout, Done<
     if (!after.ok()) return done(after.status());
     page.after = *std::move(after);
   }
-  absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
+  absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency(), router_.map());
   if (!consistency.ok()) return done(consistency.status());
   page.consistency = *std::move(consistency);
   kv::v1::ListResponse response;

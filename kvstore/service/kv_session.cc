@@ -391,7 +391,7 @@ void KvSession::AddRoutesIfNew(kv::v1::SessionResponse& response) {
     return place->second = static_cast<uint32_t>(routes.nodes_size());
   };
   const ShardMap shards = known.shard_map();
-  for (ShardId shard = 0; shard < shards.size(); ++shard) {
+  for (const ShardId shard : shards.shards()) {
     kv::v1::Routes::Shard& out = *routes.add_shards();
     out.set_last_slot(shards.RangeOf(shard).last);
     const Routes::Leader leader = known.LeaderWithTerm(shard);

@@ -54,7 +54,7 @@ void Fill(PageEntry entry, kv::v1::Entry& out) {
   out.set_ttl_ms(entry.ttl_ms);
 }
 
-absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consistency) {
+absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consistency, const ShardMap& map) {
   ReadConsistency wanted;
   if (consistency.has_stale()) {
     const uint64_t age = consistency.stale().max_age_ms();
@@ -65,6 +65,8 @@ absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consist
     uint64_t& revision = wanted.seen[static_cast<ShardId>(seen.shard())];
     revision = std::max(revision, seen.revision());
   }
+  // The client has seen a split that this node has not, so a replica of the parent could be behind what it has read.
+  if (!wanted.seen.empty() && wanted.seen.rbegin()->first >= map.end()) return ReadConsistency();
   return wanted;
 }
 

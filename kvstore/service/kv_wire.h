@@ -23,7 +23,8 @@ absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition);
 // `id` may be null: the request has none.
 absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id);
 
-absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consistency);
+// The result is good for `map` and all later ones.
+absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consistency, const ShardMap& map);
 
 void Fill(PageEntry entry, kv::v1::Entry& out);
 kv::v1::KeyState KeyStateOf(const std::optional<Record>& record, size_t value_bytes, ShardId shard, uint64_t revision);

@@ -16,7 +16,7 @@ class LeaseGuards {
 
   // A step with the role kGuard. The keys that a transaction in `shard` attaches under it are certain to be deleted
   // when the lease ends. For a lease that has ended, it is a guard that fails: the transaction must be sent all the
-  // same, because it may be the retry of one that was committed. Thread-safe.
+  // same, because it may be the retry of one that was committed. It may give a SplitError. Thread-safe.
   virtual Future<WriteKey> GuardFor(uint64_t lease, ShardId shard, Duration timeout) = 0;
 };
 

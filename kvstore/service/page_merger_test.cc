@@ -25,7 +25,7 @@ std::vector<std::string> Keys(const std::vector<PageEntry>& page) {
 }
 
 TEST(PageMergerTest, WantsEveryShardFirstAndThenOnlyThoseThatRanDry) {
-  PageMerger merger(3, 10, 1000);
+  PageMerger merger(ShardMap::Founding(3), 10, 1000);
   EXPECT_THAT(merger.Wanted(), ElementsAre(0, 1, 2));
   merger.Add(0, Chunk({"a", "d"}, /*more=*/true));
   merger.Add(1, Chunk({"b", "x"}, /*more=*/false));
@@ -40,7 +40,7 @@ TEST(PageMergerTest, WantsEveryShardFirstAndThenOnlyThoseThatRanDry) {
 }
 
 TEST(PageMergerTest, EndsAtItsEntriesAndSaysThatThereIsMore) {
-  PageMerger merger(1, 2, 1000);
+  PageMerger merger(ShardMap::Founding(1), 2, 1000);
   merger.Add(0, Chunk({"a", "b", "c"}, /*more=*/false));
   EXPECT_THAT(Keys(merger.page()), ElementsAre("a", "b"));
   EXPECT_TRUE(merger.Wanted().empty());
@@ -48,20 +48,20 @@ TEST(PageMergerTest, EndsAtItsEntriesAndSaysThatThereIsMore) {
 }
 
 TEST(PageMergerTest, EndsBeforeItsBytesButAlwaysTakesOne) {
-  PageMerger merger(1, 10, 5);
+  PageMerger merger(ShardMap::Founding(1), 10, 5);
   merger.Add(0, Chunk({"too long for a page", "b"}, /*more=*/false));
   EXPECT_THAT(Keys(merger.page()), ElementsAre("too long for a page"));
   EXPECT_TRUE(merger.more());
 }
 
 TEST(PageMergerTest, AFullPageThatTookEverythingIsTheLast) {
-  PageMerger merger(1, 2, 1000);
+  PageMerger merger(ShardMap::Founding(1), 2, 1000);
   merger.Add(0, Chunk({"a", "b"}, /*more=*/false));
   EXPECT_FALSE(merger.more());
 }
 
 TEST(PageMergerTest, WantsAllShardsThatThePageMayNeedTogether) {
-  PageMerger merger(3, 4, 1000);
+  PageMerger merger(ShardMap::Founding(3), 4, 1000);
   merger.Add(0, Chunk({"a"}, /*more=*/true));
   merger.Add(1, Chunk({"b"}, /*more=*/true));
   merger.Add(2, Chunk({"c", "d", "e"}, /*more=*/true));
@@ -69,7 +69,7 @@ TEST(PageMergerTest, WantsAllShardsThatThePageMayNeedTogether) {
 }
 
 TEST(PageMergerTest, InShardOrderItWantsNoShardBeyondThePage) {
-  PageMerger merger(5, 3, 1000);
+  PageMerger merger(ShardMap::Founding(5), 3, 1000);
   merger.OrderByShard({1, 2, 3, 4});
   merger.Add(2, Chunk({"m"}, /*more=*/true));
   merger.Add(3, Chunk({"a", "b"}, /*more=*/true));
@@ -81,8 +81,25 @@ TEST(PageMergerTest, InShardOrderItWantsNoShardBeyondThePage) {
   EXPECT_TRUE(merger.more());
 }
 
+TEST(PageMergerTest, InShardOrderItInterleavesTheDescendantsOfARetiredShard) {
+  PageMerger merger(ShardMap::Founding(2).WithSize(3), 10, 1000);
+  merger.OrderByShard({0, 1});
+  EXPECT_THAT(merger.Wanted(), ElementsAre(2, 3, 1));
+  merger.Add(1, Chunk({"a"}, /*more=*/false));
+  merger.Add(2, Chunk({"c", "e", "x"}, /*more=*/false));
+  EXPECT_EQ(merger.DoneThrough(0), std::nullopt);
+  merger.Add(3, Chunk({"d", "m"}, /*more=*/true),
+             [](ShardId shard, KeyRecord& row) { return shard == 0 && row.key != "m"; });
+  EXPECT_THAT(Keys(merger.page()), ElementsAre("c", "d", "e"));
+  EXPECT_EQ(merger.DoneThrough(0), "m");
+  merger.Add(3, Chunk({"n"}, /*more=*/false));
+  EXPECT_THAT(Keys(merger.page()), ElementsAre("c", "d", "e", "n", "x", "a"));
+  EXPECT_EQ(merger.page().front().shard, 2);
+  EXPECT_EQ(merger.page().front().listed_shard, 0);
+}
+
 TEST(PageMergerTest, AFilterRejectsAndSkipsRows) {
-  PageMerger merger(1, 10, 1000);
+  PageMerger merger(ShardMap::Founding(1), 10, 1000);
   merger.Add(0, Chunk({"a1", "a2", "b1"}, /*more=*/true), [](ShardId, KeyRecord& row) {
     row.key.back() = '~';
     return row.key.front() == 'a';
@@ -92,7 +109,7 @@ TEST(PageMergerTest, AFilterRejectsAndSkipsRows) {
 }
 
 TEST(PageMergerTest, AnEntryKeepsTheRevisionOfItsChunk) {
-  PageMerger merger(2, 10, 1000);
+  PageMerger merger(ShardMap::Founding(2), 10, 1000);
   merger.Add(0, Chunk({"a"}, /*more=*/true, /*revision=*/5));
   merger.Add(0, Chunk({"b"}, /*more=*/false, /*revision=*/6));
   merger.Add(1, Chunk({}, /*more=*/false));
@@ -114,7 +131,7 @@ TEST(PageMergerTest, PagesTogetherAreTheWholeListingInOrder) {
     std::vector<std::string> listed;
     std::optional<std::string> begin;
     for (bool more = true; more;) {
-      PageMerger merger(shards, 1 + random.Below(10), 1 + random.Below(40));
+      PageMerger merger(ShardMap::Founding(shards), 1 + random.Below(10), 1 + random.Below(40));
       while (!merger.Wanted().empty()) {
         for (ShardId shard : merger.Wanted()) {
           std::optional<std::string> after = merger.After(shard).has_value() ? merger.After(shard) : begin;

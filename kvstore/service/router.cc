@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <numeric>
 #include <type_traits>
 #include <utility>
 
@@ -13,6 +12,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/shard_span.h"
 #include "kvstore/service/shard_steps.h"
 #include "kvstore/service/shards_unknown.h"
@@ -38,6 +38,10 @@ Duration AnswerMargin(Duration timeout) {
 
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
 
+absl::Status ForeignTokenError() {
+  return absl::InvalidArgumentError("the page token or cursor is from a cluster with more shards; begin without one");
+}
+
 }  // namespace
 
 // An id that this node has given to a write. It is done when nothing can send the write any more.
@@ -62,9 +66,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   using Result = ResultOf<M>;
 
   Request(Router& router, ShardId shard, M message, Instant deadline, Duration timeout, Reply<Result> reply,
-          std::shared_ptr<void> id)
+          AtSplit at_split, std::shared_ptr<void> id)
       : router_(router),
         shard_(shard),
+        at_split_(at_split),
         span_(StartShardSpan(router.tracer(), shard, message)),
         message_(std::move(message)),
         deadline_(deadline),
@@ -87,6 +92,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
       --unanswered_;
       return Answer(absl::DeadlineExceededError(MaybeDone() ? "no answer in time; the outcome is not known"
                                                             : "the time was up; nothing was done"));
+    }
+    if (router_.routes_.HasSplit(shard_)) {
+      --unanswered_;
+      return EndWithSplit();
     }
     absl::StatusOr<Routes::Target> target = router_.routes_.Find(shard_, tried);
     if (!target.ok()) {
@@ -135,6 +144,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     if (answered_) return;
     WaitForNewLeader();
     const int last = tries_;
+    if (is_away_ && router_.routes_.HasSplit(shard_)) return AtMostOnce() ? AbandonSoon(last) : TryAfter(last);
     const auto [leader, term] = router_.routes_.LeaderWithTerm(shard_);
     if (!is_away_ || leader == raft::kNobody || asked_ == leader.value()) return;
     // Once in a term is enough: a leader that cannot be reached from here must not be chased.
@@ -167,6 +177,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const bool unknown = late || absl::IsUnknown(status) || (writes && AnswerWasLost(status));
     if (unknown) maybe_done_ = true;
     --unanswered_;
+    if (refused && IsSplitOf(status, shard_)) {
+      router_.routes_.LearnSplit(shard_);
+      return EndWithSplit();
+    }
     bool may_queue = false;  // then silence says nothing about the leader
     if constexpr (std::is_same_v<M, WriteKeys>) may_queue = message_.HasAge();
     if (refused || (unknown && (!late || (patience >= kTimeToAnswer && !may_queue)))) {
@@ -212,6 +226,24 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     }
   }
 
+  // The shard is sealed, so no try that begins from now on can have an effect.
+  void EndWithSplit() {
+    absl::Status split = std::is_same_v<M, WriteKeys> && MaybeDone() ? SplitAfterUnknownOutcome() : SplitError(shard_);
+    if constexpr (std::is_same_v<M, ReadKey> || std::is_same_v<M, WriteKeys>) {
+      if (at_split_ == AtSplit::kReplan) return ContinueInChild(std::move(split));
+    }
+    Answer(std::move(split));
+  }
+
+  void ContinueInChild(absl::Status split) {
+    if (answered_.exchange(true)) return;
+    span_.End(split);
+    auto pass = [self = this->shared_from_this()](const ShardMap& shards, Duration left) {
+      return self->router_.AskByKey(M(self->message_), shards, left, AtSplit::kFail);
+    };
+    RunPasses<Result>(CallPasses(router_, deadline_, std::move(split)), std::move(pass), std::move(reply_));
+  }
+
   void Answer(Outcome<Result> outcome) {
     if (answered_.exchange(true)) return;
     span_.End(outcome.status());
@@ -220,6 +252,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
 
   Router& router_;
   const ShardId shard_;
+  const AtSplit at_split_;
   const TraceSpan span_;
   const M message_;
   const Instant deadline_;
@@ -281,20 +314,22 @@ absl::Status Router::NobodyServed(ShardId shard, const absl::Status& why) const 
 }
 
 template <typename M>
-Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<void> id) {
+Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, AtSplit at_split,
+                                     std::shared_ptr<void> id) {
   if constexpr (std::is_same_v<M, WriteKeys>) {
     // The leader checks this too, but such a request may not even reach it.
     if (absl::Status fits = CheckEntrySize(message); !fits.ok()) return ResolvedFuture<ResultOf<M>>(std::move(fits));
   }
   const Instant deadline = executor().Now() + timeout;
   auto [future, reply] = MakeFuture<ResultOf<M>>(executor(), deadline);
-  std::make_shared<Request<M>>(*this, shard, std::move(message), deadline, timeout, std::move(reply), std::move(id))
+  std::make_shared<Request<M>>(*this, shard, std::move(message), deadline, timeout, std::move(reply), at_split,
+                               std::move(id))
       ->TryAfter(0);
   return std::move(future);
 }
 
 template <typename M>
-Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeout) {
+Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeout, AtSplit at_split) {
   const Instant deadline = executor().Now() + timeout;
   auto [future, reply] = MakeFuture<ResultOf<M>>(executor(), deadline);
   struct Tries : std::enable_shared_from_this<Tries> {
@@ -302,12 +337,18 @@ Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeou
     ShardId shard;
     M message;
     Instant deadline;
+    AtSplit at_split;
     std::vector<Address<Replica>> copies;
     Reply<ResultOf<M>> reply;
     TraceSpan span = StartShardSpan(router.tracer(), shard, message);
 
-    Tries(Router& to, ShardId of, M what, Instant until, Reply<ResultOf<M>> to_caller)
-        : router(to), shard(of), message(std::move(what)), deadline(until), reply(std::move(to_caller)) {
+    Tries(Router& to, ShardId of, M what, Instant until, AtSplit then, Reply<ResultOf<M>> to_caller)
+        : router(to),
+          shard(of),
+          message(std::move(what)),
+          deadline(until),
+          at_split(then),
+          reply(std::move(to_caller)) {
       copies = router.routes_.Reachable(shard);
     }
     void Answer(Outcome<ResultOf<M>> outcome) {
@@ -317,28 +358,55 @@ Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeou
 
     void Next() {
       const Duration left = deadline - router.executor().Now();
-      if (copies.empty()) {
+      if (copies.empty() || router.routes_.HasSplit(shard)) {
         message.freshness = {};
-        router.AskShard(shard, std::move(message), left).Then([self = this->shared_from_this()](auto outcome) {
-          self->Answer(std::move(outcome));
-        });
+        router.AskShard(shard, std::move(message), left, at_split)
+            .Then([self = this->shared_from_this()](auto outcome) { self->Answer(std::move(outcome)); });
         return;
       }
       const Address<Replica> copy = std::move(copies.back());
       copies.pop_back();
       copy.Ask(M(message), std::min(left, kPatience)).Then([self = this->shared_from_this()](auto outcome) {
         if (outcome.ok()) return self->Answer(std::move(outcome));
+        if (IsSplitOf(outcome.status(), self->shard)) self->router.routes_.LearnSplit(self->shard);
         self->Next();
       });
     }
   };
-  std::make_shared<Tries>(*this, shard, std::move(message), deadline, std::move(reply))->Next();
+  std::make_shared<Tries>(*this, shard, std::move(message), deadline, at_split, std::move(reply))->Next();
+  return std::move(future);
+}
+
+template <typename M>
+Future<ResultOf<M>> Router::AskRetiredShard(ShardId shard, const M& message, Duration timeout) {
+  using ToCaller = Reply<ResultOf<M>>;
+  auto [future, reply] = MakeFuture<ResultOf<M>>();
+  const auto caller = std::make_shared<FanIn<ToCaller>>(std::move(reply), [shard](ToCaller unanswered) {
+    unanswered(absl::AbortedError(absl::StrCat(ShardName(shard), " has split, and its snapshot is gone; start again")));
+  });
+  const std::shared_ptr<const ClusterMap> known = routes_.shared_map();
+  for (const ClusterMap::Node& node : known->nodes) {
+    const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(ReplicaName(shard, node.name));
+    if (!replica.ok()) continue;
+    replica->Ask(M(message), timeout).Then([caller](Outcome<ResultOf<M>> outcome) {
+      if (!outcome.ok() && !absl::IsResourceExhausted(outcome.status())) return;
+      ToCaller first;
+      caller->Update([&](ToCaller& waiting) { first = std::exchange(waiting, {}); });
+      first(std::move(outcome));
+    });
+  }
   return std::move(future);
 }
 
 template <typename M>
 Future<ResultOf<M>> Router::AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout) {
-  if (!IsPinned(view)) return AskShard(shard, std::move(message), timeout);
+  if (view == 0) return AskShard(shard, std::move(message), timeout);
+  if (!IsPinned(view)) {
+    auto pass = [this, shard, message = std::move(message)](const ShardMap& shards, Duration left) {
+      return shards.IsRetired(shard) ? AskRetiredShard(shard, message, left) : AskShard(shard, message, left);
+    };
+    return Replan<ResultOf<M>>(*this, executor().Now() + timeout, std::move(pass));
+  }
   const std::string node = routes_.NodeNameOf(MakeReplicaId(HolderOf(view), 0));
   const absl::StatusOr<Address<Replica>> holder = cluster_.Lookup<Replica>(ReplicaName(shard, node));
   if (holder.ok()) return holder->Ask(std::move(message), timeout);
@@ -356,57 +424,38 @@ std::shared_ptr<void> Router::AssignId(WriteKeys& request) {
   return std::make_shared<OwnId>(*this, request.id);
 }
 
-Future<KeyReading> Router::Read(ReadKey read, Duration timeout) {
-  const ShardId shard = map().ShardOf(read.key);
-  if (!read.freshness.linearizable()) return AskAnyCopy(shard, std::move(read), timeout);
-  return AskShard(shard, std::move(read), timeout);
+Future<KeyReading> Router::AskByKey(ReadKey&& read, const ShardMap& shards, Duration timeout, AtSplit at_split) {
+  const ShardId shard = shards.ShardOf(read.key);
+  if (!read.freshness.linearizable()) return AskAnyCopy(shard, std::move(read), timeout, at_split);
+  return AskShard(shard, std::move(read), timeout, at_split);
 }
 
-Future<KeyReadings> Router::ReadEach(std::vector<ReadKey> reads, Duration timeout) {
-  using Answer = absl::StatusOr<KeyReadings>;
-  const ShardMap shards = map();
-  // Older nodes take one key in each message.
-  const bool batches = routes_.shared_map()->version >= kProgressVersion;
-  std::map<size_t, std::vector<size_t>> groups;
-  for (size_t i = 0; i < reads.size(); ++i) groups[batches ? shards.ShardOf(reads[i].key) : i].push_back(i);
-  // Each message has its own deadline, so the whole needs none.
-  auto [all, reply] = MakeFuture<KeyReadings>();
-  const auto joined = std::make_shared<FanIn<Answer>>(
-      KeyReadings{std::vector<KeyReading>(reads.size()), /*simultaneous=*/groups.size() == 1}, std::move(reply));
-  for (const auto& [group, positions] : groups) {
-    auto take = [mine = joined, positions = positions](Answer part) mutable {
-      if (part.ok() && part->readings.size() != positions.size())
-        part = absl::UnknownError("the shard's answer lacks keys");
-      std::exchange(mine, nullptr)->Update([&](Answer& whole) {
-        if (whole.ok() && !part.ok()) whole = part.status();
-        if (!whole.ok()) return;
-        whole->simultaneous &= part->simultaneous || positions.size() == 1;
-        for (size_t i = 0; i < positions.size(); ++i) whole->readings[positions[i]] = std::move(part->readings[i]);
-      });
-    };
-    ReadKey& first = reads[positions.front()];
-    if (!batches) {
-      Read(std::move(first), timeout).Then([take = std::move(take)](absl::StatusOr<KeyReading> one) mutable {
-        one.ok() ? take(KeyReadings{{*std::move(one)}}) : take(one.status());
-      });
-      continue;
-    }
-    ReadKeyBatch batch{.freshness = first.freshness, .traceparent = first.traceparent};
-    batch.reads.reserve(positions.size());
-    for (const size_t i : positions)
-      batch.reads.push_back({std::move(reads[i].key), reads[i].max_value_bytes, {}, reads[i].kind});
-    const auto shard = static_cast<ShardId>(group);
-    Future<KeyReadings> sent = first.freshness.linearizable() ? AskShard(shard, std::move(batch), timeout)
-                                                              : AskAnyCopy(shard, std::move(batch), timeout);
-    std::move(sent).Then(std::move(take));
+Future<std::vector<WriteOutcome>> Router::AskByKey(WriteKeys&& request, const ShardMap& shards, Duration timeout,
+                                                   AtSplit at_split) {
+  const std::optional<ShardId> shard = OnlyShardOf(request, shards);
+  if (!shard.has_value()) {
+    return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError("the keys are in several shards"));
   }
-  return std::move(all);
+  std::shared_ptr<void> id = AssignId(request);
+  return AskShard(*shard, std::move(request), timeout, at_split, std::move(id));
+}
+
+Future<KeyReading> Router::Read(ReadKey read, Duration timeout) {
+  return AskByKey(std::move(read), map(), timeout, AtSplit::kReplan);
+}
+
+Future<KeyReadings> Router::ReadBatch(ShardId shard, ReadKeyBatch batch, Duration timeout) {
+  if (!batch.freshness.linearizable()) return AskAnyCopy(shard, std::move(batch), timeout);
+  return AskShard(shard, std::move(batch), timeout);
 }
 
 Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration timeout) {
-  const ShardId shard = map().ShardOf(request.writes.front().key);
+  return AskByKey(std::move(request), map(), timeout, AtSplit::kReplan);
+}
+
+Future<std::vector<WriteOutcome>> Router::WriteToShard(ShardId shard, WriteKeys request, Duration timeout) {
   std::shared_ptr<void> id = AssignId(request);
-  return AskShard(shard, std::move(request), timeout, std::move(id));
+  return AskShard(shard, std::move(request), timeout, AtSplit::kFail, std::move(id));
 }
 
 Future<std::vector<WriteOutcome>> Router::WritePart(ShardId shard, WriteKeys request, Duration timeout) {
@@ -417,9 +466,9 @@ Future<ScanResult> Router::Barrier(ShardId shard, BarrierStep step, uint64_t vie
   return AskHolderOrLeader(shard, view, step, timeout);
 }
 
-Future<std::vector<WriteOutcome>> Router::WriteLocally(WriteKeys request, Duration timeout) {
+Future<std::vector<WriteOutcome>> Router::WriteLocally(ShardId shard, WriteKeys request, Duration timeout) {
   Routes::Tried tried;
-  const absl::StatusOr<Routes::Target> leader = routes_.Find(map().ShardOf(request.writes.front().key), tried);
+  const absl::StatusOr<Routes::Target> leader = routes_.Find(shard, tried);
   if (leader.ok() && leader->here) return leader->address.Ask(std::move(request), timeout);
   return ResolvedFuture<std::vector<WriteOutcome>>(absl::UnavailableError("another node leads; nothing was done"));
 }
@@ -444,6 +493,13 @@ Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout)
   return AskHolderOrLeader(shard, view, std::move(scan), timeout);
 }
 
+Future<ScanResult> Router::ScanByTag(ScanShard scan, Duration timeout) {
+  auto pass = [this, scan = std::move(scan)](const ShardMap& shards, Duration left) {
+    return Scan(shards.ShardOf(scan.request.prefix), scan, left);
+  };
+  return Replan<ScanResult>(*this, executor().Now() + timeout, std::move(pass));
+}
+
 Future<ShardScans> Router::ScanNode(uint32_t node, ScanShards scan, Duration timeout) {
   const absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(NodeName(node));
   return store.ok() ? store->Ask(std::move(scan), timeout) : ResolvedFuture<ShardScans>(store.status());
@@ -452,71 +508,32 @@ Future<ShardScans> Router::ScanNode(uint32_t node, ScanShards scan, Duration tim
 Future<KeyReading> Router::ReadMapRow(Duration timeout) { return AskShard(kMapShard, ReadKey{kMapKey}, timeout); }
 
 Future<std::vector<WriteOutcome>> Router::WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout) {
-  WriteKeys request = OneWrite({kMapKey, std::move(row), Condition::IfVersion(if_epoch)});
-  std::shared_ptr<void> id = AssignId(request);
-  return AskShard(kMapShard, std::move(request), timeout, std::move(id));
+  return WriteToShard(kMapShard, OneWrite({kMapKey, std::move(row), Condition::IfVersion(if_epoch)}), timeout);
 }
 
 Future<ShardState> Router::State(ShardId shard, Duration timeout) { return AskShard(shard, GetShardState{}, timeout); }
 
 Future<uint64_t> Router::Mark(ShardId shard, Duration timeout) { return AskShard(shard, MarkContent{}, timeout); }
 
-Future<BucketPart> Router::ReadPart(ReadBucketPart read, Duration timeout) {
-  const ShardId shard = map().ShardOfSlot(static_cast<uint16_t>(read.bucket * kSlotsPerBucket));
+Future<BucketPart> Router::ReadPart(ShardId shard, ReadBucketPart read, Duration timeout) {
   const uint64_t view = read.view;
   return AskHolderOrLeader(shard, view, std::move(read), timeout);
 }
 
-Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
-  const std::shared_ptr<void> id = AssignId(request);
-  // Each part has its own deadline, so the whole needs none.
-  auto [ends, reply] = MakeFuture<Ends>();
-  const auto answers = std::make_shared<FanIn<Ends>>(
-      Ends(request.writes.size()), [reply = std::move(reply)](Ends all) mutable { reply(std::move(all)); });
-  for (ShardSteps& part : SplitByShard(std::move(request), map())) {
-    AskShard(part.shard, std::move(part.request), timeout, id)
-        .Then([answers = answers,
-               positions = std::move(part.positions)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-          std::exchange(answers, nullptr)->Update([&](Ends& all) {
-            for (size_t i = 0; i < positions.size(); ++i) {
-              all[positions[i]] = outcomes.ok() ? Ends::value_type(std::move(outcomes->at(i))) : outcomes.status();
-            }
-          });
+Future<ShardMap> Router::ConfirmShardCount(int64_t size, Duration timeout) {
+  if (!routes_.knows_shards()) return ResolvedFuture<ShardMap>(ShardsUnknown());
+  return Replan<ShardMap>(*this, executor().Now() + timeout, [this, size](const ShardMap& shards, Duration left) {
+    if (size <= shards.size()) return ResolvedFuture<ShardMap>(shards);
+    if (size > shards.max_size()) return ResolvedFuture<ShardMap>(ForeignTokenError());
+    // Shards split in order, so there are no more of them while this one serves a linearizable read.
+    const ShardId next = shards.next_to_split();
+    auto [probed, reply] = MakeFuture<ShardMap>();
+    AskShard(next, ReadKey{TagWithin(shards.RangeOf(next)), /*max_value_bytes=*/0}, left)
+        .Then([reply = std::move(reply)](const absl::StatusOr<KeyReading>& reading) mutable {
+          reply(reading.ok() ? ForeignTokenError() : reading.status());
         });
-  }
-  return std::move(ends);
-}
-
-Future<std::vector<std::optional<ShardState>>> Router::States(Duration timeout) {
-  std::vector<ShardId> all(static_cast<size_t>(map().size()));
-  std::iota(all.begin(), all.end(), ShardId{0});
-  return StatesOf(all, timeout);
-}
-
-Future<std::vector<std::optional<ShardState>>> Router::StatesHere(Duration timeout) {
-  const std::string self = cluster_.self().name;
-  std::vector<ShardId> here;
-  for (ShardId shard = 0; shard < map().size(); ++shard) {
-    const raft::ReplicaId leader = routes_.LeaderOf(shard);
-    if (leader != raft::kNobody && routes_.NodeNameOf(leader) == self) here.push_back(shard);
-  }
-  return StatesOf(here, timeout);
-}
-
-Future<Router::ShardStates> Router::StatesOf(const std::vector<ShardId>& shards, Duration timeout) {
-  // Each question has its own deadline, so the whole needs none.
-  auto [states, reply] = MakeFuture<ShardStates>(executor(), Instant::Never());
-  const auto answers = std::make_shared<FanIn<ShardStates>>(
-      ShardStates(static_cast<size_t>(map().size())),
-      [reply = std::move(reply)](ShardStates all) mutable { reply(std::move(all)); });
-  for (const ShardId shard : shards) {
-    AskShard(shard, GetShardState{}, timeout).Then([answers, shard](const absl::StatusOr<ShardState>& answer) {
-      answers->Update([&](ShardStates& all) {
-        if (answer.ok() && shard < all.size()) all[shard] = *answer;
-      });
-    });
-  }
-  return std::move(states);
+    return std::move(probed);
+  });
 }
 
 }  // namespace troupe

@@ -58,8 +58,7 @@ class Router {
   Future<std::vector<WriteOutcome>> WritePart(ShardId shard, WriteKeys request, Duration timeout);
   // Gives the request an ID unless it has one. The ID counts as acknowledged when the result is destroyed.
   std::shared_ptr<void> AssignId(WriteKeys& request);
-  // Like WriteToShard, but only through this node's replica, and without retries: kUnavailable if another node leads,
-  // or a SplitError.
+  // Only through this node's replica, without an ID or retries: kUnavailable if another node leads.
   Future<std::vector<WriteOutcome>> WriteLocally(ShardId shard, WriteKeys request, Duration timeout);
   // The keys may be anywhere. Each write is done for itself, and has its own end.
   using Ends = std::vector<absl::StatusOr<WriteOutcome>>;

@@ -1,4 +1,5 @@
 // The router's admission of listings and scans.
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -23,6 +24,15 @@ Future<Page> Router::List(PageRequest request, Duration timeout) {
   if (!routes_.knows_shards()) return ResolvedFuture<Page>(ShardsUnknown());
   const Instant deadline = executor().Now() + timeout;
   auto [page, reply] = MakeFuture<Page>(executor(), deadline);
+  if (const ShardId newest = request.shards.empty() ? 0 : std::ranges::max(request.shards); newest >= map().end()) {
+    ConfirmShardCount(map().FirstSizeWith(newest), timeout)
+        .Then([this, deadline, request = std::move(request),
+               reply = std::move(reply)](const absl::StatusOr<ShardMap>& confirmed) mutable {
+          if (!confirmed.ok()) return reply(confirmed.status());
+          List(std::move(request), deadline - executor().Now()).Then(std::move(reply));
+        });
+    return std::move(page);
+  }
   const bool one_shard = request.shards.size() == 1 || SlotOfPrefix(request.prefix).has_value();
   // A function that is kept must be one that can be copied.
   auto shared_reply = std::make_shared<Reply<Page>>(std::move(reply));

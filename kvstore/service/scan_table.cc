@@ -104,8 +104,10 @@ void ScanTable::Renew(uint64_t id) {
   }
   lock.Unlock();
   if (abandoned) return Close(id);
-  for (ShardId shard = 0; std::cmp_less(shard, due.shards.size()); ++shard)
-    (void)router_.ReadPart(ViewRenewal(router_, shard, due.shards[shard].view), kViewRenewalPeriod);
+  for (size_t i = 0; i < due.shards.size(); ++i) {
+    const ShardId shard = due.ShardAt(i, router_.map());
+    (void)router_.ReadPart(shard, ViewRenewal(router_, shard, due.shards[i].view), kViewRenewalPeriod);
+  }
   RenewLater(id);
 }
 

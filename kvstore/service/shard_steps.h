@@ -1,12 +1,13 @@
-// Divides a write among the shards of its keys.
+// Divides a write among the shards of its keys, and matches their outcomes to its steps.
 #ifndef TROUPE_KVSTORE_SERVICE_SHARD_STEPS_H_
 #define TROUPE_KVSTORE_SERVICE_SHARD_STEPS_H_
 
 #include <cstddef>
-#include <map>
-#include <utility>
+#include <cstdint>
+#include <optional>
 #include <vector>
 
+#include "absl/status/statusor.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/requests.h"
 
@@ -18,24 +19,18 @@ struct ShardSteps {
   std::vector<size_t> positions = {};  // where its writes stand in the whole
 };
 
-// Ascending by shard.
-inline std::vector<ShardSteps> SplitByShard(WriteKeys request, const ShardMap& map) {
-  std::map<ShardId, ShardSteps> by_shard;
-  for (size_t i = 0; i < request.writes.size(); ++i) {
-    ShardSteps& part = by_shard[map.ShardOf(request.writes[i].key)];
-    part.request.writes.push_back(std::move(request.writes[i]));
-    part.positions.push_back(i);
-  }
-  std::vector<ShardSteps> parts;
-  parts.reserve(by_shard.size());
-  for (auto& [shard, part] : by_shard) {
-    part.shard = shard;
-    part.request.all_or_none = request.all_or_none;
-    part.request.id = request.id;
-    parts.push_back(std::move(part));
-  }
-  return parts;
-}
+// Ascending by ID, which is the order in which the shards split.
+std::vector<ShardSteps> SplitByShard(WriteKeys request, const ShardMap& map);
+// Empty if the keys are in several shards.
+std::optional<ShardId> OnlyShardOf(const WriteKeys& request, const ShardMap& map);
+
+// Leaves out the guards of leases. They come last, and depend on the map.
+std::vector<uint16_t> SlotsOfSteps(const WriteKeys& request);
+// The outcomes of the `steps` that `shard` was sent, from its answer, which is not empty. If the request has run in an
+// ancestor, the answer is that ancestor's: it has an outcome for each of the whole request's `slots` in the ancestor's
+// range. The outcomes of guards are then blank.
+absl::StatusOr<std::vector<WriteOutcome>> OutcomesOfPart(std::vector<WriteOutcome> answer, ShardId shard, size_t steps,
+                                                         const std::vector<uint16_t>& slots, const ShardMap& map);
 
 }  // namespace troupe
 

@@ -1,6 +1,6 @@
 #include "kvstore/service/snapshot_keeper.h"
 
-#include <utility>
+#include <cstddef>
 
 namespace troupe {
 
@@ -16,9 +16,9 @@ void DropHeldView(Router& router, ShardId shard, uint64_t view) {
 }
 
 void DropSnapshot(Router& router, const ClusterSnapshot& snapshot) {
-  for (ShardId shard = 0; std::cmp_less(shard, snapshot.shards.size()); ++shard) {
-    (void)router.Barrier(shard, {BarrierStep::Kind::kDrop, snapshot.token}, snapshot.shards[shard].view,
-                         absl::Seconds(1));
+  for (size_t i = 0; i < snapshot.shards.size(); ++i) {
+    (void)router.Barrier(snapshot.ShardAt(i, router.map()), {BarrierStep::Kind::kDrop, snapshot.token},
+                         snapshot.shards[i].view, absl::Seconds(1));
   }
 }
 

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/snapshot_keeper.h"
 
@@ -187,8 +188,12 @@ Future<std::vector<KeyRecord>> SystemRows::List(SystemKind kind, std::string pre
                              .kind = kind},
                  .hold_view = true};
   auto list = [&router = router_, scan = std::move(scan)](Instant deadline, Reply<Rows> reply) mutable {
-    const ShardId shard = router.map().ShardOf(scan.request.prefix);
-    ListNextSystemPage(router, {shard, std::move(scan), deadline, std::move(reply)});
+    auto pass = [&router, scan = std::move(scan), deadline](const ShardMap& map, Duration) {
+      auto [rows, listed] = MakeFuture<Rows>();
+      ListNextSystemPage(router, {map.ShardOf(scan.request.prefix), scan, deadline, std::move(listed)});
+      return std::move(rows);
+    };
+    Replan<Rows>(router, deadline, std::move(pass)).Then(std::move(reply));
   };
   return ReadIfSupported<Rows>(router_, timeout, std::move(list));
 }

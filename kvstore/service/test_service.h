@@ -61,7 +61,7 @@ class LoneStoreFixture : public ::testing::Test {
   Cluster cluster_{LoneNode(), *system_, transport_, memory_};
   ShardMap map_;
   Address<Store> store_;
-  Routes routes_{cluster_, map_.size()};
+  Routes routes_{cluster_, map_};
   Router router_{cluster_, routes_, Random(1)};
 };
 

@@ -141,7 +141,7 @@ TEST_F(TxnTest, WaitsForTheClusterVersion) {
 }
 
 TEST_F(TxnTest, CommitsLocallyOnTheLeader) {
-  auto written = router_.WriteLocally(OneWrite({"k", "v"}), absl::Seconds(1));
+  auto written = router_.WriteLocally(router_.map().ShardOf("k"), OneWrite({"k", "v"}), absl::Seconds(1));
   simulator_.RunFor(absl::Seconds(1));
   EXPECT_EQ(ValueOf("k"), "v");
 }

@@ -12,6 +12,8 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
+#include "kvstore/service/replan.h"
+#include "kvstore/service/shard_steps.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {
@@ -25,11 +27,6 @@ std::vector<uint64_t> LeasesOf(const WriteKeys& request) {
     if (write.lease != 0 && std::ranges::find(leases, write.lease) == leases.end()) leases.push_back(write.lease);
   }
   return leases;
-}
-
-bool IsInOneShard(const WriteKeys& request, const ShardMap& map) {
-  const ShardId shard = map.ShardOf(request.writes.front().key);
-  return std::ranges::all_of(request.writes, [&](const WriteKey& write) { return map.ShardOf(write.key) == shard; });
 }
 
 absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& leases) {
@@ -80,47 +77,61 @@ void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<Writ
   if (leases.size() > kMaxLeasesPerTxn) {
     return done(absl::InvalidArgumentError(absl::StrCat("a transaction names at most ", kMaxLeasesPerTxn, " leases")));
   }
+  const bool one_tag = HasOneTag(request);
   // Going by shards instead would let some pairs of unrelated keys pass before the upgrade.
-  absl::Status supported = HasOneTag(request)
+  absl::Status supported = one_tag
                                ? router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease")
                                : CrossShard("a transaction or atomic batch whose keys have no common {tag}").status();
   if (!supported.ok()) return done(std::move(supported));
-  if (leases.empty()) return Commit(std::move(request), timeout, std::move(done));
-  CHECK(guards_ != nullptr);
-  const Instant deadline = router_.executor().Now() + timeout;
-  std::set<std::pair<uint64_t, ShardId>> unguarded;
-  for (const WriteKey& write : request.writes) {
-    if (write.lease != 0) unguarded.emplace(write.lease, router_.map().ShardOf(write.key));
-  }
-  std::vector<Future<WriteKey>> guards;
-  guards.reserve(unguarded.size());
-  for (const auto& [lease, shard] : unguarded) guards.push_back(guards_->GuardFor(lease, shard, timeout));
-  auto commit = [this, request = std::move(request), deadline,
-                 done = std::move(done)](absl::StatusOr<std::vector<absl::StatusOr<WriteKey>>> all) mutable {
-    if (!all.ok()) return done(all.status());
-    for (absl::StatusOr<WriteKey>& guard : *all) {
-      if (!guard.ok()) return done(guard.status());
-      request.writes.push_back(*std::move(guard));
-    }
-    Commit(std::move(request), deadline - router_.executor().Now(), std::move(done));
-  };
-  AllOf(std::move(guards)).Then(std::move(commit));
-}
-
-void TxnWriter::Commit(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done) {
-  auto finish = [leases = LeasesOf(request),
-                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+  auto finish = [leases, done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
     absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
     status.ok() ? done(std::move(outcomes)) : done(std::move(status));
   };
-  if (IsInOneShard(request, router_.map())) return router_.Write(std::move(request), timeout).Then(std::move(finish));
+  if (one_tag && leases.empty()) return router_.Write(std::move(request), timeout).Then(std::move(finish));
+  std::shared_ptr<void> id = router_.AssignId(request);
+  auto pass = [this, request = std::move(request), id = std::move(id)](const ShardMap& map, Duration left) {
+    return GuardAndCommit(request, map, left);
+  };
+  Replan<std::vector<WriteOutcome>>(router_, router_.executor().Now() + timeout, std::move(pass))
+      .Then(std::move(finish));
+}
+
+Future<std::vector<WriteOutcome>> TxnWriter::GuardAndCommit(WriteKeys request, const ShardMap& map, Duration timeout) {
+  std::set<std::pair<uint64_t, ShardId>> unguarded;
+  for (const WriteKey& write : request.writes) {
+    if (write.lease != 0) unguarded.emplace(write.lease, map.ShardOf(write.key));
+  }
+  if (unguarded.empty()) return Commit(std::move(request), map, timeout);
+  CHECK(guards_ != nullptr);
+  const Instant deadline = router_.executor().Now() + timeout;
+  std::vector<Future<WriteKey>> guards;
+  guards.reserve(unguarded.size());
+  for (const auto& [lease, shard] : unguarded) guards.push_back(guards_->GuardFor(lease, shard, timeout));
+  auto [outcomes, reply] = MakeFuture<std::vector<WriteOutcome>>();
+  auto commit = [this, request = std::move(request), map, deadline,
+                 reply = std::move(reply)](absl::StatusOr<std::vector<absl::StatusOr<WriteKey>>> all) mutable {
+    if (!all.ok()) return reply(all.status());
+    for (absl::StatusOr<WriteKey>& guard : *all) {
+      if (!guard.ok()) return reply(guard.status());
+      request.writes.push_back(*std::move(guard));
+    }
+    Commit(std::move(request), map, deadline - router_.executor().Now()).Then(std::move(reply));
+  };
+  AllOf(std::move(guards)).Then(std::move(commit));
+  return std::move(outcomes);
+}
+
+Future<std::vector<WriteOutcome>> TxnWriter::Commit(WriteKeys request, const ShardMap& map, Duration timeout) {
+  if (const std::optional<ShardId> shard = OnlyShardOf(request, map)) {
+    return router_.WriteToShard(*shard, std::move(request), timeout);
+  }
   // A shard stores its part in one row.
   if (const size_t bytes = PayloadBytesOf(request); request.all_or_none && bytes > kMaxPageBytes) {
-    return finish(absl::InvalidArgumentError(
+    return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError(
         absl::StrCat("the batch has ", bytes, " bytes including its conditions; at most ", kMaxPageBytes,
                      " are allowed across shards: compare versions instead of values")));
   }
-  cross_shard_->Commit(std::move(request), timeout).Then(std::move(finish));
+  return cross_shard_->Commit(std::move(request), map, timeout);
 }
 
 }  // namespace troupe

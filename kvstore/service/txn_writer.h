@@ -38,8 +38,10 @@ class TxnWriter {
   void Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
 
  private:
+  // One pass (replan.h). Guards and keys are placed by the same map, so that each key is in the shard of its guard.
+  Future<std::vector<WriteOutcome>> GuardAndCommit(WriteKeys request, const ShardMap& map, Duration timeout);
   // The request has its guards.
-  void Commit(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
+  Future<std::vector<WriteOutcome>> Commit(WriteKeys request, const ShardMap& map, Duration timeout);
 
   Router& router_;
   LeaseGuards* guards_ = nullptr;

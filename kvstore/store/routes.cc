@@ -16,9 +16,9 @@ namespace {
 
 // The confirmed members; the target while there are none.
 std::vector<raft::ReplicaId> ConfirmedMembers(const ClusterMap& map, ShardId shard) {
-  const auto group = map.groups.find(shard);
-  if (group == map.groups.end()) return {};
-  return group->second.members.empty() ? group->second.target : group->second.members;
+  const ClusterMap::Group* const group = map.GroupFor(shard);
+  if (group == nullptr) return {};
+  return group->members.empty() ? group->target : group->members;
 }
 
 // A joining replica comes last: until its leader contacts it, it holds a request instead of refusing it.
@@ -34,11 +34,51 @@ std::vector<raft::ReplicaId> LikelyLeaders(const ClusterMap::Group& group) {
 
 void Routes::SetMap(ClusterMap map) {
   auto shared = std::make_shared<const ClusterMap>(std::move(map));
-  MutexLock lock(mutex_);
+  ReleasableMutexLock lock(mutex_);
   map_.swap(shared);
-  shards_ = map_->shards();
+  const ShardMap before = shard_map(), published = map_->shard_map();
+  const bool is_ahead = before.founding() == published.founding() && before.size() > published.size();
+  if (!is_ahead) counts_ = ShardCounts{published.founding(), published.size()};
   knows_shards_ = true;
   ++epoch_;
+  lock.Unlock();
+  AnnounceSplits(before, published);
+}
+
+void Routes::LearnSplit(ShardId parent) {
+  ReleasableMutexLock lock(mutex_);
+  const ShardMap before = shard_map();
+  const std::optional<ShardMap> after = ShardMap::FromCounts(before.founding(), before.founding() + parent + 1);
+  if (!knows_shards_ || !after.has_value() || before.IsRetired(parent)) return;
+  counts_ = ShardCounts{after->founding(), after->size()};
+  ++epoch_;
+  lock.Unlock();
+  AnnounceSplits(before, *after);
+}
+
+void Routes::LearnShard(ShardId shard) {
+  if (!knows_shards_) return;
+  const ShardMap shards = shard_map();
+  if (shard >= shards.end() && shards.IsValid(shard)) LearnSplit(*shards.ParentOf(shard));
+}
+
+std::shared_ptr<void> Routes::OnSplit(std::function<void()> tell) {
+  auto listener = std::make_shared<std::function<void()>>(std::move(tell));
+  MutexLock lock(mutex_);
+  std::erase_if(split_listeners_, [](const auto& each) { return each.expired(); });
+  split_listeners_.push_back(listener);
+  return listener;
+}
+
+void Routes::AnnounceSplits(const ShardMap& before, const ShardMap& after) {
+  if (after.next_to_split() <= before.next_to_split()) return;
+  for (ShardId parent = before.next_to_split(); tell_ && after.IsRetired(parent); ++parent) tell_(parent);
+  ReleasableMutexLock lock(mutex_);
+  const auto listeners = split_listeners_;
+  lock.Unlock();
+  for (const auto& each : listeners) {
+    if (const auto tell = each.lock()) (*tell)();
+  }
 }
 
 std::shared_ptr<const ClusterMap> Routes::shared_map() const {
@@ -56,6 +96,7 @@ bool Routes::Change(Route& route, Leader leader) {
 }
 
 void Routes::SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term) {
+  LearnShard(shard);
   {
     MutexLock lock(mutex_);
     Route& route = routes_[shard];
@@ -73,8 +114,8 @@ void Routes::SetLedBy(uint32_t node, const std::vector<std::pair<ShardId, raft::
   {
     MutexLock lock(mutex_);
     for (const auto& [shard, term] : shards) {
-      const auto group = map_->groups.find(shard);
-      const raft::ReplicaId replica = group == map_->groups.end() ? raft::kNobody : group->second.ReplicaOn(node);
+      const ClusterMap::Group* const group = map_->GroupFor(shard);
+      const raft::ReplicaId replica = group == nullptr ? raft::kNobody : group->ReplicaOn(node);
       if (replica == raft::kNobody) continue;  // this node's map is behind; a later heartbeat will do
       Route& route = routes_[shard];
       if (term > route.leader.term || (term == route.leader.term && route.leader.replica == raft::kNobody)) {
@@ -86,6 +127,7 @@ void Routes::SetLedBy(uint32_t node, const std::vector<std::pair<ShardId, raft::
       route.cached.reset();
     }
   }
+  for (const auto& [shard, term] : shards) LearnShard(shard);
   if (!tell_) return;
   for (const ShardId shard : changed) tell_(shard);
 }
@@ -128,9 +170,9 @@ std::optional<Routes::Target> Routes::Choose(ShardId shard, const Route& route, 
   if (leader != raft::kNobody && untried(leader)) {
     return Target{.replica = leader, .address = {}, .watched = route.led || route.heard, .term = term};
   }
-  const auto group = map_->groups.find(shard);
-  if (group == map_->groups.end()) return std::nullopt;
-  for (const raft::ReplicaId replica : LikelyLeaders(group->second)) {
+  const ClusterMap::Group* const group = map_->GroupFor(shard);
+  if (group == nullptr) return std::nullopt;
+  for (const raft::ReplicaId replica : LikelyLeaders(*group)) {
     if (untried(replica)) return Target{.replica = replica, .address = {}, .guessed = true, .term = term};
   }
   return std::nullopt;
@@ -185,7 +227,7 @@ std::vector<std::string> Routes::StayingNodesOf(ShardId shard) const {
   const std::shared_ptr<const ClusterMap> map = shared_map();
   std::vector<std::string> nodes;
   for (const raft::ReplicaId member : ConfirmedMembers(*map, shard)) {
-    if (std::ranges::count(map->groups.at(shard).target, member) > 0) nodes.push_back(NodeNameOf(member));
+    if (std::ranges::count(map->GroupFor(shard)->target, member) > 0) nodes.push_back(NodeNameOf(member));
   }
   return nodes.empty() ? NodesOf(shard) : nodes;
 }
@@ -236,11 +278,11 @@ Routes::Copies Routes::CopiesAmong(const std::vector<raft::ReplicaId>& replicas)
 
 Routes::Copies Routes::CopiesOf(ShardId shard) const {
   const std::shared_ptr<const ClusterMap> map = shared_map();
-  const auto group = map->groups.find(shard);
-  if (group == map->groups.end()) return {};
+  const ClusterMap::Group* const group = map->GroupFor(shard);
+  if (group == nullptr) return {};
   const Copies members = CopiesAmong(ConfirmedMembers(*map, shard));
   // The shard may have reached its target before the map could confirm that, and have lost its quorum there.
-  const Copies target = CopiesAmong(group->second.target);
+  const Copies target = CopiesAmong(group->target);
   return !target.HasQuorum() && target.missing.size() > members.missing.size() ? target : members;
 }
 

@@ -1,5 +1,8 @@
 // Which replica serves a shard, as far as this node knows. Local replicas and other nodes' heartbeats name leaders with
 // their terms, and the highest term wins. In between, the answers to requests tell.
+//
+// It also knows how far the shards have split, which may be further than the cluster map says. Until the map has a row
+// for a shard, that of its ancestor serves, so routing never needs the map's quorum.
 #ifndef TROUPE_KVSTORE_STORE_ROUTES_H_
 #define TROUPE_KVSTORE_STORE_ROUTES_H_
 
@@ -26,21 +29,37 @@ class Replica;
 // Thread-safe.
 class Routes {
  public:
-  // `shards` is the number of shards until a map tells it.
-  Routes(Cluster& cluster, int shards) : cluster_(cluster), shards_(shards) {}
+  // A map replaces `shards`, unless they are a later stage of the same founding shards.
+  Routes(Cluster& cluster, const ShardMap& shards)
+      : cluster_(cluster), counts_(ShardCounts{shards.founding(), shards.size()}) {}
 
-  // `tell` is called with each shard for which a new leader becomes known. Must be set while no actor runs.
+  // `tell` is called with each shard that has a new leader, or has split. Must be set while no actor runs.
   void OnNewLeader(std::function<void(ShardId)> tell) { tell_ = std::move(tell); }
 
   void SetMap(ClusterMap map);
   // Never null. Unlike map(), it copies nothing.
   std::shared_ptr<const ClusterMap> shared_map() const;
   ClusterMap map() const { return *shared_map(); }
-  // May change once, until knows_shards().
-  ShardMap shard_map() const { return ShardMap::Founding(shards_); }
+  // A guess until knows_shards(). From then on it only grows.
+  ShardMap shard_map() const {
+    const ShardCounts counts = counts_;
+    return ShardMap::Founding(counts.founding).WithSize(counts.size);
+  }
+  // The same as shard_map().IsRetired(shard), but cheaper.
+  bool HasSplit(ShardId shard) const {
+    const ShardCounts counts = counts_;
+    return shard < counts.size - counts.founding;
+  }
   bool knows_shards() const { return knows_shards_; }
   // The initial number of shards is that of the replicas on this node's disk.
   void ConfirmShards() { knows_shards_ = true; }
+  // `parent` is sealed. Only a replica proves that. For a token or a stored row, see Router::ConfirmShardCount.
+  void LearnSplit(ShardId parent);
+  // The same for the splits that have made `shard`, if any.
+  void LearnShard(ShardId shard);
+  // Calls `tell` on any thread whenever shard_map() has grown, until the result is destroyed. A call that has begun by
+  // then may still run.
+  [[nodiscard]] std::shared_ptr<void> OnSplit(std::function<void()> tell);
 
   // What the local replica knows. kNobody stands for an unknown leader; with term 0, for a replica that is gone.
   void SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term = raft::Term());
@@ -99,6 +118,13 @@ class Routes {
   std::string Describe(ShardId shard) const;
 
  private:
+  struct alignas(8) ShardCounts {
+    int founding;
+    int size;
+  };
+  // Tells of the splits between these two maps.
+  void AnnounceSplits(const ShardMap& before, const ShardMap& after);
+
   // The nodes with copies of the shard, and those of them that cannot be reached.
   struct Copies {
     std::vector<std::string> nodes, missing;
@@ -121,7 +147,7 @@ class Routes {
   std::optional<Target> Choose(ShardId shard, const Route& route, const Tried& tried) const TROUPE_REQUIRES(mutex_);
 
   Cluster& cluster_;
-  std::atomic<int> shards_;
+  std::atomic<ShardCounts> counts_;  // written under the mutex
   std::atomic<bool> knows_shards_ = false;
   std::function<void(ShardId)> tell_;
   std::atomic<uint64_t> epoch_ = 1;
@@ -129,6 +155,7 @@ class Routes {
   mutable Mutex mutex_;
   std::shared_ptr<const ClusterMap> map_ TROUPE_GUARDED_BY(mutex_) = std::make_shared<const ClusterMap>();
   std::map<ShardId, Route> routes_ TROUPE_GUARDED_BY(mutex_);
+  std::vector<std::weak_ptr<std::function<void()>>> split_listeners_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/store/record_wire.h"
 #include "kvstore/store/store.h"
 #include "troupe/internal/v1/shard.pb.h"
@@ -123,7 +124,7 @@ struct WireFormat<ScanShards> {
   }
   static absl::StatusOr<ScanShards> FromProto(Proto proto) {
     const bool valid = proto.shards_size() <= kBuckets &&
-                       std::ranges::all_of(proto.shards(), [](uint32_t shard) { return shard < kBuckets; });
+                       std::ranges::all_of(proto.shards(), [](uint32_t shard) { return shard < kShardIdLimit; });
     if (!valid) return absl::InvalidArgumentError("there are no such shards");
     absl::StatusOr<ScanShard> scan = WireFormat<ScanShard>::FromProto(std::move(*proto.mutable_scan()));
     if (!scan.ok()) return scan.status();

@@ -9,6 +9,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/transaction.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/replan.h"
 
 namespace troupe::txn {
 
@@ -29,13 +30,21 @@ Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, Txn
   ValueMemory memory;
   absl::StatusOr<std::vector<KeyReading>> without_locks = co_await ReadTwice(reads, call, memory, /*locked=*/false);
   if (!absl::IsAborted(without_locks.status())) co_return std::move(without_locks);
+  Task<std::vector<KeyReading>> with_locks = ReplanTask<std::vector<KeyReading>>(
+      router_, [&](ShardMap map) { return ReadWithLocks(reads, map, call, age, memory); });
+  co_return co_await std::move(with_locks);
+}
+
+Task<std::vector<KeyReading>> AtomicReader::ReadWithLocks(const std::vector<ReadKey>& reads, ShardMap map, TxnCall call,
+                                                          TxnAge age, ValueMemory& memory) const {
   WriteKeys request;
   request.writes.reserve(reads.size());
   for (const ReadKey& read : reads)
     request.writes.push_back({.key = read.key, .step = {.role = TxnStep::Role::kCompare}});
-  LockRequest locks{SplitByShard(std::move(request), router_.map()), call, age, /*only_reads=*/true};
+  LockRequest locks{SplitByShard(std::move(request), map), call, std::move(age), /*only_reads=*/true};
   absl::Status failure = absl::UnavailableError("the keys kept changing; try again");
   while (router_.executor().Now() < call.deadline) {
+    if (router_.routes().HasSplit(locks.home())) co_return SplitError(locks.home());
     // The values may grow until they are locked.
     const absl::Status reserved = co_await Reserve(memory, std::min(2 * memory.needed, kMaxPageBytes), call.deadline);
     if (!reserved.ok()) co_return reserved;

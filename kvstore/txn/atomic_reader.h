@@ -2,7 +2,7 @@
 //
 // It reads all keys linearizably, and then again. If none has changed, the values were current together between the two
 // passes. Within one shard, one pass is usually enough. After a failure it takes shared locks first. They only keep
-// writers away; the passes still decide, so it does no harm if a resolver has taken them.
+// writers away; the passes still decide, so it does no harm if a resolver or a split has taken them.
 //
 // For missing keys, each replica remembers the revision of the last delete for 256 hashes of keys.
 #ifndef TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
@@ -37,6 +37,9 @@ class AtomicReader {
     ReadReservation reservation = nullptr;
   };
 
+  // One pass (replan.h).
+  Task<std::vector<KeyReading>> ReadWithLocks(const std::vector<ReadKey>& reads, ShardMap map, TxnCall call, TxnAge age,
+                                              ValueMemory& memory) const;
   // Makes sure that `bytes` are reserved.
   Task<absl::Status> Reserve(ValueMemory& memory, size_t bytes, Instant deadline) const;
   // kAborted if a key has changed, or if it is `locked` and needs more memory: writers must not wait for that.

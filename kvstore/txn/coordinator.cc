@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "kvstore/replica/commands/transaction.h"
+#include "kvstore/service/replan.h"
 
 namespace troupe::txn {
 namespace {
@@ -17,13 +18,13 @@ std::vector<Outcomes> AnswersOf(const LockRound& round) {
 }
 
 absl::StatusOr<Outcomes> InRequestOrder(const std::vector<ShardSteps>& parts, std::vector<Outcomes> answers,
-                                        size_t steps) {
+                                        size_t steps, const std::vector<uint16_t>& slots, const ShardMap& map) {
   Outcomes outcomes(steps);
   for (size_t i = 0; i < parts.size(); ++i) {
-    if (answers[i].size() != parts[i].positions.size()) {
-      return absl::InvalidArgumentError("this request ID was used for another request; give each write its own");
-    }
-    for (size_t k = 0; k < answers[i].size(); ++k) outcomes[parts[i].positions[k]] = std::move(answers[i][k]);
+    const std::vector<size_t>& positions = parts[i].positions;
+    absl::StatusOr<Outcomes> own = OutcomesOfPart(std::move(answers[i]), parts[i].shard, positions.size(), slots, map);
+    if (!own.ok()) return own;
+    for (size_t k = 0; k < positions.size(); ++k) outcomes[positions[k]] = std::move((*own)[k]);
   }
   return outcomes;
 }
@@ -38,15 +39,15 @@ bool ProvesThatNoneHasCommitted(const LockRequest& request, const LockRound& rou
 
 }  // namespace
 
-Task<Outcomes> Coordinator::Run(WriteKeys request, TxnCall call) {
-  const RequestId clients_id = request.id;
-  const std::shared_ptr<void> own_id = router_.AssignId(request);
+Task<Outcomes> Coordinator::Run(WriteKeys request, ShardMap map, TxnCall call) {
+  const RequestId id = request.id;
+  const std::vector<uint16_t> slots = SlotsOfSteps(request);
   const size_t steps = request.writes.size();
-  const AgeSource::Ticket ticket = ages_.Assign(clients_id, router_.executor().Now(), call.deadline);
-  LockRequest locks{SplitByShard(std::move(request), router_.map()), std::move(call), ticket.age};
+  const AgeSource::Ticket ticket = ages_.Assign(id, router_.executor().Now(), call.deadline);
+  LockRequest locks{SplitByShard(std::move(request), map), std::move(call), ticket.age};
   absl::StatusOr<std::vector<Outcomes>> answers = co_await RunAttempts(locks);
-  if (answers.ok()) co_return InRequestOrder(locks.parts, *std::move(answers), steps);
-  ages_.KeepForRetry(clients_id, ticket);
+  if (answers.ok()) co_return InRequestOrder(locks.parts, *std::move(answers), steps, slots, map);
+  ages_.KeepForRetry(id, ticket);
   co_return answers.status();
 }
 
@@ -57,6 +58,9 @@ Task<std::vector<Outcomes>> Coordinator::RunAttempts(LockRequest& request) {
   bool may_have_committed = false;
   absl::Status failure = absl::UnavailableError("the keys could not be locked in time; nothing was done");
   while (left() > absl::ZeroDuration()) {
+    if (router_.routes().HasSplit(request.home())) {
+      co_return may_have_committed ? SplitAfterUnknownOutcome() : SplitError(request.home());
+    }
     const absl::StatusOr<LockRound> round = co_await locker_.Lock(request);
     if (absl::IsUnavailable(round.status())) failure = round.status();
     if (!round.ok()) break;

@@ -19,8 +19,9 @@ class Coordinator {
   Coordinator(Router& router, Locker& locker, Resolver& resolver, AgeSource& ages)
       : router_(router), locker_(locker), resolver_(resolver), ages_(ages) {}
 
-  // kDeadlineExceeded if an attempt may have committed. After kUnavailable or kResourceExhausted, none has.
-  Task<Outcomes> Run(WriteKeys request, TxnCall call);
+  // kDeadlineExceeded if an attempt may have committed. After kUnavailable or kResourceExhausted, none has. A
+  // SplitError says either, and leaves no locks behind.
+  Task<Outcomes> Run(WriteKeys request, ShardMap map, TxnCall call);
 
   uint64_t committed() const { return committed_; }
 

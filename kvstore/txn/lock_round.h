@@ -38,6 +38,8 @@ struct LockRequest {
     lock.traceparent = call.traceparent;
     return router.WritePart(parts[part].shard, std::move(lock), deadline - router.executor().Now());
   }
+  // The lowest ID. No other of the shards splits before it does.
+  ShardId home() const { return parts.front().shard; }
   std::vector<ShardId> Shards() const {
     std::vector<ShardId> shards;
     shards.reserve(parts.size());
@@ -45,7 +47,7 @@ struct LockRequest {
     return shards;
   }
 
-  std::vector<ShardSteps> parts;  // the first is at the home
+  std::vector<ShardSteps> parts;
   TxnCall call;
   TxnAge age;
   bool only_reads = false;

@@ -46,7 +46,7 @@ Task<LockRound> Locker::Lock(LockRequest& request) {
 }
 
 TxnAttempt Locker::NewAttempt(const LockRequest& request) {
-  return resolver_.NewAttempt(request.parts.front().shard, attempts_.NewId());
+  return resolver_.NewAttempt(request.home(), attempts_.NewId());
 }
 
 Task<LockRound> Locker::LockByAge(const LockRequest& request) {

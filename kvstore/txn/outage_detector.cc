@@ -4,6 +4,8 @@
 #include <map>
 #include <utility>
 
+#include "kvstore/keyspace/split_error.h"
+
 namespace troupe::txn {
 namespace {
 
@@ -47,7 +49,7 @@ Task<absl::Status> OutageDetector::ProbeWhileAttemptsRun() {
 bool OutageDetector::Record(ShardId shard, const absl::Status& probe) {
   MutexLock lock(mutex_);
   silent_.erase(shard);
-  return !probe.ok() && !absl::IsResourceExhausted(probe) && silent_.insert(shard).second;
+  return !probe.ok() && !absl::IsResourceExhausted(probe) && !IsSplit(probe) && silent_.insert(shard).second;
 }
 
 std::optional<ShardId> OutageDetector::FindSilent(const std::vector<ShardSteps>& parts) const {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe::txn {
@@ -16,10 +17,12 @@ constexpr size_t kMaxResolving = 2048;
 // Well before the decisions are overdue.
 constexpr Duration kForgetDelay = absl::Milliseconds(400);
 
-template <typename R>
-absl::Status FirstError(const std::vector<absl::StatusOr<R>>& answers) {
+// For the answers to Finish or Release. A sealed shard has no intents, so its SplitError is as good as kNoIntent.
+absl::Status FirstError(const std::vector<absl::StatusOr<Outcomes>>& answers) {
   absl::Status status;
-  for (const absl::StatusOr<R>& answer : answers) status.Update(answer.status());
+  for (const absl::StatusOr<Outcomes>& answer : answers) {
+    if (!IsSplit(answer.status())) status.Update(answer.status());
+  }
   return status;
 }
 
@@ -39,7 +42,7 @@ TxnAttempt Resolver::NewAttempt(ShardId home, ClientId random) {
 
 void Resolver::OnAttemptOverdue(ShardId shard, const UnfinishedAttempt& overdue) {
   const std::optional<TxnAttempt> attempt = TxnAttempt::Parse(overdue.name);
-  if (!attempt.has_value() || attempt->home >= router_.map().size()) return;
+  if (!attempt.has_value() || !router_.map().IsValid(attempt->home)) return;
   const std::pair job(shard, overdue);
   {
     MutexLock lock(mutex_);
@@ -112,8 +115,16 @@ Task<absl::Status> Resolver::FollowDecision(TxnAttempt attempt, std::vector<Shar
   const absl::StatusOr<KeyReading> row = co_await router_.Read(std::move(read), Left(call));
   if (!row.ok()) co_return row.status();
   if (row->record.has_value()) {
-    const std::optional<TxnPart> commit = DecodeDecision(row->record->value);
+    std::optional<TxnPart> commit = DecodeDecision(row->record->value);
     if (!commit.has_value()) co_return absl::DataLossError("the decision of a transaction is malformed");
+    // A recovery may have undone the splits that made the last of its shards.
+    std::vector<ShardId>& shards = commit->other_shards;
+    while (!shards.empty() && shards.back() >= router_.map().end()) {
+      Future<ShardMap> pending = router_.ConfirmShardCount(router_.map().FirstSizeWith(shards.back()), Left(call));
+      const absl::StatusOr<ShardMap> confirmed = co_await std::move(pending);
+      if (!absl::IsInvalidArgument(confirmed.status())) break;
+      shards.pop_back();
+    }
     const auto answers = co_await Finish(attempt, *commit, call);
     co_return answers.ok() ? FirstError(*answers) : answers.status();
   }
@@ -165,7 +176,8 @@ Task<absl::Status> Resolver::DeleteDecisionsSoon() {
         deletes.writes.push_back({.key = rows.DecisionKey(attempts[i]), .kind = SystemKind::kTxn});
       }
       // Repeating it is harmless, so it needs no request ID.
-      (void)router_.WritePart(home, std::move(deletes), kDefaultTimeout);
+      const ShardId shard = router_.map().ShardOf(deletes.writes.front().key);
+      (void)router_.WritePart(shard, std::move(deletes), kDefaultTimeout);
     }
   }
   co_return absl::OkStatus();

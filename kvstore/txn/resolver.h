@@ -8,7 +8,7 @@
 // an overdue intent it first asks the coordinator, and leaves a running attempt alone however long that takes.
 //
 // Intents and decisions are overdue after a second. A home has one fence for each of 256 groups of coordinators, so an
-// abort leaves no row behind.
+// abort leaves no row behind. When a home splits, its fences and decisions follow their tag, so they are found by key.
 #ifndef TROUPE_KVSTORE_TXN_RESOLVER_H_
 #define TROUPE_KVSTORE_TXN_RESOLVER_H_
 

@@ -48,9 +48,10 @@ Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
 
 Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
   using Kind = BarrierStep::Kind;
-  const auto shards = static_cast<size_t>(router_.map().size());
+  const ShardMap map = router_.map();
+  const auto shards = static_cast<size_t>(map.size());
   // The other shards would be drained in vain.
-  for (ShardId shard = 0; std::cmp_less(shard, shards); ++shard) {
+  for (const ShardId shard : map.shards()) {
     if (!router_.routes().MissingForQuorum(shard).empty())
       co_return absl::UnavailableError(router_.routes().Describe(shard));
   }
@@ -73,17 +74,17 @@ Task<absl::Status> SnapshotTaker::Step(BarrierStep::Kind kind, size_t first, siz
                                        Duration timeout) {
   std::vector<Future<ScanResult>> sent;
   sent.reserve(end - first);
-  for (size_t shard = first; shard < end; ++shard) {
+  for (size_t i = first; i < end; ++i) {
     sent.push_back(
-        router_.Barrier(static_cast<ShardId>(shard), {kind, snapshot.token}, snapshot.shards[shard].view, timeout));
+        router_.Barrier(snapshot.ShardAt(i, router_.map()), {kind, snapshot.token}, snapshot.shards[i].view, timeout));
   }
   const auto answers = co_await AllOf(std::move(sent));
   if (!answers.ok()) co_return answers.status();
   absl::Status status;
-  for (size_t shard = first; shard < end; ++shard) {
-    const absl::StatusOr<ScanResult>& answer = (*answers)[shard - first];
+  for (size_t i = first; i < end; ++i) {
+    const absl::StatusOr<ScanResult>& answer = (*answers)[i - first];
     status.Update(answer.status());
-    if (answer.ok() && kind == BarrierStep::Kind::kHold) snapshot.shards[shard] = *answer;
+    if (answer.ok() && kind == BarrierStep::Kind::kHold) snapshot.shards[i] = *answer;
   }
   co_return status;
 }

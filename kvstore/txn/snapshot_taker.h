@@ -1,5 +1,5 @@
 // Takes all shards through the steps of a barrier (kvstore/replica/writes/barrier.h), and begins again if any step
-// fails.
+// fails, as it does when a shard has split.
 //
 // Drain lapses after 500 ms and 20 round trips, and Hold after 200 ms and 2. For slow disks, retries double the fixed
 // times, up to eightfold. A view's ID names the node that holds it, so it can be read after a change of leader.
@@ -29,7 +29,7 @@ class SnapshotTaker {
  private:
   // Both lapses are multiplied by `scale`. kResourceExhausted means that it is not this barrier's turn.
   Task<ClusterSnapshot> TryOnce(int scale);
-  // Sends the step to the shards from `first` to before `end`, and puts the views of kHold into the snapshot.
+  // Sends the step to the positions from `first` to before `end`, and puts the views of kHold into the snapshot.
   Task<absl::Status> Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,
                           Duration timeout);
 

@@ -66,12 +66,12 @@ TxnCounters TxnService::counters() const {
           parts_->snapshots.taken()};
 }
 
-Future<std::vector<WriteOutcome>> TxnService::Commit(WriteKeys request, Duration timeout) {
+Future<std::vector<WriteOutcome>> TxnService::Commit(WriteKeys request, const ShardMap& map, Duration timeout) {
   Parts& p = *parts_;
   const Instant deadline = p.router.executor().Now() + timeout;
   if (replica::IsReadOnly(request))
     return p.runner.Start(p.reader.Evaluate(std::move(request), p.CallWithin(timeout)), deadline);
-  return p.runner.Start(p.coordinator.Run(std::move(request), p.CallWithin(timeout)), deadline);
+  return p.runner.Start(p.coordinator.Run(std::move(request), map, p.CallWithin(timeout)), deadline);
 }
 
 Future<std::vector<KeyReading>> TxnService::ReadAtomically(std::vector<ReadKey> reads, Duration timeout) {

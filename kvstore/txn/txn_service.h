@@ -45,7 +45,7 @@ class TxnService final : public CrossShardCalls {
   std::shared_ptr<ShardListener> listener() const;
   TxnCounters counters() const;
 
-  Future<std::vector<WriteOutcome>> Commit(WriteKeys request, Duration timeout) override;
+  Future<std::vector<WriteOutcome>> Commit(WriteKeys request, const ShardMap& map, Duration timeout) override;
   Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) override;
   Future<ClusterSnapshot> OpenSnapshot(Duration timeout) override;
 

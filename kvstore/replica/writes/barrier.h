@@ -23,11 +23,11 @@ class ShardBarrier {
  public:
   // The coordinator chooses when a step lapses, up to this.
   static constexpr Duration kMaxLapse = absl::Seconds(4);
-  // Shard 0 is drained first, so it limits the rate for the cluster, and leaves transactions half of the time.
+  // The shard of slot 0 is drained first, so it limits the rate for the cluster, and leaves transactions half of the time.
   static constexpr Duration kInterval = absl::Seconds(1);
 
-  ShardBarrier(ShardId shard, ShardStateMachine& state, ParkedWrites& queue)
-      : shard_(shard), state_(state), queue_(queue) {}
+  ShardBarrier(ShardId shard, SlotRange slots, ShardStateMachine& state, ParkedWrites& queue)
+      : shard_(shard), limits_rate_(slots.first == 0), state_(state), queue_(queue) {}
 
   // `term` is the one that the replica leads. The caller then confirms that by a read index, and calls OnConfirmed.
   absl::Status Drain(uint64_t token, raft::Term term, Instant now, Instant lapses);
@@ -48,6 +48,7 @@ class ShardBarrier {
   void End();
 
   const ShardId shard_;
+  const bool limits_rate_;
   ShardStateMachine& state_;
   ParkedWrites& queue_;
   Stage stage_ = Stage::kOff;

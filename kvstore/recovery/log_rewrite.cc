@@ -64,16 +64,18 @@ uint64_t EstimateRevision(const AppliedPoint& applied, const std::vector<raft::E
 }
 
 // Uses whichever of the state and the log can be read.
-uint64_t RevisionOf(ShardId shard, StateId state, LogStore& logs, const absl::StatusOr<StateStore*>& states) {
+void DescribeEnd(StateId state, LogStore& logs, const absl::StatusOr<StateStore*>& states,
+                 RecoveryReport::Replica& replica) {
   AppliedPoint applied;
   if (states.ok()) applied = (*states)->Applied(state).value_or(std::nullopt).value_or(applied);
-  const absl::StatusOr<StoredLog> log = logs.Load(shard);
-  return log.ok() ? EstimateRevision(applied, log->entries) : applied.revision;
+  const StoredLog log = logs.Load(static_cast<ShardId>(replica.shard())).value_or(StoredLog());
+  replica.set_revision(EstimateRevision(applied, log.entries));
+  replica.set_sealed(applied.sealed.has_value() || std::ranges::any_of(log.entries, IsSealEntry));
 }
 
 // Raises the shard above the revisions of all shards, and then by the gap.
 std::vector<std::string> RevisionCommands(const Plan& plan, const ClusterMap& map, ShardId shard) {
-  const SlotRange slots = ShardMap::Founding(plan.shards_size()).RangeOf(shard);
+  const SlotRange slots = map.shard_map().RangeOf(shard);
   const WriteKeys raise = RaiseRevisionAbove(plan.highest_revision(), slots, map.version);
   return {EncodeCommand(kNoStamp, {&raise}), EncodeSkipRevisions(kNoStamp, kRevisionGap)};
 }
@@ -109,18 +111,6 @@ LogWrite AdoptState(const Plan::Shard& choice, const RecoveryReport& report) {
           .begin = Copy{raft::ReplicaId(choice.replica()), StateId(state.id()), std::move(start)}};
 }
 
-bool NeedsNewLog(const Plan::Shard& choice) {
-  return choice.outcome() == Plan::OUTCOME_LOST || choice.outcome() == Plan::OUTCOME_STATE_ONLY;
-}
-
-// Keeps a new log store from reusing the numbers up to `last`. A number that is taken without a replica would count as
-// an unfinished snapshot transfer, so this begins one with the lowest ID, and erases it.
-std::vector<LogWrite> ReserveStates(StateId last) {
-  LogWrite begin = BeginReplica(kMapShard, raft::kNobody, last);
-  begin.hard_state.emplace();
-  return {std::move(begin), {.shard = kMapShard, .erase = true}};
-}
-
 // A log that was never truncated rebuilds its state under a new number, so damage to the old state does not matter.
 absl::Status ReplayIfComplete(LogStore& logs, StateId& last_state, LogWrite& write) {
   absl::StatusOr<StoredLog> log = logs.Load(write.shard);
@@ -131,6 +121,25 @@ absl::Status ReplayIfComplete(LogStore& logs, StateId& last_state, LogWrite& wri
   return absl::OkStatus();
 }
 
+// Begins or keeps the log of a shard's chosen replica, and returns its last index.
+absl::StatusOr<raft::LogIndex> PrepareLog(const Plan::Shard& choice, const RecoveryReport& report,
+                                          const RewrittenStates& rewritten, LogStore& logs, StateId& last_state,
+                                          LogWrite& write) {
+  if (const auto made = rewritten.find(write.shard); made != rewritten.end()) {
+    write.begin = made->second;
+    write.take_state = made->second.state;
+  } else if (choice.state() != 0) {
+    write = AdoptState(choice, report);
+  } else if (choice.outcome() == Plan::OUTCOME_LOST || choice.outcome() == Plan::OUTCOME_STATE_ONLY) {
+    write = BeginReplica(write.shard, raft::ReplicaId(choice.replica()), ++last_state);
+  } else {
+    if (absl::Status loaded = ReplayIfComplete(logs, last_state, write); !loaded.ok()) return loaded;
+    return raft::LogIndex(
+        std::ranges::find(report.replicas(), choice.shard(), &RecoveryReport::Replica::shard)->last_index());
+  }
+  return write.begin->start.index;
+}
+
 // The epoch of the map is the version of its row.
 std::string MapCommand(const ClusterMap& map) {
   const WriteKeys request = OneWrite({.key = kMapKey, .value = EncodeClusterMap(map), .restored_version = map.epoch});
@@ -138,6 +147,12 @@ std::string MapCommand(const ClusterMap& map) {
 }
 
 }  // namespace
+
+bool IsSealEntry(const raft::EntryPtr& entry) {
+  if (entry->kind != raft::EntryKind::kCommand) return false;
+  const absl::StatusOr<LogCommand> command = DecodeCommand(entry->data);
+  return command.ok() && std::ranges::any_of(command->operations, [](const auto& each) { return each->Seals(); });
+}
 
 absl::Status ReportLogs(LogStore& logs, RecoveryReport& report) {
   report.set_saved_map(logs.SavedMap());
@@ -161,7 +176,7 @@ absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& sta
   const std::map<ShardId, Copy> copies = logs.Copies();
   for (RecoveryReport::Replica& replica : *report.mutable_replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
-    replica.set_revision(RevisionOf(shard, copies.at(shard).state, logs, states));
+    DescribeEnd(copies.at(shard).state, logs, states, replica);
     const bool replayable = copies.at(shard).start.index == raft::LogIndex();
     if (replayable || !replica.damage().empty()) continue;
     const absl::Status checked = states.ok() ? CheckState(shard, logs, **states) : states.status();
@@ -180,35 +195,35 @@ absl::StatusOr<bool> LogsMatch(LogStore& logs, const RecoveryReport& report) {
          std::ranges::equal(now.replicas(), report.replicas(), {}, position, position);
 }
 
-absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs) {
+absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs,
+                         const RewrittenStates& rewritten) {
   if (logs.SavedMap() == plan.saved_map()) return absl::OkStatus();
   const absl::StatusOr<ClusterMap> map = DecodeSavedMap(plan.saved_map());
   if (!map.ok()) return map.status();
   std::vector<LogWrite> writes;
-  StateId state = logs.highest_state();
-  for (const RecoveryReport::State& found : report.states()) state = std::max(state, StateId(found.id()));
-  if (HasLostLog(report)) writes = ReserveStates(state);
+  StateId state = LastStateOf(report, logs);
+  // A new log store must not reuse the numbers.
+  if (HasLostLog(report)) writes.push_back({.shard = kMapShard, .take_state = state, .only_reserves = true});
+  for (const auto& [shard, copy] : rewritten) state = std::max(state, copy.state);
   for (const RecoveryReport::Replica& replica : report.replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
-    const ClusterMap::Group& group = map->groups.at(shard);
-    LogWrite& write = writes.emplace_back(LogWrite{.shard = shard, .erase = group.leader.value() != replica.id()});
-    if (write.erase) continue;
-    if (absl::Status loaded = ReplayIfComplete(logs, state, write); !loaded.ok()) return loaded;
-    AppendTakeover(group, raft::LogIndex(replica.last_index()), raft::Term(plan.shards(shard).term()),
-                   RevisionCommands(plan, *map, shard), write);
+    const bool chosen = map->groups.contains(shard) && map->groups.at(shard).leader.value() == replica.id();
+    if (!chosen) writes.push_back({.shard = shard, .erase = true});
   }
-  const uint32_t self = map->Find(report.node_id())->number;
-  for (const auto& [shard, group] : map->groups) {
-    const bool is_map = shard == kMapShard;
-    if (NodeOf(group.leader) != self || (!is_map && !NeedsNewLog(plan.shards(shard)))) continue;
-    const bool adopts = !is_map && plan.shards(shard).state() != 0;
-    LogWrite& write = writes.emplace_back(adopts ? AdoptState(plan.shards(shard), report)
-                                                 : BeginReplica(shard, group.leader, ++state));
+  for (const Plan::Shard& choice : plan.shards()) {
+    if (choice.node_name() != report.node_name()) continue;
+    const auto shard = static_cast<ShardId>(choice.shard());
+    LogWrite& write = writes.emplace_back(LogWrite{.shard = shard});
+    const absl::StatusOr<raft::LogIndex> last = PrepareLog(choice, report, rewritten, logs, state, write);
+    if (!last.ok()) return last.status();
+    AppendTakeover(map->groups.at(shard), *last, raft::Term(choice.term()), RevisionCommands(plan, *map, shard), write);
+  }
+  if (const ClusterMap::Group& group = map->groups.at(kMapShard);
+      NodeOf(group.leader) == map->Find(report.node_id())->number) {
     // The map group's terms count from 0, so it also skips the gaps of earlier recoveries.
     const uint64_t recoveries = map->epoch / kEpochGap;
-    AppendTakeover(group, write.begin->start.index,
-                   raft::Term(is_map ? recoveries * kTermGap : plan.shards(shard).term()),
-                   is_map ? std::vector{MapCommand(*map)} : RevisionCommands(plan, *map, shard), write);
+    AppendTakeover(group, raft::LogIndex(), raft::Term(recoveries * kTermGap), {MapCommand(*map)},
+                   writes.emplace_back(BeginReplica(kMapShard, group.leader, ++state)));
   }
   writes.push_back({.shard = kMapShard, .cluster_map = plan.saved_map()});
   std::vector<const LogWrite*> batch;

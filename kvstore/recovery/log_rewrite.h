@@ -5,10 +5,14 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/recovery/recovery_plan.h"
+#include "kvstore/recovery/state_rewrite.h"
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe::recovery {
+
+// Whether the entry asks to seal its shard for a split.
+bool IsSealEntry(const raft::EntryPtr& entry);
 
 // Adds the saved map and the replicas to a report. A replica whose log is damaged is marked.
 absl::Status ReportLogs(LogStore& logs, RecoveryReport& report);
@@ -22,7 +26,8 @@ absl::StatusOr<bool> LogsMatch(LogStore& logs, const RecoveryReport& report);
 
 // Carries out the plan for the node of `report` in one synced write, unless that was done before. The node's next start
 // applies the new entries, and drops the states of the erased replicas. If the log was lost, `logs` is a new store.
-absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs);
+absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs,
+                         const RewrittenStates& rewritten = {});
 
 }  // namespace troupe::recovery
 

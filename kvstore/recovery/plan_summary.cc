@@ -12,8 +12,9 @@
 namespace troupe::recovery {
 namespace {
 
-// Writes ascending numbers as "shards 0-3, 7".
-std::string ShardList(const std::vector<uint32_t>& shards) {
+// As in "shards 0-3, 7".
+std::string ShardList(std::vector<uint32_t> shards) {
+  std::ranges::sort(shards);
   std::vector<std::string> runs;
   for (size_t first = 0, last = 0; first < shards.size(); first = ++last) {
     while (last + 1 < shards.size() && shards[last + 1] == shards[last] + 1) ++last;
@@ -28,6 +29,7 @@ void AddOutcomes(const Plan& plan, std::vector<std::string>& lines) {
       {Plan::OUTCOME_MAY_LACK_WRITES, "at risk: writes that only the lost nodes had received are lost"},
       {Plan::OUTCOME_STATE_ONLY, "at risk: the Raft log is lost, and so are writes that were not flushed to state/"},
       {Plan::OUTCOME_STALE, "stale: the best replica was joining or leaving, and may be far behind"},
+      {Plan::OUTCOME_FROM_ANCESTOR, "stale: only a replica from before a split survives, so later writes are lost"},
       {Plan::OUTCOME_LOST, "LOST: no usable replica survives, so all their keys are lost"},
   };
   for (const auto& [outcome, text] : kTexts) {
@@ -86,6 +88,9 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
                    plan.fenced_nodes().empty() ? "any other node" : absl::StrJoin(plan.fenced_nodes(), ", ")),
       ""};
   AddOutcomes(plan, lines);
+  for (const Plan::Shard& shard : plan.shards()) {
+    if (shard.unseal()) lines.push_back(absl::StrCat("the unfinished split of shard ", shard.shard(), " is undone"));
+  }
   if (!plan.rolled_back_nodes().empty()) {
     lines.push_back(absl::StrCat("rolled back: ", absl::StrJoin(plan.rolled_back_nodes(), ", "),
                                  "; writes that were acknowledged there later may be lost too"));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <tuple>
@@ -10,7 +11,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/recovery/state_matching.h"
 #include "kvstore/store/raise_revision.h"
@@ -92,8 +93,7 @@ ClusterMap NewestMap(const std::vector<RecoveryReport>& reports) {
 }
 
 // Until a map is saved, the bootstrap node has a replica of every shard.
-uint32_t CountShards(const std::vector<RecoveryReport>& reports, const ClusterMap& old, uint32_t default_shards) {
-  if (old.epoch > 0) return static_cast<uint32_t>(old.shards());
+uint32_t CountShardsWithoutMap(const std::vector<RecoveryReport>& reports, uint32_t default_shards) {
   for (const RecoveryReport& report : reports) {
     if (report.replicas_size() > 1 && NodeNumberOf(report.replicas(0)) == kFounder) {
       return static_cast<uint32_t>(report.replicas_size()) - 1;
@@ -102,13 +102,47 @@ uint32_t CountShards(const std::vector<RecoveryReport>& reports, const ClusterMa
   return default_shards;
 }
 
+std::vector<uint32_t> ShardsNamedIn(const RecoveryReport& report) {
+  std::vector<uint32_t> shards;
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
+    if (replica.shard() != kMapShard) shards.push_back(replica.shard());
+  }
+  for (const RecoveryReport::State& state : report.states()) shards.push_back(state.shard());
+  return shards;
+}
+
+// The map lags behind a split. Any replica of a child proves that, even an empty or damaged one.
+absl::StatusOr<ShardMap> ProvenShards(const std::vector<RecoveryReport>& reports, const ClusterMap& old,
+                                      uint32_t default_shards) {
+  const uint32_t unsaved = CountShardsWithoutMap(reports, default_shards);
+  std::optional<ShardMap> shards = old.epoch > 0 ? old.shard_map() : ShardMap::FromCounts(unsaved, unsaved);
+  if (!shards.has_value()) return absl::InvalidArgumentError("the number of shards is out of range");
+  for (const RecoveryReport& report : reports) {
+    const bool may_split = old.epoch > 0 && std::max(old.version, report.format()) >= kSplitVersion;
+    for (const uint32_t shard : ShardsNamedIn(report)) {
+      if (shard < shards->end()) continue;
+      if (!may_split || !shards->IsValid(shard)) {
+        return absl::InvalidArgumentError(absl::StrCat("node ", report.node_name(), " has shard ", shard,
+                                                       ", but the cluster has ", shards->size(), " shards"));
+      }
+      shards = shards->WithSize(shards->FirstSizeWith(static_cast<ShardId>(shard)));
+    }
+  }
+  return *shards;
+}
+
 // The new map, without its groups.
-absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& reports, const ClusterMap& old) {
+absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& reports, const ClusterMap& old,
+                                          ShardMap shards) {
   ClusterMap map{.epoch = old.epoch,
                  .version = std::max(old.version, kScaleOutVersion),
                  .replication_factor = old.replication_factor,
                  .paused = old.paused,
                  .last_node_number = old.last_node_number};
+  if (old.wanted_shards != 0 || shards.size() > shards.founding()) {
+    map.founding_shards = shards.founding();
+    map.wanted_shards = std::max(old.wanted_shards, shards.size());
+  }
   for (const RecoveryReport& report : reports) {
     // A directory's format is raised before anything of that version is written to it. The saved map may lag behind.
     map.version = std::max(map.version, report.format());
@@ -147,8 +181,8 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
 
 bool IsStale(const RecoveryReport::Replica& replica, const ClusterMap& old) {
   const raft::ReplicaId id(replica.id());
-  const auto group = old.groups.find(static_cast<ShardId>(replica.shard()));
-  const bool leaving = group != old.groups.end() && old.Knows(id) && std::ranges::count(group->second.target, id) == 0;
+  const ClusterMap::Group* group = old.GroupFor(static_cast<ShardId>(replica.shard()));
+  const bool leaving = group != nullptr && old.Knows(id) && std::ranges::count(group->target, id) == 0;
   return leaving || std::ranges::count(replica.voters(), replica.id()) == 0;
 }
 
@@ -189,7 +223,9 @@ bool Reaches(const RecoveryReport::Replica& log, const RecoveryReport::State& st
 // Picks the only voter of each group. Among equals it takes the node with the fewest so far.
 class VoterChooser {
  public:
-  VoterChooser(const std::vector<RecoveryReport>& reports, const ClusterMap& old, const ClusterMap& map) : map_(map) {
+  VoterChooser(const std::vector<RecoveryReport>& reports, const ClusterMap& old, const ClusterMap& map,
+               ShardMap shards)
+      : map_(map), shards_(shards) {
     for (const RecoveryReport& report : reports) {
       for (const RecoveryReport::Replica& replica : report.replicas()) {
         terms_[replica.shard()] = std::max(terms_[replica.shard()], replica.term());
@@ -201,22 +237,18 @@ class VoterChooser {
   }
 
   Plan::Shard Choose(ShardId shard) {
-    const SourceCandidate* log = BestLog(shard);
-    const MatchedState* state = BestState(shard);
-    Plan::Shard choice;
-    choice.set_shard(shard);
-    choice.set_term(std::max(terms_[shard], highest_state_term_) + kTermGap);
-    if (log != nullptr && (state == nullptr || Reaches(*log->replica, *state->state))) {
-      choice.set_outcome(OutcomeOf(*log, candidates_[shard]));
-      choice.set_replica(log->replica->id());
-    } else if (state != nullptr) {
-      choice.set_outcome(Plan::OUTCOME_STATE_ONLY);
-      choice.set_replica(state->replica.value());
-      choice.set_state(state->state->id());
-    } else {
+    Plan::Shard choice = ChooseSource(shard);
+    uint64_t term = std::max(terms_[shard], highest_state_term_);
+    for (auto ancestor = shards_.ParentOf(shard); ancestor.has_value(); ancestor = shards_.ParentOf(*ancestor)) {
+      term = std::max(term, terms_[*ancestor]);
+      if (choice.replica() == 0) choice = ChooseFromAncestor(*ancestor);
+    }
+    if (choice.replica() == 0) {
       choice.set_outcome(empty_.contains(shard) ? Plan::OUTCOME_STATE_ONLY : Plan::OUTCOME_LOST);
       choice.set_replica(NewReplica().value());
     }
+    choice.set_shard(shard);
+    choice.set_term(term + kTermGap);
     const uint32_t node = NodeOf(raft::ReplicaId(choice.replica()));
     choice.set_node_name(map_.Find(node)->name);
     ++load_[node];
@@ -229,6 +261,35 @@ class VoterChooser {
   }
 
  private:
+  // Both leave `replica` at 0 if no data of that shard survives.
+  Plan::Shard ChooseSource(ShardId shard) {
+    const SourceCandidate* log = BestLog(shard);
+    const MatchedState* state = BestState(shard);
+    Plan::Shard choice;
+    if (log != nullptr && (state == nullptr || Reaches(*log->replica, *state->state))) {
+      choice.set_outcome(OutcomeOf(*log, candidates_[shard]));
+      choice.set_replica(log->replica->id());
+      choice.set_unseal(log->replica->sealed());
+    } else if (state != nullptr) {
+      choice.set_outcome(Plan::OUTCOME_STATE_ONLY);
+      choice.set_replica(state->replica.value());
+      choice.set_state(state->state->id());
+      choice.set_unseal(state->state->sealed());
+    }
+    return choice;
+  }
+
+  Plan::Shard ChooseFromAncestor(ShardId ancestor) {
+    Plan::Shard choice = ChooseSource(ancestor);
+    if (choice.replica() == 0) return choice;
+    choice.set_outcome(Plan::OUTCOME_FROM_ANCESTOR);
+    choice.set_ancestor(ancestor);
+    choice.clear_unseal();
+    // The node may have an empty replica or a tombstone with the ancestor's ID.
+    choice.set_replica(MakeReplicaId(NodeOf(raft::ReplicaId(choice.replica())), map_.epoch + 1).value());
+    return choice;
+  }
+
   void AddStates(const RecoveryReport& report, const ClusterMap& old) {
     MatchedStates matched = MatchStates(report, old);
     for (const auto& [shard, state] : matched.usable) states_[shard].push_back(state);
@@ -251,6 +312,7 @@ class VoterChooser {
   }
 
   const ClusterMap& map_;
+  const ShardMap shards_;
   std::map<uint32_t, std::vector<SourceCandidate>> candidates_;
   std::map<ShardId, std::vector<MatchedState>> states_;
   std::set<ShardId> empty_;
@@ -316,24 +378,17 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
         "the Raft logs are lost, and no state has the cluster map, which tells the shards apart\n  add more survivors, "
         "or keep the directories and restore a backup into a new cluster");
   }
-  const uint32_t shards = CountShards(reports, old, options.default_shards);
-  if (shards < 1 || shards > kBuckets) return absl::InvalidArgumentError("the number of shards is out of range");
-  for (const RecoveryReport& report : reports) {
-    for (const RecoveryReport::Replica& replica : report.replicas()) {
-      if (replica.shard() < shards || replica.shard() == kMapShard) continue;
-      return absl::InvalidArgumentError(absl::StrCat("node ", report.node_name(), " has shard ", replica.shard(),
-                                                     ", but the cluster has ", shards, " shards"));
-    }
-  }
-  absl::StatusOr<ClusterMap> map = MapOfSurvivors(reports, old);
+  const absl::StatusOr<ShardMap> shards = ProvenShards(reports, old, options.default_shards);
+  if (!shards.ok()) return shards.status();
+  absl::StatusOr<ClusterMap> map = MapOfSurvivors(reports, old, *shards);
   if (!map.ok()) return map.status();
 
   Plan plan;
   for (const RecoveryReport& report : reports) {
     if (IsRolledBack(report, reports)) plan.add_rolled_back_nodes(report.node_name());
   }
-  VoterChooser chooser(reports, old, *map);
-  for (ShardId shard = 0; shard < static_cast<ShardId>(shards); ++shard) {
+  VoterChooser chooser(reports, old, *map, *shards);
+  for (const ShardId shard : shards->shards()) {
     Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
     // A quorum with a member that has forgotten writes proves nothing.
     if (choice.outcome() == Plan::OUTCOME_COMPLETE && !plan.rolled_back_nodes().empty()) {
@@ -372,6 +427,10 @@ bool LosesShards(const Plan& plan) {
 
 bool UsesStatesWithoutLogs(const Plan& plan) {
   return std::ranges::count(plan.shards(), Plan::OUTCOME_STATE_ONLY, &Plan::Shard::outcome) > 0;
+}
+
+bool UsesAncestors(const Plan& plan) {
+  return std::ranges::count(plan.shards(), Plan::OUTCOME_FROM_ANCESTOR, &Plan::Shard::outcome) > 0;
 }
 
 }  // namespace troupe::recovery

@@ -11,7 +11,10 @@
 // A node that has lost its log offers its states as a last resort (state_survey.h, state_matching.h). They never count
 // towards a quorum.
 //
-// Read next: survivor.h (inspect and apply), log_rewrite.h, plan_summary.h, recovery_files.h,
+// The new cluster has every split that some survivor proves. A sealed shard whose children are unknown is unsealed, and
+// a child without data is made from its nearest surviving ancestor. Splitting then goes on as it was ordered.
+//
+// Read next: survivor.h (inspect and apply), log_rewrite.h, state_rewrite.h, plan_summary.h, recovery_files.h,
 // docs/operating/backup.md.
 #ifndef TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
 #define TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
@@ -48,6 +51,7 @@ absl::Status CheckPlan(const Plan& plan);
 
 bool LosesShards(const Plan& plan);
 bool UsesStatesWithoutLogs(const Plan& plan);
+bool UsesAncestors(const Plan& plan);
 
 inline bool HasLostLog(const RecoveryReport& report) { return !report.log_damage().empty(); }
 

@@ -100,6 +100,40 @@ TEST(RecoveryPlanTest, ADamagedReplicaIsNeitherUsedNorCountedForTheQuorum) {
   EXPECT_THAT(Summary(plan), HasSubstr("damaged on n2 and not used: shard 0\n  bad block"));
 }
 
+// Shard 0 splits into 2 and 3, shard 1 into 4 and 5, and shard 2 into 6 and 7.
+ClusterMap SplittingMap() {
+  ClusterMap map = OldMap();
+  map.version = kSplitVersion;
+  map.founding_shards = kShards;
+  map.wanted_shards = 8;
+  return map;
+}
+
+TEST(RecoveryPlanTest, AChildProvesASplitThatTheMapLacks) {
+  RecoveryReport sealed = NodeWith(1, {{0, 1, 9}, {1}}, SplittingMap());
+  sealed.mutable_replicas(0)->set_sealed(true);
+  EXPECT_THAT(Summary(PlanFor({sealed})), HasSubstr("the unfinished split of shard 0 is undone"));
+
+  const Plan plan = PlanFor({sealed, NodeWith(2, {{2, 1, 9}, {3, 1, 9}}, SplittingMap())});
+  EXPECT_THAT(MapOf(plan).shard_map().shards(), ElementsAre(2, 3, 1));
+  EXPECT_EQ(MapOf(plan).wanted_shards, 8);
+  EXPECT_THAT(Summary(plan), HasSubstr("kept on n2: shards 2-3"));
+  EXPECT_FALSE(UsesAncestors(plan));
+  EXPECT_THAT(ErrorFor({NodeWith(1, {{2046}}, SplittingMap())}), HasSubstr("has shard 2046"));
+}
+
+TEST(RecoveryPlanTest, AChildWithoutDataComesFromItsNearestAncestor) {
+  const Plan plan =
+      PlanFor({NodeWith(1, {{0, 5, 9}, {7, 0, 0}}, SplittingMap()), NodeWith(2, {{2, 3, 20}}, SplittingMap())});
+  EXPECT_THAT(
+      Summary(plan),
+      HasSubstr("so later writes are lost\n  kept on n1: shard 3\n  kept on n2: shards 6-7\n2 of 5 shards LOST"));
+  EXPECT_EQ(plan.shards(0).ancestor(), 2U);
+  EXPECT_EQ(plan.shards(0).term(), 5 + kTermGap);
+  EXPECT_GT(plan.shards(0).replica(), On(2).value());
+  EXPECT_TRUE(UsesAncestors(plan));
+}
+
 TEST(RecoveryPlanTest, AnEmptyJoiningReplicaIsNoSurvivor) {
   const Plan plan = PlanFor({NodeWith(4, {{0, 0, 0}, {1, 1, 5}})});
   EXPECT_EQ(plan.shards(0).outcome(), Plan::OUTCOME_LOST);

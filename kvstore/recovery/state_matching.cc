@@ -25,14 +25,16 @@ raft::ReplicaId StayingReplica(const RecoveryReport::State& state, uint32_t node
 MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
   const ClusterMap::Node* node = map.Find(report.node_id());
   if (node == nullptr) return {};
-  const ShardMap shards = ShardMap::Founding(map.shards());
+  const ShardMap shards = ShardMap::Founding(map.shard_map().founding());
   std::map<ShardId, std::vector<MatchedState>> by_shard;
   size_t empty_states = 0;
   for (const RecoveryReport::State& state : report.states()) {
     if (state.is_map() || state.index() == 0) continue;
     const raft::ReplicaId replica = StayingReplica(state, node->number);
     const ShardId shard = shards.ShardOfSlot(static_cast<uint16_t>(state.first_slot()));
-    if (state.rows() == 0) {
+    if (state.shard() != 0) {
+      by_shard[static_cast<ShardId>(state.shard())].push_back({&state, replica});
+    } else if (state.rows() == 0) {
       if (replica != raft::kNobody) ++empty_states;
     } else if (state.last_slot() <= shards.RangeOf(shard).last) {
       by_shard[shard].push_back({&state, replica});
@@ -43,11 +45,12 @@ MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
   for (const auto& [shard, states] : by_shard) {
     const raft::ReplicaId replica = states.front().replica;
     if (states.size() > 1 || replica == raft::kNobody) continue;
-    const bool leaving = map.Knows(replica) && std::ranges::count(map.groups.at(shard).target, replica) == 0;
+    const ClusterMap::Group* group = map.GroupFor(shard);
+    const bool leaving = group != nullptr && map.Knows(replica) && std::ranges::count(group->target, replica) == 0;
     if (!leaving) matched.usable[shard] = states.front();
   }
   for (const auto& [shard, group] : map.groups) {
-    const bool held = shard != kMapShard && group.ReplicaOn(node->number) != raft::kNobody;
+    const bool held = shards.IsLive(shard) && group.ReplicaOn(node->number) != raft::kNobody;
     if (held && !by_shard.contains(shard)) matched.empty.insert(shard);
   }
   if (matched.empty.size() != empty_states) matched.empty.clear();

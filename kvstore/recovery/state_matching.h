@@ -1,8 +1,8 @@
 // Finds the shards to which the states of a node without a log belong. Pure.
 //
-// Only the log records that. But every row lies in the slots of its shard, and the cluster map gives the number of
-// shards. A state that the node may have begun to drop or overwrite is not used: that of a replica that was moving
-// away, and both of two states of one shard.
+// The state of a shard that came from a split names it. For a founding shard only the log does, but every row lies in
+// the shard's slots, and the cluster map gives their ranges. A state that the node may have begun to drop or overwrite
+// is not used: that of a replica that was moving away, and both of two states of one shard.
 #ifndef TROUPE_KVSTORE_RECOVERY_STATE_MATCHING_H_
 #define TROUPE_KVSTORE_RECOVERY_STATE_MATCHING_H_
 
@@ -20,8 +20,9 @@ struct MatchedState {
 };
 
 struct MatchedStates {
-  std::map<ShardId, MatchedState> usable;
-  // States without rows cannot be told apart. If there is one for each of the node's other shards, these were empty.
+  std::map<ShardId, MatchedState> usable;  // also those of shards that have split
+  // Founding shards without rows cannot be told apart. If the node has such a state for each of its unmatched founding
+  // shards, these were empty.
   std::set<ShardId> empty;
 };
 

@@ -18,6 +18,8 @@ void DescribePoint(const AppliedPoint& applied, RecoveryReport::State& state) {
   state.set_term(applied.point.term.value());
   state.set_index(applied.point.index.value());
   state.set_revision(applied.revision);
+  state.set_shard(applied.shard);
+  state.set_sealed(applied.sealed.has_value());
   state.set_target_epoch(applied.target.epoch);
   for (const raft::ReplicaId id : applied.point.configuration.voters) state.add_voters(id.value());
   for (const raft::ReplicaId id : applied.point.configuration.learners) state.add_learners(id.value());
@@ -49,7 +51,7 @@ absl::Status DescribeState(StateStore& states, RecoveryReport::State& state) {
   } while (!from.empty());
   if (applied.partial_requests > 0) return absl::DataLossError("a log entry is applied only in part");
   if (state.index() == 0 || state.revision() > applied.revision || last_answered > applied.point.index) {
-    return absl::DataLossError("a snapshot transfer is unfinished");
+    return absl::DataLossError("a snapshot transfer is unfinished, or the copy for a split");
   }
   return states.Expiries(StateId(state.id()), /*from=*/0, /*most=*/1).status();
 }

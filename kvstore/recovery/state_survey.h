@@ -3,7 +3,7 @@
 // A state that has an applied point has exactly the rows of that point, also after a crash:
 //
 //   - Entries are applied in one batch with their point, and the store loses only its latest batches.
-//   - A snapshot transfer and a migration write the point with their last rows.
+//   - A snapshot transfer, a split and a migration write the point with their last rows.
 //   - A resumed transfer deletes the point with the first rows that it replaces.
 //   - Dropping a state deletes the point durably before it deletes any table.
 //

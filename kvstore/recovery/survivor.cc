@@ -14,6 +14,7 @@
 #include "kvstore/recovery/log_files.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/recovery_files.h"
+#include "kvstore/recovery/state_rewrite.h"
 #include "kvstore/recovery/state_survey.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_store.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
@@ -48,6 +49,18 @@ absl::StatusOr<RecoveryReport> ReportWithoutLog(const DataDir& directory, const 
   if (!absl::IsDataLoss(read)) return read;
   return absl::DataLossError(
       absl::StrCat(damage.message(), "\n  state/ cannot be used either: ", read.message(), kNothingHere));
+}
+
+// Most plans leave state/ alone, and it may then be damaged.
+absl::StatusOr<RewrittenStates> RewriteStateFiles(const DataDir& directory, const Plan& plan,
+                                                  const RecoveryReport& report, LogStore& logs) {
+  if (!RewritesStates(plan, report)) return RewrittenStates();
+  const auto states = RocksDbStateStore::Open(directory.path() + "/state", /*env=*/nullptr, directory.node_id());
+  if (states.ok()) return RewriteStates(plan, report, logs, **states);
+  if (!absl::IsDataLoss(states.status())) return states.status();
+  return absl::DataLossError(absl::StrCat(states.status().message(),
+                                          "\n  if state/ was already damaged when it was inspected, the plan uses none "
+                                          "of it: move it aside, and repeat this command"));
 }
 
 const RecoveryReport* ReportOf(const Plan& plan, const DataDir& directory) {
@@ -178,7 +191,10 @@ absl::Status Survivor::Finish(const Plan& plan) {
   }
   const auto logs = OpenLogsToWrite(*directory_);
   if (!logs.ok()) return logs.status();
-  absl::Status status = RewriteLogs(plan, *ReportOf(plan, *directory_), **logs);
+  const RecoveryReport& report = *ReportOf(plan, *directory_);
+  const absl::StatusOr<RewrittenStates> rewritten = RewriteStateFiles(*directory_, plan, report, **logs);
+  if (!rewritten.ok()) return rewritten.status();
+  absl::Status status = RewriteLogs(plan, report, **logs, *rewritten);
   if (status.ok())
     status = directory_->FinishRecovery(plan.new_cluster_id(), {plan.peers().begin(), plan.peers().end()});
   if (status.ok()) unfinished_.reset();

@@ -1,7 +1,7 @@
 // The data directory of a stopped node, locked for a recovery.
 //
 // A plan is applied in two phases. Begin stores it in the directory, after which no node starts there. Finish rewrites
-// the logs and the identity, and then removes the plan. Both may be repeated after a crash at any point.
+// the stores and the identity, and then removes the plan. Both may be repeated after a crash at any point.
 #ifndef TROUPE_KVSTORE_RECOVERY_SURVIVOR_H_
 #define TROUPE_KVSTORE_RECOVERY_SURVIVOR_H_
 

@@ -126,6 +126,11 @@ absl::StatusOr<Plan> PlanAndShow(std::vector<RecoveryReport> reports, const Reco
         "some shards have no usable replica among these nodes\n  add more survivors, restore a backup into a new "
         "cluster, or pass --allow-data-loss to recreate these shards empty");
   }
+  if (recovery::UsesAncestors(*plan)) {
+    return absl::FailedPreconditionError(
+        "some shards survive only as they were before a split\n  add any other survivors, or pass --allow-data-loss to "
+        "give up their later writes");
+  }
   if (!recovery::UsesStatesWithoutLogs(*plan)) return plan;
   return absl::FailedPreconditionError(
       "some shards have lost their Raft log, and may lack acknowledged writes\n  add any other survivors, or pass "

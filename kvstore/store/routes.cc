@@ -62,23 +62,9 @@ void Routes::LearnShard(ShardId shard) {
   if (shard >= shards.end() && shards.IsValid(shard)) LearnSplit(*shards.ParentOf(shard));
 }
 
-std::shared_ptr<void> Routes::OnSplit(std::function<void()> tell) {
-  auto listener = std::make_shared<std::function<void()>>(std::move(tell));
-  MutexLock lock(mutex_);
-  std::erase_if(split_listeners_, [](const auto& each) { return each.expired(); });
-  split_listeners_.push_back(listener);
-  return listener;
-}
-
 void Routes::AnnounceSplits(const ShardMap& before, const ShardMap& after) {
-  if (after.next_to_split() <= before.next_to_split()) return;
-  for (ShardId parent = before.next_to_split(); tell_ && after.IsRetired(parent); ++parent) tell_(parent);
-  ReleasableMutexLock lock(mutex_);
-  const auto listeners = split_listeners_;
-  lock.Unlock();
-  for (const auto& each : listeners) {
-    if (const auto tell = each.lock()) (*tell)();
-  }
+  if (!tell_) return;
+  for (ShardId parent = before.next_to_split(); after.IsRetired(parent); ++parent) tell_(parent);
 }
 
 std::shared_ptr<const ClusterMap> Routes::shared_map() const {

@@ -57,9 +57,6 @@ class Routes {
   void LearnSplit(ShardId parent);
   // The same for the splits that have made `shard`, if any.
   void LearnShard(ShardId shard);
-  // Calls `tell` on any thread whenever shard_map() has grown, until the result is destroyed. A call that has begun by
-  // then may still run.
-  [[nodiscard]] std::shared_ptr<void> OnSplit(std::function<void()> tell);
 
   // What the local replica knows. kNobody stands for an unknown leader; with term 0, for a replica that is gone.
   void SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term = raft::Term());
@@ -155,7 +152,6 @@ class Routes {
   mutable Mutex mutex_;
   std::shared_ptr<const ClusterMap> map_ TROUPE_GUARDED_BY(mutex_) = std::make_shared<const ClusterMap>();
   std::map<ShardId, Route> routes_ TROUPE_GUARDED_BY(mutex_);
-  std::vector<std::weak_ptr<std::function<void()>>> split_listeners_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -17,6 +17,7 @@
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/split_error.h"
 #include "kvstore/watch/test_watcher.h"
 
 namespace troupe {
@@ -34,7 +35,8 @@ struct ModelShard {
     if (page.position < trimmed) return absl::OutOfRangeError("trimmed");
     while (page.position < last()) {
       const KeyChange& change = history[page.position++ - 1];
-      if (read.filter.Matches(change.key) && change.key <= read.loaded_through.value_or(change.key)) {
+      if (read.filter.Matches(change.key) && slots.Contains(SlotOf(change.key)) &&
+          change.key <= read.loaded_through.value_or(change.key)) {
         page.changes.push_back(change);
       }
       if (page.changes.size() >= 5 && !change.txn_continues) return page;
@@ -53,6 +55,7 @@ struct ModelShard {
   std::vector<KeyChange> history;
   std::map<std::string, int> counters;
   uint64_t trimmed = 1;
+  SlotRange slots = {0, kSlots - 1};
 };
 
 class HubModel {
@@ -66,14 +69,26 @@ class HubModel {
 
   HubModel(int shard_count, const WatchLimits& limits)
       : map(ShardMap::Founding(shard_count)),
+        known(map),
         shards(static_cast<size_t>(shard_count)),
-        hub({.read =
+        hub({.map = [this] { return known; },
+             .read =
                  [this](ShardId shard, ReadChanges read, Duration, WatchHubHost::OnPage on_page) {
                    reads.push_back({shard, read, std::move(on_page)});
                  },
              .make_next = [this](WatcherId id) { return [this, id] { ready_.push_back(id); }; }},
             limits) {}
 
+  // The node learns of it from its next read of the parent.
+  void Split() {
+    const ModelShard parent = std::exchange(shards[map.next_to_split()], {});
+    for (const ShardId id : map.ChildrenOf(map.next_to_split())) {
+      ModelShard& child = shards.emplace_back(parent);
+      child.slots = map.RangeOf(id);
+      std::erase_if(child.counters, [&](const auto& each) { return !child.slots.Contains(SlotOf(each.first)); });
+    }
+    map = map.WithSize(map.size() + 1);
+  }
   // Increments keys of one shard atomically.
   void Increment(const std::vector<std::string>& keys) {
     ModelShard& shard = shards[map.ShardOf(keys.front())];
@@ -100,7 +115,7 @@ class HubModel {
     WatchCaller caller = watcher.Connect();
     hub.End(ids_[&watcher], absl::CancelledError(""));
     ids_[&watcher] = ++last_id_;
-    hub.Add(last_id_, ParseWatchRequest(watcher.request, "cluster", map).value(), std::move(caller), now);
+    hub.Add(last_id_, ParseWatchRequest(watcher.request, "cluster", known).value(), std::move(caller), now);
   }
   void Flush() {
     for (bool more = true; more; more = hub.Flush(now) || !ready_.empty()) {
@@ -111,11 +126,16 @@ class HubModel {
     now = now + WatchHub::kTickEvery;
     hub.Tick(now);
   }
-  void Serve(PendingRead& pending) { pending.answer = shards[pending.shard].Read(pending.read); }
+  void Serve(PendingRead& pending) {
+    pending.answer = map.IsLive(pending.shard) ? shards[pending.shard].Read(pending.read) : SplitError(pending.shard);
+  }
   void Deliver(size_t index) {
     PendingRead pending = std::move(reads[index]);
     reads.erase(reads.begin() + static_cast<std::ptrdiff_t>(index));
     if (!pending.answer.has_value()) Serve(pending);
+    if (IsSplit(pending.answer->status()) && known.IsLive(pending.shard)) {
+      known = map.WithSize(map.founding() + pending.shard + 1);
+    }
     pending.on_page(*pending.answer, now);
   }
   // Answers the reads that `chosen` accepts until only polls of unchanged shards remain.
@@ -123,7 +143,8 @@ class HubModel {
     for (;;) {
       Flush();
       const auto due = std::ranges::find_if(reads, [&](const PendingRead& each) {
-        return chosen(each) && (each.read.wait_ms == 0 || each.read.after != shards[each.shard].last());
+        return chosen(each) &&
+               (each.read.wait_ms == 0 || map.IsRetired(each.shard) || each.read.after != shards[each.shard].last());
       });
       if (due == reads.end()) return;
       Deliver(static_cast<size_t>(due - reads.begin()));
@@ -140,8 +161,9 @@ class HubModel {
     }
   }
 
-  const ShardMap map;
-  std::vector<ModelShard> shards;
+  ShardMap map;
+  ShardMap known;                  // to the hub's node
+  std::vector<ModelShard> shards;  // by ID
   std::deque<PendingRead> reads;
   Instant now;
   WatchHub hub;
@@ -360,6 +382,99 @@ TEST(WatchHubTest, StalledWatchersGiveTheNodesBudgetBack) {
   EXPECT_THAT(stalled.Events(), SizeIs(100));
 }
 
+TEST(WatchHubTest, LiveWatchersGoOnInTheChildrenWithoutReadsOfTheirOwn) {
+  HubModel model(1, {});
+  TestWatcher all("k"), one("k7", /*prefix=*/false);
+  model.Connect(all);
+  model.Connect(one);
+  model.Settle();
+  for (int round = 0; round < 4; ++round) {
+    for (int i = 0; i < 10; ++i) model.Increment({absl::StrCat("k", i)});
+    model.Split();
+  }
+  model.Settle(std::not_fn(IsOwnRead));
+  EXPECT_THAT(model.reads, SizeIs(5));
+  EXPECT_THAT(all.Events(), SizeIs(40));
+  EXPECT_THAT(one.Events(), ElementsAre("PUT k7=1", "PUT k7=2", "PUT k7=3", "PUT k7=4"));
+}
+
+TEST(WatchHubTest, ASplitKeepsTheQueueOfAWatcherWhoseHistoryIsGone) {
+  HubModel model(1, {});
+  TestWatcher watcher("k");
+  watcher.paused = true;
+  model.Connect(watcher);
+  model.Settle();
+  model.Increment({"k"});
+  model.Settle();
+  model.shards[0].trimmed = model.shards[0].last();
+  model.Split();
+  model.Settle();
+  watcher.AskForNext();
+  model.Settle();
+  EXPECT_THAT(watcher.Events(), ElementsAre("PUT k=1"));
+}
+
+TEST(WatchHubTest, ACursorOfALaterMapWaitsUntilTheNodeKnowsOfTheSplit) {
+  HubModel ahead(1, {}), behind(1, {});
+  TestWatcher watcher("k");
+  ahead.Split();
+  ahead.Connect(watcher);
+  ahead.Settle();
+  behind.Split();
+  behind.Increment({"k"});
+  behind.Connect(watcher);
+  behind.RunFor(absl::Seconds(16));
+  ASSERT_EQ(watcher.code(), absl::StatusCode::kUnavailable);
+  EXPECT_THAT(watcher.status->ToString(), HasSubstr("has not heard of"));
+
+  behind.Connect(watcher);
+  behind.RunFor(absl::Seconds(10));
+  EXPECT_THAT(behind.reads, IsEmpty());
+  EXPECT_EQ(behind.hub.stats().watchers, 1U);
+  behind.known = behind.map;
+  behind.Settle();
+  EXPECT_THAT(watcher.Events(), ElementsAre("PUT k=1"));
+}
+
+// Loads the first page of 600 keys, and then splits their shard while the watcher is paused.
+void SplitDuringInitialState(HubModel& model, TestWatcher& watcher, int shards) {
+  for (int i = 0; i < 600; ++i) model.Increment({absl::StrCat("k", i)});
+  watcher.paused = true;
+  model.Connect(watcher);
+  model.Settle();
+  ASSERT_THAT(watcher.Events(), SizeIs(3));
+  while (model.map.size() < shards) model.Split();
+}
+
+TEST(WatchHubTest, BothChildrenContinueTheInitialStateSideBySide) {
+  HubModel model(1, {});
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  SplitDuringInitialState(model, watcher, 2);
+  watcher.paused = false;
+  watcher.AskForNext();
+  model.Settle([](const HubModel::PendingRead& each) { return each.shard != 1; });
+  for (const auto& [key, count] : model.shards[2].counters) EXPECT_TRUE(watcher.cache.contains(key)) << key;
+  EXPECT_FALSE(watcher.synced());
+  model.Connect(watcher);
+  model.Settle();
+  EXPECT_TRUE(watcher.synced());
+  EXPECT_THAT(watcher.Events(), SizeIs(600));
+}
+
+TEST(WatchHubTest, EveryCursorOfAnInitialStateWithManyDescendantsResumes) {
+  HubModel model(1, {});
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  SplitDuringInitialState(model, watcher, 50);
+  for (int i = 0; i < 600 && !watcher.synced(); ++i) {
+    model.Connect(watcher);
+    model.Settle();
+    watcher.AskForNext();
+    model.Settle();
+  }
+  EXPECT_TRUE(watcher.synced());
+  EXPECT_THAT(watcher.Events(), SizeIs(600));
+}
+
 TEST(WatchTrackerTest, TheInitialStateGoesBackAcrossShards) {
   WatchTracker tracker(WatchScope::Of({}, "cluster", ShardMap::Founding(2)), {.positions = {0, 0}});
   const auto next = [&] { return tracker.NextCatchUp([](ShardId) { return true; }).value(); };
@@ -384,11 +499,11 @@ void ExpectWholeTransactions(const TestWatcher& watcher) {
   }
 }
 
-void RunRandomSchedule(uint64_t seed) {
+void RunRandomSchedule(uint64_t seed, int founding_shards, int splits_per_mille) {
   Random random(seed);
-  HubModel model(3, {.watcher_bytes = 50 + random.Below(600),
-                     .queued_bytes = 1 + random.Below(20'000),
-                     .catch_up_reads = 1 + random.Below(4)});
+  HubModel model(founding_shards, {.watcher_bytes = 50 + random.Below(600),
+                                   .queued_bytes = 1 + random.Below(20'000),
+                                   .catch_up_reads = 1 + random.Below(4)});
   const auto write = [&] {
     const std::string key = absl::StrCat(random.PerMille(700) ? "p/{" : "q/{", random.Below(6), "}", random.Below(3));
     model.Increment({key, key + "'"});
@@ -411,6 +526,8 @@ void RunRandomSchedule(uint64_t seed) {
   };
   add_watcher();
   for (int step = 0; step < 1500; ++step) {
+    if (random.PerMille(splits_per_mille)) model.Split();
+    if (random.PerMille(splits_per_mille)) model.known = model.map;
     const uint64_t action = random.Below(100);
     TestWatcher& watcher = watchers[random.Below(watchers.size())];
     const size_t read = model.reads.empty() ? 0 : random.Below(model.reads.size());
@@ -456,7 +573,8 @@ void RunRandomSchedule(uint64_t seed) {
 TEST(WatchHubTest, NoScheduleCausesAGapOrADuplicate) {
   for (uint64_t seed = 1; seed <= 600 && !HasFailure(); ++seed) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
-    RunRandomSchedule(seed);
+    RunRandomSchedule(seed, /*founding_shards=*/3, /*splits_per_mille=*/0);
+    RunRandomSchedule(seed, 1 + static_cast<int>(seed % 3), /*splits_per_mille=*/6);
   }
 }
 

@@ -275,18 +275,19 @@ TEST_F(WatchServiceTest, BadRequestsAreRejected) {
     EXPECT_EQ(CodeOf("k", true, cursor.substr(0, size)), kInvalidArgument) << size;
   }
 
-  const auto with = [&](const std::string& cluster_id, int shards, const WatchProgress& progress) {
+  const auto with = [&](const std::string& cluster_id, int shards, std::vector<uint64_t> positions, size_t loaded) {
+    const WatchProgress progress{std::move(positions), {loaded}};
     return CodeOf("k", true,
                   EncodeWatchCursor(WatchScope::Of({"k"}, cluster_id, ShardMap::Founding(shards)), progress));
   };
   const std::string id = cluster_.self().cluster_id;
   const std::vector<uint64_t> ones(64, 1);
-  EXPECT_EQ(with(id, 64, {ones, 64}), kOk);
-  EXPECT_EQ(with("restored", 64, {ones, 64}), kOutOfRange);
-  EXPECT_EQ(with(id, 1, {{1}, 1}), kOutOfRange);
-  EXPECT_EQ(with(id, 64, {{1}, 1}), kInvalidArgument);
-  EXPECT_EQ(with(id, 64, {ones, 5}), kInvalidArgument);
-  EXPECT_EQ(with(id, 64, {std::vector<uint64_t>(64), 64}), kInvalidArgument);
+  EXPECT_EQ(with(id, 64, ones, 64), kOk);
+  EXPECT_EQ(with("restored", 64, ones, 64), kOutOfRange);
+  EXPECT_EQ(with(id, 1, {1}, 1), kOutOfRange);
+  EXPECT_EQ(with(id, 64, {1}, 1), kInvalidArgument);
+  EXPECT_EQ(with(id, 64, ones, 5), kInvalidArgument);
+  EXPECT_EQ(with(id, 64, std::vector<uint64_t>(64), 64), kInvalidArgument);
 
   SetClusterVersion(kSystemRowsVersion);
   EXPECT_EQ(CodeOf("k", true), kFailedPrecondition);

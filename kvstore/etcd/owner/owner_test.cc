@@ -159,7 +159,33 @@ TEST_F(OwnerCoreTest, AStagedDeletionHoldsWritesAndIsNeverRefused) {
   EXPECT_TRUE(stage->requests[0].has_renew());
   const BatchResult attempted = Evaluated(*stage);
   core_.Fail(NotOwner(), &attempted, now_);
-  EXPECT_TRUE(absl::IsUnknown(deletion->status()));
+  EtcdAnswer answer;
+  ASSERT_TRUE(answer.ParseFromString(deletion->value().payload));
+  EXPECT_EQ(answer.error_message(), kTimedOut().message());
+  EXPECT_TRUE(answer.unfinished_deletion().head().has_staged());
+}
+
+TEST(InheritedDeletionTest, AnswersOnlyForTheDeletionThatItFoundAndFinished) {
+  EtcdWriteResult unfinished;
+  unfinished.mutable_head()->set_revision(7);
+  unfinished.mutable_head()->mutable_staged();
+  const auto outcome_at = [](int64_t revision) {
+    EtcdOutcome outcome;
+    outcome.set_revision(revision);
+    return outcome;
+  };
+  InheritedDeletion finished, missed;
+  finished.OnFenced(unfinished.head());
+  finished.OnFinished(outcome_at(8));
+  missed.OnFenced(unfinished.head());
+  for (InheritedDeletion* each : {&finished, &missed}) {
+    each->OnFenced(EmptyHead());
+    each->OnFinished(outcome_at(9));
+  }
+  EXPECT_EQ(finished.ResultFor(unfinished).value().head().revision(), 8);
+  EXPECT_EQ(missed.ResultFor(unfinished).status(), kTimedOut());
+  unfinished.mutable_head()->set_revision(8);
+  EXPECT_EQ(finished.ResultFor(unfinished).status(), kTimedOut());
 }
 
 class KeyspaceClientTest : public LoneStoreFixture {

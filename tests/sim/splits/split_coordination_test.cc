@@ -1,0 +1,193 @@
+// Watches, leases and locks while shards split, and with cursors, tokens and rows from before.
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "kvstore/leases/lease_listing.h"
+#include "kvstore/leases/lease_service.h"
+#include "kvstore/locks/lock_service.h"
+#include "kvstore/watch/test_watcher.h"
+#include "kvstore/watch/watch_service.h"
+#include "tests/sim/splits/split_load.h"
+#include "tools/test_seeds.h"
+
+namespace troupe::sim {
+namespace {
+
+using ::testing::IsEmpty;
+using ::testing::SizeIs;
+using ::testing::UnorderedElementsAreArray;
+
+constexpr Duration kTimeout = ActorCluster::kTimeout;
+
+template <typename Request>
+Request ForLease(uint64_t lease) {
+  Request request;
+  request.set_lease(lease);
+  return request;
+}
+
+kv::v1::SetRequest SetOf(const std::string& key, int value, uint64_t lease = 0) {
+  auto request = ForLease<kv::v1::SetRequest>(lease);
+  request.set_key(key);
+  request.set_value(absl::StrCat(value));
+  return request;
+}
+
+class SplitCoordinationTest : public ::testing::TestWithParam<uint64_t> {
+ protected:
+  void SetUp() override {
+    cluster_.shards = 1;
+    cluster_.max_log_bytes = 1 << 20;
+    ASSERT_TRUE(cluster_.StartThree());
+  }
+
+  template <typename Service, typename Request, typename Response>
+  Response Call(Service& service, void (Service::*method)(const Request&, Duration, Done<Response>),
+                const Request& request) {
+    Pending<Response> pending;
+    (service.*method)(request, kTimeout, ActorCluster::Into(pending));
+    return cluster_.Await(pending).value();
+  }
+  LeaseService& leases() { return cluster_.node("n2")->leases(); }
+  uint64_t Grant(Duration ttl = absl::Hours(1)) {
+    kv::v1::GrantLeaseRequest request;
+    request.set_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(ttl)));
+    return Call(leases(), &LeaseService::Grant, request).lease();
+  }
+  void Attach(uint64_t lease, const std::string& prefix, int count) {
+    for (int i = 0; i < count; ++i) {
+      Pending<kv::v1::SetResponse> set;
+      cluster_.AnyNode().kv().Set(SetOf(absl::StrCat(prefix, i), 1, lease), kTimeout, ActorCluster::Into(set));
+      ASSERT_TRUE(cluster_.Await(set).ok());
+    }
+  }
+  std::vector<uint64_t> ListFrom(const std::string& token) {
+    kv::v1::ListLeasesRequest request;
+    request.set_page_token(token);
+    const kv::v1::ListLeasesResponse page = Call(leases(), &LeaseService::List, request);
+    std::vector<uint64_t> listed;
+    for (const kv::v1::LeaseInfo& info : page.leases()) listed.push_back(info.lease());
+    return listed;
+  }
+  WatchHandle Watch(const std::string& node, TestWatcher& watcher) {
+    watcher.counter_prefix = "";
+    return cluster_.node(node)->watch().Watch(watcher.request, watcher.Connect());
+  }
+
+  ActorCluster cluster_{GetParam()};
+  SplitLoad load_{cluster_};
+};
+
+INSTANTIATE_TEST_SUITE_P(Seeds, SplitCoordinationTest, ::testing::ValuesIn(SeedsToRun(1)));
+
+TEST_P(SplitCoordinationTest, LiveAndResumedWatchesGetEachEventOnce) {
+  TestWatcher live("k", true, /*initial_state=*/true), resumed("k"), one("k3", /*prefix=*/false);
+  std::vector<WatchHandle> handles = {Watch("n1", live), Watch("n2", one), Watch("n3", resumed)};
+  ASSERT_TRUE(cluster_.Eventually([&] { return live.synced() && one.synced() && resumed.synced(); }));
+  handles.pop_back();
+  size_t writes = 0;
+  load_.AddClient<kv::v1::SetResponse>([&](TroupeNode& node, int, auto done) {
+    node.kv().Set(SetOf(absl::StrCat("k", writes % 20), static_cast<int>(1 + writes / 20)), kTimeout, std::move(done));
+    ++writes;
+  });
+  load_.SplitTo(5);
+  handles.push_back(Watch("n2", resumed));
+  cluster_.RunFor(absl::Seconds(2));
+  EXPECT_EQ(live.Events().size(), writes);
+  EXPECT_EQ(resumed.Events().size(), writes);
+  EXPECT_EQ(absl::StrCat(one.Events().size()), cluster_.Get("n1", "k3"));
+  for (const TestWatcher* watcher : {&live, &resumed, &one}) EXPECT_EQ(watcher->code(), absl::StatusCode::kOk);
+}
+
+TEST_P(SplitCoordinationTest, TheRecordOfAnAncestorLeadsToTheKeysOfAllDescendants) {
+  const uint64_t revoked = Grant(), abandoned = Grant(absl::Seconds(40));
+  Attach(revoked, "early", 30);
+  Attach(abandoned, "abandoned", 30);
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  Attach(revoked, "middle", 1);
+  ASSERT_TRUE(cluster_.SplitTo(5));
+  Attach(revoked, "late", 1);
+  auto describe = ForLease<kv::v1::DescribeLeaseRequest>(revoked);
+  describe.set_keys(true);
+  EXPECT_THAT(Call(leases(), &LeaseService::Describe, describe).keys(), SizeIs(32));
+  EXPECT_TRUE(Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(revoked)).revoked());
+  EXPECT_THAT(cluster_.Keys(SystemKind::kNone).value(), SizeIs(30));
+  // Sooner than the children would verify their participant rows.
+  cluster_.RunFor(absl::Seconds(45));
+  EXPECT_THAT(cluster_.Keys(SystemKind::kNone).value(), IsEmpty());
+  EXPECT_THAT(cluster_.Keys(SystemKind::kLease).value(), IsEmpty());
+}
+
+TEST_P(SplitCoordinationTest, NoCallForALeaseOrALockFails) {
+  const uint64_t kept = Grant();
+  Attach(kept, "kept", 10);
+  load_.AddClient<kv::v1::KeepLeaseAliveResponse>([&](TroupeNode& node, int, auto done) {
+    node.leases().KeepAlive(ForLease<kv::v1::KeepLeaseAliveRequest>(kept), kTimeout, std::move(done));
+  });
+  auto describe = ForLease<kv::v1::DescribeLeaseRequest>(kept);
+  describe.set_keys(true);
+  load_.AddClient<kv::v1::DescribeLeaseResponse>(
+      [&](TroupeNode& node, int, auto done) { node.leases().Describe(describe, kTimeout, std::move(done)); },
+      [](int, const auto& lease) { EXPECT_THAT(lease.keys(), SizeIs(10)); });
+  for (int client = 0; client < 6; ++client) {
+    // Takes a lock under a new lease, and revokes that. The next call finds the lock free only if its key is gone.
+    const auto cycle = [client](TroupeNode& node, int, Done<kv::v1::RevokeLeaseResponse> done) {
+      kv::v1::GrantLeaseRequest grant;
+      grant.set_ttl_ms(600'000);
+      node.leases().Grant(grant, kTimeout, [&node, client, done = std::move(done)](const auto& granted) mutable {
+        if (!granted.ok()) return done(granted.status());
+        auto acquire = ForLease<kv::v1::AcquireLockRequest>(granted->lease());
+        acquire.set_name(absl::StrCat("lock", client));
+        node.locks().Acquire(acquire, kTimeout, [&node, done = std::move(done)](const auto& lock) mutable {
+          if (!lock.ok()) return done(lock.status());
+          EXPECT_TRUE(lock->acquired());
+          node.leases().Revoke(ForLease<kv::v1::RevokeLeaseRequest>(lock->entry().lease()), kTimeout, std::move(done));
+        });
+      });
+    };
+    load_.AddClient<kv::v1::RevokeLeaseResponse>(cycle, [](int, const auto& ended) { EXPECT_TRUE(ended.revoked()); });
+  }
+  load_.SplitTo(5);
+  Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(kept));
+  EXPECT_THAT(cluster_.Keys(SystemKind::kNone).value(), IsEmpty());
+  cluster_.RunFor(absl::Minutes(2));
+  EXPECT_THAT(cluster_.Keys(SystemKind::kLease).value(), IsEmpty());
+}
+
+TEST_P(SplitCoordinationTest, AWaiterGetsTheLockInTheSameCall) {
+  auto acquire = ForLease<kv::v1::AcquireLockRequest>(Grant());
+  acquire.set_name("job");
+  const kv::v1::LockEntry holder = Call(cluster_.AnyNode().locks(), &LockService::Acquire, acquire).entry();
+  acquire.set_lease(Grant());
+  acquire.set_wait_ms(50'000);
+  Pending<kv::v1::AcquireLockResponse> waiter;
+  cluster_.node("n3")->locks().Acquire(acquire, absl::Minutes(1), ActorCluster::Into(waiter));
+  ASSERT_TRUE(cluster_.SplitTo(4));
+  ASSERT_FALSE(waiter->has_value());
+  Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(holder.lease()));
+  const kv::v1::AcquireLockResponse next = cluster_.Await(waiter).value();
+  EXPECT_TRUE(next.acquired());
+  EXPECT_GT(next.entry().token(), holder.token());
+}
+
+TEST_P(SplitCoordinationTest, AListingOfLeasesContinuesAfterAnyOfThem) {
+  for (int i = 0; i < 40; ++i) Grant();
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  std::string token;
+  std::vector<uint64_t> rest = ListFrom(token);
+  ASSERT_THAT(rest, SizeIs(40));
+  for (int shards = 3; !rest.empty(); ++shards) {
+    token = leases::PageTokenAfter(rest[7], token, cluster_.shard_map());
+    const std::vector<uint64_t> expected(rest.begin() + 8, rest.end());
+    ASSERT_TRUE(cluster_.SplitTo(shards));
+    rest = ListFrom(token);
+    ASSERT_THAT(rest, UnorderedElementsAreArray(expected));
+  }
+}
+
+}  // namespace
+}  // namespace troupe::sim

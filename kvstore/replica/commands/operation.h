@@ -12,7 +12,7 @@
 //   6  transactions, writes with a lease, and the renewal of the history
 //   7  the phases and rows of transactions across shards
 //   8  Locks with an age and shared keys, and the rows of etcd keyspaces
-//   9  the seal of a shard that splits
+//   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 

@@ -21,7 +21,9 @@ class InMemory : public SimDisk {
                             std::function<Duration()> slowest) override {
     opened_ =
         std::make_unique<MemoryNodeDisk>(content_, executor, std::move(random), std::move(exit), std::move(slowest));
-    return opened_->disk();
+    const Disk disk = opened_->disk();
+    CHECK(DropOrphans(disk.logs, disk.states).ok());  // as OpenStores does
+    return disk;
   }
   void Fail(Random& random) override {
     if (opened_ == nullptr) return;

@@ -91,7 +91,7 @@ class ActorTrial {
 
   void InjectFault() {
     const char* const node = kNodes[random_.Below(3)];
-    switch (random_.Below(6)) {
+    switch (random_.Below(7)) {
       case 0:
         return AddWorker(WorkerShape::Draw(random_, env_.types));
       case 1:
@@ -102,9 +102,16 @@ class ActorTrial {
         return Restart(node, /*hands_over=*/false);
       case 4:
         return Restart(node, /*hands_over=*/true);
+      case 5:
+        return Split();
       default:
         for (const char* each : kNodes) Restart(each, /*hands_over=*/true);
     }
+  }
+
+  void Split() {
+    findings_.Note("two shards split");
+    if (!cluster_.SplitTo(cluster_.shard_map().size() + 2)) findings_.Fail("split", cluster_.CheckSplits());
   }
 
   void AddWorker(WorkerShape shape) {
@@ -177,7 +184,7 @@ class ActorTrial {
     if (!restarting_) {
       for (const char* node : kNodes) {
         auto& routes = cluster_.node(node)->kv().router().routes();
-        for (ShardId shard = 0; shard < cluster_.shards; ++shard) terms += routes.LeaderWithTerm(shard).term.value();
+        for (const ShardId shard : routes.shard_map().shards()) terms += routes.LeaderWithTerm(shard).term.value();
       }
     }
     if (std::exchange(terms_, terms) != terms || restarting_) {
@@ -283,7 +290,7 @@ class ActorTrial {
   absl::StatusOr<Heads> ReadHeads() {
     Heads heads;
     const ScanShard scan = durable::ScanOfActorRows(durable::HeadPrefix(""), std::nullopt, env_.actors + env_.jobs + 1);
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) {
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       const auto rows = cluster_.Await(cluster_.AnyNode().kv().router().Scan(shard, scan, ActorCluster::kTimeout));
       if (!rows.ok()) return rows.status();
       if (rows->more) return absl::OutOfRangeError("the heads do not fit into one scan");

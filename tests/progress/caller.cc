@@ -14,8 +14,10 @@ Future<void> Caller::AtNode(std::function<void(TroupeNode&, const Finish&)> send
   };
   Simulator& simulator = cluster_.simulator();
   simulator.At(simulator.Now(), /*node=*/0, Simulator::Kind::kEvent, [this, send = std::move(send), finish] {
-    for (int i = 0; i < 3; ++i) {
-      const std::string name = absl::StrCat("n", (number_ + i) % 3 + 1);
+    const int nodes = roams_over_ > 0 ? roams_over_ : 3;
+    const int first = roams_over_ > 0 ? static_cast<int>(random_.Below(nodes)) : number_;
+    for (int i = 0; i < nodes; ++i) {
+      const std::string name = absl::StrCat("n", (first + i) % nodes + 1);
       if (cluster_.ready(name)) return send(*cluster_.node(name), finish);
     }
     finish(absl::UnavailableError("no node is up"), nullptr);
@@ -23,13 +25,13 @@ Future<void> Caller::AtNode(std::function<void(TroupeNode&, const Finish&)> send
   return std::move(future);
 }
 
-Task<absl::Status> Caller::BackOff(absl::Status error) {
+Task<absl::Status> Caller::BackOff(absl::Status error, int attempt) {
   if (!absl::IsResourceExhausted(error) && !absl::IsUnavailable(error) && !absl::IsUnknown(error) &&
       !absl::IsDeadlineExceeded(error)) {
     co_return error;
   }
   errors_.push_back(error);
-  const Duration longest = std::min(absl::Milliseconds(500) * errors_.size() * errors_.size(), environment_.Timeout());
+  const Duration longest = std::min(absl::Milliseconds(500) * attempt * attempt, environment_.Timeout());
   co_await Sleep(longest * (1 + random_.Below(100)) / 100);
   co_return absl::OkStatus();
 }

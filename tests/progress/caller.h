@@ -26,24 +26,32 @@ class Caller {
         number_(number),
         random_(cluster.simulator().StreamFor(absl::StrCat("caller ", number))) {}
 
-  // Retries until the call succeeds, or fails for good.
+  // From now on, each attempt goes to a random one of the first `nodes`.
+  void Roam(int nodes) { roams_over_ = nodes; }
+
+  // Both retry until the call succeeds, or fails for good.
   template <typename Service, typename Request, typename Response>
   Task<Response> Call(Service& (TroupeNode::*service)(),
                       void (Service::*method)(const Request&, Duration, Done<Response>), Request request) {
     if constexpr (requires { request.mutable_request_id(); }) {
       if (!request.has_request_id()) *request.mutable_request_id() = NewRequestId();
     }
-    while (true) {
+    return Retry<Response>([=](TroupeNode& node, Duration timeout, Done<Response> done) {
+      ((node.*service)().*method)(request, timeout, std::move(done));
+    });
+  }
+  template <typename Response>
+  Task<Response> Retry(std::function<void(TroupeNode&, Duration, Done<Response>)> send) {
+    for (int attempt = 1;; ++attempt) {
       Response response;
       Future<void> sent = AtNode([&](TroupeNode& node, const Finish& finish) {
-        ((node.*service)().*method)(
-            request, environment_.Timeout(), [&response, finish](absl::StatusOr<Response> answer) {
-              finish(answer.status(), [&] { response = std::move(answer).value_or(Response()); });
-            });
+        send(node, environment_.Timeout(), [&response, finish](absl::StatusOr<Response> answer) {
+          finish(answer.status(), [&] { response = std::move(answer).value_or(Response()); });
+        });
       });
       const absl::Status status = co_await std::move(sent);
       if (status.ok()) co_return std::move(response);
-      const absl::Status retries = co_await BackOff(status);
+      const absl::Status retries = co_await BackOff(status, attempt);
       if (!retries.ok()) co_return status;
     }
   }
@@ -59,18 +67,23 @@ class Caller {
   std::vector<std::string> SharedKeys(int count);
   std::string OwnKey() const { return absl::StrCat("own/", number_); }
   const Environment& environment() const { return environment_; }
+  Random& random() { return random_; }
+  // For a failure that the client gets over by itself.
+  void NoteError(absl::Status error) { errors_.push_back(std::move(error)); }
+  const std::vector<absl::Status>& errors() const { return errors_; }
   // The errors that were retried since the last call.
   std::vector<absl::Status> TakeErrors() { return std::exchange(errors_, {}); }
 
  private:
   // Fails if the error is permanent.
-  Task<absl::Status> BackOff(absl::Status error);
+  Task<absl::Status> BackOff(absl::Status error, int attempt);
 
   SimCluster& cluster_;
   Executor& executor_;
   const Environment& environment_;
   const int number_;
   Random random_;
+  int roams_over_ = 0;
   uint64_t sequence_ = 0;
   std::vector<absl::Status> errors_;
 };

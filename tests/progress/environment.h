@@ -27,7 +27,8 @@ struct Environment {
                       .width = one_of({1, 2, 2, 20, 20, 1000}),
                       .timeout_s = one_of({10, 30}),
                       .small_limits = random.PerMille(300),
-                      .adds_node = random.PerMille(250)};
+                      .adds_node = random.PerMille(250),
+                      .splits = one_of({0, 0, 1, 3})};
     // The last bound keeps a run short.
     drawn.width = std::min({drawn.width, drawn.keys, 3000 / drawn.callers});
     return drawn;
@@ -42,8 +43,9 @@ struct Environment {
 
   std::string ToString() const {
     return absl::StrFormat(
-        "round trip %d ms (n3 +%d), sync %d ms (n2 +%d), %d shards, %d callers, %d of %d keys, timeout %d s%s%s",
-        round_trip_ms, distance_ms, sync_ms, slow_sync_ms, shards, callers, width, keys, timeout_s,
+        "round trip %d ms (n3 +%d), sync %d ms (n2 +%d), %d shards, %d splits, %d callers, %d of %d keys, timeout %d "
+        "s%s%s",
+        round_trip_ms, distance_ms, sync_ms, slow_sync_ms, shards, splits, callers, width, keys, timeout_s,
         small_limits ? ", small limits" : "", adds_node ? ", n4 joins" : "");
   }
 
@@ -58,6 +60,7 @@ struct Environment {
   int timeout_s = 10;
   bool small_limits = false;  // for logs, uncommitted entries, listings and scans
   bool adds_node = false;     // so that replicas move under load
+  int splits = 0;             // they meet the load and the fault
   uint32_t cluster_version = kNewestClusterVersion;
 };
 

@@ -39,10 +39,12 @@ class JobTrial {
       workers_.emplace_back(cluster_, findings_, Declaration(), std::bind_front(&JobTrial::Handle, this));
       workers_.back().Connect(DrawNode());
     }
+    cluster_.SplitAtRandom(absl::Seconds(8));
     for (int step = 0; step < 80; ++step) {
       cluster_.RunFor(absl::Milliseconds(OneOf(random_, {0, 10, 100, 500})));
       step % 25 == 24 ? InjectFault() : Step();
     }
+    if (const std::string wrong = cluster_.FinishSplits(); !wrong.empty()) findings_.Fail("split", wrong);
     broken_ = false;
     const auto settled = [this] {
       cluster_.RunFor(absl::Seconds(1));

@@ -136,7 +136,7 @@ TEST_F(ListingRoundTripsTest, APageThatRunsOutOfTimeSaysWhereToContinue) {
     expected.push_back(prefix + "500");
   }
   PageRequest request{.max_entries = 100,
-                      .shards = ShardsFrom(0, router().map()),
+                      .shards = ShardsFrom(router().map().ShardAt(0), router().map()),
                       .filter = [](ShardId, const KeyRecord& row) { return row.key.ends_with("500"); }};
   int pages = 0;
   do {

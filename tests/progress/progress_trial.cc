@@ -65,6 +65,7 @@ class ProgressTrial {
     for (int i = 0; i < env_.callers; ++i) Spawn(Repeat(callers_[i], workload_.each));
     if (workload_.rival.run != nullptr) Spawn(Repeat(callers_.back(), workload_.rival));
     if (env_.adds_node) cluster_.Start("n4");
+    cluster_.RequestShards(env_.shards + env_.splits);
     Random random = simulator().StreamFor("faults");
     simulator().RunFor(env_.Step() * random.Below(600) / 100);
     const std::string victim = kNodes[random.Below(3)];
@@ -77,6 +78,8 @@ class ProgressTrial {
     cluster_.Heal();
     cluster_.Start(victim);
     simulator().RunFor(Seconds(5));
+    Await("the splits do not finish under load", absl::Minutes(2),
+          [this] { return router().map().size() >= env_.shards + env_.splits; });
     AwaitBalance(env_.adds_node ? 4 : 3);
   }
 
@@ -92,7 +95,7 @@ class ProgressTrial {
     time_per_operation_ = (Now() - began) / std::max(completed_, 1);
     phase_ = Phase::kStopping;
     Await("accepted work does not end", 2 * (FairTime() + env_.Timeout()), [this] { return running_ == 0; });
-    const uint64_t entries = CountEntries() - entries_before - env_.shards;
+    const uint64_t entries = CountEntries() - entries_before - cluster_.shard_map().size();
     if (violation_.ok() && entries > 2 * needed_entries_)
       Fail(absl::StrCat("the logs grew by ", entries, " entries, where ", needed_entries_, " would do"));
   }
@@ -114,6 +117,7 @@ class ProgressTrial {
   }
 
   void AwaitQuiescence() {
+    if (const std::string wrong = cluster_.FinishSplits(); !wrong.empty()) return Fail(wrong);
     // The map group never becomes quiescent. A view that a fault has orphaned lasts a minute.
     constexpr uint64_t kBytesOfMapGroup = 8000;
     Await("the cluster does not become quiescent", Seconds(70), [this] {
@@ -128,7 +132,8 @@ class ProgressTrial {
 
   Task<absl::Status> Repeat(Caller& caller, const Activity& activity) {
     const bool is_rival = &activity == &workload_.rival;
-    const int shards = is_rival ? env_.shards : std::min(env_.width, env_.shards);
+    const int all_shards = env_.shards + env_.splits;
+    const int shards = is_rival ? all_shards : std::min(env_.width, all_shards);
     while (phase_ != Phase::kStopping) {
       const Instant began = Now();
       const bool calm = phase_ == Phase::kCalm;
@@ -188,8 +193,8 @@ class ProgressTrial {
   // This adds one to each log.
   uint64_t CountEntries() {
     std::vector<Future<uint64_t>> marks;
-    marks.reserve(cluster_.shards);
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) marks.push_back(router().Mark(shard, Seconds(5)));
+    marks.reserve(cluster_.shard_map().size());
+    for (const ShardId shard : cluster_.shard_map().shards()) marks.push_back(router().Mark(shard, Seconds(5)));
     uint64_t entries = 0;
     for (const absl::StatusOr<uint64_t>& index : Get(AllOf(std::move(marks)))) {
       violation_.Update(index.status());

@@ -1,6 +1,6 @@
 // Runs a workload through a fault and then through a calm phase, and checks in virtual time that it makes progress:
 //
-//   1. The cluster recovers and balances itself under the load.
+//   1. The cluster recovers, splits its shards and balances itself under the load.
 //   2. In the calm phase, each operation ends within the time that a fair queue needs. If that is beyond its timeout,
 //      it may be refused, but with a definite error, and its retries succeed.
 //   3. All callers together complete at least half as much as one does alone.

@@ -32,8 +32,9 @@ TEST(BankTest, MoneyIsConservedAndEveryTransferAppliesOnce) {
   std::cout << count << " seeds; transfers: " << all.acknowledged << " acknowledged, " << all.rejected << " rejected, "
             << all.undelivered << " not delivered, " << all.unknown << " unknown, " << all.repeated_replies
             << " with repeated replies, " << all.reminders << " by reminder, " << all.replayed << " replayed; "
-            << all.decommissioned << " decommissions\n";
+            << all.decommissioned << " decommissions, " << all.splits << " splits\n";
   if (count < kDefaultSeeds) return;
+  EXPECT_GT(all.splits, count / 4);
   EXPECT_GT(all.acknowledged, 20 * count);
   for (const size_t each : {all.rejected, all.unknown, all.repeated_replies, all.reminders}) EXPECT_GT(each, count);
   for (const size_t each : {all.undelivered, all.replayed, all.decommissioned}) EXPECT_GT(each, count / 24);

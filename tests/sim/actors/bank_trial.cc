@@ -121,13 +121,16 @@ std::string BankTrial::Run() {
   history_.credits_failed = credits_fail_ = seed_ % 7 == 3;
   cluster_.After(kLength + absl::Seconds(4), [this] { credits_fail_ = false; });
   clients.Start(cluster_.Now() + kLength);
+  cluster_.SplitAtRandom(kLength * 3 / 4);
   cluster_.Run(DrawFaults(seed_, random_));
+  splits_under_load_ = cluster_.splits();
   cluster_.Heal();
   const auto finished = [&] {
     for (const auto& [node, disk] : cluster_.disks_by_node()) StartUnlessRemoved(node);
     return clients.finished();
   };
   if (!cluster_.Eventually(finished)) return "liveness: a client hangs";
+  if (std::string wrong = cluster_.FinishSplits(); !wrong.empty()) return wrong;
   if (const std::string stuck = Drain(); !stuck.empty()) return "liveness: " + stuck;
   return CheckBank(history_);
 }
@@ -228,6 +231,7 @@ void BankTrial::AddTo(BankCoverage& coverage) {
     coverage.repeated_replies += call.statements.size() > 1;
     coverage.reminders += acknowledged && call.transfer->route() == test::ledger::Transfer::REMINDER;
   }
+  coverage.splits += splits_under_load_;
   coverage.replayed += history_.replayed.size();
   for (const auto& [node, disk] : cluster_.disks_by_node()) coverage.decommissioned += cluster_.left(node);
 }

@@ -23,9 +23,10 @@ struct BankCoverage {
   size_t reminders = 0;
   size_t replayed = 0;
   size_t decommissioned = 0;
+  size_t splits = 0;
 };
 
-// The seed also chooses the hosts, the memory budget, the disks and whether replicas move.
+// The seed also chooses the hosts, the memory budget, the disks and whether replicas move and shards split.
 class BankTrial {
  public:
   explicit BankTrial(uint64_t seed);
@@ -50,6 +51,7 @@ class BankTrial {
   const App app_;
   BankHistory history_;
   bool disks_stall_ = false;
+  int splits_under_load_ = 0;
   ActorCluster cluster_;
   Random random_;
 };

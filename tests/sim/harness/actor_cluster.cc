@@ -108,7 +108,7 @@ absl::StatusOr<std::vector<durable::pb::QueuedMessage>> ActorCluster::DeadLetter
 
 absl::StatusOr<std::vector<std::string>> ActorCluster::Keys(SystemKind kind) {
   std::vector<std::string> keys;
-  for (ShardId shard = 0; shard < shards; ++shard) {
+  for (const ShardId shard : shard_map().shards()) {
     const ScanShard scan{.request = {.max_entries = 1 << 16, .max_bytes = 2 << 20, .keys_only = true, .kind = kind}};
     const absl::StatusOr<ScanResult> rows = Await(AnyNode().kv().router().Scan(shard, scan, kTimeout));
     if (!rows.ok()) return rows.status();

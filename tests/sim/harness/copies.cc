@@ -1,26 +1,30 @@
 #include "tests/sim/harness/copies.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 
 namespace troupe::sim {
 namespace {
 
-const MemoryState* StateOf(const MemoryStates& states, StateId id) {
-  const auto state = states.states.find(id);
-  return state == states.states.end() || !state->second.applied.has_value() ? nullptr : &state->second;
-}
-
 // Whether a crash would leave the write in the log of this disk, or its effect in the state.
-bool IsDurable(const Operation& write, const MemoryDisk& disk) {
-  const auto log = disk.logs->durable().logs.find(write.shard);
+bool IsDurable(const Operation& write, ShardId shard, const MemoryDisk& disk) {
+  const auto log = disk.logs->durable().logs.find(shard);
   if (log == disk.logs->durable().logs.end()) return false;
   const MemoryState* state = StateOf(disk.states->durable(), log->second.copy.state);
   if (state != nullptr && state->applied->revision >= write.revision) return true;
   const std::string& value = write.line.arguments.back();  // no other write has it
   return std::any_of(log->second.entries.begin(), log->second.entries.end(),
                      [&value](const raft::EntryPtr& entry) { return entry->data.find(value) != std::string::npos; });
+}
+
+// The same for the shard that ran the write, or any that has inherited its key.
+bool IsDurableInAnyShard(const Operation& write, const ShardMap& map, const MemoryDisk& disk) {
+  for (std::optional shard = map.ShardOf(write.line.arguments[0]); shard > write.shard; shard = map.ParentOf(*shard)) {
+    if (IsDurable(write, *shard, disk)) return true;
+  }
+  return IsDurable(write, static_cast<ShardId>(write.shard), disk);
 }
 
 bool KnowsThreeVoters(ShardId shard, const MemoryDisk& disk) {
@@ -32,13 +36,18 @@ bool KnowsThreeVoters(ShardId shard, const MemoryDisk& disk) {
 
 }  // namespace
 
-bool SurvivesALostDisk(const Operation& write, const std::vector<const MemoryDisk*>& disks) {
+const MemoryState* StateOf(const MemoryStates& states, StateId id) {
+  const auto state = states.states.find(id);
+  return state == states.states.end() || !state->second.applied.has_value() ? nullptr : &state->second;
+}
+
+bool SurvivesALostDisk(const Operation& write, const ShardMap& map, const std::vector<const MemoryDisk*>& disks) {
   const auto shard = static_cast<ShardId>(write.shard);
   const auto with_three = std::count_if(disks.begin(), disks.end(),
                                         [shard](const MemoryDisk* disk) { return KnowsThreeVoters(shard, *disk); });
   if (with_three < 2) return true;
   return std::count_if(disks.begin(), disks.end(),
-                       [&write](const MemoryDisk* disk) { return IsDurable(write, *disk); }) >= 2;
+                       [&](const MemoryDisk* disk) { return IsDurableInAnyShard(write, map, *disk); }) >= 2;
 }
 
 std::string DifferenceOfCopies(const std::vector<const MemoryDisk*>& disks) {

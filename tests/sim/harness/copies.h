@@ -10,9 +10,12 @@
 
 namespace troupe::sim {
 
+// Null unless the state exists and has an applied point.
+const MemoryState* StateOf(const MemoryStates& states, StateId id);
+
 // Whether the write would still be there if all nodes crashed now and the one disk that matters most did not come back.
 // It need not while the shard has a single copy.
-bool SurvivesALostDisk(const Operation& write, const std::vector<const MemoryDisk*>& disks);
+bool SurvivesALostDisk(const Operation& write, const ShardMap& map, const std::vector<const MemoryDisk*>& disks);
 
 // What differs between the copies of the shards; empty if each shard has the same state everywhere.
 std::string DifferenceOfCopies(const std::vector<const MemoryDisk*>& disks);

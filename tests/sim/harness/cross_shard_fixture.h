@@ -113,7 +113,7 @@ class CrossShardFixture : public ClusterFixture {
   ShardState StateOf(ShardId shard) { return Await(RouterOn("n1").State(shard, kTimeout)).value(); }
   size_t IntentsAndDecisions() {
     size_t count = 0;
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) {
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       const ScanShard scan{.request = {.max_entries = 1000, .max_bytes = 1 << 20, .kind = SystemKind::kTxn}};
       const ScanResult rows = Await(RouterOn("n1").Scan(shard, scan, kTimeout)).value();
       count += std::ranges::count_if(rows.entries, [](const KeyRecord& row) { return !row.key.starts_with("f/"); });

@@ -49,6 +49,7 @@ std::vector<std::string> MoveChecker::Look(const DisksByNode& disks) {
       if (present.contains(before)) continue;
       erased_.insert(before);
       erasing.push_back(node);
+      if (newest_[before.first].sealed.has_value()) continue;
       const raft::Configuration& committed = newest_[before.first].point.configuration;
       if (HasMember(committed, before.second) && !QuorumLoggedRemoval(before)) {
         Report("removal", before.first, "still has the replica that was erased on " + node);

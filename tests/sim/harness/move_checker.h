@@ -2,7 +2,7 @@
 // name of its check:
 //
 //   tombstone  a replica that was erased exists again
-//   removal    a replica was erased although its shard has not committed its removal
+//   removal    a replica was erased although its shard has neither split nor committed its removal
 //   epoch      a shard has gone back to an older target
 //   promotion  a shard has fewer voters than it must keep
 //   replicas   at the end, the disks do not hold equal replicas where the map says, and only there

@@ -1,10 +1,15 @@
 #include "tests/sim/harness/sim_cluster.h"
 
+#include <glog/logging.h>
+
+#include <cstdlib>
+#include <iostream>
 #include <optional>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "tests/sim/harness/split_driver.h"
 
 namespace troupe::sim {
 namespace {
@@ -20,6 +25,67 @@ Message OverTheWire(const Message& message) {
 }
 
 }  // namespace
+
+bool ClustersStartSplit() { return std::getenv("TROUPE_START_SPLIT") != nullptr; }
+
+SimCluster::SimCluster(uint64_t seed) : SimMachines(seed) {}
+
+SimCluster::~SimCluster() { DestroyNodes(); }
+
+void SimCluster::Start(const std::string& name) {
+  if (up(name)) return;
+  const bool starts_split =
+      ClustersStartSplit() && disks().empty() && founding_format >= kSplitVersion && placement(name).awaited_nodes <= 1;
+  if (starts_split) shards = 3;
+  SimMachines::Start(name);
+  CHECK(!starts_split || SplitTo(5));
+}
+
+SplitDriver& SimCluster::split_driver() {
+  if (split_driver_ == nullptr) split_driver_ = std::make_unique<SplitDriver>(*this);
+  return *split_driver_;
+}
+
+void SimCluster::RequestShards(int count) { split_driver().Request(count); }
+
+bool SimCluster::AwaitShards(int count, Duration limit) {
+  RequestShards(count);
+  const std::string wrong = AwaitSplits(limit, /*starts_nodes=*/false);
+  if (!wrong.empty()) std::cerr << wrong << "\n";
+  return wrong.empty();
+}
+
+bool SimCluster::SplitTo(int count) { return AwaitShards(count); }
+
+void SimCluster::SplitAtRandom(Duration length) {
+  Random random = simulator().StreamFor("splits");
+  if (founding_format < kSplitVersion || random.Below(3) == 0) return;
+  for (uint64_t left = 1 + random.Below(shards); left > 0; --left) {
+    simulator().At(simulator().Now() + length * random.Below(1000) / 1000, /*node=*/0, Simulator::Kind::kEvent,
+                   [this] { RequestShards(split_driver().wanted() + 1); });
+  }
+}
+
+// A view that a fault has orphaned keeps its shard for a minute.
+std::string SimCluster::FinishSplits() { return AwaitSplits(absl::Minutes(2), /*starts_nodes=*/true); }
+
+std::string SimCluster::CheckSplits() {
+  SplitDriver& driver = split_driver();
+  return driver.violation().empty() ? driver.Unfinished() : driver.violation();
+}
+
+std::string SimCluster::AwaitSplits(Duration limit, bool starts_nodes) {
+  const Instant deadline = simulator().Now() + limit;
+  while (!CheckSplits().empty() && split_driver().violation().empty() && simulator().Now() < deadline) {
+    for (const auto& [name, disk] : disks_by_node()) {
+      if (starts_nodes) Do({.node = name, .verb = "start"});
+    }
+    simulator().RunFor(absl::Milliseconds(100));
+  }
+  return CheckSplits();
+}
+
+ShardMap SimCluster::shard_map() { return disks().empty() ? ShardMap::Founding(shards) : split_driver().Newest(); }
 
 std::string SimCluster::Members(const std::string& name) {
   static constexpr const char* kStates[] = {"alive", "suspect", "dead", "left"};
@@ -85,6 +151,7 @@ int SimCluster::NodesMayFail(const std::string& node) {
 }
 
 std::vector<Operation> SimCluster::Run(const Plan& plan) {
+  if (ClustersStartSplit() && disks().empty()) Start("n1");
   const Instant start = simulator().Now();
   size_t to_come = plan.size();
   for (const PlanLine& line : plan) {

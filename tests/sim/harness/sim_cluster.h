@@ -14,6 +14,7 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,11 @@
 #include "tests/sim/harness/plan.h"
 
 namespace troupe::sim {
+
+class SplitDriver;
+
+// Whether TROUPE_START_SPLIT is set. See SimCluster::Start.
+bool ClustersStartSplit();
 
 // One request of a plan, from call to return.
 struct Operation {
@@ -44,9 +50,13 @@ struct Operation {
 
 class SimCluster : public SimMachines {
  public:
-  explicit SimCluster(uint64_t seed) : SimMachines(seed) {}
+  explicit SimCluster(uint64_t seed);
   // Requests in flight end while this part of the object still exists.
-  ~SimCluster() { DestroyNodes(); }
+  ~SimCluster();
+
+  // With TROUPE_START_SPLIT in the environment, the first node founds 3 shards and splits them to 5 before this
+  // returns. Any test then runs on shards of two sizes, numbered from 2.
+  void Start(const std::string& name);
 
   // Requests, each run until it is answered. The node must be up.
   absl::StatusOr<kv::v1::SetResponse> Set(const std::string& node, const std::string& key, const std::string& value);
@@ -62,6 +72,22 @@ class SimCluster : public SimMachines {
   // How many nodes may fail, as `node` says; runs until it has answered.
   int NodesMayFail(const std::string& node);
 
+  // Splits. `shards` stays the founding count. The checks of split_checker.h run until all have finished.
+  // Returns at once, and repeats the order through any ready node until the cluster has it.
+  void RequestShards(int count);
+  // Runs until every running node has the published map, and has erased the parents. Otherwise it prints why not.
+  bool AwaitShards(int count, Duration limit = absl::Minutes(2));
+  bool SplitTo(int count);
+  // For two seeds in three, orders up to twice the shards, in steps at random times within `length` from now.
+  void SplitAtRandom(Duration length);
+  // Runs until the ordered splits have finished, and starts nodes as a plan does. Returns what is wrong, if anything.
+  std::string FinishSplits();
+  // The same without waiting.
+  std::string CheckSplits();
+  // The newest that any node has known.
+  ShardMap shard_map();
+  int splits() { return shard_map().size() - shards; }
+
   // Runs a whole plan, with requests that overlap as their times say, and returns its operations in the order of their
   // returns.
   std::vector<Operation> Run(const Plan& plan);
@@ -76,6 +102,8 @@ class SimCluster : public SimMachines {
   using Finish = std::function<void(Operation)>;
 
   TroupeNode& ReadyNode(const std::string& name);
+  SplitDriver& split_driver();
+  std::string AwaitSplits(Duration limit, bool starts_nodes);
   void Do(const PlanLine& line);
   void Request(TroupeNode& node, const PlanLine& line, Finish finish);
   template <typename Response>
@@ -83,6 +111,7 @@ class SimCluster : public SimMachines {
 
   std::vector<Operation> operations_;
   size_t outstanding_ = 0;
+  std::unique_ptr<SplitDriver> split_driver_;  // made on first use, when `shards` is final
 };
 
 }  // namespace troupe::sim

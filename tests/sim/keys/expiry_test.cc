@@ -33,8 +33,13 @@ class Keys {
     At(at, [this, node] { cluster_.Freeze(node, absl::Seconds(4)); });
   }
 
+  void Split(Duration at) {
+    At(at, [this] { cluster_.RequestShards(cluster_.shard_map().size() + 2); });
+  }
+
   void Run() {
     cluster_.simulator().RunFor(kLength + absl::Seconds(50));
+    EXPECT_EQ(cluster_.CheckSplits(), "");
     EXPECT_GT(there_, kKeys / 2);
     EXPECT_GT(gone_, kKeys / 2);
   }
@@ -103,6 +108,7 @@ TEST(ExpiryTest, KeysEndWithinASecondAfterTheirTimeWhateverTheTimesOfDay) {
       keys.Jump(node, by);
     }
   }
+  for (const int second : {15, 30, 45}) keys.Split(absl::Seconds(second));
   keys.Run();
 }
 

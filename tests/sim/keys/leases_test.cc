@@ -39,6 +39,7 @@ struct LeaseCoverage {
   int grants_after_waiting = 0;
   int fenced_writes = 0;
   int moves = 0;
+  int splits = 0;
 };
 
 // What one client knows of its lease.
@@ -288,10 +289,13 @@ class LeaseTrial {
       clients_.Register();
       clients_.Contend();
     }
+    cluster_.SplitAtRandom(kLength);
     cluster_.Run(Faults());
+    coverage_.splits += cluster_.splits();
     cluster_.Heal();
     clients_.Stop();
     cluster_.simulator().RunFor(Seconds(5));
+    ASSERT_EQ(cluster_.FinishSplits(), "");
     EXPECT_TRUE(Eventually([this] { return IsEmpty("leased/") && IsEmpty("{job}/lock/"); }, kKeysGoneWithin));
     EXPECT_TRUE(Eventually([this] { return IsEmpty("", SystemKind::kLease); }, kRowsGoneWithin));
     clients_.CheckThatNoneEndedEarly();
@@ -320,7 +324,7 @@ class LeaseTrial {
 
   bool IsEmpty(const std::string& prefix, SystemKind kind = SystemKind::kNone) {
     const ScanShard scan{.request = {.prefix = prefix, .max_entries = 1, .max_bytes = 1, .kind = kind}};
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) {
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       TroupeNode* node = caller_.AnyNode();
       if (node == nullptr) return false;
       std::optional<bool> empty;
@@ -357,7 +361,8 @@ TEST(LeasesTest, LeasesAndLocksKeepTheirPromisesUnderFaultsAndMoves) {
                                                 {"grants", seen.grants},
                                                 {"grants after waiting", seen.grants_after_waiting},
                                                 {"fenced writes", seen.fenced_writes},
-                                                {"decommissions", seen.moves}};
+                                                {"decommissions", seen.moves},
+                                                {"splits", seen.splits}};
   for (const auto& [what, times] : counts) {
     std::cout << what << ": " << times << "\n";
     EXPECT_GE(static_cast<uint64_t>(times), count / 3) << what;

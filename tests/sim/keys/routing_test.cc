@@ -29,7 +29,7 @@ Router& RouterOf(SimCluster& cluster, std::string_view node) { return cluster.no
 Names Leaders(SimCluster& cluster, const std::string& node) {
   const Routes& routes = RouterOf(cluster, node).routes();
   Names leaders;
-  for (ShardId shard = 0; shard < cluster.shards; ++shard) leaders.push_back(routes.NodeNameOf(routes.LeaderOf(shard)));
+  for (const ShardId shard : cluster.shard_map().shards()) leaders.push_back(routes.NodeNameOf(routes.LeaderOf(shard)));
   return leaders;
 }
 
@@ -63,7 +63,7 @@ void StartApp(SimCluster& cluster) {
 
 std::string KeyOf(SimCluster& cluster, ShardId shard) {
   std::string key = "k";
-  while (ShardMap::Founding(cluster.shards).ShardOf(key) != shard) key += "k";
+  while (cluster.shard_map().ShardOf(key) != shard) key += "k";
   return key;
 }
 
@@ -71,7 +71,7 @@ std::string KeyOf(SimCluster& cluster, ShardId shard) {
 Plan Load(SimCluster& cluster, const Names& nodes, Duration from, Duration until, Duration period) {
   Plan plan;
   for (Duration at = from; at < until; at += period) {
-    for (ShardId shard = 0; shard < cluster.shards; ++shard) {
+    for (const ShardId shard : cluster.shard_map().shards()) {
       const std::string key = KeyOf(cluster, shard);
       for (const std::string& node : nodes) {
         plan.push_back({at, node, "set", {key, "v"}});
@@ -111,7 +111,7 @@ TEST(RoutingTest, AWrongLeaderCostsRoundTripsAndNoPause) {
   ASSERT_NO_FATAL_FAILURE(StartApp(cluster));
   cluster.simulator().RunFor(Seconds(2));
   Routes& routes = RouterOf(cluster, "app").routes();
-  for (ShardId shard = 0; shard < cluster.shards; ++shard) {
+  for (const ShardId shard : cluster.shard_map().shards()) {
     const Routes::Leader leader = routes.LeaderWithTerm(shard);
     routes.SetLedBy(NodeOf(leader.replica) % 3 + 1, {{shard, leader.term + 1}});
     ASSERT_NE(routes.LeaderOf(shard), leader.replica);
@@ -141,7 +141,7 @@ TEST(RoutingTest, WritesThatFinishBetweenTwoTicksCauseNoElection) {
   const auto terms = [&] {
     uint64_t sum = 0;
     const Routes& routes = RouterOf(cluster, "n1").routes();
-    for (ShardId shard = 0; shard < cluster.shards; ++shard) sum += routes.LeaderWithTerm(shard).term.value();
+    for (const ShardId shard : cluster.shard_map().shards()) sum += routes.LeaderWithTerm(shard).term.value();
     return sum;
   };
   const uint64_t before = terms();
@@ -193,7 +193,7 @@ TEST_P(RebalanceTest, VerificationFindsNothingWhileReplicasMove) {
       return entry.first != kMapShard && entry.second.Moving();
     });
     int answers = 0;
-    for (ShardId shard = 0; shard < cluster.shards; ++shard) {
+    for (const ShardId shard : cluster.shard_map().shards()) {
       kv::v1::VerifyShardRequest request;
       request.set_shard(shard);
       cluster.node("n1")->backup().VerifyShard(request, Seconds(5), [&](const auto& answer) {
@@ -206,7 +206,7 @@ TEST_P(RebalanceTest, VerificationFindsNothingWhileReplicasMove) {
         }
       });
     }
-    ASSERT_TRUE(cluster.simulator().RunUntil([&] { return answers == cluster.shards; }, Seconds(6)));
+    ASSERT_TRUE(cluster.simulator().RunUntil([&] { return answers == cluster.shard_map().size(); }, Seconds(6)));
     cluster.simulator().RunFor(Milliseconds(10));
   }
   EXPECT_TRUE(AwaitBalance(cluster, 5));
@@ -237,7 +237,7 @@ TEST_P(BrokenLinkTest, AllThreeNodesServeEveryKeyWithinThreeSeconds) {
     ASSERT_TRUE(Succeeded(done)) << done.line.node << ": " << done.status;
     ASSERT_LE(done.returned - cut, std::max(Seconds(3), done.called - cut + kLongestRequest)) << done.line.node;
   }
-  EXPECT_EQ(Leaders(cluster, third), Names(cluster.shards, third));
+  EXPECT_EQ(Leaders(cluster, third), Names(cluster.shard_map().size(), third));
   EXPECT_EQ(LinkProblems(cluster, one),
             absl::StrCat("node ", one, " and node ", other, " are both up, but cannot reach each other"));
   EXPECT_EQ(LinkProblems(cluster, third), "");

@@ -33,7 +33,7 @@ class SystemRowsTest : public ClusterFixture {
   SystemRowsTest() { cluster_.shards = 2; }
 
   SystemRows On(const std::string& node) { return SystemRows(RouterOn(node)); }
-  ShardId RowShard() const { return ShardMap::Founding(cluster_.shards).ShardOf("{t}"); }
+  ShardId RowShard() { return cluster_.shard_map().ShardOf("{t}"); }
 
   absl::StatusOr<bool> Write(std::vector<SystemWrite> writes, const std::string& node = "n1") {
     return Await(On(node).Write(kAuth, std::move(writes), kTimeout));

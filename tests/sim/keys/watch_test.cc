@@ -38,6 +38,7 @@ struct Coverage {
   size_t transfers = 0;
   size_t broken_streams = 0;
   size_t moved_replicas = 0;
+  size_t splits = 0;
 };
 
 int64_t BalanceOf(const std::string& value) { return value.empty() ? 0 : std::stoll(value); }
@@ -64,10 +65,13 @@ class WatchTrial {
 
   void Run() {
     TendClients();
+    cluster_.SplitAtRandom(kLength);
     cluster_.Run(DrawWatchPlan());
+    coverage_.splits += cluster_.splits();
     cluster_.Heal();
     for (int i = 0; i < kNodes; ++i) cluster_.Start(NodeName(i));
     cluster_.simulator().RunFor(Seconds(10));
+    ASSERT_EQ(cluster_.FinishSplits(), "");
     settling_ = true;
     std::optional<KeyValues> stored;
     const auto all_equal = [&] {
@@ -230,12 +234,13 @@ TEST(WatchTest, ACacheEqualsTheStoreAndTransfersConserveTheirSum) {
   }
   std::cout << count << " seeds, " << coverage.events << " events, " << coverage.expiries << " expiries, "
             << coverage.transfers << " transfers, " << coverage.broken_streams << " broken streams, "
-            << coverage.moved_replicas << " replicas moved\n";
+            << coverage.moved_replicas << " replicas moved, " << coverage.splits << " splits\n";
   if (count < kDefaultSeeds || HasFailure()) return;
   EXPECT_GT(coverage.events, 500 * count);
   EXPECT_GT(coverage.expiries, 10 * count);
   EXPECT_GT(coverage.transfers, 30 * count);
   EXPECT_GT(coverage.broken_streams, 3 * count);
+  EXPECT_GT(coverage.splits, count / 2);
   EXPECT_GT(coverage.moved_replicas, 2 * count);
 }
 

@@ -106,7 +106,7 @@ class DamageTest : public testing::Test {
     for (const auto& [key, value] : content_) {
       ASSERT_EQ(cluster_.Get("n1", key), value) << when;
     }
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) {
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       // A copy that gets its state from another one just now cannot be compared.
       std::string differences = "never compared";
       for (int tries = 0; tries < 20 && !differences.empty() && !HasFailure(); ++tries) {

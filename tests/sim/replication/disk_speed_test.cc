@@ -15,7 +15,7 @@ namespace {
 std::vector<std::string> Leaders(SimCluster& cluster) {
   std::vector<std::string> leaders;
   const Routes& routes = cluster.node("n2")->kv().router().routes();
-  for (ShardId shard = 0; shard < cluster.shards; ++shard) {
+  for (const ShardId shard : cluster.shard_map().shards()) {
     leaders.push_back(routes.NodeNameOf(routes.LeaderOf(shard)));
   }
   return leaders;

@@ -13,11 +13,11 @@
 #include "tests/sim/harness/plan.h"
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 #ifdef TROUPE_MUTANTS
 #include "kvstore/raft/broken.h"
 #include "tests/mutants/replica.h"
-#include "tools/test_seeds.h"
 #endif
 
 namespace troupe::sim {
@@ -32,6 +32,7 @@ struct Outcome {
   size_t answered = 0;
   size_t refused = 0;
   size_t unknown = 0;
+  size_t splits = 0;  // before the last reply
 };
 
 // Makes each crash end a burst of writes, which overlap with flushes and log truncations.
@@ -67,6 +68,7 @@ class Trial {
         .nodes = 3, .requests = 600, .length = absl::Seconds(30), .crashes = 4, .cuts = 2, .freezes = 2};
     Plan plan = DrawPlan(cluster_.simulator().StreamFor("plan"), shape);
     if (StressesFlushes()) MoveWritesBeforeCrashes(plan, cluster_.simulator().StreamFor("bursts"));
+    cluster_.SplitAtRandom(shape.length);
     const std::vector<Operation> history = cluster_.Run(plan);
     for (const Operation& operation : history) {
       outcome_.answered += operation.status.ok();
@@ -77,6 +79,7 @@ class Trial {
     if (!registers.ok()) Blame("registers", registers.message());
     CheckForLostStates();
     if (!outcome_.wrong.empty()) return outcome_;
+    outcome_.wrong = cluster_.FinishSplits();
     if (!AwaitHealth()) Blame("liveness", "the cluster does not recover");
     const auto equal = [this] { return DifferenceOfCopies(cluster_.disks()).empty(); };
     if (!cluster_.simulator().RunUntil(equal, kRecovery)) Blame("copies", DifferenceOfCopies(cluster_.disks()));
@@ -104,9 +107,10 @@ class Trial {
 
   void Check(const Operation& operation) {
     CheckTruncation();
+    outcome_.splits = cluster_.splits();
     const bool wrote = operation.line.verb == "set" || operation.line.verb == "cas";
     if (!wrote || !operation.status.ok() || operation.cut_off) return;
-    if (!SurvivesALostDisk(operation, cluster_.disks())) {
+    if (!SurvivesALostDisk(operation, cluster_.shard_map(), cluster_.disks())) {
       Blame("durability", absl::StrCat(operation.line.arguments.back(), " was answered, and is on one disk only"));
     }
   }
@@ -157,12 +161,13 @@ TEST(FaultsTest, EveryAnswerFitsAndAllCopiesAreEqual) {
     all.answered += outcome.answered;
     all.refused += outcome.refused;
     all.unknown += outcome.unknown;
+    all.splits += outcome.splits;
   }
   std::cout << count << " seeds, " << all.answered << " operations done, " << all.refused << " refused, " << all.unknown
-            << " with an unknown outcome\n";
+            << " with an unknown outcome, " << all.splits << " splits\n";
   // Otherwise the test would check nothing.
   EXPECT_GT(all.answered, 30 * count);
-  EXPECT_TRUE(count < 30 || all.unknown > 0);
+  EXPECT_TRUE(count < 30 || (all.unknown > 0 && all.splits > count));
 }
 #else
 struct PlantedBug {

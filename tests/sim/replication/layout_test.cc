@@ -229,7 +229,7 @@ class NodeScanTest : public LayoutTest {
 
   std::vector<ShardId> LedBy(uint32_t node) {
     std::vector<ShardId> shards;
-    for (ShardId shard = 0; shard < cluster_.shards; ++shard) {
+    for (const ShardId shard : cluster_.shard_map().shards()) {
       if (NodeOf(RouterOn("n1").routes().LeaderOf(shard)) == node) shards.push_back(shard);
     }
     return shards;

@@ -30,6 +30,7 @@ struct Coverage {
   size_t acknowledged = 0;
   size_t ttl_reads = 0;
   size_t snapshots = 0;
+  size_t splits = 0;
   size_t volumes_needed = 0;
 };
 
@@ -70,8 +71,11 @@ class OutageTrial {
     } else {
       shape.first_wipe = absl::Seconds(5);  // while the cluster grows
     }
+    cluster_.SplitAtRandom(shape.length);
     Play(DrawPlan(cluster_.simulator().StreamFor("plan"), shape));
+    coverage_.splits += cluster_.splits();
     ASSERT_TRUE(AwaitHealth() || (RemountNeededVolume() && AwaitHealth())) << "the cluster does not recover";
+    ASSERT_EQ(cluster_.FinishSplits(), "");
 
     cluster_.simulator().RunFor(absl::Seconds(22));  // the longest TTL
     for (const Operation& read : ForEachKey("get", "key", kKeys)) {
@@ -83,6 +87,7 @@ class OutageTrial {
     ASSERT_EQ(CheckRegisters(history_), absl::OkStatus());
     CheckNoEarlyExpiry();
     ASSERT_TRUE(AwaitHealth());
+    if (cluster_.splits() > 0) return;  // children would count as snapshots
     for (const char* node : kNodes) coverage_.snapshots += cluster_.snapshots(node);
   }
 
@@ -169,10 +174,11 @@ TEST(OutagesTest, NoWriteIsLostAndNoKeyExpiresEarly) {
   }
   std::cout << count << " seeds, " << coverage.acknowledged << " operations, " << coverage.ttl_reads
             << " reads just before an expiry, " << coverage.snapshots << " snapshots, " << coverage.volumes_needed
-            << " volumes that had to return\n";
+            << " volumes that had to return, " << coverage.splits << " splits\n";
   if (count < kDefaultSeeds) return;
   EXPECT_GT(coverage.acknowledged, 200 * count);
   EXPECT_GT(coverage.ttl_reads, 10 * count);
+  EXPECT_GT(coverage.splits, count / 2);
   EXPECT_GT(coverage.snapshots, count);
 }
 

@@ -208,7 +208,7 @@ TEST_P(LostVolumeTest, ANodeWipedDuringATransferGetsTheRightShards) {
 TEST_P(LostVolumeTest, TheOnlyCompleteReplicaCanReturn) {
   ASSERT_TRUE(Await([&] { return VotersKnownToN2(kMapShard) == 3; }));
   size_t fewest_voters = 3;
-  for (ShardId shard = 0; shard < cluster_.shards; ++shard)
+  for (const ShardId shard : cluster_.shard_map().shards())
     fewest_voters = std::min(fewest_voters, VotersKnownToN2(shard));
   ASSERT_EQ(fewest_voters, 1);
   RestartEmpty("n1");

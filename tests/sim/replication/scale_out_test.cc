@@ -17,13 +17,13 @@
 #include "tests/sim/harness/move_checker.h"
 #include "tests/sim/harness/register_checker.h"
 #include "tests/sim/harness/sim_cluster.h"
+#include "tools/test_seeds.h"
 
 #ifdef TROUPE_MUTANTS
 #include <stdexcept>
 
 #include "kvstore/raft/broken.h"
 #include "tests/mutants/replica.h"
-#include "tools/test_seeds.h"
 #endif
 
 namespace troupe::sim {
@@ -43,6 +43,7 @@ std::string NameOf(uint64_t index) { return absl::StrCat("n", index + 1); }
 struct Coverage {
   size_t acknowledged = 0;
   size_t erased = 0;
+  size_t splits = 0;
   size_t decommissioned = 0;
   size_t replaced = 0;
   size_t returned = 0;  // lost nodes that a group of one or two voters could not do without
@@ -83,7 +84,9 @@ class ScaleTrial {
   std::string Run() {
     if (calm_) checker_.RequireVoters(replicas_);
     Watch();
+    cluster_.SplitAtRandom(kLength);
     std::vector<Operation> history = cluster_.Run(DrawScalePlan());
+    coverage_.splits += cluster_.splits();
     cluster_.Heal();
     std::string unsettled = AwaitBalance();
     if (!unsettled.empty() && !lost_.empty() && checker_.NeedsNode(lost_number_)) {
@@ -242,7 +245,8 @@ class ScaleTrial {
     DisksByNode running = cluster_.disks_by_node();
     std::erase_if(running, [this](const auto& each) { return !cluster_.up(each.first); });
     const ClusterMap map = cluster_.node(via)->map();
-    if (map.groups.at(0).target.size() != replicas_) return "liveness: the replication factor is not met";
+    if (map.groups.begin()->second.target.size() != replicas_) return "liveness: the replication factor is not met";
+    if (std::string wrong = cluster_.CheckSplits(); !wrong.empty()) return wrong;
     return DifferenceFromMap(map, running);
   }
 
@@ -270,11 +274,12 @@ TEST(ScaleOutTest, HistoriesAreLinearizableAndTheClusterEndsBalanced) {
   }
   std::cout << count << " seeds, " << coverage.acknowledged << " operations, " << coverage.erased
             << " replicas erased, " << coverage.decommissioned << " decommissions, " << coverage.replaced
-            << " nodes replaced, " << coverage.returned << " that had to return\n";
+            << " nodes replaced, " << coverage.returned << " that had to return, " << coverage.splits << " splits\n";
   if (count < kDefaultSeeds) return;
   EXPECT_GT(coverage.acknowledged, 50 * count);
   EXPECT_GT(coverage.erased, 5 * count);
   EXPECT_GT(coverage.decommissioned, count / 3);
+  EXPECT_GT(coverage.splits, count / 2);
   EXPECT_GT(coverage.replaced, count / 4);
 }
 

@@ -61,6 +61,8 @@ TEST(WholeNodeTest, ANodeWhoseDiskFailsEndsItselfAndAnswersNoWrite) {
   EXPECT_THAT(cluster.Get("n1", "user:1"), ::testing::AnyOf("before", "during"));
 }
 
+constexpr ShardId kShards = 8;
+
 struct RunResult {
   uint64_t trace_hash = 0;
   std::vector<Operation> history;
@@ -69,8 +71,11 @@ struct RunResult {
 
 RunResult RunSeed(uint64_t seed, const PlanShape& shape) {
   SimCluster cluster(seed);
+  cluster.shards = kShards;
   RunResult result;
+  cluster.SplitAtRandom(shape.length);
   result.history = cluster.Run(DrawPlan(cluster.simulator().StreamFor("plan"), shape));
+  EXPECT_EQ(cluster.FinishSplits(), "") << ReplayCommand(seed);
   result.trace_hash = cluster.simulator().trace_hash();
   for (const Operation& operation : result.history) result.order += PrintPlan({operation.line});
   return result;
@@ -108,6 +113,7 @@ TEST(WholeNodeTest, CrashesLoseNoAnsweredWriteAndBringNoneBack) {
   size_t answered = 0;
   size_t cut_off = 0;
   size_t swapped = 0;
+  size_t in_children = 0;
   for (const uint64_t seed : seeds) {
     RunResult result = RunSeed(seed, PlanShape{});
     absl::Status checked = CheckRegisters(result.history);
@@ -115,6 +121,7 @@ TEST(WholeNodeTest, CrashesLoseNoAnsweredWriteAndBringNoneBack) {
     for (const Operation& operation : result.history) {
       answered += operation.status.ok();
       cut_off += operation.cut_off;
+      in_children += operation.shard >= kShards;
       swapped += operation.line.verb == "cas" && operation.status.ok();
     }
   }
@@ -122,7 +129,7 @@ TEST(WholeNodeTest, CrashesLoseNoAnsweredWriteAndBringNoneBack) {
             << " cas that held\n";
   // Otherwise the test would check nothing.
   EXPECT_GT(answered, 50 * count);
-  EXPECT_TRUE(count < 100 || (cut_off > 0 && swapped > count));
+  EXPECT_TRUE(count < 100 || (cut_off > 0 && swapped > count && in_children > count));
 }
 
 // The checker itself must be able to refuse a history.

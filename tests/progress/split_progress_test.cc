@@ -1,0 +1,34 @@
+// Shards split under the clients of every feature. split_trial.h lists the checks.
+#include <cstdint>
+#include <iostream>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "tests/progress/split_clients.h"
+#include "tests/progress/split_trial.h"
+#include "tools/test_seeds.h"
+
+namespace troupe::sim {
+namespace {
+
+void RunSplitSeeds(bool with_faults) {
+  const std::vector<uint64_t> seeds = SeedsToRun(12);
+  SplitCoverage coverage;
+  for (const uint64_t seed : seeds) {
+    const absl::Status status = CheckSplitsUnderLoad(seed, with_faults, coverage);
+    EXPECT_TRUE(status.ok()) << ReplayCommand(seed) << status.message();
+    if (!status.ok() && GTEST_FLAG_GET(fail_fast)) return;
+  }
+  for (const SplitClient& client : SplitClients()) {
+    std::cout << client.name << ": " << coverage[client.name] << " operations met a seal\n";
+    EXPECT_GE(coverage[client.name], seeds.size() / 50) << client.name;
+  }
+  EXPECT_GE(coverage[SplitClients().front().name], seeds.size() / 2);
+}
+
+TEST(SplitProgressTest, NoRequestFailsWhenSplitsAreTheOnlyEvent) { RunSplitSeeds(/*with_faults=*/false); }
+
+TEST(SplitProgressTest, RepliesAreRightAndSplitsFinishUnderFaults) { RunSplitSeeds(/*with_faults=*/true); }
+
+}  // namespace
+}  // namespace troupe::sim

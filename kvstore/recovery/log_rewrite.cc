@@ -156,6 +156,9 @@ bool IsSealEntry(const raft::EntryPtr& entry) {
 
 absl::Status ReportLogs(LogStore& logs, RecoveryReport& report) {
   report.set_saved_map(logs.SavedMap());
+  for (const auto& [shard, erased] : logs.Tombstones()) {
+    if (shard != kMapShard) report.set_highest_erased_shard(shard);
+  }
   for (const auto& [shard, copy] : logs.Copies()) {
     RecoveryReport::Replica& replica = *report.add_replicas();
     replica.set_shard(shard);

@@ -103,7 +103,7 @@ uint32_t CountShardsWithoutMap(const std::vector<RecoveryReport>& reports, uint3
 }
 
 std::vector<uint32_t> ShardsNamedIn(const RecoveryReport& report) {
-  std::vector<uint32_t> shards;
+  std::vector<uint32_t> shards = {report.highest_erased_shard()};
   for (const RecoveryReport::Replica& replica : report.replicas()) {
     if (replica.shard() != kMapShard) shards.push_back(replica.shard());
   }
@@ -111,7 +111,7 @@ std::vector<uint32_t> ShardsNamedIn(const RecoveryReport& report) {
   return shards;
 }
 
-// The map lags behind a split. Any replica of a child proves that, even an empty or damaged one.
+// The map lags behind a split. Any replica of a child proves that, even an empty, damaged or erased one.
 absl::StatusOr<ShardMap> ProvenShards(const std::vector<RecoveryReport>& reports, const ClusterMap& old,
                                       uint32_t default_shards) {
   const uint32_t unsaved = CountShardsWithoutMap(reports, default_shards);

@@ -120,6 +120,9 @@ TEST(RecoveryPlanTest, AChildProvesASplitThatTheMapLacks) {
   EXPECT_THAT(Summary(plan), HasSubstr("kept on n2: shards 2-3"));
   EXPECT_FALSE(UsesAncestors(plan));
   EXPECT_THAT(ErrorFor({NodeWith(1, {{2046}}, SplittingMap())}), HasSubstr("has shard 2046"));
+
+  sealed.set_highest_erased_shard(2);
+  EXPECT_TRUE(UsesAncestors(PlanFor({sealed})));
 }
 
 TEST(RecoveryPlanTest, AChildWithoutDataComesFromItsNearestAncestor) {

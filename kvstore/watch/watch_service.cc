@@ -6,6 +6,7 @@
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 #include "kvstore/watch/watch_cursor.h"
 #include "kvstore/watch/watch_hub.h"
@@ -110,11 +111,18 @@ WatchHandle WatchService::Watch(const kv::v1::WatchRequest& request, WatchCaller
     caller.end(spec.status());
     return nullptr;
   }
+  const int shards = spec->scope.map.size();
   auto arrival = std::make_unique<WatchInbox::Arrival>(WatchInbox::Arrival{*std::move(spec), std::move(caller)});
   const absl::StatusOr<WatcherId> id = inbox_->Arrive(arrival);
   if (!id.ok()) {
     arrival->caller.end(id.status());
     return nullptr;
+  }
+  // The hub holds a cursor of a later map until this node knows of its splits.
+  if (shards > router_.map().size()) {
+    router_.ConfirmShardCount(shards, kDefaultTimeout).Then([inbox = inbox_](const absl::StatusOr<ShardMap>&) {
+      inbox->Wake();
+    });
   }
   return {inbox_.get(), [inbox = inbox_, id = *id](void*) { inbox->Post(WatchItemKind::kCancel, id); }};
 }

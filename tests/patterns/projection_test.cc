@@ -180,6 +180,25 @@ TEST(ProjectionTest, ARebuildFindsMoreSourcesThanOnePageLists) {
   ExpectView(cluster, events);
 }
 
+// GetDigests leaves it as a restore would if the backup met a rebuild, in a cluster that had split.
+class RestoredView : public Projection<RestoredView, Digest, Recorded> {
+ public:
+  RestoredView() : Projection({"tally"}) {}
+  static void Apply(Digest& view, const Recorded& recorded, const EventOrigin&) { Fold(view, recorded); }
+  Digests Handle(const GetDigests&, Context& context) {
+    ProjectionBase::Handle(RebuildProjection(), context);
+    DurableActor::mutable_state().mutable_rebuild()->set_token("9.7/tally:5");
+    return {};
+  }
+};
+
+TEST(ProjectionTest, ARebuildWithATokenOfOtherShardsListsItsSourcesAgain) {
+  TestCluster cluster(TallyApp({.projection = kView}).Virtual<RestoredView, GetDigests>("digests"));
+  RecordQuietly(cluster, 10);
+  ASSERT_THAT(cluster.Ask(kView, GetDigests()), Succeeds());
+  EXPECT_EQ(StatusWhenIdle(cluster).sources(), 10);
+}
+
 TEST(ProjectionTest, ARebuildInterruptedAtAnyCommitFinishes) {
   RunSeeds(1, [](uint64_t seed) {
     int nth = 0;

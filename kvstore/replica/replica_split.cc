@@ -16,6 +16,7 @@ void Replica::AdvanceSplit(Context& context) {
     if (p.notifier.Update(raft::Term())) p.changes.OnLeadershipLost();
     p.reads.RejectAllButViews(error);
     RejectWaiting(error);
+    p.proposals.AbandonProposed();  // those of a replica that has missed the seal
   }
   p.splitter.Advance(*p.raft, context, [this, context](const absl::Status& done) mutable {
     if (!RestartIfDamaged(done, context)) Advance(context);

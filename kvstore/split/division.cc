@@ -3,8 +3,20 @@
 #include <utility>
 
 #include "kvstore/keyspace/system_kind.h"
+#include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe::split {
+namespace {
+
+// Reads skip the changes of other slots. With their values, each split would double the size of the history.
+void DropForeignValue(SlotRange slots, std::string& history_row) {
+  internal::v1::ShardChange change;
+  if (!change.ParseFromString(history_row) || slots.Contains(SlotOf(change.key()))) return;
+  change.clear_value();
+  history_row = change.SerializeAsString();
+}
+
+}  // namespace
 
 std::string Inheritance::WithOwnTag(std::string key) const {
   const size_t open = key.find('{'), close = key.find('}', open);
@@ -22,7 +34,12 @@ std::optional<std::string> Inheritance::KeyOf(SystemKind kind, const std::string
 StateChange Inheritance::ShareOf(const StateChange& change) const {
   StateChange share{.layout = change.layout};
   for (const KeyWrite& write : change.writes) {
-    if (auto key = KeyOf(write.kind, write.key)) share.writes.emplace_back(write).key = *std::move(key);
+    std::optional<std::string> key = KeyOf(write.kind, write.key);
+    if (!key.has_value()) continue;
+    KeyWrite& inherited = share.writes.emplace_back(write);
+    inherited.key = *std::move(key);
+    if (write.kind == SystemKind::kHistory && inherited.value.has_value())
+      DropForeignValue(child_.slots, *inherited.value);
   }
   for (const Expiry& expiry : change.drop_expiries) {
     if (child_.slots.Contains(SlotOf(expiry.key))) share.drop_expiries.push_back(expiry);

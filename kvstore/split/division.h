@@ -1,7 +1,7 @@
 // What a child inherits from its parent's state. It is pure.
 //
 //   Most rows            go to the child with their slot, and so do the entries of the expiry index.
-//   History              goes to both, at the same positions, so that each serves every cursor.
+//   History              goes to both, at the same positions, so that each serves every cursor. Its values go by slot.
 //   Lease participants   go to both, since either may have keys of the lease.
 //   Intents              go to neither: the seal has aborted them.
 //

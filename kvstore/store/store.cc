@@ -219,12 +219,12 @@ void Store::Handle(HandOver, Reply<void> reply, Context&) {
 void Store::TellOfHandOver() {
   if (waiting_for_hand_over_.empty()) return;
   bool all = true;
-  for (const auto& [shard, group] : wanted_.groups) {
-    if (!replicas_.contains(shard)) continue;  // nobody tells this node who leads it
-    if (around_.routes.HasSplit(shard)) continue;
+  for (const auto& [shard, replica] : replicas_) {
+    const ClusterMap::Group* const group = wanted_.GroupFor(shard);
+    if (group == nullptr || around_.routes.HasSplit(shard)) continue;
     const raft::ReplicaId leader = around_.routes.LeaderOf(shard);
     // When all nodes stop at once, the lead goes round. So once is enough.
-    const bool alone = group.target.size() == 1 && !group.Moving();
+    const bool alone = group->target.size() == 1 && !group->Moving();
     if (alone || (leader != raft::kNobody && NodeOf(leader) != number_)) handed_over_.insert(shard);
     // Without a quorum nobody can take over.
     all &= handed_over_.contains(shard) || !around_.routes.MissingForQuorum(shard).empty();

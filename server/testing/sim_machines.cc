@@ -98,6 +98,7 @@ void SimMachines::Start(const std::string& name) {
                                                   .shards = shards,
                                                   .max_log_bytes = max_log_bytes,
                                                   .snapshot_rate = snapshot_rate,
+                                                  .look_at_disk = [this, name] { return disk_rooms[name]; },
                                                   .app = app_of(name),
                                                   .placement = placement(name),
                                                   .format = machine.memory.format,

@@ -85,6 +85,8 @@ class SimMachines {
   std::string slowest_disk;
   // By node: the mean time of a sync, in place of the above. A disk in memory follows changes at once.
   std::map<std::string, Duration> sync_times;
+  // By node: the free space that it finds, once a second. Writes succeed regardless.
+  std::map<std::string, DiskRoom> disk_rooms;
   // The format of the first node's directory, and so the version of the cluster.
   uint32_t founding_format = kNewestClusterVersion;
   // Whether the nodes follow the users and roles, as those with TLS do.

@@ -41,6 +41,24 @@ TEST(AnsweredRequestsTest, WhatTheClientHasIsForgottenAndNotNew) {
   EXPECT_EQ(Find(answered, {{1, 1}, 3, 2}, 0), Known::kAnswered);
 }
 
+TEST(AnsweredRequestsTest, AnExportKnowsTheSameWithoutTheAcknowledgedAnswers) {
+  AnsweredRequests answered;
+  answered.Add({{2, 2}, 1, 1}, At(1, 1), Version(1));
+  for (uint64_t i = 2; i <= 1000; ++i) answered.Add({{1, 1}, i, i - 1}, At(i, i), Version(i));
+  const std::vector<AnswersRow> rows = answered.Export(1000);
+  ASSERT_EQ(rows.size(), 1);
+  EXPECT_LT(rows[0].row.size(), 200);
+  AnsweredRequests child = AnsweredRequests::Restore(rows, {}).value();
+  EXPECT_EQ(Find(child, {{1, 1}, 998, 1}, 1000), Known::kForgotten);
+  std::vector<WriteOutcome> outcomes;
+  EXPECT_EQ(child.Find({{1, 1}, 999, 1}, 1000, outcomes), Known::kAnswered);
+  EXPECT_EQ(outcomes.at(0).version, 999);
+  EXPECT_EQ(Find(child, {{2, 2}, 1, 1}, 1000), Known::kAnswered);
+  child.Forget(AnsweredRequests::kKept + 2);
+  EXPECT_EQ(child.clients(), 1);
+  EXPECT_EQ(child.forgotten(), raft::LogIndex(1));
+}
+
 TEST(AnsweredRequestsTest, WithTooManyClientsTheOldestGoButNoneThatMayStillRepeatItself) {
   AnsweredRequests answered;
   const uint64_t clients = AnsweredRequests::kMaxClients + 10;

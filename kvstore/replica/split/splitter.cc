@@ -14,7 +14,9 @@ using split::SplitOutcome;
 
 SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
   if (host_.splits.reserve == nullptr) return SplitAction::kWait;
-  const bool votes = state_.applied().point.configuration.IsVoter(raft.options().id);
+  const AppliedPoint& applied = state_.applied();
+  const bool votes =
+      (applied.sealed.has_value() ? *applied.sealed : applied.point).configuration.IsVoter(raft.options().id);
   const SplitAction action = machine_.Next({.order = order(),
                                             .sealed = state_.sealed(),
                                             .may_begin = votes && !state_.paused(),
@@ -38,7 +40,10 @@ std::optional<Instant> Splitter::TakeTimer(Instant now) {
 
 Future<ChildStates> Splitter::Reserve() const {
   const HistoryExtent& history = state_.applied().history;
-  const uint64_t bytes_per_change = history.bytes_since_mark / std::max<uint64_t>(1, history.last - history.mark);
+  // Only the size of the newest changes is known, and there may be none.
+  constexpr uint64_t kMinChangeBytes = 64;
+  const uint64_t bytes_per_change =
+      std::max(kMinChangeBytes, history.bytes_since_mark / std::max<uint64_t>(1, history.last - history.mark));
   return host_.splits.reserve({.parent = shard_,
                                .state = state_.id(),
                                .checks_space = !state_.sealed(),

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "tests/sim/harness/copies.h"
+#include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe::sim {
 namespace {
@@ -30,6 +31,13 @@ MemoryState HalfOf(const MemoryState& parent, SlotRange slots) {
   for (const auto& [kind, rows] : parent.system_rows) {
     for (const auto& [key, record] : rows) {
       if (const auto inherited = InheritedKey(kind, key, slots)) half.system_rows[kind][*inherited] = record;
+    }
+  }
+  if (half.system_rows.contains(SystemKind::kHistory)) {
+    for (auto& [key, record] : half.system_rows[SystemKind::kHistory]) {
+      internal::v1::ShardChange change;
+      if (change.ParseFromString(record.value) && !IsWithin(slots, change.key())) change.clear_value();
+      record.value = change.SerializeAsString();
     }
   }
   half.applied->point = *parent.applied->sealed;

@@ -1,0 +1,245 @@
+// Faults at each step of a split. The only founding shard, 0, splits into 1 and 2.
+#include <algorithm>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gtest/gtest.h"
+#include "tests/sim/harness/cluster_fixture.h"
+#include "tests/sim/harness/rocksdb_disk.h"
+
+namespace troupe::sim {
+namespace {
+
+enum class SplitStep { kCopying, kSealed, kDivided, kPublished, kErased };
+
+class SplitProtocolTest : public ClusterFixture {
+ protected:
+  SplitProtocolTest() {
+    cluster_.shards = 1;
+    cluster_.snapshot_rate = 8000;  // the copy takes a second, and several pieces
+  }
+
+  void StartAndFill() {
+    StartThree();
+    for (int i = 0; i < kKeys; ++i) Write("n1");
+  }
+  void Write(const std::string& node) {
+    const std::string key = absl::StrCat("k", ++writes_ % kKeys);
+    expected_[key] = absl::StrCat(writes_, std::string(200, 'v'));
+    ASSERT_EQ(cluster_.Set(node, key, expected_[key]).status(), absl::OkStatus());
+  }
+  void ExpectFinished(const std::string& node = "n1", int shards = 2) {
+    ASSERT_TRUE(cluster_.AwaitShards(shards));
+    ASSERT_TRUE(Eventually([&] { return cluster_.ready(node); }));
+    for (const auto& [key, value] : expected_) ASSERT_EQ(cluster_.Get(node, key), value);
+    EXPECT_EQ(cluster_.CheckSplits(), "");
+  }
+
+  bool HasReached(const std::string& node, SplitStep step) {
+    const Disk& disk = cluster_.open_disk(node);
+    const std::map<ShardId, Copy> replicas = disk.logs.Copies();
+    if (!replicas.contains(0)) return true;
+    if (step == SplitStep::kCopying) return disk.states.States()->size() > replicas.size() + 1;
+    if (step == SplitStep::kSealed)
+      return disk.states.Applied(replicas.at(0).state)->value_or(AppliedPoint()).sealed.has_value();
+    if (step == SplitStep::kDivided) return replicas.contains(1);
+    return step == SplitStep::kPublished && RouterOn(node).routes().shared_map()->shards() > 1;
+  }
+  // Returns at the very event.
+  void SplitUntil(const std::string& node, SplitStep step) {
+    cluster_.RequestShards(2);
+    ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return HasReached(node, step); }, absl::Minutes(1)));
+  }
+  void ExpectNoSealForAWhile() {
+    cluster_.simulator().RunFor(absl::Seconds(20));
+    EXPECT_EQ(cluster_.shard_map().size(), 1);
+  }
+  std::string Leader() { return RouterOn("n1").routes().NodeNameOf(RouterOn("n1").routes().LeaderOf(0)); }
+  std::string Follower() { return Leader() == "n3" ? "n2" : "n3"; }
+  void SetPaused(bool paused) {
+    cluster::v1::ConfigurePlacementRequest request;
+    request.set_paused(paused);
+    ASSERT_TRUE(Call(cluster_.node("n1")->placement_service(), &PlacementService::ConfigurePlacement, request).ok());
+  }
+
+  static constexpr int kKeys = 40;
+  const std::vector<std::string> all_ = {"n1", "n2", "n3"};
+  int writes_ = 0;
+  std::map<std::string, std::string> expected_;
+};
+
+TEST_F(SplitProtocolTest, ItFinishesUnderLoadWithoutAnElectionTimeout) {
+  StartAndFill();
+  cluster_.RequestShards(8);
+  Duration longest;
+  while (RouterOn("n1").routes().shared_map()->shards() < 8 && !HasFailure()) {
+    ASSERT_LT(writes_, 20'000);
+    const Instant began = cluster_.simulator().Now();
+    Write(all_[static_cast<size_t>(writes_) % all_.size()]);
+    longest = std::max(longest, cluster_.simulator().Now() - began);
+  }
+  EXPECT_LT(longest, absl::Milliseconds(300));
+  ExpectFinished("n1", 8);
+}
+
+TEST_F(SplitProtocolTest, ASoleReplicaThatCrashesAfterTheSealCopiesAgain) {
+  Start({"n1"});
+  for (int i = 0; i < kKeys; ++i) Write("n1");
+  SplitUntil("n1", SplitStep::kSealed);
+  cluster_.Kill("n1");
+  cluster_.Start("n1");
+  ExpectFinished();
+}
+
+TEST_F(SplitProtocolTest, AFounderThatMissedTwoGenerationsGetsSnapshots) {
+  StartAndFill();
+  cluster_.Kill("n1");
+  ASSERT_TRUE(cluster_.SplitTo(4));
+  Write("n2");
+  Start({"n1"});
+  ExpectFinished("n1", 4);
+  cluster_.Kill("n2");
+  Write("n1");
+  ExpectFinished("n1", 4);
+}
+
+TEST_F(SplitProtocolTest, AVoterThatMissedTheSealGetsASealedSnapshotAndCompletesTheQuorum) {
+  StartAndFill();
+  cluster_.Kill("n3");
+  for (int i = 0; i < 3 * kKeys; ++i) Write("n1");
+  SplitUntil("n1", SplitStep::kDivided);
+  cluster_.Kill("n2");
+  cluster_.Start("n3");
+  SplitUntil("n3", SplitStep::kSealed);
+  EXPECT_FALSE(HasReached("n3", SplitStep::kPublished));
+  ExpectFinished("n3");
+}
+
+TEST_F(SplitProtocolTest, AnEmptyChildVotes) {
+  StartAndFill();
+  cluster_.Kill("n3");
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  for (const char* node : {"n1", "n2"}) cluster_.Kill(node);
+  Start({"n2", "n3"});
+  ExpectFinished("n3");
+}
+
+TEST_F(SplitProtocolTest, AReplicaThatIsCutOffDropsItsCopy) {
+  StartAndFill();
+  SplitUntil("n3", SplitStep::kCopying);
+  cluster_.Isolate("n3");
+  SplitUntil("n1", SplitStep::kErased);
+  SplitUntil("n2", SplitStep::kErased);
+  cluster_.Heal();
+  ExpectFinished("n3");
+}
+
+TEST_F(SplitProtocolTest, APauseHoldsTheSealAndWritesAreStillMirrored) {
+  StartAndFill();
+  SplitUntil("n1", SplitStep::kCopying);
+  SetPaused(true);
+  for (int i = 0; i < kKeys; ++i) Write("n2");
+  ExpectNoSealForAWhile();
+  SetPaused(false);
+  SplitUntil(Leader(), SplitStep::kSealed);
+  SetPaused(true);
+  ExpectFinished();
+}
+
+TEST_F(SplitProtocolTest, AFullDiskDropsTheCopyAndHoldsTheSeal) {
+  cluster_.snapshot_rate = 2000;
+  StartAndFill();
+  SplitUntil("n3", SplitStep::kCopying);
+  cluster_.disk_rooms["n3"] = DiskRoom::kLow;
+  ExpectNoSealForAWhile();
+  EXPECT_FALSE(HasReached("n3", SplitStep::kCopying));
+  const ShardState state = Await(RouterOn("n1").State(0, kTimeout)).value();
+  EXPECT_EQ(std::ranges::count(state.copies, split::CopyStatus::kNeedsSpace, &CopyState::split), 1);
+  EXPECT_EQ(std::ranges::count(state.copies, split::CopyStatus::kCopied, &CopyState::split), 2);
+  cluster_.disk_rooms.clear();
+  ExpectFinished();
+}
+
+TEST_F(SplitProtocolTest, AfterTheSealNeitherTheReserveNorTheRateHoldsUpARestart) {
+  StartAndFill();
+  SplitUntil(Leader(), SplitStep::kSealed);
+  cluster_.snapshot_rate = 1;
+  for (const std::string& node : all_) {
+    cluster_.Kill(node);
+    cluster_.disk_rooms[node] = DiskRoom::kLow;
+  }
+  Start(all_);
+  ExpectFinished();
+}
+
+TEST_F(SplitProtocolTest, AKeyExpiresOnTimeThoughItsShardWasIdleBeforeTheSeal) {
+  StartThree();
+  const Instant written = cluster_.simulator().Now();
+  ASSERT_TRUE(Await(RouterOn("n1").Write(OneWrite({.key = "k", .value = "v", .ttl_ms = 60'000}), kTimeout)).ok());
+  cluster_.simulator().RunFor(absl::Seconds(40));
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  ASSERT_TRUE(Eventually([&] { return cluster_.Get("n1", "k") == "<NOT_FOUND>"; }));
+  EXPECT_GE(cluster_.simulator().Now() - written, absl::Seconds(60));
+  EXPECT_LT(cluster_.simulator().Now() - written, absl::Seconds(61));
+}
+
+class SplitStepTest : public SplitProtocolTest, public testing::WithParamInterface<SplitStep> {
+ protected:
+  void CrashAtTheStep(const std::string& observed, const std::vector<std::string>& nodes) {
+    SplitUntil(observed, GetParam());
+    for (const std::string& node : nodes) cluster_.Kill(node);
+    Start(nodes);
+    ExpectFinished();
+  }
+};
+
+TEST_P(SplitStepTest, TheLeaderCrashes) {
+  StartAndFill();
+  CrashAtTheStep(Leader(), {Leader()});
+}
+
+TEST_P(SplitStepTest, AFollowerCrashes) {
+  StartAndFill();
+  CrashAtTheStep(Follower(), {Follower()});
+}
+
+TEST_P(SplitStepTest, AllNodesCrash) {
+  StartAndFill();
+  CrashAtTheStep(Leader(), all_);
+}
+
+TEST_P(SplitStepTest, ThePowerFailsUnderRocksDb) {
+  cluster_.make_disk = NewRocksDbDisk;
+  StartAndFill();
+  CrashAtTheStep(Leader(), all_);
+}
+
+TEST_P(SplitStepTest, TheLeaderIsLostForGood) {
+  StartAndFill();
+  const std::string leader = Leader(), follower = Follower();
+  SplitUntil(leader, GetParam());
+  cluster_.Kill(leader);
+  ExpectFinished(follower);
+}
+
+TEST_P(SplitStepTest, AReplicaIsOrderedToMove) {
+  StartAndFill();
+  Start({"n4"});
+  const std::string leader = Leader();
+  SplitUntil(leader, GetParam());
+  cluster::v1::DecommissionNodeRequest request;
+  request.set_name(leader);
+  ASSERT_EQ(Call(cluster_.node("n4")->placement_service(), &PlacementService::DecommissionNode, request).status(),
+            absl::OkStatus());
+  ASSERT_TRUE(Eventually([&] { return cluster_.left(leader); }));
+  ExpectFinished("n4");
+}
+
+INSTANTIATE_TEST_SUITE_P(EachStep, SplitStepTest,
+                         testing::Values(SplitStep::kCopying, SplitStep::kSealed, SplitStep::kDivided,
+                                         SplitStep::kPublished, SplitStep::kErased));
+
+}  // namespace
+}  // namespace troupe::sim

@@ -133,6 +133,12 @@ def objections(patches: list[Path]) -> Iterator[str]:
                 yield f"{header}: no patch plants {name}; run: tools/mutants.py --edit FILE"
 
 
+def patch_for(file: Path, patches: list[Path]) -> Path | None:
+    """A patch is named after a folder of its library. In kvstore/replica/split, the outer one counts."""
+    folders = Path(os.path.relpath(file)).parts
+    return next((patch for folder in folders for patch in patches if patch.stem == folder), None)
+
+
 def main() -> str | None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--edit", nargs="*", type=Path, metavar="FILE",
@@ -142,12 +148,11 @@ def main() -> str | None:
     if not patches:
         return "run this in the root of the checkout"
     if files is not None:
-        # A patch is named after the folder of its library.
         for file in files:
-            if file.suffix != ".cc" or not file.exists() or not any(patch.stem in file.parts for patch in patches):
+            if file.suffix != ".cc" or not file.exists() or patch_for(file, patches) is None:
                 return f"{file}: not a .cc file of a library that has a patch in {FOLDER}"
         for patch in patches:
-            edit(patch, [Path(os.path.relpath(file)) for file in files if patch.stem in file.parts])
+            edit(patch, [Path(os.path.relpath(file)) for file in files if patch_for(file, patches) == patch])
     return "\n".join(objections(patches)) or None
 
 

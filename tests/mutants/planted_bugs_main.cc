@@ -15,6 +15,7 @@
 #include "tests/mutants/etcd.h"
 #include "tests/mutants/raft.h"
 #include "tests/mutants/replica.h"
+#include "tests/mutants/split.h"
 
 namespace troupe {
 namespace {
@@ -23,6 +24,7 @@ namespace {
 [[maybe_unused]] void Plant(etcd::OwnerMutant bug) { etcd::planted_owner_mutant = bug; }
 [[maybe_unused]] void Plant(raft::Mutant bug) { raft::planted_mutant = bug; }
 [[maybe_unused]] void Plant(ReplicaMutant bug) { planted_replica_mutant = bug; }
+[[maybe_unused]] void Plant(SplitMutant bug) { planted_split_mutant = bug; }
 
 // In a process of its own, since a bug may also end it.
 template <typename Bug>

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the mixed_*_test.py against the real releases 0.2 to 0.5, which it builds from the Git history the first time.
-# OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another binary of it. The arguments go to `bazel test`.
+# OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another node of it, with its CLI in the same directory. The
+# arguments go to `bazel test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
@@ -21,7 +22,7 @@ check_prerequisites() {
     fail "building release $1 needs Debian 12's package grpc-proto; run as root: apt-get install grpc-proto"
 }
 
-# Builds the commit $1, and installs its node as $2.
+# Builds the commit $1, and installs its node as $2, and its CLI beside that.
 build_release() (
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
@@ -29,8 +30,9 @@ build_release() (
   [[ ! -f .troupe/cache.bazelrc ]] || install -D .troupe/cache.bazelrc "$sources/.troupe/cache.bazelrc"
   cd "$sources"
   trap '"$bazel" clean --expunge; rm -rf "$sources"' EXIT
-  "$bazel" build --config=opt //apps:troupe-node
+  "$bazel" build --config=opt //apps:troupe-node //apps:troupe
   install -D bazel-bin/apps/troupe-node "$2"
+  install bazel-bin/apps/troupe "${2%/*}/troupe"
 )
 
 releases=("${!commits[@]}")
@@ -41,14 +43,20 @@ fi
 
 [[ -x $bazel ]] || fail "$bazel is missing; run ./run test, which installs the packages"
 for release in "${releases[@]}"; do
-  [[ -n ${OLD_TROUPE_NODE:-} || -x .troupe/release-$release/troupe-node ]] || check_prerequisites "$release"
+  [[ -n ${OLD_TROUPE_NODE:-} || -x .troupe/release-$release/troupe ]] || check_prerequisites "$release"
 done
 
 for release in "${releases[@]}"; do
   old=${OLD_TROUPE_NODE:-$PWD/.troupe/release-$release/troupe-node}
-  [[ -n ${OLD_TROUPE_NODE:-} || -x $old ]] || build_release "${commits[$release]}" "$old"
+  [[ -n ${OLD_TROUPE_NODE:-} || -x ${old%/*}/troupe ]] || build_release "${commits[$release]}" "$old"
   echo "Testing with release $release" >&2
-  tests=(//tests/process:mixed_cluster_test)
+  tests=(//tests/process:mixed_cluster_test //tests/process:mixed_backup_test)
+  if [[ $release == 0.5 ]]; then
+    sdk=$PWD/.troupe/release-$release/python
+    mkdir -p "$sdk"
+    git archive "${commits[$release]}:clients/python" troupe | tar -x -C "$sdk"
+    tests+=(--test_env=OLD_PYTHON_SDK="$sdk")
+  fi
   # Release 0.2 has no transactions.
   if [[ $release != 0.2 ]]; then
     porcupine=$(tests/porcupine/install.sh .troupe/porcupine)

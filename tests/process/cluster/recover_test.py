@@ -152,6 +152,54 @@ class RecoverTest(node.NodeTest):
         n4.stop()
         self.assertTrue(all(has(n6, key) for key in KEYS))
 
+    def split(self, at, shards):
+        subprocess.run([node.CLI, "--endpoint=" + at.address, "rebalance", f"--shards={shards}"], capture_output=True,
+                       timeout=node.DEADLINE, check=True)
+        node.wait_until("the splits have finished", lambda: at.api("placement")["shards"] == shards)
+
+    def test_shards_are_made_from_an_ancestor_only_with_the_flag(self):
+        n1, n2, n3 = self.form(3, "--shards=1")
+        self.await_copies(n1)
+        n3.stop()
+        for key in KEYS:
+            put(n1, key)
+        # n2 has the keys only in its log, and misses the splits. The gateway knows of them, but has no data.
+        self.await_copies(n3.start(listen=n3.address))
+        gateway = self.start_node("--join=" + n1.address, "--storage=off", name="n4", listen=node.lasting_address())
+        n2.kill()
+        self.split(gateway, 3)
+        put(n1, b"after")
+        gateway.stop()
+        n1.kill()
+        n3.kill()
+
+        refused = self.recover("--yes", n2.data_dir, gateway.data_dir, code=1)
+        self.assertIn("3 of 3 shards stale: only a replica from before a split", refused.stdout)
+        self.assertIn("--allow-data-loss", refused.stderr)
+        self.recover("--yes", "--allow-data-loss", n2.data_dir, gateway.data_dir)
+        gateway.start("--storage=off", listen=gateway.address, await_ready=False)
+        self.assertEqual(self.keys_of(n2.start(listen=n2.address)), sorted(KEYS))
+        self.assertEqual(set(replicas(n2)), {2, 3, 4})
+        self.assertTrue(all(put(n2, key).version > 2**32 for key in KEYS))
+
+    def test_lost_children_are_recreated_and_then_survive_the_loss_of_the_log(self):
+        n1, n2 = self.form(2, "--shards=1", "--replicas=1")
+        self.split(n1, 4)
+        node.wait_until("each node has two shards", lambda: status(n1).balanced)
+        n2.kill()
+        node.wait_until("n1 has erased the others", lambda: len(
+            re.findall(r"\bshard/\d@n1", str(n1.api("actors?node=n1")))) == 2)
+        n1.stop()
+        self.assertIn("2 of 4 shards LOST", self.recover("--yes", "--allow-data-loss", n1.data_dir).stdout)
+        n1.start()
+        self.assertTrue(all(put(n1, key).version > 2**32 for key in KEYS))
+        n1.stop()
+
+        shutil.rmtree(os.path.join(n1.data_dir, "log"))
+        self.assertIn("4 of 4 shards at risk", self.recover("--yes", "--allow-data-loss", n1.data_dir).stdout)
+        self.split(n1.start(), 6)
+        self.assertEqual(self.keys_of(n1), sorted(KEYS))
+
     def test_an_interrupted_recovery_blocks_the_nodes_until_it_is_repeated(self):
         n1, n2, n3 = self.form(3, "--shards=4")
         self.await_copies(n1)

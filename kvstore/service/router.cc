@@ -389,7 +389,9 @@ Future<ResultOf<M>> Router::AskRetiredShard(ShardId shard, const M& message, Dur
     const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(ReplicaName(shard, node.name));
     if (!replica.ok()) continue;
     replica->Ask(M(message), timeout).Then([caller](Outcome<ResultOf<M>> outcome) {
-      if (!outcome.ok() && !absl::IsResourceExhausted(outcome.status())) return;
+      const absl::Status& status = outcome.status();
+      const bool from_holder = status.ok() || absl::IsResourceExhausted(status) || absl::IsDataLoss(status);
+      if (!from_holder) return;
       ToCaller first;
       caller->Update([&](ToCaller& waiting) { first = std::exchange(waiting, {}); });
       first(std::move(outcome));

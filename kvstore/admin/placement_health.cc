@@ -55,7 +55,9 @@ VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const 
   // A step of a move keeps the quorum that the group had. A group that is still growing has not had one yet.
   const bool mid_move = std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr &&
                         snapshot.map.version >= kScaleOutVersion && group->members.size() >= wanted;
-  const bool dividing = snapshot.dividing.contains(shard);
+  // The controller ends that within seconds, if it can write the map.
+  const ClusterMap::Group* map_group = snapshot.map.GroupFor(kMapShard);
+  const bool dividing = snapshot.dividing.contains(shard) && map_group != nullptr && conditions.HasQuorum(*map_group);
   for (const CopyState& replica : state->copies) {
     if (!replica.voter) continue;
     const bool keeps_up =

@@ -233,6 +233,8 @@ TEST_F(SplitReportTest, NamesWhatTheSplitWaitsFor) {
   EXPECT_EQ(Current().state(), Split::PAUSED);
   Divide();
   EXPECT_EQ(Current().state(), Split::DIVIDING);
+  snapshot_.unwritable = {2};
+  EXPECT_EQ(Current().description(), "the split of shard 0 waits for disk space on n2");
   snapshot_.conditions.liveness[2] = Liveness::kDown;
   EXPECT_EQ(Current().state(), Split::WAITING_FOR_QUORUM);
   EXPECT_THAT(Current().remedy(), HasSubstr("start n2, n3, n4 again"));
@@ -245,6 +247,11 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   snapshot_.conditions.liveness[3] = Liveness::kDown;
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
   snapshot_.conditions.liveness[3] = Liveness::kUp;
+  PlacementSnapshot without_map = snapshot_;
+  AddNode(without_map, "n4");
+  without_map.conditions.liveness[4] = Liveness::kDown;
+  without_map.map.groups[kMapShard] = LegacyGroup(kMapShard, {MakeReplicaId(4, 1)});
+  EXPECT_THAT(AssessReplication(without_map).under_replicated, ElementsAre(7));
   snapshot_.dividing.clear();
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
 }

@@ -31,16 +31,29 @@ SplitFinding AwaitedMove(const PlacementSnapshot& snapshot, const ClusterMap::Gr
   return {ShardSplit::WAITING_FOR_MOVE, "waits for a replica to move"};
 }
 
+SplitFinding AwaitedSpace(const std::set<std::string>& nodes) {
+  return {ShardSplit::WAITING_FOR_DISK, absl::StrCat("waits for disk space on ", absl::StrJoin(nodes, ", ")),
+          "free space there for a copy of the shard, beyond --disk-reserve; the split resumes by itself"};
+}
+
+// The nodes that cannot write at all, if the others are no quorum. That stops even a sealed shard.
+std::set<std::string> NeededUnwritableNodes(const PlacementSnapshot& snapshot, const ClusterMap::Group& group) {
+  NodeConditions writable = snapshot.conditions;
+  std::set<std::string> names;
+  for (const uint32_t node : snapshot.unwritable) {
+    writable.liveness[node] = Liveness::kDown;
+    if (group.ReplicaOn(node) != raft::kNobody) names.insert(snapshot.map.Find(node)->name);
+  }
+  return writable.HasQuorum(group) ? std::set<std::string>() : names;
+}
+
 SplitFinding ProgressOfCopies(const PlacementSnapshot& snapshot, const ShardState& state) {
   std::set<std::string> full;
   for (const CopyState& replica : state.copies) {
     if (replica.split != split::CopyStatus::kNeedsSpace || !snapshot.conditions.IsUp(replica.node)) continue;
     full.insert(snapshot.map.Find(replica.node)->name);
   }
-  if (!full.empty()) {
-    return {ShardSplit::WAITING_FOR_DISK, absl::StrCat("waits for disk space on ", absl::StrJoin(full, ", ")),
-            "free space there for a copy of the shard, beyond --disk-reserve; the split resumes by itself"};
-  }
+  if (!full.empty()) return AwaitedSpace(full);
   const auto copied = std::ranges::count(state.copies, split::CopyStatus::kCopied, &CopyState::split);
   return {ShardSplit::COPYING, absl::StrCat("is copying rows: ", SizeText(state.split_copied_bytes), " on the leader, ",
                                             copied, " of ", state.copies.size(), " replicas done")};
@@ -54,6 +67,7 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
             absl::StrCat("waits for a quorum of ", needed == shard ? "its replicas" : "the map group"),
             NoLeaderRemedy(snapshot, needed)};
   }
+  if (const auto full = NeededUnwritableNodes(snapshot, map.groups.at(shard)); !full.empty()) return AwaitedSpace(full);
   if (const auto [left, right] = map.shard_map().ChildrenOf(shard); snapshot.shards.contains(left)) {
     return {ShardSplit::DIVIDING, absl::StrCat("is handing over to shards ", left, " and ", right)};
   }

@@ -47,7 +47,7 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
     add("cluster", absl::StrCat("has the replication factor ", after.replication_factor));
   }
   if (after.ShardsWanted() != before.ShardsWanted()) {
-    add("cluster", absl::StrCat("begins to split into ", after.ShardsWanted(), " shards"));
+    add("cluster", absl::StrCat("will split until it has ", after.ShardsWanted(), " shards"));
   }
   if (after.shards() > before.shards()) {
     const ShardId parent = before.shard_map().next_to_split();

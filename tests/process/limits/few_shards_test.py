@@ -8,6 +8,7 @@ import grpc
 import node
 from coordination_client import DirectClient, open_watch
 from node import DEADLINE, kv_pb2
+from scale_cluster import ScaleTest
 
 MIB = 1 << 20
 
@@ -27,7 +28,7 @@ def run_sessions(nodes, sessions):
         return collections.Counter(kind for kinds in pool.map(run, range(len(requests))) for kind in kinds)
 
 
-class FewShardsTest(node.NodeTest):
+class FewShardsTest(ScaleTest):
     KEYS = tuple(b"%d" % i for i in range(1000))
 
     def start_three(self, memory):
@@ -48,7 +49,7 @@ class FewShardsTest(node.NodeTest):
             self.assertEqual(run_sessions(nodes, [3 * self.gets()] * 3), {"get": 9000})
         self.assertEqual(run_sessions(nodes, [self.sets(100)] * 9), {"set": 9000})
 
-    def test_a_cursor_outlasts_64_mib_of_other_writes_and_a_restart(self):
+    def test_a_cursor_outlasts_64_mib_of_other_writes_a_restart_and_splits(self):
         # The history is the same on all replicas, so it does not depend on their memory.
         n1 = self.start_node("--shards=3", "--memory=256MiB")
         client = DirectClient(n1.channel)
@@ -58,12 +59,21 @@ class FewShardsTest(node.NodeTest):
         version = client.set(b"quiet", b"missed").version
         for key in self.KEYS[:512]:
             client.set(key, bytes(MIB // 8))
+
+        def assert_resumes():
+            # Only an entry of the shard's log trims its history.
+            DirectClient(n1.channel).set(b"{quiet}other", b"")
+            resumed = open_watch(n1.channel, b"quiet", cursor=cursor, timeout=DEADLINE)
+            self.assertEqual(next(event.version for message in resumed for event in message.events), version)
+            resumed.cancel()
+
         n1.stop()
         n1.start("--memory=256MiB")
-        DirectClient(n1.channel).set(b"{quiet}other", b"")
-        resumed = open_watch(n1.channel, b"quiet", cursor=cursor, timeout=DEADLINE)
-        self.addCleanup(resumed.cancel)
-        self.assertEqual(next(event.version for message in resumed for event in message.events), version)
+        assert_resumes()
+        # These shards retain 16 MiB each, which is less than has followed the cursor.
+        self.troupe("rebalance", "--shards=48")
+        self.await_balance()
+        assert_resumes()
 
     def test_small_nodes_stay_within_their_memory(self):
         nodes = self.start_three("256MiB")

@@ -18,7 +18,7 @@
 
 namespace troupe {
 
-// Thread-safe. Arrivals are limited, and each watcher adds at most two other items.
+// Thread-safe. Arrivals are limited, and each watcher adds at most three other items.
 class WatchInbox {
  public:
   struct Arrival {
@@ -26,7 +26,7 @@ class WatchInbox {
     WatchCaller caller;
   };
   struct Item {
-    enum class Kind : uint8_t { kArrive, kReady, kCancel, kStop };
+    enum class Kind : uint8_t { kArrive, kReady, kCancel, kRejectCursor, kStop };
 
     Kind kind;
     WatcherId id = 0;
@@ -40,7 +40,7 @@ class WatchInbox {
 
   // Takes `arrival` unless it returns an error.
   absl::StatusOr<WatcherId> Arrive(std::unique_ptr<Arrival>& arrival);
-  // For kReady and kCancel, and for kStop, after which no arrival is accepted.
+  // For all kinds but kArrive. After kStop, no arrival is accepted.
   void Post(Item::Kind kind, WatcherId id = 0);
 
   // These are for the actor. `wake` is called under the lock, and not again before Take.

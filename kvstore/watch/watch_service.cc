@@ -80,6 +80,8 @@ class WatchDriver : public Actor<WatchDriver> {
         return hub_->OnCallerReady(item.id, now);
       case WatchItemKind::kCancel:
         return hub_->End(item.id, absl::CancelledError("the watch was cancelled"));
+      case WatchItemKind::kRejectCursor:
+        return hub_->End(item.id, WatchCannotResume("the cursor has more shards than this cluster"));
       case WatchItemKind::kStop:
         return hub_->EndAll(WatchInbox::StoppingError());
     }
@@ -120,9 +122,10 @@ WatchHandle WatchService::Watch(const kv::v1::WatchRequest& request, WatchCaller
   }
   // The hub holds a cursor of a later map until this node knows of its splits.
   if (shards > router_.map().size()) {
-    router_.ConfirmShardCount(shards, kDefaultTimeout).Then([inbox = inbox_](const absl::StatusOr<ShardMap>&) {
-      inbox->Wake();
-    });
+    router_.ConfirmShardCount(shards, kDefaultTimeout)
+        .Then([inbox = inbox_, id = *id](const absl::StatusOr<ShardMap>& map) {
+          absl::IsInvalidArgument(map.status()) ? inbox->Post(WatchItemKind::kRejectCursor, id) : inbox->Wake();
+        });
   }
   return {inbox_.get(), [inbox = inbox_, id = *id](void*) { inbox->Post(WatchItemKind::kCancel, id); }};
 }

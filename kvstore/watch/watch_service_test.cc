@@ -284,6 +284,7 @@ TEST_F(WatchServiceTest, BadRequestsAreRejected) {
   const std::vector<uint64_t> ones(64, 1);
   EXPECT_EQ(with(id, 64, ones, 64), kOk);
   EXPECT_EQ(with("restored", 64, ones, 64), kOutOfRange);
+  EXPECT_EQ(with(id, 65, std::vector<uint64_t>(65, 1), 65), kOutOfRange);
   EXPECT_EQ(with(id, 1, {1}, 1), kOutOfRange);
   EXPECT_EQ(with(id, 64, {1}, 1), kInvalidArgument);
   EXPECT_EQ(with(id, 64, ones, 5), kInvalidArgument);

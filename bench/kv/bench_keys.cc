@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cmath>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -11,6 +12,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t kValuePoolBytes = 1 << 20;
+constexpr size_t kRandomTransferKeys = 32;
 // A node's default.
 constexpr int kShardsOfCluster = 64;
 
@@ -75,6 +77,11 @@ absl::Status CheckSwapped(bool succeeded) {
 
 SwappedKeys NewSwappedKeys(CallKind kind, int shards) {
   const std::string prefix = kind == CallKind::kTransferTag ? absl::StrCat("{", UnusedPrefix(), "}") : UnusedPrefix();
+  if (kind == CallKind::kRandomTransfer) {
+    SwappedKeys keys(kRandomTransferKeys);
+    for (size_t i = 0; i < keys.size(); ++i) keys[i].key = NumberedKey(prefix, i);
+    return keys;
+  }
   const std::string first = NumberedKey(prefix, 0);
   if (kind == CallKind::kSwap || kind == CallKind::kSwapOrGet) return {{first}};
   const ShardMap map = ShardMap::Founding(shards > 0 ? shards : kShardsOfCluster);
@@ -82,6 +89,12 @@ SwappedKeys NewSwappedKeys(CallKind kind, int shards) {
   uint64_t second = 1;
   while (apart && map.ShardOf(NumberedKey(prefix, second)) == map.ShardOf(first)) ++second;
   return {{first}, {NumberedKey(prefix, second)}};
+}
+
+std::span<SwappedKey> DrawSwappedKeys(SwappedKeys& keys, Random& random) {
+  if (keys.size() <= 2) return keys;
+  for (size_t i = 0; i < 2; ++i) std::swap(keys[i], keys[i + random.Below(keys.size() - i)]);
+  return std::span(keys).first(2);
 }
 
 std::string UnusedPrefix() {

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,6 +24,7 @@ enum class CallKind {
   kSwap,              // a transaction that compares the version of the caller's own key, and writes it
   kTransfer,          // the same with two keys in different shards
   kTransferTag,       // the same with two keys that share a {tag}
+  kRandomTransfer,    // the same with two of the caller's keys, drawn for each call; only through the C++ client
   kHotTransfer,       // a transaction that increments two of kHotKeys, which all callers share
   kBatchGet,          // kKeysPerRead of kPlainKeys
   kAtomicGet,         // the same at one point in time
@@ -39,7 +41,7 @@ inline constexpr int kKeysPerRead = 10;
 // Whether each caller compares and writes keys of its own.
 inline bool IsSwap(CallKind kind) {
   return kind == CallKind::kSwap || kind == CallKind::kSwapOrGet || kind == CallKind::kTransfer ||
-         kind == CallKind::kTransferTag;
+         kind == CallKind::kTransferTag || kind == CallKind::kRandomTransfer;
 }
 
 struct SwappedKey {
@@ -50,6 +52,9 @@ using SwappedKeys = std::vector<SwappedKey>;
 
 // New keys for one caller of such a kind, in a cluster of so many shards; 0 for the default.
 SwappedKeys NewSwappedKeys(CallKind kind, int shards = 0);
+// Those of a caller's keys that its next call swaps: two at random, if it has more. With one random pair for each
+// caller, the fast pairs within a shard would make most of the calls.
+std::span<SwappedKey> DrawSwappedKeys(SwappedKeys& keys, Random& random);
 
 inline constexpr size_t kSmallValueBytes = 100;
 

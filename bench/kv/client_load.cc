@@ -130,12 +130,13 @@ ClientLoad::BeginCall ClientLoad::CallsOf(CallKind kind, int callers, const Benc
 
 void ClientLoad::Swap(SwappedKeys& keys, TimedCall end) {
   ReleasableMutexLock lock(mutex_);
+  const std::span<SwappedKey> drawn = DrawSwappedKeys(keys, random_);
   Txn txn;
-  for (const SwappedKey& each : keys) txn.If(Txn::Version(each.key) == each.version).Then(Txn::Put(each.key, Value()));
+  for (const SwappedKey& each : drawn) txn.If(Txn::Version(each.key) == each.version).Then(Txn::Put(each.key, Value()));
   lock.Unlock();
-  client_.Commit(txn, kTimeout).Then([&keys, end](const absl::StatusOr<Txn::Result>& result) {
+  client_.Commit(txn, kTimeout).Then([drawn, end](const absl::StatusOr<Txn::Result>& result) {
     const absl::Status status = result.ok() ? CheckSwapped(result->succeeded) : result.status();
-    for (size_t i = 0; status.ok() && i < keys.size(); ++i) keys[i].version = result->results.at(i).version;
+    for (size_t i = 0; status.ok() && i < drawn.size(); ++i) drawn[i].version = result->results.at(i).version;
     end.End(status);
   });
 }

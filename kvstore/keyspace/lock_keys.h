@@ -40,6 +40,12 @@ inline std::string LockPrefix(std::string_view name) {
 // The key of a lease's place in the queue.
 inline std::string LockKey(std::string_view name, uint64_t lease) { return LockPrefix(name) + FormatLeaseId(lease); }
 
+// Whether the key ends as those of LockKey do.
+inline bool IsLockKey(std::string_view key) {
+  constexpr size_t kLeaseDigits = 16;
+  return key.size() > kLeaseDigits && key.substr(0, key.size() - kLeaseDigits).ends_with("/lock/");
+}
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_KEYSPACE_LOCK_KEYS_H_

@@ -164,6 +164,18 @@ TEST_F(CatchUpTest, OneSnapshotIsEnoughUnderSteadyWrites) {
   ExpectEqualReplicas();
 }
 
+// The defaults in 64ths: three shards of the size at which they split, and 8 MiB of writes in a second.
+TEST_F(CatchUpTest, OneSnapshotOfEachIsEnoughForThreeLargeShards) {
+  cluster_.shards = 3;
+  cluster_.max_log_bytes = cluster_.snapshot_rate = 1 << 20;
+  LeaveThirdBehind(12 << 20);
+  SteadyWriter writer(cluster_, {"n1", keys_, kValueBytes / 8, absl::Seconds(1) / 16});
+  ASSERT_TRUE(ThirdCatchesUp());
+  EXPECT_LT(writer.Finish(), absl::Seconds(1));
+  EXPECT_EQ(transfers_, 3);
+  ExpectEqualReplicas();
+}
+
 TEST_F(CatchUpTest, AReplicaIsInSyncThoughManyEntriesAreInFlight) {
   StartThree();
   cluster_.SetRoundTrip(absl::Milliseconds(150));

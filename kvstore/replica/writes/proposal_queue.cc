@@ -2,10 +2,12 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <iterator>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/replica/commands/batch_input.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/transaction.h"
@@ -20,6 +22,15 @@ namespace {
 constexpr size_t kMaxCommandBytes = 1 << 20;
 // Roughly what deduplication keeps per write, so that many small writes are not counted as free.
 constexpr size_t kBytesPerOutcome = 64;
+// Any request of the lock service is smaller.
+constexpr size_t kMaxUrgentBytes = 8 << 10;
+
+// A lease that waited behind a busy tag's writes would expire, and a lock would stay idle.
+bool IsUrgent(const WriteKeys& request, size_t bytes) {
+  if (request.part != nullptr || request.writes.empty() || bytes > kMaxUrgentBytes) return false;
+  const WriteKey& first = request.writes.front();
+  return first.kind == SystemKind::kLease || (first.kind == SystemKind::kNone && IsLockKey(first.key));
+}
 
 }  // namespace
 
@@ -48,9 +59,11 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
   cost.alone |= runs_intent && intent == nullptr;
   // What ends a transaction has a reserve, because other requests wait for it.
   const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
-  if (!Fits(cost.bytes, unlocks ? 2 : 1)) return reply(BusyError(shard_));
+  const bool urgent = IsUrgent(write, cost.bytes);
+  if (!Fits(cost.bytes, unlocks || urgent ? 2 : 1)) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
-  waiting_.push_back({{std::move(reply), std::move(claim)}, std::move(write), cost});
+  const auto position = urgent ? std::ranges::partition_point(waiting_, &Waiting::urgent) : waiting_.end();
+  waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, urgent});
 }
 
 void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged) {

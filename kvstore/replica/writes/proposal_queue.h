@@ -2,6 +2,8 @@
 //
 // Proposals are not held back to fill entries. Waiting for a sync or for the previous entry makes them no larger, and
 // lowers throughput.
+//
+// The writes of leases and locks pass the others, and have a reserve in a full queue.
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 
@@ -75,6 +77,7 @@ class ProposalQueue {
   struct Waiting : Proposal {
     WriteKeys write;
     Cost cost;
+    bool urgent = false;  // these come first
   };
 
   static Cost CostOf(const WriteKeys& steps);

@@ -59,7 +59,7 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --troupe-node=PATH  kv, etcd, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
 --baseline-node=PATH  kv with --nodes=3: compare with this node instead of other stores. Both clusters get equally
                     many calls at the same time, and *.cpu_ratio is the nodes' CPU time per call over the baseline's
---shards=N          kv with --nodes=3: the number of shards (default 64), except for kv3.contention and kv3.idle
+--shards=N          kv with --nodes=3: the number of shards (default 3), except for kv3.contention and kv3.idle
 --keys=N            kv with --nodes=3: the number of keys that are written for listings (default 1000000)
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else

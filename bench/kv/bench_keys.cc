@@ -13,8 +13,8 @@ namespace {
 
 constexpr size_t kValuePoolBytes = 1 << 20;
 constexpr size_t kRandomTransferKeys = 32;
-// A node's default.
-constexpr int kShardsOfCluster = 64;
+// What a cluster starts with by default. Keys in two of these shards stay apart through splits.
+constexpr int kShardsOfCluster = 3;
 
 // Draws 0 most often, then 1, and so on, as YCSB does. Source: Gray et al., Quickly Generating Billion-Record Synthetic
 // Databases, SIGMOD 1994, section 3.2.

@@ -30,7 +30,8 @@ class SharedCluster:
         atexit.register(self._owner.doCleanups)
         self._log = os.path.join(self._owner.directory, "drivers.log")
         self._drivers = {}
-        self.nodes = self._owner.start_cluster(flags=SDK.node_flags())
+        # Scenarios count the runs of handlers, so nothing may split, and one outruns a shard's history of 8 MiB.
+        self.nodes = self._owner.start_cluster(flags=["--shards=64", *SDK.node_flags()])
         self._owner.await_copies(self.nodes[0])
 
     def endpoints(self, first, profile=SDK):

@@ -68,7 +68,7 @@ for ((attempt = 1; ; ++attempt)); do
 done
 
 # The first run ends in order, so its writes are in table files. The second is killed, so its writes are in the log.
-start n1 --replicas=1
+start n1 --replicas=1 --shards=64
 for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev/null
 "$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
 "$bin/troupe" auth user add alice --role=app >/dev/null

@@ -351,7 +351,7 @@ Command DefineShards() {
               "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
               "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.\n"
               "A shard that splits is replaced by two with new numbers.",
-          .examples = "shards\nshards 11"};
+          .examples = "shards\nshards 2"};
 }
 
 static ExitCode RunForget(CommandCall call) {

@@ -125,7 +125,7 @@ class BackupTest(node.NodeTest):
         self.assertTrue((backup / "lost+found").is_dir())
 
     def test_a_backup_under_load_is_restored_into_a_cluster_of_another_size(self):
-        nodes = self.start_cluster()
+        nodes = self.start_cluster(flags=["--shards=64"])
         self.await_copies(nodes[0])
         kv = nodes[0].kv
         stop = threading.Event()

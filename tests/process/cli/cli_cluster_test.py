@@ -86,7 +86,7 @@ class ClusterCliTest(node.NodeTest):
         self.assertEqual({actor["node"] for actor in self.json("actors", asks=[self.n3])}, {"n1", "n2", "n3"})
         self.assertEqual({actor["node"] for actor in self.json("actors", "--node=n2", asks=[self.n3])}, {"n2"})
         self.await_health()
-        self.assertEqual(len(self.json("actors", "shard/17@", asks=[self.n3])), 3)
+        self.assertEqual(len(self.json("actors", "shard/2@", asks=[self.n3])), 3)
 
     @claims.timed
     def test_a_killed_node_is_dead_to_the_others_and_alive_again_after_its_start(self):

@@ -162,14 +162,14 @@ class CommandTest(CliTest):
 
     def test_status_shards_and_actors_say_how_the_node_is(self):
         [status] = self.json("status")
-        self.assertEqual((status["health"], status["node"]["name"], status["shards_serving"]), ("ok", "n1", 64))
+        self.assertEqual((status["health"], status["node"]["name"], status["shards_serving"]), ("ok", "n1", 3))
         self.assertEqual(status["node"]["address"], self.n1.address)
         self.assertIn(b"Health\tok\n", self.run_cli("status")[1])
-        self.assertEqual([shard["shard"] for shard in self.json("shards")], list(range(64)))
-        self.assert_prints(b"3\t0c00-0fff\tn1\tn1\t0\t0\n", "shards", "3")
-        self.assertEqual(self.run_cli("shards", "64")[0], NO)
-        self.assertIn("shard/17@n1", [actor["name"] for actor in self.json("actors")])
-        self.assertEqual(len(self.json("actors", "shard/")), 64)
+        self.assertEqual([shard["shard"] for shard in self.json("shards")], [0, 1, 2])
+        self.assert_prints(b"2\taa80-ffff\tn1\tn1\t0\t0\n", "shards", "2")
+        self.assertEqual(self.run_cli("shards", "3")[0], NO)
+        self.assertIn("shard/2@n1", [actor["name"] for actor in self.json("actors")])
+        self.assertEqual(len(self.json("actors", "shard/")), 3)
 
     def test_help_and_version_need_no_node(self):
         nowhere = "127.0.0.1:1"
@@ -573,7 +573,7 @@ class NodeControlTest(CliTest):
 
     def test_kill_and_start_run_the_program(self):
         control = self.control('echo "I $1 $2"')
-        err = b"n2 led none of the 64 shards\n"
+        err = b"n2 led none of the 3 shards\n"
         self.assert_prints(b"I kill n2\n", "kill", "n2", control, err=err)
         self.assert_prints(b"I kill n2\nI start n2\n", control, "-c", "kill n2; start n2", err=err)
 

@@ -17,7 +17,7 @@ KEYS = 200
 class ReplacedTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        self.nodes_up = self.start_cluster()
+        self.nodes_up = self.start_cluster(flags=["--shards=64"])
         self.n1, self.n2, self.n3 = self.nodes_up
         self.await_copies(self.n1)
         self.fill(b"before")

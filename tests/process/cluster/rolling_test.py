@@ -55,7 +55,7 @@ class RollingRestartTest(node.NodeTest):
     def test_no_request_fails_and_all_shards_are_handed_over(self):
         # A busy machine must not cut the handover short.
         flag = "--stop-timeout=20s"
-        nodes = self.start_cluster(flags=[flag])
+        nodes = self.start_cluster(flags=[flag, "--shards=64"])
         self.await_copies(nodes[0])
         callers = [Caller(nodes, i) for i in range(4)]
         for caller in callers:

@@ -137,7 +137,7 @@ class UnderLoadTest(node.NodeTest):
         super().setUp()
         # Failover is measured on the real disk, also in timed_test.
         self.enterContext(unittest.mock.patch.dict(os.environ)).pop("SIMULATED_SYNC_MS", None)
-        self.cluster = self.start_cluster()
+        self.cluster = self.start_cluster(flags=["--shards=64"])
         self.await_copies(self.cluster[0])
         self.chance = random.Random(options.seed)
         self.written = collections.defaultdict(set)

@@ -105,7 +105,7 @@ def main(version: str) -> None:
     with tempfile.TemporaryDirectory() as name:
         work = pathlib.Path(name)
         # The first run's writes are in table files. The second is killed, so its writes are only in the log.
-        with running_node(work / "n1", signal.SIGTERM, "--replicas=1") as endpoint:
+        with running_node(work / "n1", signal.SIGTERM, "--replicas=1", "--shards=64") as endpoint:
             first_run(endpoint)
         with running_node(work / "n1", signal.SIGKILL) as endpoint:
             second_run(endpoint, work / "backup")

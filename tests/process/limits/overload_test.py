@@ -33,7 +33,7 @@ class OverloadTest(node.NodeTest):
         return [shard.leader for shard in shards if shard.serving], [(m.name, m.state, m.incarnation) for m in members]
 
     def test_goodput_stays_and_nobody_is_suspected_or_deposed(self):
-        nodes = self.start_cluster()
+        nodes = self.start_cluster(flags=["--shards=64"])
         self.await_copies(nodes[0])
         # The founder leads all shards at first, and hands them over one after the other.
         node.wait_until("each node leads a third of the shards",

@@ -65,7 +65,7 @@ def add(actor, n):
 class ConsoleTest(BrowserCase):
     def setUp(self):
         super().setUp()
-        self.cluster = self.start_cluster()
+        self.cluster = self.start_cluster(flags=["--shards=64"])
         self.n1, self.n2, self.n3 = self.cluster
         self.await_copies(self.n1)
         self.start_browser()

@@ -103,7 +103,7 @@ class PrometheusTest(tls_cluster.TlsTest):
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
 
     def test_it_takes_our_metrics_and_an_alert_fires_when_a_node_is_killed(self):
-        nodes = self.start_tls_cluster("--metrics-listen=127.0.0.1:0", etcd_api.LISTEN)
+        nodes = self.start_tls_cluster("--shards=64", "--metrics-listen=127.0.0.1:0", etcd_api.LISTEN)
         etcd_api.connect(self, nodes[0], "admin").Put(key=b"a")
         targets = [re.search(r"^ +metrics +http://(\S+)/metrics$", each.output(), re.MULTILINE).group(1) for each in nodes]
         with urllib.request.urlopen("http://%s/metrics" % targets[0], timeout=node.DEADLINE) as page:

@@ -513,7 +513,7 @@ class StopTest(ProcessTest):
         n1.kv.Set(kv_pb2.SetRequest(key=b"a", value=b"old"))
         call = self.begin_set(n1, b"a")
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"a"), timeout=node.DEADLINE).value, b"old")
-        self.assertEqual(n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).shards_serving, 64)
+        self.assertEqual(n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).shards_serving, 3)
         n1.release_syncs()
         call.result()
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"a")).value, UNDER_WAY)

@@ -28,7 +28,7 @@ def set_request(key, value, /, **condition):
 class ClientTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        self.n1 = self.start_node()
+        self.n1 = self.start_node("--shards=64")
 
     @property
     def kv(self):

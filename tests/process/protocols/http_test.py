@@ -23,7 +23,7 @@ def open_connection(n1):
 class OneNodeTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        self.n1 = self.start_node()
+        self.n1 = self.start_node("--shards=64")
 
     def cli(self, *words):
         done = subprocess.run([node.CLI, "--endpoint=" + self.n1.address, *words], stdin=subprocess.DEVNULL,

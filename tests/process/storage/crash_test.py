@@ -147,7 +147,7 @@ class CrashTest(node.NodeTest):
     def start_all(self, nodes):
         """Starts each node at its address. All join the first."""
         for each in nodes:
-            flags = [] if each is nodes[0] else ["--join=" + self.addresses[nodes[0]]]
+            flags = ["--shards=64"] if each is nodes[0] else ["--join=" + self.addresses[nodes[0]]]
             each.start(*flags, listen=self.addresses[each])
         node.wait_until("the last node reaches every shard", lambda: self.serves(nodes[-1]))
 

@@ -47,7 +47,7 @@ class GrowthWithDamageTest(node.NodeTest):
 
     def test_a_damaged_table_is_reported_and_never_copied_as_missing_keys(self):
         address = node.lasting_address()
-        n1 = self.start_node(listen=address)
+        n1 = self.start_node(f"--shards={SHARDS}", listen=address)
         # This is enough for the log to be truncated, so new replicas need snapshots.
         for first in range(0, len(KEYS), 100):
             writes = [{"key": key, "value": value_of(key)} for key in KEYS[first:first + 100]]

@@ -93,7 +93,7 @@ absl::StatusOr<cluster::v1::DecommissionNodeResponse> PlacementClient::Decommiss
 absl::Status PlacementClient::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                                  absl::Duration timeout) {
   const auto response = endpoints_->calls().Call(&PlacementStub::ConfigurePlacement, request, {timeout});
-  if (response.ok() && request.has_shards() && response->wanted_shards() == 0) {
+  if (response.ok() && (request.has_shards() || request.auto_split()) && response->wanted_shards() == 0) {
     return absl::FailedPreconditionError(
         "the node's release cannot split shards; upgrade every node, then run `troupe upgrade finalize`");
   }

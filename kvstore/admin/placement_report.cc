@@ -187,7 +187,8 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   report.set_replication_factor(map.replication_factor);
   report.set_paused(map.paused);
   report.set_shards(static_cast<uint32_t>(map.shards()));
-  report.set_wanted_shards(static_cast<uint32_t>(map.ShardsWanted()));
+  report.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
+  report.set_auto_split(map.auto_split);
   report.set_max_shards(static_cast<uint32_t>(map.shard_map().max_size()));
   if (const auto split = ReportSplit(snapshot)) *report.mutable_split() = *split;
   report.set_mass_failure(snapshot.conditions.mass_failure);

@@ -256,6 +256,22 @@ TEST_F(SplitReportTest, OnlyALiveReplicaThatStillDividesMayLag) {
   EXPECT_THAT(AssessReplication(snapshot_).under_replicated, ElementsAre(7));
 }
 
+TEST_F(SplitReportTest, NamesWhatDefersAPlannedSplit) {
+  snapshot_.map.wanted_shards = kShards;
+  snapshot_.map.planned_shards = 2 * kShards;
+  snapshot_.map.version = kNewestClusterVersion;
+  EXPECT_EQ(Current().description(), "the split of shard 0 is planned");
+  EXPECT_FALSE(Report(snapshot_).balanced());
+  snapshot_.shards[3]->copies[2].ready = false;
+  EXPECT_THAT(Current().description(), HasSubstr("under-replicated"));
+  snapshot_.backup_or_restore = true;
+  EXPECT_THAT(Current().description(), HasSubstr("a backup or restore runs"));
+  snapshot_.conditions.liveness[3] = Liveness::kDown;
+  EXPECT_THAT(Current().description(), HasSubstr("n3 is down"));
+  --snapshot_.map.version;
+  EXPECT_THAT(Current().description(), HasSubstr("an upgrade is unfinished"));
+}
+
 TEST_F(SplitReportTest, StatesKeepTheShardsOfTheirTime) {
   using testing::Key;
   const StatesByShard states = IndexByShard(ShardMap::Founding(2).WithSize(4), {ShardState{.shard = 2}, {}, {}});

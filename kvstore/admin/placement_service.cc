@@ -105,12 +105,27 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
+    if (status.ok() && (request.has_shards() || request.has_auto_split()))
+      status = SetAutoSplit(map, request.auto_split());
+    if (status.ok() && request.has_expected_bytes()) status = PrepareForBytes(map, request.expected_bytes());
     if (!status.ok()) return status;
     Response response;
-    response.set_wanted_shards(static_cast<uint32_t>(map.ShardsWanted()));
+    response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
     return response;
   };
   Change<Response>(edit, router_.executor().Now() + timeout, std::move(done));
+}
+
+Future<void> PlacementService::ChangeMap(std::function<absl::Status(ClusterMap&)> change, Duration timeout) {
+  using Response = cluster::v1::ConfigurePlacementResponse;
+  const auto edit = [change = std::move(change)](ClusterMap& map) -> absl::StatusOr<Response> {
+    if (absl::Status status = change(map); !status.ok()) return status;
+    return Response();
+  };
+  auto [changed, reply] = MakeFuture<void>();
+  Change<Response>(edit, router_.executor().Now() + timeout,
+                   [reply = std::move(reply)](const absl::StatusOr<Response>& done) mutable { reply(done.status()); });
+  return std::move(changed);
 }
 
 absl::Status PlacementService::CheckAdmitted(const ClusterMap& map, const std::string& name) const {

@@ -34,6 +34,9 @@ class PlacementService {
   void FinalizeUpgrade(const cluster::v1::FinalizeUpgradeRequest& request, Duration timeout,
                        Done<cluster::v1::Upgrade> done);
 
+  // For changes that no operator has asked for. `change` may run several times, on any thread.
+  Future<void> ChangeMap(std::function<absl::Status(ClusterMap&)> change, Duration timeout);
+
  private:
   using StatusDone = absl::AnyInvocable<void(absl::Status)>;
   // Edits a copy of the map. It runs again after each lost compare-and-swap, and after it has returned kUnavailable.

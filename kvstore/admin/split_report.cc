@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/admin/placement_health.h"
 #include "kvstore/admin/placement_remedies.h"
 #include "support/text.h"
 
@@ -72,6 +73,10 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
     return {ShardSplit::DIVIDING, absl::StrCat("is handing over to shards ", left, " and ", right)};
   }
   if (map.paused) return {ShardSplit::PAUSED, "is paused", "run `troupe rebalance resume`"};
+  if (!map.SplittingShard().has_value()) {
+    const std::optional<std::string> cause = WhySplitsAreDeferred(snapshot);
+    return {ShardSplit::PLANNED, cause.has_value() ? "is deferred while " + *cause : "is planned"};
+  }
   if (map.groups.at(shard).Moving()) return AwaitedMove(snapshot, map.groups.at(shard));
   const auto reported = snapshot.shards.find(shard);
   if (reported == snapshot.shards.end() || !reported->second.has_value()) return {ShardSplit::COPYING, "has begun"};
@@ -80,14 +85,26 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
 
 }  // namespace
 
+std::optional<std::string> WhySplitsAreDeferred(const PlacementSnapshot& snapshot) {
+  const ClusterMap& map = snapshot.map;
+  if (map.paused) return "rebalancing is paused";
+  if (map.version < kNewestClusterVersion) return "an upgrade is unfinished";
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (!snapshot.conditions.IsUp(node.number) && map.HasReplicas(node)) return node.name + " is down";
+  }
+  if (snapshot.backup_or_restore) return "a backup or restore runs";
+  if (!AssessReplication(snapshot).under_replicated.empty()) return "shards are under-replicated";
+  return std::nullopt;
+}
+
 std::optional<ShardSplit> ReportSplit(const PlacementSnapshot& snapshot) {
-  const std::optional<ShardId> shard = snapshot.map.SplittingShard();
-  if (!shard.has_value()) return std::nullopt;
-  SplitFinding finding = ExamineSplit(snapshot, *shard);
+  if (snapshot.map.ShardsPlanned() == snapshot.map.shards()) return std::nullopt;
+  const ShardId shard = snapshot.map.shard_map().next_to_split();
+  SplitFinding finding = ExamineSplit(snapshot, shard);
   ShardSplit report;
-  report.set_shard(*shard);
+  report.set_shard(shard);
   report.set_state(finding.state);
-  report.set_description(absl::StrCat("the split of shard ", *shard, " ", finding.text));
+  report.set_description(absl::StrCat("the split of shard ", shard, " ", finding.text));
   report.set_remedy(std::move(finding.remedy));
   return report;
 }

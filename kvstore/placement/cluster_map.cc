@@ -33,6 +33,7 @@ bool IsWellFormed(const ClusterMap& map) {
   if (map.nodes.empty() || std::ranges::adjacent_find(map.nodes, out_of_order) != map.nodes.end()) return false;
   if (!map.groups.contains(kMapShard) || !HasValidCounts(map)) return false;
   const ShardMap shards = map.shard_map();
+  if (map.planned_shards > (map.auto_split ? shards.max_size() : 0)) return false;
   return std::ranges::all_of(map.groups, [&](const auto& entry) {
     const auto& [shard, group] = entry;
     return (shard == kMapShard || shards.IsLive(shard)) && std::ranges::count(group.target, group.leader) == 1 &&
@@ -139,6 +140,8 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_last_node_number(map.last_node_number);
     row.set_founding_shards(map.founding_shards);
     row.set_wanted_shards(map.wanted_shards);
+    row.set_auto_split(map.auto_split);
+    row.set_planned_shards(map.planned_shards);
   }
   std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
   row.AppendToString(&bytes);
@@ -164,6 +167,8 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     map.last_node_number = row.last_node_number();
     map.founding_shards = row.founding_shards();
     map.wanted_shards = row.wanted_shards();
+    map.auto_split = row.auto_split();
+    map.planned_shards = row.planned_shards();
   }
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;

@@ -95,12 +95,16 @@ struct ClusterMap {
   // is first ordered, so read them through shard_map() and ShardsWanted().
   int founding_shards = 0;
   int wanted_shards = 0;
+  // Whether split_policy.h chooses the number of shards, and its last choice. That becomes wanted one split at a time.
+  bool auto_split = false;
+  int planned_shards = 0;
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }
   // The published shards. A node may know of a later split (Routes::shard_map). The map must not be empty.
   ShardMap shard_map() const;
   int ShardsWanted() const { return std::max(wanted_shards, shards()); }
+  int ShardsPlanned() const { return std::max(planned_shards, ShardsWanted()); }
   // The shard that should split now, or has split and is not published yet. It does not depend on `paused`.
   std::optional<ShardId> SplittingShard() const;
   // The group of a shard or, until the shard is published, that of its ancestor. Null for a retired or invalid shard.

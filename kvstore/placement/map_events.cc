@@ -46,14 +46,17 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
   if (after.replication_factor != before.replication_factor) {
     add("cluster", absl::StrCat("has the replication factor ", after.replication_factor));
   }
-  if (after.ShardsWanted() != before.ShardsWanted()) {
-    add("cluster", absl::StrCat("will split until it has ", after.ShardsWanted(), " shards"));
+  if (after.auto_split != before.auto_split) {
+    add("cluster", after.auto_split ? "splits shards automatically" : "no longer splits shards automatically");
+  }
+  if (after.ShardsPlanned() != before.ShardsPlanned()) {
+    add("cluster", absl::StrCat("will split until it has ", after.ShardsPlanned(), " shards"));
   }
   if (after.shards() > before.shards()) {
     const ShardId parent = before.shard_map().next_to_split();
     const auto [left, right] = before.shard_map().ChildrenOf(parent);
     add(ShardName(parent), absl::StrCat("has split into ", ShardName(left), " and ", ShardName(right)));
-    if (!after.SplittingShard().has_value()) add("cluster", absl::StrCat("has ", after.shards(), " shards"));
+    if (after.shards() == after.ShardsPlanned()) add("cluster", absl::StrCat("has ", after.shards(), " shards"));
   }
   for (const ClusterMap::Node& node : after.nodes) {
     const ClusterMap::Node* was = before.Find(node.number);

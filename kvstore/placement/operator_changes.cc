@@ -6,6 +6,7 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/placement/split_policy.h"
 
 namespace troupe {
 namespace {
@@ -137,6 +138,19 @@ absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
   map.founding_shards = present.founding();
   map.wanted_shards = static_cast<int>(shards);
   return absl::OkStatus();
+}
+
+absl::Status SetAutoSplit(ClusterMap& map, bool on) {
+  if (on == map.auto_split) return absl::OkStatus();
+  if (absl::Status ready = RequireVersion(map.version, kSplitVersion, "splitting shards"); !ready.ok()) return ready;
+  map.auto_split = on;
+  map.planned_shards = 0;
+  return absl::OkStatus();
+}
+
+absl::Status PrepareForBytes(ClusterMap& map, uint64_t bytes) {
+  if (!map.auto_split || map.paused) return absl::OkStatus();
+  return SetWantedShards(map, std::max(map.ShardsPlanned(), ShardsForBytes(map.shard_map(), bytes)));
 }
 
 // Version 5 does not record the groups' actual members, so each group has to confirm its target.

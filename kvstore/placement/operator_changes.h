@@ -23,6 +23,10 @@ absl::Status SetPaused(ClusterMap& map, bool paused);
 absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 // May lower an earlier order, but never cancels the current split, whose shard may be sealed already.
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
+// Turning it off drops the splits that are only planned.
+absl::Status SetAutoSplit(ClusterMap& map, bool on);
+// Orders the splits that the policy wants for so much data, if it is on and not paused.
+absl::Status PrepareForBytes(ClusterMap& map, uint64_t bytes);
 
 // Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
 void RaiseVersion(ClusterMap& map);

@@ -15,6 +15,7 @@
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/reconcile.h"
+#include "kvstore/placement/split_policy.h"
 
 namespace troupe {
 namespace {
@@ -140,6 +141,23 @@ TEST_F(PlannerTest, ShardsAreBalancedAfterEverySplit) {
   }
   EXPECT_EQ(map_.SplittingShard(), std::nullopt);
   EXPECT_EQ(map_.shard_map(), ShardMap::Founding(3).WithSize(24));
+}
+
+TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
+  Create(3, /*replicas=*/3, /*zones=*/0, InitialShards(3));
+  // The last size before each doubling has the fewest shards per node.
+  for (const int nodes : {4, 6, 7, 12, 13, 24, 48, 96, 192, 200}) {
+    SCOPED_TRACE(nodes);
+    Join(nodes - static_cast<int>(map_.nodes.size()));
+    Settle();
+    const int planned = ShardsForCluster(map_.shard_map(), {.storage_nodes = nodes});
+    while (map_.shards() < planned) PublishSplit(map_);
+    Settle();
+    ExpectBalanced();
+    EXPECT_LT(map_.shards(), 4 * nodes);
+    for (const ClusterMap::Node& node : map_.nodes) EXPECT_GE(Leaders(node.number), 1) << node.name;
+  }
+  EXPECT_EQ(map_.shards(), 768);
 }
 
 TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {

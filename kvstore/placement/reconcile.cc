@@ -118,6 +118,7 @@ ClusterMap FoundingMap(const ClusterSettings& settings, const NodeProfile& found
   map.version = founder.directory_format;
   map.replication_factor = settings.replication_factor;
   map.awaited_nodes = settings.awaited_nodes;
+  map.auto_split = settings.auto_split && map.version >= kSplitVersion;
   map.last_node_number = kFounder;
   AdmitNodes(map, {founder});
   return map;

@@ -28,6 +28,7 @@ struct ClusterSettings {
   ShardId shards = 0;
   uint32_t replication_factor = kDefaultReplicationFactor;
   uint32_t awaited_nodes = 0;  // see ClusterMap
+  bool auto_split = false;
 };
 
 // The cluster's version is the format of the founder's directory.

@@ -138,7 +138,8 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
                  .version = std::max(old.version, kScaleOutVersion),
                  .replication_factor = old.replication_factor,
                  .paused = old.paused,
-                 .last_node_number = old.last_node_number};
+                 .last_node_number = old.last_node_number,
+                 .auto_split = old.auto_split};
   if (old.wanted_shards != 0 || shards.size() > shards.founding()) {
     map.founding_shards = shards.founding();
     map.wanted_shards = std::max(old.wanted_shards, shards.size());

@@ -62,7 +62,7 @@ struct NodeConfig {
   std::string storage = "on";
   // How long a node may be down before its replicas are rebuilt elsewhere; "off" for never.
   std::string replace_after = "5m";
-  // These two count only when this node creates the cluster. Empty stands for 3 replicas and 64 shards.
+  // These two count only when this node creates the cluster. Empty stands for 3 replicas and "auto".
   std::string replicas;
   std::string shards;
   // If set, the nodes in `join`, which must be this many and include this one, create one cluster together.

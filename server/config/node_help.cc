@@ -49,7 +49,7 @@ Raise these on all nodes if the network is slower than a LAN:
 
 These apply only when the cluster is created:
 --replicas=1|3|5       replicas of each shard (default 3); troupe rebalance --replicas changes it
---shards=N             initial shards, 1 to 1024 (default 64); troupe rebalance --shards adds more
+--shards=N|auto        1 to 1024, or auto (the default): 3, and more as the cluster grows
 --bootstrap-expect=N   create one cluster from the N nodes in --join, started in any order
 --keep-cluster=ID      end a quarantine: serve the new cluster with this ID, although another
                        cluster takes this node for a member

@@ -121,8 +121,8 @@ std::optional<std::string> ClusterSettingError(const std::string& name, const st
     return "is not a zone name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first";
   }
   if (name == "replicas" && value != "1" && value != "3" && value != "5") return "is not 1, 3 or 5";
-  if (name == "shards" && !IsNumberUpTo(value, NodeConfig::kMaxShards)) {
-    return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxShards);
+  if (name == "shards" && value != "auto" && !IsNumberUpTo(value, NodeConfig::kMaxShards)) {
+    return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxShards, ", or auto");
   }
   if (name == "bootstrap-expect" && !IsNumberUpTo(value, NodeConfig::kMaxJoin)) {
     return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxJoin);

@@ -27,6 +27,7 @@ function summary(report) {
 function settings(report) {
   return h('p', {class: 'quiet'},
     `Replication factor ${report.replication_factor}, cluster version ${report.cluster_version}. `,
+    `${counted(report.shards, 'shard', 'shards')}, split ${report.auto_split ? 'automatically' : 'only on request'}. `,
     `The map group is on ${report.map_nodes.join(', ')}, `,
     report.map_leader ? `led by ${report.map_leader}.` : 'and has no leader.');
 }

@@ -150,7 +150,7 @@ void AddRaft(const States& states, const LogWriter& log, const EventLog& events,
 
 void AddSplit(const PlacementSnapshot& snapshot, MetricsText& page) {
   using cluster::v1::ShardSplit;
-  page.Gauge("troupe_shards_wanted", "Number of shards when all splits are done.", {}, snapshot.map.ShardsWanted());
+  page.Gauge("troupe_shards_wanted", "Number of shards when all splits are done.", {}, snapshot.map.ShardsPlanned());
   const ShardSplit::State current = ReportSplit(snapshot).value_or(ShardSplit()).state();
   for (const auto& [state, reason] : {std::pair{ShardSplit::PAUSED, "pause"},
                                       {ShardSplit::WAITING_FOR_MOVE, "move"},

@@ -19,6 +19,7 @@
 #include "durable/messaging/change_log.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
+#include "kvstore/admin/auto_splitter.h"
 #include "kvstore/admin/verifier.h"
 #include "kvstore/etcd/admin/keyspace_warnings.h"
 #include "kvstore/etcd/etcd_service.h"
@@ -264,7 +265,9 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
                                                        .take = [this](const ClusterMap& map) { OnMap(map); }},
                                          saved);
   const ClusterSettings settings{static_cast<ShardId>(router_.map().founding()), env.placement.replication_factor,
-                                 env.placement.awaited_nodes};
+                                 env.placement.awaited_nodes, env.placement.auto_split};
+  system_->Spawn<AutoSplitter>(SpawnOptions{},
+                               AutoSplitterHost{cluster_, routes_, placement_observer_, placement_service_, leads_map});
   system_->Spawn<PlacementController>(
       SpawnOptions{},
       ControllerHost{.cluster = cluster_,

@@ -57,17 +57,18 @@ namespace etcd {
 class EtcdService;
 }  // namespace etcd
 
-// The shards of a cluster that troupe-node founds.
-inline constexpr ShardId kFoundingShards = 64;
+// The shards of a cluster of release 0.1 or 0.2, whose nodes do not save that number.
+inline constexpr ShardId kLegacyShards = 64;
 
 // Where a node stands in the placement of replicas.
 struct PlacementSettings {
   std::string zone;
   bool storage = true;
   Duration replace_after = kDefaultReplaceAfter;  // that of the map group's leader counts
-  // These two count only on the node that bootstraps a cluster. See ClusterMap.
+  // These count only on the node that bootstraps a cluster. See ClusterMap.
   uint32_t replication_factor = kDefaultReplicationFactor;
   uint32_t awaited_nodes = 0;
+  bool auto_split = false;
 };
 
 // How quickly gossip declares a node dead. See swim::Config.
@@ -85,7 +86,7 @@ struct Env {
   NodeMemory& memory;
   Disk disk;                                                // the node serves the copies of shards that are here
   std::function<void(const absl::Status& reason)> refused;  // ends the process when the cluster refuses this node
-  ShardId shards = kFoundingShards;                         // counts until the disk or a map tells the number
+  ShardId shards = kLegacyShards;                           // counts until the disk or a map tells the number
   size_t max_log_bytes = 64 << 20;                          // see StoreSurroundings
   uint64_t snapshot_rate = 64 << 20;                        // see Snapshots
   std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };  // so is this

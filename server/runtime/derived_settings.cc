@@ -7,27 +7,39 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/placement/split_policy.h"
 #include "server/config/host_port.h"
 
 namespace troupe {
+namespace {
+
+bool SplitsAutomatically(const NodeOptions& options) {
+  return options.config.shards.empty() ? options.shards == 0 : options.config.shards == "auto";
+}
+
+}  // namespace
 
 DiskReserve ReserveOf(const NodeConfig& config) {
   if (const std::optional<uint64_t> bytes = ParseSize(config.disk_reserve)) return {.bytes = *bytes, .percent = 0};
   return {.percent = std::stoull(config.disk_reserve)};
 }
 
-ShardId LegacyShards(const NodeOptions& options) { return options.shards == 0 ? kFoundingShards : options.shards; }
+ShardId LegacyShards(const NodeOptions& options) { return options.shards == 0 ? kLegacyShards : options.shards; }
 
 ShardId NewClusterShards(const NodeOptions& options) {
+  const auto nodes = static_cast<int>(ParseCount(options.config.bootstrap_expect).value_or(0));
+  if (SplitsAutomatically(options)) return static_cast<ShardId>(InitialShards(nodes));
   return ParseCount(options.config.shards).value_or(LegacyShards(options));
 }
 
-PlacementSettings PlacementOf(const NodeConfig& config) {
+PlacementSettings PlacementOf(const NodeOptions& options) {
+  const NodeConfig& config = options.config;
   return {.zone = config.zone,
           .storage = config.storage == "on",
           .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
           .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor),
-          .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0)};
+          .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0),
+          .auto_split = SplitsAutomatically(options)};
 }
 
 GossipSettings GossipOf(const NodeConfig& config) {
@@ -40,12 +52,15 @@ std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options)
   std::ranges::sort(addresses);
   return {{"--bootstrap-expect", options.config.bootstrap_expect},
           {"--join", absl::StrJoin(addresses, ",")},
-          {"--replicas", absl::StrCat(PlacementOf(options.config).replication_factor)},
-          {"--shards", absl::StrCat(NewClusterShards(options))}};
+          {"--replicas", absl::StrCat(PlacementOf(options).replication_factor)},
+          {"--shards", SplitsAutomatically(options) ? "auto" : absl::StrCat(NewClusterShards(options))}};
 }
 
 void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
   if (map.epoch == 0) return;
+  LOG_IF(WARNING, config.shards == "auto" && !map.auto_split)
+      << "--shards=auto is ignored: the cluster keeps its number of shards; remove the setting, or run: "
+         "troupe rebalance --shards=auto";
   const int founding = map.shard_map().founding();
   const int shards = static_cast<int>(ParseCount(config.shards).value_or(founding));
   LOG_IF(WARNING, shards != founding && shards != map.ShardsWanted())

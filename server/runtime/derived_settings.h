@@ -17,7 +17,7 @@ DiskReserve ReserveOf(const NodeConfig& config);
 // At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
 ShardId LegacyShards(const NodeOptions& options);
 ShardId NewClusterShards(const NodeOptions& options);
-PlacementSettings PlacementOf(const NodeConfig& config);
+PlacementSettings PlacementOf(const NodeOptions& options);
 GossipSettings GossipOf(const NodeConfig& config);
 // The settings on which the nodes of --bootstrap-expect must agree.
 std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options);

@@ -180,7 +180,7 @@ std::string ProgramHelp(const std::string& path, const App& app) {
 }  // namespace
 
 int NodeMain(int argc, char** argv, App app, NodeOptions options) {
-  if (argc > 1 && argv[1] == std::string("recover")) return RunRecoverCommand({argv + 2, argv + argc}, kFoundingShards);
+  if (argc > 1 && argv[1] == std::string("recover")) return RunRecoverCommand({argv + 2, argv + argc}, kLegacyShards);
   // Taken before the flags overwrite their defaults.
   const std::string help = ProgramHelp(argv[0], app);
   const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + 1, argv + argc});

@@ -260,7 +260,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
           .look_at_disk = [this] { return RunMonitors(); },
           .app = &app,
-          .placement = PlacementOf(config),
+          .placement = PlacementOf(options_),
           .format = directory.format(),
           .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
           .decommissioned = [this] { OnDecommissioned(); },

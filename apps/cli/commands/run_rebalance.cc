@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
@@ -26,6 +27,11 @@ std::string MoveReasonText(cluster::v1::MoveReason reason) {
 
 void PrintPlacementSummary(Printer& print, const cluster::v1::Placement& placement) {
   PrintLabeled(print, "Placement", BalanceText(placement));
+  if (placement.shards() > 0) {
+    PrintLabeled(
+        print, "Shards",
+        absl::StrCat(placement.shards(), placement.auto_split() ? ", split automatically" : ", split only on request"));
+  }
   if (placement.has_split()) PrintLabeled(print, "Split", Harmless(placement.split().description()));
   if (!placement.split().remedy().empty()) PrintLabeled(print, "  remedy", Harmless(placement.split().remedy()));
   if (placement.leader_moves() > 0) {
@@ -94,6 +100,7 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
     if (request.has_paused()) json.Bool("paused", request.paused());
     if (request.has_replication_factor()) json.Number("replication_factor", request.replication_factor());
     if (request.has_shards()) json.Number("wanted_shards", request.shards());
+    if (request.has_auto_split()) json.Bool("auto_split", true);
     call.print.Line(json.ToString());
     return ExitCode::kDone;
   }
@@ -105,6 +112,7 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
     call.print.Ok(absl::StrCat("the replication factor is ", request.replication_factor(),
                                "; to wait for the moves: status --wait=balanced"));
   }
+  if (request.has_auto_split()) call.print.Ok("shards split by themselves as the cluster grows");
   if (request.has_shards()) {
     call.print.Ok(absl::StrCat("the cluster will have ", Counted(request.shards(), "shard", "shards"),
                                "; to wait for the splits: status --wait=balanced"));
@@ -134,30 +142,39 @@ static ExitCode RunRebalance(CommandCall call) {
     request.set_replication_factor(static_cast<uint32_t>(replicas));
   }
   if (call.invocation.Has("--shards")) {
-    request.set_shards(static_cast<uint32_t>(std::min<uint64_t>(call.invocation.NumberOf("--shards", 0), UINT32_MAX)));
+    const std::string& text = call.invocation.flags.find("--shards")->second.text;
+    if (text == "auto") {
+      request.set_auto_split(true);
+    } else if (uint64_t shards = 0; absl::SimpleAtoi(text, &shards)) {
+      request.set_shards(static_cast<uint32_t>(std::min<uint64_t>(shards, UINT32_MAX)));
+    } else {
+      return call.print.Error(absl::StrCat("--shards: ", Quoted(text, kMaxShownValueBytes), " is not a number or auto"),
+                              ExitCode::kUsage);
+    }
   }
-  if (!request.has_paused() && !request.has_replication_factor() && !request.has_shards()) return ShowPlacement(call);
+  if (request.ByteSizeLong() == 0) return ShowPlacement(call);
   return ChangePlacementSettings(call, request);
 }
 
 Command DefineRebalance() {
-  return {.name = "rebalance",
-          .run = RunRebalance,
-          .check = CheckRebalance,
-          .usage = "[pause|resume] [--replicas=N] [--shards=N] [--watch[=2s]]",
-          .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
-                    {"--shards", "N", "split shards until there are N; they cannot be merged again",
-                     Argument::Kind::kNumber},
-                    kWatchFlag},
-          .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
-                          {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
-          .summary = "show replica placement, pause or resume rebalancing, or split shards",
-          .details =
-              "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
-              "all moves. Repairs and decommissions continue during a pause.\n"
-              "Shards split one at a time while the cluster serves. They are equal in size when N is the initial\n"
-              "number times a power of two. A pause also holds up splits.",
-          .examples = "rebalance\nrebalance pause\nrebalance --replicas=5\nrebalance --shards=128"};
+  return {
+      .name = "rebalance",
+      .run = RunRebalance,
+      .check = CheckRebalance,
+      .usage = "[pause|resume] [--replicas=N] [--shards=N|auto] [--watch[=2s]]",
+      .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
+                {"--shards", "N", "split shards until there are N, or with auto as the cluster grows",
+                 Argument::Kind::kText},
+                kWatchFlag},
+      .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
+                      {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
+      .summary = "show replica placement, pause or resume rebalancing, or split shards",
+      .details =
+          "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
+          "all moves. Repairs and decommissions continue during a pause.\n"
+          "Shards split one at a time while the cluster serves. They are equal in size when N is the initial\n"
+          "number times a power of two. A pause also holds up splits. Shards cannot be merged.",
+      .examples = "rebalance\nrebalance pause\nrebalance --replicas=5\nrebalance --shards=24\nrebalance --shards=auto"};
 }
 
 }  // namespace troupe

@@ -115,5 +115,34 @@ class SplitCommandTest(ScaleTest):
         self.assert_serves()
 
 
+class AutomaticCountTest(ScaleTest):
+    def setting(self, via=None):
+        placement = self.await_placement("the node has a map", lambda _: True, via)
+        return placement.shards, placement.auto_split
+
+    def test_the_default_is_automatic_until_a_number_is_set(self):
+        self.add_node()
+        self.assertIn("3, split automatically", self.troupe("rebalance"))
+        self.troupe("rebalance", "--shards=3")
+        self.assertEqual(self.setting(), (3, False))
+        self.troupe("rebalance", "--shards=auto")
+        self.assertEqual(self.setting(), (3, True))
+
+    def test_nodes_adopt_a_fixed_count(self):
+        n1 = self.add_node("--shards=64")
+        n1.stop()
+        n1.start(listen=n1.address)
+        self.add_node()
+        self.add_node("--shards=auto").await_log("--shards=auto is ignored")
+        self.assertEqual([self.setting(each) for each in self.nodes], [(64, False)] * 3)
+
+    def test_a_new_cluster_has_shards_for_its_expected_nodes(self):
+        addresses = [node.lasting_address() for _ in range(4)]
+        flags = ["--bootstrap-expect=4", "--join=" + ",".join(addresses)]
+        for i, address in enumerate(addresses[:-1]):
+            self.start_node(*flags, name=f"n{i + 1}", listen=address, await_ready=False)
+        self.assertEqual(self.setting(self.start_node(*flags, name="n4", listen=addresses[-1])), (12, True))
+
+
 if __name__ == "__main__":
     claims.main()

@@ -1,0 +1,56 @@
+#include "kvstore/placement/split_policy.h"
+
+#include <algorithm>
+
+#include "absl/functional/function_ref.h"
+
+namespace troupe {
+namespace {
+
+constexpr int kSmallestCluster = 3;  // nodes, and shards
+constexpr int kShardsPerNode = 2;
+// A shard applies its log on one core.
+constexpr int kCoresPerShard = 2;
+constexpr int kMaxShardsForCores = 12;
+
+// At the default --snapshot-rate, such a replica moves in 4 s, or in about a minute.
+uint64_t MaxShardBytes(int shards) { return shards < 48 ? uint64_t{256} << 20 : uint64_t{4} << 30; }
+
+int FirstDoubling(const ShardMap& shards, absl::FunctionRef<bool(int)> is_too_few) {
+  int count = shards.founding();
+  while (count < shards.max_size() && (count < shards.size() || is_too_few(count))) count *= 2;
+  return count;
+}
+
+}  // namespace
+
+int InitialShards(int nodes) {
+  return ShardsForCluster(ShardMap::Founding(kSmallestCluster), {.storage_nodes = nodes});
+}
+
+int ShardsForCluster(const ShardMap& shards, ClusterSize size) {
+  // No split divides a large tag or keyspace. So the median counts, and is measured again after each doubling.
+  std::ranges::sort(size.shard_bytes);
+  const uint64_t median = size.shard_bytes.empty() ? 0 : size.shard_bytes[(size.shard_bytes.size() - 1) / 2];
+  return FirstDoubling(shards, [&](int count) {
+    const bool for_nodes = size.storage_nodes > kSmallestCluster && count < kShardsPerNode * size.storage_nodes;
+    const bool for_cores = count < kMaxShardsForCores && size.fewest_cores > kCoresPerShard * count;
+    const bool for_data = count == shards.size() && median > MaxShardBytes(count);
+    return for_nodes || for_cores || for_data;
+  });
+}
+
+int ShardsForBytes(const ShardMap& shards, uint64_t total_bytes) {
+  return FirstDoubling(shards, [&](int count) { return total_bytes / count > MaxShardBytes(count); });
+}
+
+int SustainedNeed::Observe(int present, int needed, Instant now) {
+  least_ = std::min(least_, needed);
+  if (least_ <= present) {
+    since_ = now;
+    least_ = needed;
+  }
+  return now - since_ >= kMinDuration ? least_ : present;
+}
+
+}  // namespace troupe

@@ -1,0 +1,53 @@
+#include "kvstore/placement/split_policy.h"
+
+#include <utility>
+
+#include "gtest/gtest.h"
+
+namespace troupe {
+namespace {
+
+ShardMap GrownTo(int size) { return ShardMap::Founding(3).WithSize(size); }
+
+TEST(SplitPolicyTest, EachNodeBeyondThreeGetsTwoShards) {
+  for (const auto& [nodes, shards] : {std::pair{0, 3}, {3, 3}, {4, 12}, {6, 12}, {7, 24}, {13, 48}, {1000, 768}}) {
+    EXPECT_EQ(InitialShards(nodes), shards) << nodes;
+  }
+}
+
+TEST(SplitPolicyTest, CoresCountUpToTwelveShards) {
+  for (const auto& [cores, shards] : {std::pair{6, 3}, {7, 6}, {12, 6}, {13, 12}, {256, 12}}) {
+    EXPECT_EQ(ShardsForCluster(GrownTo(3), {.storage_nodes = 3, .fewest_cores = cores}), shards) << cores;
+  }
+}
+
+TEST(SplitPolicyTest, OnlyTheMedianShardsSizeCounts) {
+  constexpr uint64_t kGiB = 1 << 30;
+  EXPECT_EQ(ShardsForCluster(GrownTo(3), {.shard_bytes = {0, 99 * kGiB, kGiB / 4}}), 3);
+  EXPECT_EQ(ShardsForCluster(GrownTo(3), {.shard_bytes = {99 * kGiB, 0, 99 * kGiB}}), 6);
+  EXPECT_EQ(ShardsForCluster(ShardMap::Founding(2), {.shard_bytes = {99 * kGiB, 0}}), 2);
+  EXPECT_EQ(ShardsForCluster(GrownTo(48), {.shard_bytes = {4 * kGiB}}), 48);
+  EXPECT_EQ(ShardsForCluster(GrownTo(48), {.shard_bytes = {5 * kGiB}}), 96);
+  EXPECT_EQ(ShardsForBytes(GrownTo(3), 2 * kGiB), 12);
+  EXPECT_EQ(ShardsForBytes(GrownTo(3), 100 * kGiB), 48);
+  EXPECT_EQ(ShardsForBytes(GrownTo(3), UINT64_MAX), 768);
+}
+
+TEST(SplitPolicyTest, ADoublingIsCompletedAndNeverUndone) {
+  EXPECT_EQ(ShardsForCluster(GrownTo(7), {}), 12);
+  EXPECT_EQ(ShardsForCluster(ShardMap::Founding(64), {.storage_nodes = 5}), 64);
+}
+
+TEST(SplitPolicyTest, ANeedMustLastAMinute) {
+  SustainedNeed need;
+  const auto at = [](int seconds) { return Instant() + absl::Seconds(seconds); };
+  EXPECT_EQ(need.Observe(3, 12, at(100)), 3);
+  EXPECT_EQ(need.Observe(3, 3, at(150)), 3);
+  EXPECT_EQ(need.Observe(3, 12, at(160)), 3);
+  EXPECT_EQ(need.Observe(3, 24, at(219)), 3);
+  EXPECT_EQ(need.Observe(3, 24, at(220)), 12);
+  EXPECT_EQ(need.Observe(12, 24, at(230)), 12);
+}
+
+}  // namespace
+}  // namespace troupe

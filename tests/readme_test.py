@@ -117,8 +117,8 @@ class Shell:
         # The user's own settings would redirect the commands to another cluster.
         environment = {name: value for name, value in os.environ.items() if not re.match("TROUPE_(?!CACHE_)", name)}
         environment.update(TMPDIR=str(directory), NO_COLOR="1", no_proxy="localhost,127.0.0.1")
-        for name in ("bazel-bin", "bazel-quick-bin"):
-            (directory / name).symlink_to(built or ROOT / name)
+        # There is no bazel-bin, because a page may use only the demo's programs.
+        (directory / "bazel-quick-bin").symlink_to(built or ROOT / "bazel-quick-bin")
         if built:
             # ./run works in the directory that contains it. It finds nothing to build, and no optional package.
             for name in ("run", "tools"):

@@ -22,7 +22,7 @@ SECONDS_PER_MB_READ = 0.2
 SECONDS_PER_MB_PRECOMPILED = 2.0
 SECONDS_PER_MB_OF_CODE = {"-O0": 8.8, "-O1": 47.0}
 
-DEMO = "//apps:troupe + //apps:troupe-node"
+DEMO = "//apps:troupe + //apps:troupe-node + labels(srcs, //apps/examples:in_guides)"
 TESTS = f"//... - //bench/... - attr(tags, '{ORDINARY.replace('-', '').replace(',', '|')}', //...)"
 EXECUTION_ROOT = Path("bazel-quick-out").resolve().parent
 

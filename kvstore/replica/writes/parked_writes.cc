@@ -26,7 +26,7 @@ void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply, Instant now
   // It must not overtake the waiters that an end has just freed.
   if (size() > 0) Wake(now);
   if (request.part == nullptr && !locks_.Blocks(request) && !IsClaimed(request))
-    return proposals_.Add(std::move(request), std::move(reply));
+    return proposals_.Add(std::move(request), std::move(reply), nullptr, nullptr, /*may_overtake=*/true);
   TxnAge age = request.HasAge() ? request.part->age : TxnAge{TxnAge::MicrosAt(host_.clock->Now(now) + 1)};
   const Duration timeout = reply.deadline() == Instant::Never() ? kMaxTimeout : reply.deadline() - now;
   const Instant gives_up = now + (timeout - std::max(TimeToCommit(timeout), kDeadlineMargin));

@@ -27,7 +27,7 @@ constexpr size_t kMaxUrgentBytes = 8 << 10;
 
 // A lease that waited behind a busy tag's writes would expire, and a lock would stay idle.
 bool IsUrgent(const WriteKeys& request, size_t bytes) {
-  if (request.part != nullptr || request.writes.empty() || bytes > kMaxUrgentBytes) return false;
+  if (request.writes.empty() || bytes > kMaxUrgentBytes) return false;
   const WriteKey& first = request.writes.front();
   return first.kind == SystemKind::kLease || (first.kind == SystemKind::kNone && IsLockKey(first.key));
 }
@@ -52,15 +52,16 @@ bool ProposalQueue::Fits(size_t bytes, size_t factor) const {
 }
 
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
-                        const WriteKeys* intent) {
+                        const WriteKeys* intent, bool may_overtake) {
   if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
   const bool runs_intent = write.Is(TxnPart::Phase::kCommit) || write.Is(TxnPart::Phase::kFinish);
   Cost cost = CostOf(intent != nullptr ? *intent : write);
   cost.alone |= runs_intent && intent == nullptr;
   // What ends a transaction has a reserve, because other requests wait for it.
   const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
-  const bool urgent = IsUrgent(write, cost.bytes);
-  if (!Fits(cost.bytes, unlocks || urgent ? 2 : 1)) return reply(BusyError(shard_));
+  const bool urgent = may_overtake && IsUrgent(write, cost.bytes);
+  const size_t factor = urgent ? 2 : 1;
+  if (!Fits(cost.bytes, unlocks ? 3 : factor)) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
   const auto position = urgent ? std::ranges::partition_point(waiting_, &Waiting::urgent) : waiting_.end();
   waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, urgent});

@@ -40,9 +40,9 @@ class ProposalQueue {
       : shard_(shard), tracer_(tracer), scale_(scale), scales_replicated_limits_(scales_replicated_limits) {}
 
   // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
-  // Commit or Finish will run, if they are known.
+  // Commit or Finish will run, if they are known. A write `may_overtake` if it needs no queued one to unlock its rows.
   void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
-           const WriteKeys* intent = nullptr);
+           const WriteKeys* intent = nullptr, bool may_overtake = false);
   bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*factor=*/1); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
   // leader is known, they keep waiting.

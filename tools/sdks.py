@@ -91,6 +91,8 @@ def test_release(job: Job, language: str, release: str, required: bool = False) 
     command = ("tools/install_released_sdk.sh", f"{job.cache}/sdks", language, release)
     if path := job.install(f"{language}-{release}-sdk", *command, required=required):
         process_tests("released_sdk")(job, f"{language}-{release}", RELEASED_SDK=path)
+        if (language, release) == ("python", RELEASES[-1]):
+            process_tests("released_growth")(job, "growth", RELEASED_SDK=path)
 
 
 def test_older_releases(job: Job) -> None:

@@ -4,6 +4,7 @@
 #define TROUPE_KVSTORE_ADMIN_BACKUP_SERVICE_H_
 
 #include "cluster/operators/done.h"
+#include "kvstore/admin/backup_activity.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/txn_writer.h"
 #include "troupe/kv/v1/backup.pb.h"
@@ -37,10 +38,15 @@ class BackupService {
   void TrackActorRestore(const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
                          Done<kv::v1::TrackActorRestoreResponse> done);
 
+  // The API reports each call that is part of a backup or restore, also those of other services.
+  void NoteCall() { activity_.OnCall(router_.executor().Now()); }
+  bool InUse() const { return activity_.IsRunning(router_.executor().Now()); }
+
  private:
   Cluster& cluster_;
   Router& router_;
   const TxnWriter& txn_writer_;
+  BackupActivity activity_;
 };
 
 }  // namespace troupe

@@ -168,6 +168,7 @@ cluster::v1::NodeDescription NodeReporter::Handle(const DescribeNode& describe, 
   const ActorSystemStats actors = context.system().stats();
   description.set_actors(actors.alive);
   description.set_actor_restarts(actors.restarts);
+  description.set_serves_backup(facts_.serves_backup());
   description.set_dead_letters(actors.dead_letters);
   return description;
 }

@@ -33,6 +33,7 @@ struct NodeFacts {
   std::function<TurnCounts()> turns = [] { return TurnCounts(); };
   // Warnings besides those of Health, which are found on request. It must not block.
   std::function<std::vector<Problem>()> warnings = [] { return std::vector<Problem>(); };
+  std::function<bool()> serves_backup = [] { return false; };
 };
 cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts);
 

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "kvstore/admin/node_reporter.h"
 #include "kvstore/admin/placement_snapshot.h"
 #include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/placement/controller.h"
@@ -19,6 +20,7 @@ struct RemoteObservations {
   std::vector<std::optional<ShardState>> shards;
   std::optional<ShardState> map_group;
   std::set<std::string> application_nodes;
+  bool backup_or_restore = false;
 };
 
 // A leader that has just taken over has not heard from its followers yet. So a voter on a live node counts as out of
@@ -38,6 +40,18 @@ void RecheckIfOutOfSync(Router& router, const ShardState& state, const NodeCondi
       });
     });
   });
+}
+
+// Any node may serve one, also one without storage.
+void AskForBackups(Cluster& cluster, Duration timeout, const std::shared_ptr<FanIn<RemoteObservations>>& answers) {
+  for (const swim::Member& member : cluster.Members()) {
+    const absl::StatusOr<Address<NodeReporter>> reporter = cluster.Lookup<NodeReporter>(ReporterName(member.node.name));
+    if (member.state != swim::State::kAlive || !reporter.ok()) continue;
+    reporter->Ask(DescribeNode{}, timeout).Then([answers](const absl::StatusOr<cluster::v1::NodeDescription>& node) {
+      if (!node.ok() || !node->serves_backup()) return;
+      answers->Update([](RemoteObservations& remote) { remote.backup_or_restore = true; });
+    });
+  }
 }
 
 void MarkDividing(const ClusterMap& published, const ShardMap& known, PlacementSnapshot& snapshot) {
@@ -65,6 +79,7 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
         PlacementSnapshot snapshot = ObserveLocally(remote.shards);
         MarkDividing(*map, router_.map(), snapshot);
         snapshot.map_group = std::move(remote.map_group);
+        snapshot.backup_or_restore = remote.backup_or_restore;
         for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
         done(std::move(snapshot));
       });
@@ -80,6 +95,7 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
     }
   });
   if (map->epoch == 0) return;
+  if (map->ShardsPlanned() > map->ShardsWanted()) AskForBackups(cluster_, timeout, answers);
   router_.State(kMapShard, timeout).Then([answers, recheck](const absl::StatusOr<ShardState>& state) {
     if (!state.ok()) return;
     answers->Update([&](RemoteObservations& remote) { remote.map_group = *state; });

@@ -45,7 +45,7 @@ struct PlacementSnapshot {
   std::set<ShardId> stalled;  // the groups whose leaders cannot commit or apply
   // The shards that a split was creating or retiring when they reported. Their replicas divide one by one.
   std::set<ShardId> dividing;
-  bool backup_or_restore = false;  // whether one is running
+  bool backup_or_restore = false;  // whether one is running; observed only while a split is planned
 };
 
 // The confirmed members. Just after an upgrade is finalized there are none, and the target stands in for them.

@@ -91,6 +91,13 @@ void ServeResumeDelivery(const ApiCall& call, const kv::v1::ResumeDeliveryReques
       .ResumeDelivery(request, TimeoutOf(call.rpc->timeout()), std::move(check));
 }
 
+// For the calls that show a backup or restore to be running.
+template <auto kLogic>
+void DeferringSplits(const ApiCall& call, typename LogicTraits<decltype(kLogic)>::Request& request) {
+  call.backend.node.backup().NoteCall();
+  LogicTraits<decltype(kLogic)>::template Serve<kLogic>(call, request);
+}
+
 absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& request) {
   if (ReadQuery(query, request).ok()) return absl::OkStatus();
   return absl::InvalidArgumentError("history_seconds must be a number, such as 3600");
@@ -135,19 +142,19 @@ ApiService BackupRpcs() {
       {"VerifyShard", Unary<&BackupService::VerifyShard>(), allow::kAdmin},
       {"VerifyFiles", Unary<&BackupService::VerifyFiles>(), allow::kAdmin},
       // Every read of a backup names the moment that one of these two calls gives.
-      {"HoldShard", Unary<ServeHoldShard>(), allow::kAdminDataTransfer},
-      {"OpenSnapshot", Unary<&BackupService::OpenSnapshot>(), allow::kAdminDataTransfer},
-      {"ReadBucket", Unary<&BackupService::ReadBucket>(), allow::kAdmin, reading},
-      {"ReadShard", Unary<&BackupService::ReadShard>(), allow::kAdmin, reading},
-      {"ReadSystemRows", Unary<&BackupService::ReadSystemRows>(), allow::kAdmin, reading},
-      {"HashShard", Unary<&BackupService::HashShard>(), allow::kAdmin},
+      {"HoldShard", Unary<DeferringSplits<ServeHoldShard>>(), allow::kAdminDataTransfer},
+      {"OpenSnapshot", Unary<DeferringSplits<&BackupService::OpenSnapshot>>(), allow::kAdminDataTransfer},
+      {"ReadBucket", Unary<DeferringSplits<&BackupService::ReadBucket>>(), allow::kAdmin, reading},
+      {"ReadShard", Unary<DeferringSplits<&BackupService::ReadShard>>(), allow::kAdmin, reading},
+      {"ReadSystemRows", Unary<DeferringSplits<&BackupService::ReadSystemRows>>(), allow::kAdmin, reading},
+      {"HashShard", Unary<DeferringSplits<&BackupService::HashShard>>(), allow::kAdmin},
       {"PauseDelivery", Unary<&durable::DeliveryPause::PauseDelivery>(), allow::kAdminAction, operating},
       {"ResumeDelivery", Unary<ServeResumeDelivery>(), allow::kAdmin, operating},
-      {"RestoreKeys", Unary<&BackupService::RestoreKeys>(), allow::kAdminDataTransfer},
+      {"RestoreKeys", Unary<DeferringSplits<&BackupService::RestoreKeys>>(), allow::kAdminDataTransfer},
       {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
-      {"RaiseRevisions", Unary<&BackupService::RaiseRevisions>(), allow::kAdminDataTransfer},
-      {"RestoreActorRows", Unary<&BackupService::RestoreActorRows>(), allow::kAdminDataTransfer},
-      {"TrackActorRestore", Unary<&BackupService::TrackActorRestore>(), allow::kAdminDataTransfer},
+      {"RaiseRevisions", Unary<DeferringSplits<&BackupService::RaiseRevisions>>(), allow::kAdminDataTransfer},
+      {"RestoreActorRows", Unary<DeferringSplits<&BackupService::RestoreActorRows>>(), allow::kAdminDataTransfer},
+      {"TrackActorRestore", Unary<DeferringSplits<&BackupService::TrackActorRestore>>(), allow::kAdminDataTransfer},
   };
   return {"troupe.kv.v1.BackupService", ServiceHealth::kWithStore, rows};
 }
@@ -160,7 +167,7 @@ ApiService KeyspaceRpcs() {
       {"CreateKeyspace", Unary<&etcd::KeyspaceAdmin::Create>(), allow::kAdminAction, operating},
       {"UpdateKeyspace", Unary<&etcd::KeyspaceAdmin::Update>(), allow::kAdminAction, operating},
       {"DeleteKeyspace", Unary<&etcd::KeyspaceAdmin::Delete>(), allow::kAdminAction, operating},
-      {"LoadKeyspace", Unary<&etcd::KeyspaceAdmin::Load>(), allow::kAdminDataTransfer},
+      {"LoadKeyspace", Unary<DeferringSplits<&etcd::KeyspaceAdmin::Load>>(), allow::kAdminDataTransfer},
       {"OpenKeyspace", Unary<&etcd::KeyspaceAdmin::Open>(), allow::kAdminOpaqueAction},
   };
   return {"troupe.keyspace.v1.KeyspaceService", ServiceHealth::kWithStore, rows};

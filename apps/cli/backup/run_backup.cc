@@ -21,6 +21,7 @@
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/keyspace_restore.h"
 #include "apps/cli/backup/restore_recorder.h"
+#include "apps/cli/backup/restore_splits.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
@@ -371,6 +372,11 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   // These come first, so that a cluster that cannot take them is left unchanged.
   const ExitCode users = RunSystemRowsRestore(call, system_rows, patience);
   if (users != ExitCode::kDone) return users;
+  if (!*has_keys && status->cluster_version >= kSplitVersion) {
+    // No split divides a keyspace.
+    SplitBeforeRestore(call, BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files()), patience);
+    if (call.print.interrupted()) return call.print.Interrupted();
+  }
   // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
   const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, backup.manifest(), patience);
   if (call.print.interrupted()) return call.print.Interrupted();

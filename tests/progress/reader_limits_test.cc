@@ -25,7 +25,10 @@ class ReaderLimitsTest : public RoundTripFixture {
     std::optional<absl::Status> end;
   };
 
-  ReaderLimitsTest() { cluster_.shards = 2; }
+  ReaderLimitsTest() {
+    cluster_.shards = 2;
+    cluster_.budget.shard_queue_bytes = 8 << 20;  // twice the lowest limits
+  }
 
   void Put(const std::string& key, const std::string& value) { ASSERT_TRUE(cluster_.Set("entry", key, value).ok()); }
   // More than one message holds.
@@ -81,7 +84,10 @@ TEST_F(ReaderLimitsTest, AScanThatGetsNoViewIsRefused) {
   PutSmallValues();
   Router& router = RouterOn("entry");
   const ScanShard hold{.request = {.max_entries = 1, .max_bytes = 99}, .hold_view = true};
-  for (int i = 0; i < 64; ++i) ASSERT_TRUE(Await(router.Scan(router.map().ShardOf("{t}"), hold, kTimeout)).ok());
+  const ShardId shard = router.map().ShardOf("{t}");
+  const size_t views = 64 * router.ScaleOf(shard).requests;
+  ASSERT_EQ(views, 128U);
+  for (size_t i = 0; i < views; ++i) ASSERT_NE(Await(router.Scan(shard, hold, kTimeout)).value().view, 0U);
   EXPECT_EQ(ReadAll(Open()), "RESOURCE_EXHAUSTED");
 }
 

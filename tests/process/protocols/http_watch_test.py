@@ -123,6 +123,7 @@ class HttpWatchTest(node.NodeTest):
             self.assertEqual((name, base64.b64decode(data["value"])), ("change", value))
 
     def test_a_reader_that_pauses_misses_nothing_until_it_is_beyond_the_history(self):
+        self.n1 = self.start_node("--shards=64", name="narrow")  # each retains 8 MiB
         events = self.watch("key=k").synced()
         values = [bytes([i]) * (1 << 20) for i in range(40)]
         for value in values[:6]:

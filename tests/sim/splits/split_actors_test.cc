@@ -55,6 +55,20 @@ TEST_F(SplitActorsTest, EachCallAndEachMessageTakesEffectOnce) {
   }
 }
 
+TEST_F(SplitActorsTest, CallsToActorsThatAreNotDurableRunOnceToo) {
+  size_t replies = 0;
+  for (int client = 0; client < 12; ++client) {
+    const actor::v1::Call call = ActCall(absl::StrCat("visitor:", client / 2), "append: 'v' clear: true");
+    load_.AddClient<actor::v1::Reply>(
+        [call](TroupeNode& node, int, auto done) {
+          node.virtual_actors().router().Ask(call, kTimeout, std::move(done));
+        },
+        [&](int, const actor::v1::Reply&) { ++replies; });
+  }
+  load_.SplitTo(4);
+  EXPECT_EQ(Runs("v"), replies);
+}
+
 TEST_F(SplitActorsTest, ChildrenKeepReceiptsAndFireReminders) {
   const auto call = [](int i) {
     return WithId(

@@ -92,6 +92,31 @@ TEST_F(ShardLocksTest, AnExpiryIsRecordedThoughTheHistoryBeginsBetweenLockAndFin
   EXPECT_EQ(batches[0].recorded[0].type, KeyChange::Type::kExpire);
 }
 
+TEST_F(ShardLocksTest, AnIntentOfAnotherHomeMakesASealVoidEvenInItsBatch) {
+  const WriteKeys lock = Lock(1, {Add("a", 5)});
+  raft_.Propose(EncodeCommand(clock_, {&lock}));
+  Commit(EncodeSeal(clock_, kId + 1));
+  EXPECT_FALSE(state_.sealed());
+  Apply(End(Phase::kFinish, 1));
+  Commit(EncodeSeal(clock_, kId + 1));
+  EXPECT_TRUE(state_.sealed());
+  EXPECT_EQ(Value("a"), "5");
+}
+
+TEST_F(ShardLocksTest, AfterASealOnlyThePointMovesAndNoIntentCommits) {
+  Apply(Lock(1, {Add("a", 5)}));
+  AppliedPoint expected = state_.applied();
+  expected.sealed = At(raft_.Propose(EncodeSeal(clock_, kId)).index.value());
+  const WriteKeys commit = End(Phase::kCommit, 1);
+  raft_.Propose(EncodeCommand(9000, {&commit}));
+  raft_.Propose(EncodeTarget(9000, {5, {Id(1)}}));
+  raft_.Propose(EncodeRenewHistory(9000));
+  Commit(EncodeSeal(9000, kId));
+  expected.point.index = raft_.log().last_index();
+  EXPECT_EQ(state_.applied(), expected);
+  EXPECT_EQ(Value("a"), "none");
+}
+
 TEST_F(ShardLocksTest, ACommitFailsOnceTheFenceHasMoved) {
   Apply(Lock(1, {Add("a", 5)}));
   Apply(OneWrite({.key = TxnRows(kRange).FenceKey(0), .value = "", .kind = SystemKind::kTxn}));

@@ -12,7 +12,7 @@ import claims
 import node
 
 import grpc
-from troupe.cluster.v1 import cluster_pb2
+from troupe.cluster.v1 import cluster_pb2, placement_pb2, placement_pb2_grpc
 from troupe.kv.v1 import kv_pb2
 
 SIZE = 160 << 20
@@ -202,6 +202,35 @@ class DeleteOnFullDiskTest(node.NodeTest):
         for i in range(keys):
             n1.kv.Delete(kv_pb2.DeleteRequest(key=b"%d" % i), timeout=node.DEADLINE)
         node.wait_until("the space is back", lambda: disk.free() > 220 << 20 and is_written(b"probe"), deadline=60)
+
+
+class SplitSpaceTest(node.NodeTest):
+    def test_a_copy_that_would_fill_the_disk_does_not_begin(self):
+        disk = SmallDisk(self, os.path.join(self.directory, "disk"))
+        n1 = self.node("n1")
+        n1.data_dir = os.path.join(self.directory, "disk", "data")
+        flags = ["--shards=1", "--disk-reserve=%dMiB" % (RESERVE >> 20)]
+        n1.start(*flags, tracer=disk.enter, listen=node.lasting_address())
+        values = {b"%d" % i: os.urandom(1 << 19) for i in range(40)}
+        for key, value in values.items():
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=value), timeout=node.DEADLINE)
+        n1.stop()  # which flushes the values
+        n1.start(*flags, tracer=disk.enter)
+        disk.fill(leave=3 * RESERVE)
+        node.wait_until("the node has measured that", lambda: n1.metric("troupe_disk_free_bytes") <= 3 * RESERVE)
+        placement = placement_pb2_grpc.PlacementServiceStub(n1.channel)
+        placement.ConfigurePlacement(placement_pb2.ConfigurePlacementRequest(shards=2), timeout=node.DEADLINE)
+
+        def status():
+            return n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+
+        node.wait_until("the split waits", lambda: "waits for disk space on n1" in status().split)
+        n1.kv.Set(kv_pb2.SetRequest(key=b"more", value=b"data"), timeout=node.DEADLINE)
+        self.assertEqual((status().shards, list(status().problems)), (1, []))
+        disk.make_room()
+        node.wait_until("the shard has split", lambda: status().shards == 2)
+        for key, value in values.items():
+            self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, value)
 
 
 if __name__ == "__main__":

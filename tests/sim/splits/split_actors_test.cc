@@ -47,7 +47,6 @@ TEST_F(SplitActorsTest, EachCallAndEachMessageTakesEffectOnce) {
           EXPECT_EQ(log.entries_size(), number);
         });
   }
-  cluster_.SetRoundTrip(absl::Milliseconds(10));
   load_.SplitTo(5);
   for (int client = 0; client < 4; ++client) {
     const std::string sent = Stored(absl::StrCat("probe:from", client));

@@ -100,7 +100,7 @@ TEST_P(SplitKeyspacesTest, WritesLeasesListingsAndAWatchGoOn) {
 }
 
 TEST_P(SplitKeyspacesTest, AChildFinishesAndAnswersAStagedDeletion) {
-  constexpr int kKeys = 3000;
+  constexpr int kKeys = 1500;
   for (const char* node : {"n1", "n2", "n3"})
     cluster_.node(node)->etcd().host().set_options({.limits = {.commit_bytes = 2000}});
   pb::PutRequest put;

@@ -40,6 +40,8 @@ class SplitLoad {
 
   // Starts the clients, splits, and runs until their last calls have ended.
   void SplitTo(int shards) {
+    // As many calls meet each seal, and far fewer need simulating in between.
+    cluster_.SetRoundTrip(absl::Milliseconds(10));
     for (const auto& step : clients_) step(1);
     EXPECT_TRUE(cluster_.SplitTo(shards));
     stopping_ = true;

@@ -50,7 +50,7 @@ TEST_F(CommandFormatTest, NewFieldsCountOnlyInFormat4) {
     EXPECT_TRUE(has_new_field());
     command[0] = 3;
     EXPECT_FALSE(has_new_field());
-    command[0] = kProgressFormat + 1;
+    command[0] = kSplitFormat + 1;
     EXPECT_EQ(DecodeCommand(command).status().code(), Code::kDataLoss);
   }
 }

@@ -1,6 +1,7 @@
 #include "kvstore/recovery/state_matching.h"
 
 #include <algorithm>
+#include <tuple>
 #include <vector>
 
 #include "kvstore/keyspace/shard_map.h"
@@ -42,12 +43,16 @@ MatchedStates MatchStates(const RecoveryReport& report, const ClusterMap& map) {
   }
 
   MatchedStates matched;
+  const auto rank = [](const MatchedState& each) {
+    return std::tuple(each.replica != raft::kNobody, each.state->term(), each.state->index());
+  };
   for (const auto& [shard, states] : by_shard) {
-    const raft::ReplicaId replica = states.front().replica;
-    if (states.size() > 1 || replica == raft::kNobody) continue;
+    const MatchedState& newest = *std::ranges::max_element(states, {}, rank);
+    const raft::ReplicaId replica = newest.replica;
+    if ((states.size() > 1 && report.format() < kSplitVersion) || replica == raft::kNobody) continue;
     const ClusterMap::Group* group = map.GroupFor(shard);
     const bool leaving = group != nullptr && map.Knows(replica) && std::ranges::count(group->target, replica) == 0;
-    if (!leaving) matched.usable[shard] = states.front();
+    if (!leaving) matched.usable[shard] = newest;
   }
   for (const auto& [shard, group] : map.groups) {
     const bool held = shards.IsLive(shard) && group.ReplicaOn(node->number) != raft::kNobody;

@@ -2,7 +2,7 @@
 //
 // The state of a shard that came from a split names it. For a founding shard only the log does, but every row lies in
 // the shard's slots, and the cluster map gives their ranges. A state that the node may have begun to drop or overwrite
-// is not used: that of a replica that was moving away, and both of two states of one shard.
+// is not used: that of a replica that was moving away, and below format 14 both of two states of one shard.
 #ifndef TROUPE_KVSTORE_RECOVERY_STATE_MATCHING_H_
 #define TROUPE_KVSTORE_RECOVERY_STATE_MATCHING_H_
 

@@ -127,14 +127,6 @@ class LostNodeTest(remedies.RemedyTest):
             self.assertIn("n3", self.follow())
         self.await_health()
 
-    def test_a_paused_split(self):
-        self.create_cluster(1, shards=1)
-        self.troupe("rebalance", "pause")
-        self.troupe("rebalance", "--shards=2")
-        with self.remedy("troupe rebalance resume"):
-            self.follow()
-        self.assertEqual(self.await_balance().shards, 2)
-
     def test_too_many_dead_nodes_for_automatic_replacement(self):
         lost = self.create_cluster(6, shards=3, zones="abaccc")[3:]
         for each in lost:
@@ -445,6 +437,16 @@ class KeyspaceTest(remedies.RemedyTest):
         stub.CreateKeyspace(keyspace_pb2.CreateKeyspaceRequest(name="a", creation_id=1, loading=True), node.DEADLINE)
         with self.remedy("or give it up"):
             self.follow()
+
+
+class WaitingSplitTest(remedies.RemedyTest):
+    def test_a_paused_split(self):
+        self.create_cluster(1, shards=1)
+        self.troupe("rebalance", "pause")
+        self.troupe("rebalance", "--shards=2")
+        with self.remedy("troupe rebalance resume"):
+            self.follow()
+        self.assertEqual(self.await_balance().shards, 2)
 
 
 if __name__ == "__main__":

@@ -31,6 +31,7 @@ void Replica::Started(Context& context) {
   replica::WriteLogThen(host_.disk, {.shard = shard_}, context, [this, context, load]() mutable {
     context.RunBlocking(load, [this, context](absl::StatusOr<RestoredCopy> restored) mutable {
       if (absl::IsResourceExhausted(restored.status())) return context.Fail(restored.status());  // no thread was free
+      if (absl::IsAborted(restored.status())) return context.Fail(restored.status());  // the node stays up for a backup
       // Without its log, the replica does not know its votes and acknowledgements.
       if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
       if (restored->copy.state.value() == *host_.condemned) {

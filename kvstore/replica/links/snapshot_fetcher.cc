@@ -17,6 +17,8 @@ constexpr Duration kAskAgain = absl::Seconds(4);
 // A store that is behind with its flushes recovers sooner than a full disk.
 constexpr Duration kRetryWhenBusy = absl::Milliseconds(50);
 constexpr Duration kRetryWhenFull = absl::Seconds(1);
+// Each attempt may add a table, and such a store does not compact.
+constexpr Duration kRetryWhenDamaged = absl::Minutes(10);
 // A smaller snapshot is not worth files of its own.
 constexpr size_t kMinImportBytes = 1 << 20;
 constexpr char kGone[] = "the other node is gone";
@@ -218,16 +220,15 @@ void SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
     if (found == fetches_.end()) return;
     Fetch& fetch = found->second;
     const absl::Status& written = fetched.status();
-    // The disk is behind with its flushes, or full, or no thread is free.
-    fetch.stalled = !fetch.lost && (absl::IsUnavailable(written) || absl::IsResourceExhausted(written));
+    // A damaged store is replaced at the next start, unless the node must stay up for a backup.
+    const bool damaged = absl::IsDataLoss(written);
+    if (damaged && !absl::IsAborted(disk_.states.GiveUp())) return disk_.exit(written);
+    // Otherwise the disk is behind with its flushes, or full, or no thread is free.
+    fetch.stalled = !fetch.lost && (damaged || absl::IsUnavailable(written) || absl::IsResourceExhausted(written));
     if (fetch.stalled) {
-      context.After(absl::IsUnavailable(written) ? kRetryWhenBusy : kRetryWhenFull, RetrySnapshotWrite{state});
+      const Duration pause = absl::IsUnavailable(written) ? kRetryWhenBusy : kRetryWhenFull;
+      context.After(damaged ? kRetryWhenDamaged : pause, RetrySnapshotWrite{state});
       return;
-    }
-    if (absl::IsDataLoss(written)) {
-      // The store takes no writes any more (Replica::WriteState).
-      (void)disk_.states.GiveUp();
-      return disk_.exit(written);
     }
     if (!written.ok() || fetch.part->applied.has_value()) return End(state, std::move(fetched), context);
     if (fetch.lost) return End(state, absl::UnavailableError(kGone), context);

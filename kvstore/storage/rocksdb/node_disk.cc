@@ -93,6 +93,8 @@ absl::Status NodeDisk::RepairFiles(FileGuard::OnDamage on_damage) {
     damaged = true;
     on_damage(damage);
   };
+  ReportDiscardedTable(*env_, note);
+  for (rocksdb::DB* db : {stores_.log_db, stores_.state_db}) RepeatFailedFlush(*db);
   absl::Status status = guard_->Repair(note);
   if (absl::IsDataLoss(status)) RetireDamagedWriteAheadLogs(*guard_, *stores_.log_db);
   // A repair also fails if it meets a deletion that is still going on.

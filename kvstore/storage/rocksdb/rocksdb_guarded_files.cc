@@ -2,8 +2,12 @@
 
 #include <fcntl.h>
 #include <rocksdb/file_system.h>
+#include <rocksdb/listener.h>
 
+#include <algorithm>
 #include <cerrno>
+#include <optional>
+#include <set>
 #include <tuple>
 #include <utility>
 #include <vector>
@@ -139,12 +143,58 @@ class GuardedDirectory final : public rocksdb::FSDirectory {
   const std::string path_;
 };
 
+bool IsTruncatedTable(const std::string& path, HeldFile& file) {
+  return path.ends_with(".sst") && file.FindDamage(path) == "was truncated";
+}
+
+// What truncated tables have done to the stores. Thread-safe.
+class Truncations {
+ public:
+  void OnDiscarded(const std::string& path) {
+    const MutexLock lock(mutex_);
+    unreported_ = path;
+    any_discarded_ = true;
+  }
+  std::optional<std::string> TakeUnreported() {
+    const MutexLock lock(mutex_);
+    return std::exchange(unreported_, std::nullopt);
+  }
+  // Returns false if no truncation can explain it. A flush deletes its table before it reports the failure.
+  bool AddFailedFlush(const std::string& directory) {
+    const MutexLock lock(mutex_);
+    if (any_discarded_) failed_flushes_.insert(directory);
+    return any_discarded_;
+  }
+  bool HasFailedFlush(const std::string& directory) const {
+    const MutexLock lock(mutex_);
+    return failed_flushes_.contains(directory);
+  }
+
+ private:
+  mutable Mutex mutex_;
+  std::optional<std::string> unreported_ TROUPE_GUARDED_BY(mutex_);
+  bool any_discarded_ TROUPE_GUARDED_BY(mutex_) = false;
+  std::set<std::string> failed_flushes_ TROUPE_GUARDED_BY(mutex_);  // ever: resuming a sound store does nothing
+};
+
 class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
  public:
   explicit GuardedFileSystem(std::shared_ptr<FileGuard> guard)
       : FileSystemWrapper(PrivateFilesEnv().GetFileSystem()), guard_(std::move(guard)) {}
 
+  // Null for another kind of Env.
+  static GuardedFileSystem* Of(rocksdb::Env& env) {
+    return dynamic_cast<GuardedFileSystem*>(env.GetFileSystem().get());
+  }
+
   const char* Name() const override { return "GuardedFileSystem"; }
+  Truncations& truncations() { return truncations_; }
+  bool HasTruncatedTable(const std::string& directory) const {
+    return std::ranges::any_of(guard_->List(), [&](const auto& each) {
+      const auto& [path, file] = each;
+      return guard_->Find(directory + path.substr(path.rfind('/'))) == file && IsTruncatedTable(path, *file);
+    });
+  }
 
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<rocksdb::FSWritableFile>* result, IODebugContext*) override {
@@ -189,6 +239,8 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
     return IOStatus::OK();
   }
   IOStatus DeleteFile(const std::string& path, const IOOptions&, IODebugContext*) override {
+    const std::shared_ptr<HeldFile> file = guard_->Find(path);
+    if (file != nullptr && IsTruncatedTable(path, *file)) truncations_.OnDiscarded(path);
     return ToIoStatus(guard_->Delete(path), path);
   }
   IOStatus RenameFile(const std::string& from, const std::string& to, const IOOptions&, IODebugContext*) override {
@@ -201,6 +253,27 @@ class GuardedFileSystem final : public rocksdb::FileSystemWrapper {
 
  private:
   const std::shared_ptr<FileGuard> guard_;
+  Truncations truncations_;
+};
+
+class TruncationListener final : public rocksdb::EventListener {
+ public:
+  TruncationListener(GuardedFileSystem& files, std::string directory)
+      : files_(files), directory_(std::move(directory)) {}
+
+  void OnBackgroundError(rocksdb::BackgroundErrorReason reason, rocksdb::Status* error) override {
+    using enum rocksdb::BackgroundErrorReason;
+    if (!error->IsCorruption()) return;
+    if (reason == kCompaction && files_.HasTruncatedTable(directory_)) *error = rocksdb::Status::OK();
+    // Without an error, nothing would schedule the flush again. This is the worst one from which a store can resume.
+    if ((reason == kFlush || reason == kFlushNoWAL) && files_.truncations().AddFailedFlush(directory_)) {
+      *error = rocksdb::Status(rocksdb::Status::Incomplete("a new table was truncated"), rocksdb::Status::kHardError);
+    }
+  }
+
+ private:
+  GuardedFileSystem& files_;
+  const std::string directory_;
 };
 
 }  // namespace
@@ -240,6 +313,31 @@ void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db) {
     std::ignore = db.GetIntProperty(rocksdb::DB::Properties::kMinLogNumberToKeep, &oldest_needed);
     if (std::stoull(name) < oldest_needed) file->Release(absl::OkStatus).IgnoreError();
   }
+}
+
+void SurviveTruncatedTables(const std::string& directory, rocksdb::Options& options) {
+  GuardedFileSystem* const files = GuardedFileSystem::Of(*options.env);
+  if (files == nullptr) return;
+  // It comes first, so that the others do not take a truncation for damage.
+  options.listeners.insert(options.listeners.begin(), std::make_shared<TruncationListener>(*files, directory));
+}
+
+void RepeatFailedFlush(rocksdb::DB& db) {
+  GuardedFileSystem* const files = GuardedFileSystem::Of(*db.GetEnv());
+  if (files != nullptr && files->truncations().HasFailedFlush(db.GetName())) std::ignore = db.Resume();
+}
+
+void ReportDiscardedTable(rocksdb::Env& env, FileGuard::OnDamage on_damage) {
+  GuardedFileSystem* const files = GuardedFileSystem::Of(env);
+  if (files == nullptr) return;
+  if (const std::optional<std::string> path = files->truncations().TakeUnreported())
+    on_damage(*path + " was truncated");
+}
+
+absl::Status AbortedIfTruncated(const absl::Status& status, rocksdb::DB& db) {
+  if (!absl::IsDataLoss(status)) return status;
+  const GuardedFileSystem* const files = GuardedFileSystem::Of(*db.GetEnv());
+  return files != nullptr && files->HasTruncatedTable(db.GetName()) ? absl::AbortedError(status.message()) : status;
 }
 
 }  // namespace troupe

@@ -24,6 +24,16 @@ void RemoveUnfinishedRewrites(const std::string& directory);
 // store no longer needs the file.
 void RetireDamagedWriteAheadLogs(FileGuard& guard, rocksdb::DB& db);
 
+// RocksDB would take no more writes once a flush or compaction has met a truncated table. But neither changes the store
+// when it fails, so both can be repeated. With these options, RocksDB repeats a compaction by itself. After a flush,
+// writes fail as Incomplete until RepeatFailedFlush has succeeded. These four do nothing without a guarded Env.
+void SurviveTruncatedTables(const std::string& directory, rocksdb::Options& options);
+void RepeatFailedFlush(rocksdb::DB& db);
+// Reports a truncated table that RocksDB has deleted since the last call, and that the guard may never have seen.
+void ReportDiscardedTable(rocksdb::Env& env, FileGuard::OnDamage on_damage);
+// Turns kDataLoss, which ends the node, into kAborted while a table of the store is truncated. The guard reports that.
+absl::Status AbortedIfTruncated(const absl::Status& status, rocksdb::DB& db);
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_GUARDED_FILES_H_

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
+#include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
 
@@ -23,6 +24,8 @@ constexpr char kHighestState = 'n';
 constexpr char kTombstone = 't';
 constexpr char kClusterMap[] = "m";
 constexpr char kRound[] = "r";
+
+constexpr int kFailedFlushPauseMicros = 10'000;
 
 std::string ShardKey(char kind, ShardId shard) {
   std::string key(1, kind);
@@ -179,7 +182,13 @@ absl::Status RocksDbLogStore::Write(const std::vector<const LogWrite*>& writes, 
   Must(batch.Put(kRound, round));
   rocksdb::WriteOptions options;
   options.sync = sync;
-  const rocksdb::Status written = db_->Write(options, &batch);
+  rocksdb::Status written = db_->Write(options, &batch);
+  // Nothing was written then. LogWriter limits the time that this may take.
+  while (written.IsIncomplete()) {
+    db_->GetEnv()->SleepForMicroseconds(kFailedFlushPauseMicros);
+    RepeatFailedFlush(*db_);
+    written = db_->Write(options, &batch);
+  }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   for (const LogWrite* write : writes) {
     if (!write->erase) continue;
@@ -314,13 +323,13 @@ absl::StatusOr<StoredLog> RocksDbLogStore::Load(ShardId shard) {
   if (found.IsNotFound()) {
     return absl::DataLossError(absl::StrCat("the log of shard ", shard, " in ", directory_, " has lost its term"));
   }
-  if (!found.ok()) return ToStatus(found, "read", directory_);
+  if (!found.ok()) return AbortedIfTruncated(ToStatus(found, "read", directory_), *db_);
   absl::StatusOr<raft::HardState> hard_state = DecodeHardState(row);
   if (!hard_state.ok()) return hard_state.status();
   stored.hard_state = *hard_state;
   CheckedScan scan(*db_, EntryKey(shard, log.copy.start.index + 1), EntryKey(shard, log.last + 1));
   for (raft::LogIndex index = log.copy.start.index + 1; index <= log.last; ++index, scan.Next()) {
-    if (!scan.status().ok()) return scan.status();
+    if (!scan.status().ok()) return AbortedIfTruncated(scan.status(), *db_);
     if (!scan.Valid() || scan.key() != EntryKey(shard, index)) {
       return absl::DataLossError(absl::StrCat("the log of shard ", shard, " in ", directory_, " lacks entry ",
                                               index.value(), " of ", log.last.value()));

@@ -21,6 +21,7 @@
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
 #include "kvstore/storage/rocksdb/rocksdb_compaction_damage.h"
 #include "kvstore/storage/rocksdb/rocksdb_compactor.h"
+#include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_view.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/state_row_types.h"
@@ -344,6 +345,7 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
   if (status.ok()) {
     OnWritten(state, change);
   } else {
+    status = AbortedIfTruncated(status, *db_);
     for (const std::string& path : paths) (void)db_->GetEnv()->DeleteFile(path);
   }
   return status;
@@ -491,7 +493,11 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }
 
-absl::Status RocksDbStateStore::GiveUp() { return LeaveNote(*db_->GetEnv(), directory_); }
+// Fails with kAborted if a table was truncated, since the other nodes may have lost theirs too.
+absl::Status RocksDbStateStore::GiveUp() {
+  const absl::Status cause = AbortedIfTruncated(absl::DataLossError("a table is damaged"), *db_);
+  return absl::IsAborted(cause) ? cause : LeaveNote(*db_->GetEnv(), directory_);
+}
 
 absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& states) {
   if (const rocksdb::Status damage = damage_->status(); !damage.ok()) return ToStatus(damage, "compact", directory_);

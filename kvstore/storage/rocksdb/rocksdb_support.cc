@@ -12,6 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/held_file.h"
 #include "kvstore/storage/rocksdb/log_framing.h"
+#include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_private_files.h"
 
 namespace troupe {
@@ -211,6 +212,7 @@ absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options option
     return absl::DataLossError(absl::StrCat("cannot open ", directory, ": its file CURRENT is missing"));
   }
   options.disable_auto_compactions = mode == OpenMode::kCompactionPaused;
+  SurviveTruncatedTables(directory, options);
   rocksdb::DB* db = nullptr;
   rocksdb::Status status = CheckRecordTypes(*options.env, directory);
   if (!status.ok()) return ToStatus(status, "open", directory);

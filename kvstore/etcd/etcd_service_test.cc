@@ -268,7 +268,7 @@ TEST_F(EtcdServiceTest, OnlyRepliesAboveTheLimitFail) {
 
   const std::string read = "success { request_range { key: 'a' range_end: 'z' } }";
   EXPECT_TRUE(absl::IsResourceExhausted(Call(&EtcdService::Txn, read).status()));
-  EXPECT_EQ(Call(&EtcdService::Txn, read + "success { request_put { key: 'z' } }").status(), kTimedOut());
+  EXPECT_EQ(Call(&EtcdService::Txn, read + "success { request_put { key: 'z' } }").status(), kRequestTooLarge());
 }
 
 TEST_F(EtcdServiceTest, AnUnreadReplyDelaysOnlyLargeOnesAndNotForLong) {

@@ -187,9 +187,12 @@ absl::StatusOr<EtcdOutcome> Evaluator::Delete(const internal::v1::EtcdDeletion& 
 
 bool Evaluator::FitsDiskReserve(const internal::v1::EtcdDeletion& deletion) {
   RowDraft draft(source_, batch_);
-  // The rows go to the log and to the state.
-  const size_t bytes = 2 * MeasureDeletion({deletion.next_key(), deletion.end()}, draft).row_bytes;
-  return draft.rows().status().ok() && !draft.IsTooLarge() && bytes <= source_.limits.reserve_bytes;
+  uint64_t bytes = 0;
+  draft.rows().VisitKeys({deletion.next_key(), deletion.end()}, [&](std::string_view key, const KeyMetadata& latest) {
+    if (latest.live()) bytes += 2 * TombstoneBytes(key);  // in the log and in the state
+    return bytes <= source_.limits.reserve_bytes;
+  });
+  return draft.rows().status().ok() && bytes <= source_.limits.reserve_bytes;
 }
 
 absl::StatusOr<EtcdOutcome> Evaluator::ContinueDeletion() {

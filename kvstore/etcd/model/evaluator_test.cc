@@ -2,6 +2,7 @@
 #include <functional>
 
 #include "absl/strings/escaping.h"
+#include "kvstore/etcd/model/row_draft.h"
 #include "kvstore/etcd/model/test_keyspace.h"
 #include "kvstore/etcd/model/validation.h"
 
@@ -111,16 +112,35 @@ TEST_F(EvaluatorTest, ARequestBeyondALimitChangesNothing) {
   EXPECT_FALSE(keyspace_.batch.changed);
 }
 
-TEST_F(EvaluatorTest, ATxnCountsTombstonesApartFromKeys) {
+TEST_F(EvaluatorTest, ATxnDoesNotCountTombstones) {
   Fill(21);
   ASSERT_TRUE(Delete("key: 'k' range_end: 'k120'").ok());
   const std::string txn =
       "compare {key: 'k' range_end: 'l' version: 1} success {request_delete_range {key: 'k' range_end: 'l'}}";
-  limits_ = {.tombstones = 39};
-  EXPECT_EQ(Txn(txn), kRequestTooLarge());
-  limits_ = {.read_rows = 2, .read_bytes = 200, .tombstones = 40};
+  limits_ = {.read_rows = 2, .read_bytes = 200};
   EXPECT_TRUE(Txn(txn).ok());
   EXPECT_EQ(head_.keys(), 0U);
+}
+
+TEST_F(EvaluatorTest, ARunOfTombstonesIsReadOnceAndHidesNoLaterPut) {
+  Fill(200);
+  ASSERT_TRUE(Delete("key: 'k101' range_end: 'k299'").ok());
+  RowDraft draft(keyspace_.source, keyspace_.batch);
+  const auto live = [&](const KeyBounds& bounds) {
+    std::string keys;
+    draft.rows().VisitLiveKeys(bounds, [&](std::string_view key, const KeyMetadata&) {
+      keys += key;
+      return true;
+    });
+    return keys;
+  };
+  EXPECT_EQ(live({"k", "k200"}), "k100");
+  EXPECT_EQ(live({"k", "l"}), "k100k299");
+  draft.Put("k150", {}, "", 0);
+  EXPECT_EQ(live({"k", ""}), "k100k150k299");
+  EXPECT_EQ(live({"k120", "k150"}), "");
+  EXPECT_EQ(live({"k151", "l"}), "k299");
+  EXPECT_LT(draft.rows().rows_read(), 210U);
 }
 
 TEST_F(EvaluatorTest, ATxnStagesItsLargestDeletionUnlessALaterWriteOverlapsIt) {

@@ -38,9 +38,8 @@ struct WorkLimits {
   size_t page_rows = 10'000;      // visited for one page
   size_t read_rows = 100'000;     // read by one stage of a deletion or purge; a Txn counts only live keys
   size_t read_bytes = 64 << 20;
-  size_t tombstones = 2'000'000;   // skipped by one Txn, which holds up the keyspace's other writes
   uint64_t reserve_bytes = 0;      // what a staged deletion may take of a full disk's reserve
-  size_t reply_bytes = 256 << 20;  // the previous values of one write
+  size_t reply_bytes = 256 << 20;  // the ranges and previous values of one write
   size_t purge_events = 1000;
   size_t leases = 100'000;
 };

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <compare>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "kvstore/etcd/model/errors.h"
+#include "kvstore/etcd/model/reply_meter.h"
 
 namespace troupe::etcd {
 namespace {
@@ -49,12 +51,12 @@ bool HoldsForKey(const etcdserverpb::Compare& compare, const KeyMetadata& metada
 
 bool HoldsForRange(const etcdserverpb::Compare& compare, RowDraft& draft) {
   bool found = false, holds = true;
-  draft.rows().VisitKeys(BoundsOfRange(compare.key(), compare.range_end()),
-                         [&](std::string_view, const KeyMetadata& latest) {
-                           found |= latest.live();
-                           holds = !latest.live() || HoldsForKey(compare, latest, draft.rows());
-                           return holds && !draft.IsTooLarge();
-                         });
+  draft.rows().VisitLiveKeys(BoundsOfRange(compare.key(), compare.range_end()),
+                             [&](std::string_view, const KeyMetadata& latest) {
+                               found = true;
+                               holds = HoldsForKey(compare, latest, draft.rows());
+                               return holds && !draft.IsTooLarge();
+                             });
   return found ? holds : compare.target() != etcdserverpb::Compare::VALUE && HoldsForKey(compare, {}, draft.rows());
 }
 
@@ -98,11 +100,18 @@ class OperationRunner {
   OperationRunner(RowDraft& draft, EtcdOutcome& outcome, const etcdserverpb::DeleteRangeRequest* staged = nullptr)
       : draft_(draft), outcome_(outcome), staged_(staged) {}
 
+  void MeasureRanges() { meter_.emplace(draft_); }
+
   absl::Status Run(const etcdserverpb::RequestOp& operation) {
     if (draft_.head().has_staged() && WritesStagedKeys(operation)) return kRequestTooLarge();
     if (&operation.request_delete_range() == staged_) return Stage(*staged_);
     if (operation.has_request_put()) return Put(operation.request_put());
     if (operation.has_request_delete_range()) return Delete(operation.request_delete_range());
+    if (meter_.has_value()) {
+      const absl::StatusOr<size_t> bytes = meter_->Measure(operation.request_range());
+      if (!bytes.ok()) return bytes.status();
+      reply_bytes_ += *bytes;
+    }
     const int64_t revision = operation.request_range().revision();
     return Finish(revision > 0 ? Position::After(revision) : draft_.next(), 0);
   }
@@ -123,9 +132,9 @@ class OperationRunner {
   absl::Status Delete(const etcdserverpb::DeleteRangeRequest& range) {
     const Position before = draft_.next();
     const KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
-    draft_.rows().VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+    draft_.rows().VisitLiveKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
       if (range.prev_kv()) reply_bytes_ += PreviousValueBytes(key, latest);
-      if (latest.live()) draft_.Delete(key, latest);
+      draft_.Delete(key, latest);
       return !draft_.IsTooLarge();
     });
     return Finish(before, draft_.next().index - before.index);
@@ -161,6 +170,7 @@ class OperationRunner {
   RowDraft& draft_;
   EtcdOutcome& outcome_;
   const etcdserverpb::DeleteRangeRequest* const staged_;
+  std::optional<ReplyMeter> meter_;
   size_t reply_bytes_ = 0;
 };
 
@@ -179,14 +189,14 @@ absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draf
   return OperationRunner(draft, outcome).Put(request);
 }
 
+size_t TombstoneBytes(std::string_view key) { return kRowsPerTombstone * (key.size() + kTombstoneRowBytes); }
+
 DeletionSize MeasureDeletion(const KeyBounds& bounds, RowDraft& draft) {
   DeletionSize size;
-  draft.rows().VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
-    if (latest.live()) {
-      ++size.keys;
-      size.row_bytes += kRowsPerTombstone * (key.size() + kTombstoneRowBytes);
-      size.previous_value_bytes += PreviousValueBytes(key, latest);
-    }
+  draft.rows().VisitLiveKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+    ++size.keys;
+    size.row_bytes += TombstoneBytes(key);
+    size.previous_value_bytes += PreviousValueBytes(key, latest);
     return !draft.IsTooLarge();
   });
   return size;
@@ -214,6 +224,7 @@ absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserv
   std::vector<const etcdserverpb::RequestOp*> path;
   if (absl::Status chosen = ChoosePath(request, draft, outcome, path); !chosen.ok()) return chosen;
   OperationRunner runner(draft, outcome, staged);
+  if (ReplyMeter::IsNeeded(path, draft)) runner.MeasureRanges();
   for (const etcdserverpb::RequestOp* operation : path) {
     if (absl::Status ran = runner.Run(*operation); !ran.ok()) return ran;
   }

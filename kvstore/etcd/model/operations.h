@@ -17,6 +17,9 @@ absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draf
 absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserverpb::DeleteRangeRequest* staged,
                          RowDraft& draft, EtcdOutcome& outcome);
 
+// Roughly what the deletion of a key writes.
+size_t TombstoneBytes(std::string_view key);
+
 // These two change nothing, and their results count only while the draft is not too large.
 struct DeletionSize {
   uint32_t keys = 0;

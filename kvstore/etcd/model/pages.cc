@@ -40,14 +40,6 @@ absl::Status CheckAfterReading(const RowSource& source, const RowReader& rows, c
   return revision < head->purge_floor() ? kCompacted() : rows.status();
 }
 
-bool PassesFilters(const EtcdRangeQuery& query, const KeyMetadata& metadata) {
-  const auto within = [](int64_t revision, int64_t min, int64_t max) {
-    return revision >= min && (max == 0 || revision <= max);
-  };
-  return within(metadata.position.revision, query.min_mod_revision(), query.max_mod_revision()) &&
-         within(metadata.create_revision, query.min_create_revision(), query.max_create_revision());
-}
-
 absl::StatusOr<Position> PositionToRead(const EtcdRangeQuery& query, const EtcdHead& head) {
   const Position latest = Position::After(head.revision());
   if (query.has_before()) {

@@ -29,6 +29,16 @@ absl::StatusOr<EtcdRangePage> ReadRangePage(const RowSource& source, std::string
 absl::StatusOr<EtcdEventPage> ReadEventPage(const RowSource& source, std::string_view cluster_id,
                                             const EtcdEventQuery& query);
 
+// For an EtcdRangeQuery or a RangeRequest.
+template <typename Query>
+bool PassesFilters(const Query& query, const KeyMetadata& metadata) {
+  const auto within = [](int64_t revision, int64_t min, int64_t max) {
+    return revision >= min && (max == 0 || revision <= max);
+  };
+  return within(metadata.position.revision, query.min_mod_revision(), query.max_mod_revision()) &&
+         within(metadata.create_revision, query.min_create_revision(), query.max_create_revision());
+}
+
 void FillItem(std::string_view key, const KeyMetadata& metadata, std::string value, etcdserverpb::KeyValue& item);
 
 }  // namespace troupe::etcd

@@ -14,7 +14,8 @@ constexpr size_t kRowsPerStep = 4096;
 }  // namespace
 
 RowDraft::RowDraft(const RowSource& source, RowBatch& batch)
-    : limits_(source.limits),
+    : source_(source),
+      limits_(source.limits),
       batch_(batch),
       rows_(source, {&writes_, &batch.rows}),
       next_{batch.head.revision() + 1, batch.head.staged().deleted()} {}
@@ -23,7 +24,7 @@ EtcdHead& RowDraft::mutable_head() { return head_.has_value() ? *head_ : head_.e
 
 bool RowDraft::IsTooLarge() const {
   const RowReader::VisitedKeys& visited = rows_.visited();
-  return bytes_ > limits_.commit_bytes || visited.live > limits_.read_rows || visited.tombstones > limits_.tombstones ||
+  return bytes_ > limits_.commit_bytes || visited.live > limits_.read_rows ||
          rows_.bytes_read() - visited.tombstone_bytes > limits_.read_bytes;
 }
 

@@ -21,6 +21,9 @@ class RowDraft {
 
   // Sees the draft's own writes.
   RowReader& rows() { return rows_; }
+  // Another such reader, whose reads count towards no limit.
+  RowReader NewReader() const { return RowReader(source_, {&writes_, &batch_.rows}); }
+  const RowSource& source() const { return source_; }
   const RowKeys& keys() const { return rows_.keys(); }
   const WorkLimits& limits() const { return limits_; }
   const EtcdHead& head() const { return head_.has_value() ? *head_ : batch_.head; }
@@ -63,6 +66,7 @@ class RowDraft {
   void Supersede(std::string_view key, const KeyMetadata& latest, const KeyMetadata& metadata, std::string_view value);
   void Discard(std::string_view key, Position position, const std::string& metadata_row);
 
+  const RowSource& source_;
   const WorkLimits& limits_;
   RowBatch& batch_;
   RowWrites writes_;

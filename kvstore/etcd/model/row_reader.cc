@@ -178,12 +178,56 @@ void RowReader::VisitKeys(const KeyBounds& bounds, KeyVisitor visit) {
   const auto decode = [&](std::string_view key, std::string_view row) {
     const std::optional<LatestRow> latest = DecodeLatest(row);
     if (!Expect(latest.has_value())) return false;
-    ++(latest->live() ? visited_.live : visited_.tombstones);
+    if (latest->live()) ++visited_.live;
     if (!latest->live()) visited_.tombstone_bytes += prefix.size() + key.size() + row.size();
     return visit(key, *latest);
   };
   if (!IsSingleKey(bounds)) return Visit(prefix, bounds, decode);
   if (const std::optional<std::string> row = Get(keys_.Latest(bounds.begin))) decode(bounds.begin, *row);
+}
+
+void RowReader::VisitLiveKeys(const KeyBounds& bounds, KeyVisitor visit) {
+  if (tombstone_runs_.empty()) return (void)ScanLiveKeys(bounds, visit);
+  for (KeyBounds rest = bounds; rest.EndsAfter(rest.begin);) {
+    const auto run = tombstone_runs_.upper_bound(rest.begin);
+    if (run == tombstone_runs_.end() || !rest.EndsAfter(run->second)) return (void)ScanLiveKeys(rest, visit);
+    const auto& [end, first] = *run;
+    if (rest.begin < first && !ScanLiveKeys({rest.begin, first}, visit)) return;
+    if (!VisitRevivedKeys({std::max(rest.begin, first), rest.EndsAfter(end) ? end : rest.end}, visit)) return;
+    rest.begin = end;
+  }
+}
+
+bool RowReader::ScanLiveKeys(const KeyBounds& bounds, KeyVisitor visit) {
+  constexpr size_t kShortestRun = 64;  // fewer are read faster than skipped
+  std::string first, last;
+  size_t tombstones = 0;
+  const auto end_run = [&] {
+    if (std::exchange(tombstones, 0) >= kShortestRun) tombstone_runs_[last + '\0'] = first;
+  };
+  bool go_on = true;
+  VisitKeys(bounds, [&](std::string_view key, const LatestRow& latest) {
+    if (latest.live()) {
+      end_run();
+      go_on = visit(key, latest);
+    } else {
+      (tombstones++ == 0 ? first : last) = key;
+    }
+    return go_on;
+  });
+  end_run();
+  return go_on;
+}
+
+bool RowReader::VisitRevivedKeys(const KeyBounds& bounds, KeyVisitor visit) {
+  if (overlays_.empty()) return true;
+  const RowWrites& writes = *overlays_.front();  // no other changes while a reader lives
+  const std::string prefix = keys_.Prefix(RowKeys::kLatest), end = prefix + bounds.end;
+  for (auto write = writes.lower_bound(prefix + bounds.begin); write != writes.end() && write->first < end; ++write) {
+    const std::string key = write->first.substr(prefix.size());
+    if (!ScanLiveKeys({key, key + '\0'}, visit)) return false;
+  }
+  return true;
 }
 
 void RowReader::VisitEvents(Position from, Position to, absl::FunctionRef<bool(const EventRow&)> visit) {

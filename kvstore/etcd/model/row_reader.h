@@ -53,7 +53,6 @@ class RowReader {
   // The part of those that VisitKeys has read.
   struct VisitedKeys {
     size_t live = 0;
-    size_t tombstones = 0;
     size_t tombstone_bytes = 0;
   };
   const VisitedKeys& visited() const { return visited_; }
@@ -72,6 +71,8 @@ class RowReader {
 
   // Includes tombstones. A single key is a point read.
   void VisitKeys(const KeyBounds& bounds, KeyVisitor visit);
+  // Remembers long runs of tombstones, so that any number of calls read them only once.
+  void VisitLiveKeys(const KeyBounds& bounds, KeyVisitor visit);
   // The events from `from` up to but excluding `to`.
   void VisitEvents(Position from, Position to, absl::FunctionRef<bool(const EventRow&)> visit);
 
@@ -82,6 +83,9 @@ class RowReader {
   bool Expect(bool well_formed);
 
  private:
+  // The two parts of VisitLiveKeys, outside and inside a known run. They return false if the visitor did.
+  bool ScanLiveKeys(const KeyBounds& bounds, KeyVisitor visit);
+  bool VisitRevivedKeys(const KeyBounds& bounds, KeyVisitor visit);
   std::optional<Record> ReadStored(const std::string& row_key);
   // Returns whether `view_` may be used.
   bool OpenView();
@@ -95,6 +99,7 @@ class RowReader {
   size_t rows_read_ = 0;
   size_t bytes_read_ = 0;
   VisitedKeys visited_;
+  std::map<std::string, std::string> tombstone_runs_;  // the first key of each, by its exclusive end
 };
 
 }  // namespace troupe::etcd

@@ -57,17 +57,48 @@ class TransactionTest(node.NodeTest):
         fill(self.client, 104_500)
         self.assertEqual(self.client.DeleteRange(**QUEUE).deleted, 104_500)
         self.client.Put(key=b"queue/last")
-        done = self.client.Txn(compare=[{**QUEUE, "version": 1}], success=[{"request_delete_range": QUEUE}])
+        done = self.client.Txn(compare=[{**QUEUE, "version": 1}] * 4000, success=[{"request_delete_range": QUEUE}])
         self.assertEqual(done.responses[0].response_delete_range.deleted, 1)
 
 
+class ReplyLimitTest(node.NodeTest):
+    def test_a_transaction_gets_its_reply_or_writes_nothing(self):
+        client = etcd_api.connect(self, self.start_node(etcd_api.LISTEN, "--shards=1", "--memory=256MiB"))
+        revisions = [client.Put(key=b"queue/%02d" % i, value=bytes(1_000_000)).header.revision for i in range(20)]
+
+        def read(**fields):
+            return {"request_range": {**QUEUE, **fields}}
+
+        deletion = {"request_delete_range": QUEUE}
+        for operations in ([read()], [read(limit=9)] * 2, [read(key=b"queue/00", range_end=b"")] * 17,
+                           [read(), deletion], [deletion, read(revision=revisions[-1])]):
+            etcd_api.assert_error(self, "INVALID_ARGUMENT", "request is too large", client.Txn,
+                                  success=[*puts([b"a"]), *operations])
+        self.assertEqual(client.Range(key=b"a").header.revision, revisions[-1])
+        for count, *operations in ((20, read(keys_only=True)), (0, read(count_only=True)), (15, read(limit=15)),
+                                   (1, read(limit=1, sort_order="DESCEND")), (3, read(revision=revisions[2])),
+                                   (2, read(min_mod_revision=revisions[-2])), (0, deletion, read())):
+            done = client.Txn(success=[*puts([b"a"]), *operations])
+            self.assertEqual(len(done.responses[-1].response_range.kvs), count)
+
+
 class ReserveTest(node.NodeTest):
-    def test_a_full_disk_admits_the_deletions_whose_tombstones_fit(self):
+    def start(self, reserve_mib):
         n1 = self.node()
-        disk = SmallDisk(self, os.path.join(self.directory, "disk"), size=400 << 20)
+        disk = SmallDisk(self, os.path.join(self.directory, "disk"), size=(reserve_mib + 272) << 20)
         n1.data_dir = os.path.join(self.directory, "disk", "data")
-        n1.start(etcd_api.LISTEN, "--shards=1", "--disk-reserve=128MiB", tracer=disk.enter)
-        client = etcd_api.connect(self, n1)
+        n1.start(etcd_api.LISTEN, "--shards=1", f"--disk-reserve={reserve_mib}MiB", tracer=disk.enter)
+        return disk, etcd_api.connect(self, n1)
+
+    def test_the_number_of_keys_does_not_matter(self):
+        disk, client = self.start(reserve_mib=256)
+        fill(client, 104_500)
+        disk.fill(leave=250 << 20)
+        node.wait_until("puts are refused", lambda: not succeeds(client.Put, key=b"probe"))
+        self.assertEqual(client.DeleteRange(**QUEUE).deleted, 104_500)
+
+    def test_a_full_disk_admits_the_deletions_whose_tombstones_fit(self):
+        disk, client = self.start(reserve_mib=128)
         fill(client, 9900)
         for first in range(0, 4200, 100):
             client.Txn(success=puts(b"%04000d" % i for i in range(first, first + 100)))

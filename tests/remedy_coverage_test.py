@@ -17,6 +17,8 @@ EXEMPT = [
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
     "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead
+    "remove those that are no longer used",  # an error for a worker, which status never prints
+    "already in use with durable state",  # likewise
 ]
 
 

@@ -225,6 +225,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is near its {{ $labels.subject }}."
           description: "Run troupe status for the numbers and the remedy."
+      - alert: TroupeBackupNearLimit
+        expr: sum by (job) (troupe_backup_limited_bytes) >= 90 * 2^30
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Durable actors, topics and keyspaces hold {{ $value | humanize1024 }}B, and backups fail above about 135 GiB."
+          description: "Shorten the retention of topics, truncate journals, compact keyspaces, or delete actors."
       - alert: TroupeActorsCrash
         expr: sum by (job, instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:

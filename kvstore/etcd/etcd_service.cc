@@ -80,6 +80,7 @@ struct EtcdService::Parts {
   ReplyContext replies{node};
   WatchContext watches{node};
   const std::shared_ptr<ReplyPool> snapshots = std::make_shared<ReplyPool>(node.max_reply_bytes() / 4);
+  const std::shared_ptr<RunningSnapshots> running_snapshots = std::make_shared<RunningSnapshots>();
   std::shared_ptr<KeyspaceHost> host = nullptr;  // last, because the calls that it holds end with it
 };
 
@@ -230,14 +231,17 @@ std::unique_ptr<ClientSession<etcdserverpb::WatchRequest>> EtcdService::Watch(co
 }
 
 std::shared_ptr<void> EtcdService::Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink) {
-  auto stream = std::make_shared<SnapshotStream>(parts_->node, parts_->snapshots, keyspace, std::move(sink));
+  auto stream = std::make_shared<SnapshotStream>(parts_->node, parts_->snapshots, parts_->running_snapshots, keyspace,
+                                                 std::move(sink));
   stream->Start();
   return stream;
 }
 
 EtcdCounters EtcdService::counters() const {
-  return {parts_->watches.streams, parts_->watches.watches, parts_->watches.events_sent,
-          parts_->watches.events_scanned};
+  return {parts_->watches.streams, parts_->watches.watches, parts_->watches.events_sent, parts_->watches.events_scanned,
+          parts_->watches.registrations->PercentUsed()};
 }
+
+std::vector<SnapshotProgress> EtcdService::snapshots() const { return parts_->running_snapshots->List(); }
 
 }  // namespace troupe::etcd

@@ -11,11 +11,13 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "actor/base/random.h"
 #include "actor/base/time.h"
 #include "cluster/operators/done.h"
 #include "cluster/streams/client_stream.h"
+#include "kvstore/etcd/snapshot_progress.h"
 #include "troupe/etcd/v3/etcd.pb.h"
 
 namespace troupe {
@@ -35,6 +37,7 @@ struct EtcdCounters {
   uint64_t watches = 0;
   uint64_t events_sent = 0;     // since the node started
   uint64_t events_scanned = 0;  // by leaders, for this node's lagging watches
+  uint64_t watch_memory_percent = 0;
 };
 
 // Thread-safe, and never blocks. Requests are validated here. Errors have etcd's codes and texts, and responses have
@@ -90,6 +93,7 @@ class EtcdService {
   std::shared_ptr<void> Snapshot(const std::string& keyspace, std::shared_ptr<ClientSink> sink);
 
   EtcdCounters counters() const;
+  std::vector<SnapshotProgress> snapshots() const;
 
  private:
   struct Parts;

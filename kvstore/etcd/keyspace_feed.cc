@@ -41,10 +41,7 @@ void KeyspaceFeed::Leave(const WatchMultiplexer& stream) {
   streams_.erase(stream.id());
 }
 
-ReadReservation KeyspaceFeed::Register(size_t bytes) const {
-  std::pair both(registrations_.TryReserve(bytes), context_.registrations.TryReserve(bytes));
-  return both.first != nullptr && both.second != nullptr ? std::make_shared<decltype(both)>(std::move(both)) : nullptr;
-}
+ReadReservation KeyspaceFeed::Register(size_t bytes) const { return context_.registrations->Reserve(keyspace_, bytes); }
 
 void KeyspaceFeed::Notify(WatchMultiplexer& stream) { to_notify_[stream.id()] = &stream; }
 

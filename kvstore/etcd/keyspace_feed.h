@@ -22,6 +22,7 @@
 #include "kvstore/etcd/key_cover.h"
 #include "kvstore/etcd/reply_memory.h"
 #include "kvstore/etcd/serving_node.h"
+#include "kvstore/etcd/watch_memory.h"
 #include "kvstore/etcd/watch_strand.h"
 
 namespace troupe::etcd {
@@ -39,7 +40,7 @@ struct WatchContext {
   // For events that are being fetched, or are in a WatchDelivery.
   const std::shared_ptr<ReplyPool> fetches = std::make_shared<ReplyPool>(node.max_reply_bytes() / 2);
   // For the streams and watches themselves, and for unanswered requests.
-  const ReadBudget registrations{2 * node.max_reply_bytes()};
+  const std::shared_ptr<WatchMemory> registrations = std::make_shared<WatchMemory>(2 * node.max_reply_bytes());
   const ReadBudget requests{node.max_reply_bytes()};
   const ReadBudget backlogs{node.max_reply_bytes() / 4};
   std::map<std::string, std::shared_ptr<KeyspaceFeed>> feeds = {};
@@ -101,7 +102,6 @@ class KeyspaceFeed : public std::enable_shared_from_this<KeyspaceFeed> {
 
   WatchContext& context_;
   const std::string keyspace_;
-  const ReadBudget registrations_{context_.node.max_reply_bytes()};
   std::map<uint64_t, std::shared_ptr<WatchMultiplexer>> streams_;
   std::map<uint64_t, WatchMultiplexer*> to_notify_;
   RangeIndex<EventCursor*> cursors_;

@@ -47,6 +47,7 @@ void SnapshotStream::TryPage() {
 
 // A client cannot resume a snapshot, so the node retries.
 void SnapshotStream::OnFailure(const absl::Status& error) {
+  if (writer_.has_value() && error == kKeyspaceClosed()) return sink_->Finish(kKeyspaceReplaced());
   const Instant retry = node_.executor().Now() + kSnapshotRetryPause;
   if (!IsTransientReadError(error) || retry >= page_deadline_) return sink_->Finish(ExplainSnapshotFailure(error));
   node_.executor().RunAt(retry, Resume(&SnapshotStream::TryPage));
@@ -111,6 +112,10 @@ void SnapshotStream::SendNext() {
 }
 
 void SnapshotStream::Send(std::string blob) {
+  using enum SnapshotProgress::Phase;
+  const uint64_t total = layout_.has_value() ? layout_->pages * layout_->page_bytes : remaining_bytes_;
+  running_->Update(id_, {keyspace_, layout_.has_value() ? kSending : kMeasuring, total, total - remaining_bytes_},
+                   node_.executor().Now());
   etcdserverpb::SnapshotResponse response;
   *response.mutable_header() = header_;
   response.set_remaining_bytes(remaining_bytes_);

@@ -16,15 +16,21 @@
 #include "kvstore/etcd/reply_memory.h"
 #include "kvstore/etcd/serving_node.h"
 #include "kvstore/etcd/snapshot/snapshot_writer.h"
+#include "kvstore/etcd/snapshot_progress.h"
 
 namespace troupe::etcd {
 
 // Make it with std::make_shared, and call Start once. Releasing it ends the work. One step runs at a time.
 class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
  public:
-  SnapshotStream(const ServingNode& node, std::shared_ptr<ReplyPool> pool, std::string keyspace,
-                 std::shared_ptr<ClientSink> sink)
-      : node_(node), memory_(std::move(pool)), keyspace_(std::move(keyspace)), sink_(std::move(sink)) {}
+  SnapshotStream(const ServingNode& node, std::shared_ptr<ReplyPool> pool, std::shared_ptr<RunningSnapshots> running,
+                 std::string keyspace, std::shared_ptr<ClientSink> sink)
+      : node_(node),
+        memory_(std::move(pool)),
+        keyspace_(std::move(keyspace)),
+        sink_(std::move(sink)),
+        running_(std::move(running)) {}
+  ~SnapshotStream() { running_->End(id_); }
 
   void Start();
 
@@ -53,6 +59,8 @@ class SnapshotStream : public std::enable_shared_from_this<SnapshotStream> {
   ReplyMemory memory_;
   const std::string keyspace_;
   const std::shared_ptr<ClientSink> sink_;
+  const std::shared_ptr<RunningSnapshots> running_;
+  const uint64_t id_ = running_->Begin(keyspace_, node_.executor().Now());
 
   EtcdSnapshotQuery query_;  // has no `from` after a pass's last page
   Instant page_deadline_;

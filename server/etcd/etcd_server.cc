@@ -60,6 +60,7 @@ class EtcdServer::Impl {
   absl::Status Listen(const std::string& host_port);
   const std::string& address() const { return port_.address(); }
   const MethodStats& stats() const { return stats_; }
+  size_t PercentOfCallsUsed() const { return std::max(rpc_->PercentOfCallsUsed(), gateway_->percent_used()); }
   absl::Status Serve(const ApiBackend& api, const std::string& advertised);
   void AnnounceStop();
   bool Shutdown(Duration timeout);
@@ -194,6 +195,8 @@ EtcdServer::~EtcdServer() = default;
 absl::Status EtcdServer::Listen(const std::string& host_port) { return impl_->Listen(host_port); }
 const std::string& EtcdServer::address() const { return impl_->address(); }
 const MethodStats& EtcdServer::stats() const { return impl_->stats(); }
+
+size_t EtcdServer::PercentOfCallsUsed() const { return impl_->PercentOfCallsUsed(); }
 absl::Status EtcdServer::Serve(const ApiBackend& api, const std::string& advertised) {
   return impl_->Serve(api, advertised);
 }

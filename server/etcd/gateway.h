@@ -35,6 +35,7 @@ class JsonGateway {
   ~JsonGateway();
 
   void Serve(AcceptedConnection connection);
+  size_t percent_used() const { return server_->percent_used(); }
   // Refuses new requests, drains streams, and waits for running calls until `deadline`. Afterwards no method is called
   // and no RpcStream lives. Handlers may keep their calls beyond the gateway's life.
   void Stop(Instant deadline);

@@ -73,6 +73,7 @@ class GrpcServer::Impl {
   bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
                 const std::function<bool(Instant)>& drain_others);
   const ClientMethods& client_methods() const { return client_methods_; }
+  const RpcServer& server() const { return *server_; }
   const std::string& address() const { return transport_->port(); }
 
  private:
@@ -311,6 +312,8 @@ void GrpcServer::RejectBeforeStart(const absl::Status& reason) { impl_->RejectBe
 void GrpcServer::Serve(const ApiBackend& api) { impl_->Serve(api); }
 void GrpcServer::AnnounceStop() { impl_->AnnounceStop(); }
 const ClientMethods& GrpcServer::client_methods() const { return impl_->client_methods(); }
+
+size_t GrpcServer::PercentOfCallsUsed() const { return impl_->server().PercentOfCallsUsed(); }
 bool GrpcServer::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
                           const std::function<bool(Instant)>& drain_others) {
   return impl_->Shutdown(timeout, after_calls, drain_others);

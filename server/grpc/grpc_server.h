@@ -59,6 +59,8 @@ class GrpcServer {
 
   // For the WebSocket endpoint. Valid after Serve; the methods may be called until Shutdown's `drain_others` returns.
   const ClientMethods& client_methods() const;
+  // As that of RpcServer. Any thread may call it between Serve and Shutdown.
+  size_t PercentOfCallsUsed() const;
 
   // Health checks say NOT_SERVING from now on, while calls are still served. Call it first when the node stops.
   void AnnounceStop();

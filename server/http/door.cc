@@ -65,10 +65,14 @@ void Door::Serve(const NodeParts& parts) {
           // Its listeners have been admitted.
           Dispatch({FindHttpRoute(request.method, request.path), UnknownCaller()}, request, respond);
         });
-    backend_.watches = std::make_shared<WatchApi>(server_->loop(), parts.node.watch());
+    backend_.watches = std::make_shared<WatchApi>(server_->loop(), parts.node.watch(), watch_count_);
     served.Notify();
   });
   served.WaitForNotification();
+}
+
+size_t Door::percent_used() const {
+  return std::max(server_->percent_used(), 100 * watch_count_ / WatchApi::kMaxWatches);
 }
 
 void Door::Close() {

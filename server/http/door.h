@@ -8,6 +8,7 @@
 #ifndef TROUPE_SERVER_HTTP_DOOR_H_
 #define TROUPE_SERVER_HTTP_DOOR_H_
 
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <optional>
@@ -38,6 +39,8 @@ class Door {
   ~Door() { Close(); }
 
   const std::string& address() const { return server_->address(); }
+  // Of the nearest limit on connections, event streams or watches. Any thread may call it.
+  size_t percent_used() const;
 
   // Returns when all is answered. The parts must outlive Close.
   void Serve(const NodeParts& parts);
@@ -61,6 +64,7 @@ class Door {
   void Answer(const HttpRequest& request, const HttpServer::Respond& respond);
   void Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond);
 
+  std::atomic<size_t> watch_count_ = 0;
   // Only the loop's thread touches these.
   HttpBackend backend_;
   size_t running_requests_ = 0;               // without probes and actor calls

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <future>
 #include <optional>
@@ -162,6 +163,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   void Start(Handler handler, BodyScreen screen);
   void Add(AcceptedConnection client);
   void Stop();
+  size_t percent_used() const { return percent_used_; }
 
  private:
   struct Connection {
@@ -220,9 +222,9 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   void EndHold(MHD_Connection* connection);
   // Suspends the connection until the stream has more to send, or the socket is writable again.
   void Pause(MHD_Connection* connection, const std::shared_ptr<HttpStream>& stream);
-  bool AdmitsStream() const {
-    return streams_.size() + held_.size() < std::min(limits_.streams, limits_.connections * 3 / 4);
-  }
+  bool AdmitsStream() const { return streams_.size() + held_.size() < max_streams(); }
+  size_t max_streams() const { return std::min(limits_.streams, limits_.connections * 3 / 4); }
+  void MeasureUse();
   MHD_Result Send(MHD_Connection* connection, const HttpAnswer& answer);
   void Listen(int listener);
   void Accept(int listener);
@@ -239,6 +241,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   EventLoop& loop_;
   const HttpLimits limits_;
   size_t buffered_bytes_ = 0;
+  std::atomic<size_t> percent_used_ = 0;
   std::vector<int> listeners_;
   std::shared_ptr<TlsRelays> relays_;                           // null for a port without TLS
   std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
@@ -334,6 +337,12 @@ void HttpServer::Impl::RunSoon() {
   });
 }
 
+void HttpServer::Impl::MeasureUse() {
+  const auto percent = [](size_t used, size_t limit) { return 100 * used / std::max<size_t>(limit, 1); };
+  const size_t busy = std::ranges::count_if(connections_, [](const auto& each) { return !each.second.idle; });
+  percent_used_ = std::max(percent(busy, limits_.connections), percent(streams_.size() + held_.size(), max_streams()));
+}
+
 void HttpServer::Impl::Look() {
   for (const int fd : std::exchange(refused_, {})) close(fd);
   for (const int fd : listeners_) Listen(fd);  // one of them may have paused
@@ -352,6 +361,7 @@ void HttpServer::Impl::Look() {
   }
   if (relays_ != nullptr) relays_->CheckDeadlines();
   Run();
+  MeasureUse();
   loop_.PostAfter(kLook, [weak = weak_from_this()] {
     const auto self = weak.lock();
     if (self != nullptr && (self->daemon_ != nullptr || self->relays_ != nullptr)) self->Look();
@@ -670,6 +680,8 @@ std::unique_ptr<HttpServer> HttpServer::WithoutPort(HttpLimits limits) {
   server->impl_ = std::make_shared<Impl>(server->loop_, std::vector<int>(), nullptr, limits);
   return server;
 }
+
+size_t HttpServer::percent_used() const { return impl_->percent_used(); }
 
 void HttpServer::Adopt(AcceptedConnection connection) {
   loop_.Post([impl = impl_, connection = std::move(connection)]() mutable { impl->Add(std::move(connection)); });

@@ -188,6 +188,10 @@ void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {
                static_cast<double>(counts.events_sent));
   page.Counter("troupe_etcd_watch_scanned_events_total", "Events that leaders scanned for this node's lagging watches.",
                {}, static_cast<double>(counts.events_scanned));
+  uint64_t unsent = 0;
+  for (const etcd::SnapshotProgress& each : service.snapshots()) unsent += each.total_bytes - each.sent_bytes;
+  page.Gauge("troupe_etcd_snapshot_remaining_bytes", "Bytes that running snapshots have measured, and not yet sent.",
+             {}, static_cast<double>(unsent));
   for (const etcd::OwnedKeyspace& owned : service.host().Owned()) {
     const auto gauge = [&](const char* name, const char* help, uint64_t value) {
       page.Gauge(name, help, {{"keyspace", owned.name}, {"shard", absl::StrCat(owned.shard)}},
@@ -268,6 +272,9 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   page.Gauge("troupe_replicas_unconverted", "Replicas here that are not yet converted to the ordered row layout.", {},
              static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
   AddDisk(parts.disk_report(), page);
+  page.Gauge("troupe_backup_limited_bytes",
+             "Durable actors, topics and keyspaces in the shards led here, estimated every minute.", {},
+             static_cast<double>(parts.backup_limited_bytes()));
 }
 
 }  // namespace troupe

@@ -31,6 +31,7 @@ struct NodeParts {
   const OtlpStats& otlp;
   const ApiBackend& api;
   const MethodStats* etcd_requests;  // null if etcd's API is off
+  std::function<uint64_t()> backup_limited_bytes;
 };
 
 }  // namespace troupe

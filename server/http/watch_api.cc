@@ -82,6 +82,7 @@ void WatchApi::Look() {
     if (const absl::Status allowed = watch.check_access(); !allowed.ok()) watch.stream->End(allowed);
   }
   std::erase_if(watches_, [now](const OpenWatch& watch) { return watch.stream->DropIfGoneOrStalled(now); });
+  count_ = watches_.size();
   looking_ = !watches_.empty();
   if (!looking_) return;
   loop_.PostAfter(kWatchCheckPeriod, [weak = weak_from_this()] {

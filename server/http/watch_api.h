@@ -8,6 +8,7 @@
 #ifndef TROUPE_SERVER_HTTP_WATCH_API_H_
 #define TROUPE_SERVER_HTTP_WATCH_API_H_
 
+#include <atomic>
 #include <cstddef>
 #include <functional>
 #include <memory>
@@ -31,8 +32,9 @@ class WatchApi : public std::enable_shared_from_this<WatchApi> {
   // The other streams are left to the console's view of the cluster.
   static constexpr size_t kMaxWatches = HttpLimits().streams * 2 / 3;
 
-  // The loop and the service must outlive this object.
-  WatchApi(EventLoop& loop, WatchService& service) : loop_(loop), service_(service) {}
+  // All three must outlive this object. It keeps its number of watches in `count`, for other threads.
+  WatchApi(EventLoop& loop, WatchService& service, std::atomic<size_t>& count)
+      : loop_(loop), service_(service), count_(count) {}
 
   // `check_access` is called twice a second, and an error ends the watch.
   void Answer(const HttpRequest& request, std::function<absl::Status()> check_access, HttpServer::Respond respond);
@@ -47,6 +49,7 @@ class WatchApi : public std::enable_shared_from_this<WatchApi> {
 
   EventLoop& loop_;
   WatchService& service_;
+  std::atomic<size_t>& count_;
   std::vector<OpenWatch> watches_;
   bool looking_ = false;
 };

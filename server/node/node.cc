@@ -225,7 +225,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   facts.turns = [this] { return CountTurns(virtual_actors_->stats()); };
-  facts.warnings = [this] { return etcd::KeyspaceWarnings(etcd_->host()); };
+  facts.warnings = [this] { return etcd::KeyspaceWarnings(*etcd_); };
   // These cannot fail: no other actor has these names here yet.
   (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);

@@ -6,14 +6,15 @@
 namespace troupe {
 CallBudget::Share::Share(CallBudget& budget, std::string address) : budget_(budget), address_(std::move(address)) {
   MutexLock lock(budget_.mutex_);
-  ++budget_.addresses_[address_].shares;
+  budget_.addresses_[address_].shares.insert(this);
 }
 
 CallBudget::Share::~Share() {
   for (size_t i = 0; i < kHeldKinds; ++i) Give(static_cast<Held>(i), held_[i]);
   MutexLock lock(budget_.mutex_);
   const auto address = budget_.addresses_.find(address_);
-  if (--address->second.shares == 0) budget_.addresses_.erase(address);
+  address->second.shares.erase(this);
+  if (address->second.shares.empty()) budget_.addresses_.erase(address);
 }
 
 bool CallBudget::Share::Take(Held kind, size_t amount) {
@@ -39,7 +40,7 @@ size_t CallBudget::Share::held(Held kind) const {
 bool CallBudget::Share::HasRoomNow(size_t kind, size_t amount) const {
   const Address& address = budget_.addresses_.at(address_);
   const size_t limit = budget_.limits_[kind];
-  const size_t for_address = std::max(limit / kPartOfNode, 2 * budget_.min_shares_[kind]);
+  const size_t for_address = budget_.LimitOfAddress(kind);
   const size_t left_by_others = for_address - (address.held[kind] - held_[kind]);
   // Once more than one connection's share is in use, a response leaves as much as it takes, so that unread large ones
   // cannot keep smaller ones out.
@@ -62,6 +63,21 @@ void CallBudget::Share::Give(Held kind, size_t amount) {
 Amounts CallBudget::held() const {
   MutexLock lock(mutex_);
   return held_;
+}
+
+size_t CallBudget::LimitOfAddress(size_t kind) const {
+  return std::max(limits_[kind] / kPartOfNode, 2 * min_shares_[kind]);
+}
+
+size_t CallBudget::PercentUsed(Held kind) const {
+  const auto i = static_cast<size_t>(kind);
+  MutexLock lock(mutex_);
+  // A connection must leave as much as it holds, so that counts twice.
+  size_t fullest = 0;
+  for (const auto& [name, address] : addresses_) {
+    for (const Share* share : address.shares) fullest = std::max(fullest, address.held[i] + share->held_[i]);
+  }
+  return std::clamp<size_t>(100 * fullest / LimitOfAddress(i), 100 * held_[i] / limits_[i], 100);
 }
 
 }  // namespace troupe

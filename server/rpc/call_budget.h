@@ -10,6 +10,7 @@
 #include <array>
 #include <cstddef>
 #include <map>
+#include <set>
 #include <string>
 
 #include "actor/base/mutex.h"
@@ -55,14 +56,18 @@ class CallBudget {
   };
 
   Amounts held() const;
+  // Of the limit of the node or of a connection, whichever is nearest.
+  size_t PercentUsed(Held kind) const;
 
  private:
   static constexpr size_t kPartOfNode = 4;
 
   struct Address {
-    size_t shares = 0;
+    std::set<const Share*> shares;
     Amounts held{};
   };
+
+  size_t LimitOfAddress(size_t kind) const;
 
   const Amounts limits_;
   const Amounts min_shares_;

@@ -67,6 +67,11 @@ void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
+size_t RpcServer::PercentOfCallsUsed() const {
+  return std::max(
+      {budget_->PercentUsed(Held::kCalls), waits_->PercentUsed(Held::kCalls), waits_->PercentUsed(Held::kWatches)});
+}
+
 void RpcServer::AskToReconnect() {
   for (const auto& connection : Connections()) connection->AskToReconnect(kGoawayAckTimeout);
 }

@@ -1,11 +1,23 @@
 #include "server/runtime/limit_monitor.h"
 
+#include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cluster/health/health.h"
+#include "cluster/pubsub/broker.h"
+#include "cluster/pubsub/pubsub.h"
+#include "durable/actors/hosts/host_directory.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/etcd/etcd_service.h"
+#include "kvstore/etcd/model/limits.h"
+#include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/etcd/etcd_server.h"
+#include "server/grpc/grpc_server.h"
+#include "server/http/door.h"
 #include "server/http/process_stats.h"
 #include "server/node/node.h"
 #include "server/websocket/websocket_server.h"
@@ -19,30 +31,66 @@ constexpr uint64_t kTicksPerLimitCheck = 5;
 constexpr uint64_t kWarnFromPercent = 80;
 constexpr uint64_t kWarnUntilPercent = 75;
 
+constexpr char kSpread[] = "spread the clients over more nodes, or find the one that holds so many";
+constexpr char kSpreadCalls[] =
+    "spread subscriptions and other open calls over more connections, client hosts or nodes";
+constexpr char kRaise[] = "raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node";
+
+// A burst of calls is no reason to warn.
+uint64_t Sustained(uint64_t percent, uint64_t& last) { return std::min(percent, std::exchange(last, percent)); }
+
 }  // namespace
 
 void LimitMonitor::Tick() {
   if (ticks_++ % kTicksPerLimitCheck != 0) return;
-  constexpr char kSpread[] = "spread the clients over more nodes, or find the one that holds so many";
-  constexpr char kRaise[] = "raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node";
+  CheckServers();
+  CheckServices();
+}
+
+void LimitMonitor::CheckServers() {
   if (const std::optional<ProcessStats> process = ReadProcessStats()) {
     Check("file descriptors", process->open_fds, process->max_fds, kRaise);
   }
-  const uint64_t max_websockets = websocket_.max_connections();
-  Check("WebSockets", websocket_.stats().connections, max_websockets,
+  const uint64_t max_websockets = servers_.websocket.max_connections();
+  Check("WebSockets", servers_.websocket.stats().connections, max_websockets,
         max_websockets < WebSocketServer::kMaxConnections ? kRaise : kSpread);
-  Check("watches", node_.watch().stats().watchers, WatchLimits().watchers, kSpread);
-  Check("waiting lock calls", node_.locks().waiters(), LockService::kMaxWaiters, kSpread);
+  CheckPercent("gRPC calls and streams", Sustained(servers_.grpc.PercentOfCallsUsed(), last_grpc_percent_),
+               kSpreadCalls);
+  if (servers_.http != nullptr) CheckPercent("HTTP connections and streams", servers_.http->percent_used(), kSpread);
+  if (servers_.etcd_api != nullptr) {
+    CheckPercent("etcd calls and streams", Sustained(servers_.etcd_api->PercentOfCallsUsed(), last_etcd_percent_),
+                 kSpread);
+  }
 }
 
-void LimitMonitor::Check(const std::string& what, uint64_t used, uint64_t limit, const char* remedy) {
+void LimitMonitor::CheckServices() {
+  Check("watches", node_.watch().stats().watchers, WatchLimits().watchers, kSpread);
+  Check("waiting lock calls", node_.locks().waiters(), LockService::kMaxWaiters, kSpread);
+  Check("subscriptions", node_.pubsub().stats().subscriptions, pubsub::Broker::kMaxSubscriptions, kSpread);
+  Check("durable actor types", node_.virtual_actors().hosts().catalog().size(), durable::kMaxDurableTypes,
+        "run `troupe actor forget TYPE` for the types that are no longer used");
+  CheckPercent("etcd watches", node_.etcd().counters().watch_memory_percent, kSpread);
+  std::pair<uint64_t, std::string> most_leases;
+  for (const etcd::OwnedKeyspace& owned : node_.etcd().host().Owned()) {
+    if (owned.head.leases() > most_leases.first) most_leases = {owned.head.leases(), owned.name};
+  }
+  Check("etcd leases", most_leases.first, etcd::WorkLimits().leases,
+        absl::StrCat("revoke unused leases of keyspace ", most_leases.second, ", or let its keys share leases"));
+}
+
+void LimitMonitor::Check(const std::string& what, uint64_t used, uint64_t limit, const std::string& remedy) {
+  CheckPercent(what, 100 * used / std::max<uint64_t>(limit, 1), remedy, absl::StrCat(used, " of ", limit));
+}
+
+void LimitMonitor::CheckPercent(const std::string& what, uint64_t percent, const std::string& remedy,
+                                const std::string& details) {
   // The alert TroupeNearLimit matches this suffix.
   const std::string subject = what + " limit";
-  if (100 * used >= kWarnFromPercent * limit) {
+  if (percent >= kWarnFromPercent) {
     node_.health().Warn(subject, {.summary = absl::StrCat("the ", what, " are near their limit"),
                                   .remedy = remedy,
-                                  .details = absl::StrCat(used, " of ", limit)});
-  } else if (100 * used < kWarnUntilPercent * limit) {
+                                  .details = details.empty() ? absl::StrCat(percent, "% used") : details});
+  } else if (percent < kWarnUntilPercent) {
     node_.health().EndWarning(subject, absl::StrCat("the ", what, " are well below their limit again"));
   }
 }

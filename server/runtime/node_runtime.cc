@@ -282,7 +282,9 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
 DiskRoom NodeRuntime::RunMonitors() {
   const DiskRoom room = disk_monitor_->Check();
   MutexLock lock(mutex_);
-  if (limit_monitor_.has_value()) limit_monitor_->Tick();
+  if (!limit_monitor_.has_value()) return room;
+  limit_monitor_->Tick();
+  backup_size_.Tick(*node_);
   return room;
 }
 
@@ -326,25 +328,31 @@ absl::Status NodeRuntime::Serve() {
   tracing_.StartExport(node_->cluster());
   grpc_->Serve(*api_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
-  {
-    MutexLock lock(mutex_);
-    limit_monitor_.emplace(*node_, *websocket_);
-  }
+  const auto backup_bytes = [this] { return backup_size_.bytes(); };
   const auto disk_report = [disk = files_.disk.get()] { return disk->last_report(); };
   const MethodStats* etcd_requests = etcd_ == nullptr ? nullptr : &etcd_->stats();
   const NodeParts parts{*node_,           transport_, executor_,       files_.disk->disk(),
                         disk_report,      tls_.get(), access_.audit(), *websocket_,
-                        tracing_.stats(), *api_,      etcd_requests};
+                        tracing_.stats(), *api_,      etcd_requests,   backup_bytes};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
-  if (etcd_ == nullptr) return absl::OkStatus();
-  return etcd_->Serve(*api_, AdvertisedEtcdAddress(options_.config, etcd_address(), node_->identity().address));
+  if (etcd_ != nullptr) {
+    const std::string advertised = AdvertisedEtcdAddress(options_.config, etcd_address(), node_->identity().address);
+    if (absl::Status served = etcd_->Serve(*api_, advertised); !served.ok()) return served;
+  }
+  MutexLock lock(mutex_);
+  limit_monitor_.emplace(*node_, LimitMonitor::Servers{*grpc_, *websocket_, http_.get(), etcd_.get()});
+  return absl::OkStatus();
 }
 
 absl::Status NodeRuntime::StopServing(const char* cause) {
   stop_began_ = executor_.Now();
   if (stopped_serving_.has_value()) return *stopped_serving_;
   const Duration timeout = stop_timeout();
+  {
+    MutexLock lock(mutex_);
+    limit_monitor_.reset();
+  }
   ReportNotReady("the node stops");
   grpc_->AnnounceStop();
   if (etcd_ != nullptr) etcd_->AnnounceStop();

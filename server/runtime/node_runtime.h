@@ -19,6 +19,7 @@
 #include "server/http/door.h"
 #include "server/http/metrics_listener.h"
 #include "server/node/node.h"
+#include "server/runtime/backup_size_monitor.h"
 #include "server/runtime/bootstrap.h"
 #include "server/runtime/budgets.h"
 #include "server/runtime/disk_monitor.h"
@@ -107,7 +108,8 @@ class NodeRuntime {
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
   bool decommissioned_ TROUPE_GUARDED_BY(mutex_) = false;
   bool wait_ended_ TROUPE_GUARDED_BY(mutex_) = false;
-  std::optional<LimitMonitor> limit_monitor_ TROUPE_GUARDED_BY(mutex_);  // set by Serve
+  std::optional<LimitMonitor> limit_monitor_ TROUPE_GUARDED_BY(mutex_);  // while the node serves
+  BackupSizeMonitor backup_size_;
   CondVar changed_;
   bool first_join_ = false;
   Instant waiting_since_;  // the election and the join each get join_timeout

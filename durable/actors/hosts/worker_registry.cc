@@ -16,6 +16,15 @@ constexpr size_t kMaxWorkerTypes = 256;
 constexpr Duration kClaimRetryPause = absl::Milliseconds(10);
 constexpr Duration kAnnouncementTimeout = absl::Seconds(1);
 
+// The number never falls, so the warning lasts until a restart.
+void WarnOfManyWorkerTypes(size_t types, Health& health) {
+  if (5 * types < 4 * kMaxWorkerTypes) return;
+  health.Warn("worker types limit",
+              {.summary = "the actor types of workers are near their limit",
+               .remedy = "restart the node, which forgets the unused ones, or spread the workers over more nodes",
+               .details = absl::StrCat(types, " of ", kMaxWorkerTypes)});
+}
+
 }  // namespace
 
 Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context& context) {
@@ -33,7 +42,7 @@ Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context
   ConfirmHost confirm{.node = cluster_.self().name};
   for (const WorkerType& type : attach.open.types()) {
     confirm.types.push_back(type.name());
-    known_types_.insert(type.name());
+    if (known_types_.insert(type.name()).second) WarnOfManyWorkerTypes(known_types_.size(), cluster_.health());
     hosts_.workers().Add({type, attach.worker, attach.open.client(), attach.connected_ms});
     if (type.durable()) catalog.Declare(type.name(), DeclarationOf(type));
   }

@@ -1,16 +1,17 @@
 #include "kvstore/etcd/admin/keyspace_warnings.h"
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "support/text.h"
 
 namespace troupe::etcd {
 
-std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host) {
+std::vector<Problem> KeyspaceWarnings(const EtcdService& service) {
   constexpr size_t kMaxWarnings = 20;
   std::vector<Problem> warnings;
-  for (const auto& [name, shard, head] : host.Owned()) {
+  for (const auto& [name, shard, head] : service.host().Owned()) {
     if (head.closed() == EtcdHead::DELETING || warnings.size() == kMaxWarnings) continue;
     if (head.closed() != EtcdHead::OPEN) {
       const char* const effect = name == kDefaultKeyspace ? " and let its clients see an empty store" : "";
@@ -25,6 +26,10 @@ std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host) {
            .remedy = absl::StrCat("delete keys and compact with etcdctl, or raise the quota: troupe keyspace set ",
                                   name, " --quota=", (head.bytes() >> 19) + 1, "MiB")});
     }
+  }
+  for (const SnapshotProgress& snapshot : service.snapshots()) {
+    if (warnings.size() == kMaxWarnings) break;
+    warnings.push_back({.summary = snapshot.Text(), .remedy = "keep the node running until the snapshot is saved"});
   }
   return warnings;
 }

@@ -1,4 +1,4 @@
-// What `troupe status` says about the keyspaces that a node owns.
+// What `troupe status` says about the keyspaces that a node owns or saves.
 #ifndef TROUPE_KVSTORE_ETCD_ADMIN_KEYSPACE_WARNINGS_H_
 #define TROUPE_KVSTORE_ETCD_ADMIN_KEYSPACE_WARNINGS_H_
 
@@ -8,10 +8,10 @@
 
 namespace troupe::etcd {
 
-class KeyspaceHost;
+class EtcdService;
 
-// For up to 20 keyspaces that are near their quota, or closed by a restore or an import.
-std::vector<Problem> KeyspaceWarnings(const KeyspaceHost& host);
+// Up to 20, for keyspaces that are near their quota or closed by a restore or an import, and for running snapshots.
+std::vector<Problem> KeyspaceWarnings(const EtcdService& service);
 
 }  // namespace troupe::etcd
 

@@ -381,6 +381,18 @@ class ActorTest(remedies.RemedyTest):
             self.host()
         self.await_state("[1]")
 
+    def test_many_types(self):
+        for first in (0, 205):
+            self.n1.stop()
+            self.restart(self.n1)
+            for start in range(first, first + 205, 41):
+                self.end(self.host([f"book{i}" for i in range(start, start + 41)]))
+            self.assertIn("the actor types of workers are near their limit (205 of 256)", self.troupe("status"))
+        with self.remedy("for the types that are no longer used"):
+            self.follow(TYPE="book0")
+            for i in range(1, 30):
+                self.troupe("actor", "forget", f"book{i}")
+
     def test_a_suspended_actor(self):
         newer = self.host(version=2)
         self.troupe("ask", "book:a", "add")

@@ -164,7 +164,8 @@ class EtcdEndpointTest(node.NodeTest):
             return sum(samples[f'troupe_shard_{kind}_total{{shard="0"}}'] for kind in ("reads", "writes"))
 
         before = work()
-        time.sleep(35)
+        etcd.Put(key=b"timer", lease=etcd.LeaseGrant(TTL=35).ID)  # outlasts the time limit of other calls
+        next(etcd.watch(key=b"timer", timeout=35 + node.DEADLINE))
         self.assertLess(work() - before, 256)
         etcd.LeaseRevoke(ID=leases[0])
         self.assertEqual(over_json.getresponse().status, 200)

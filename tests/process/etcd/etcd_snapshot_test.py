@@ -15,6 +15,7 @@ from cli_jobs import REFUSED, USAGE
 from etcd_programs import leader_of
 from etcd_snapshots import IMPORT, SnapshotsTest, contents, fill, put_many, revision
 from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
+from troupe.kv.v1 import kv_pb2
 
 
 def download(responses):
@@ -49,6 +50,17 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
             remaining -= len(each.blob)
             self.assertEqual((each.remaining_bytes, each.header.revision), (remaining, saved))
         self.assertEqual(last.blob, hashlib.sha256(download(responses)).digest())
+
+    def test_status_a_metric_and_the_log_show_its_progress(self):
+        n1, client = self.start_single("n1")
+        self.fill_several_pages(client)
+        responses = self.slow_client(n1).Snapshot()
+        read = next(each for each in responses if each.blob)
+        self.assertRegex(self.troupe(n1, "status"), r"a snapshot of keyspace default has sent \d\d?% of 1\d")
+        self.assertTrue(0 < n1.metric("troupe_etcd_snapshot_remaining_bytes") <= read.remaining_bytes)
+        download(responses)
+        n1.await_log("a snapshot of keyspace default has sent 100% of .*, and has ended")
+        self.assertNotIn("a snapshot", self.troupe(n1, "status"))
 
     def test_an_import_from_a_pipe_keeps_keys_revisions_and_leases(self):
         source = self.save_sample()
@@ -101,7 +113,9 @@ class EtcdSnapshotTest(SnapshotsTest, tls_cluster.TlsTest):
         keyspaces.CreateKeyspace(keyspace_pb2.CreateKeyspaceRequest(**own, loading=True))
         load = keyspace_pb2.LoadKeyspaceRequest(**own, leases=[{"id": 7, "ttl_seconds": ttl}], keys=[key])
         keyspaces.LoadKeyspace(load)
-        time.sleep(ttl + 1)
+        n1.kv.Set(kv_pb2.SetRequest(key=b"timer", ttl_ms=(ttl + 1) * 1000), node.DEADLINE)
+        timer = kv_pb2.GetRequest(key=b"timer")
+        node.wait_until("a longer TTL has passed", lambda: n1.kv.Get.future(timer, node.DEADLINE).exception())
         opening = time.monotonic()
         opened = keyspaces.OpenKeyspace(keyspace_pb2.OpenKeyspaceRequest(**own))
         [event] = next(client.watch(key=b"lock", start_revision=opened.revision + 1)).events

@@ -94,7 +94,7 @@ class EtcdServiceTest : public LoneStoreFixture {
   EtcdServiceTest() : LoneStoreFixture(1) {
     SetClusterVersion(kKeyspacesVersion);
     // Pages end in the middle of ranges and revisions.
-    service_.host().set_options({.limits = {.page_rows = 3}});
+    service_.host().set_options({.limits = {.page_rows = 3, .reply_bytes = kReplyLimit}});
     StartStore(host_);
     Run(absl::Seconds(1));
   }

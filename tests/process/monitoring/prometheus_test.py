@@ -74,7 +74,8 @@ class PrometheusTest(tls_cluster.TlsTest):
         self.assert_firing(series, "subject", firing, after="13h")
 
     def test_the_alert_about_the_size_of_backups_sums_over_the_nodes(self):
-        series = [{"series": f'troupe_backup_limited_bytes{{job="{job}",instance="n{i}"}}', "values": f"{gib << 30}+0x30"}
+        series = [{"series": f'troupe_backup_limited_bytes{{job="{job}",instance="n{i}"}}',
+                   "values": f"{gib << 30}+0x30"}
                   for job, gib in {"well": 29, "near": 30}.items() for i in range(3)]
         self.assert_firing(series, "job", [{"labels": '{alertname="TroupeBackupNearLimit",job="near"}', "value": 1}])
 

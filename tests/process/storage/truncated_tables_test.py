@@ -77,30 +77,19 @@ class TruncatedTablesTest(LostFilesCase):
     def test_a_compaction_is_repeated(self):
         self.assert_repeats(self.start(3), "state", COMPACTED_BYTES)
 
-    def test_a_node_that_loses_all_tables_in_a_compaction_stays_up(self):
-        n3 = self.start(3)
-        with self.paused_in_a_table(n3, "state", COMPACTED_BYTES):
-            for table in Path(n3.data_dir).glob("*/*.sst"):
-                os.truncate(table, 0)
-        self.await_finding(f"n3 {LOST}")
-        self.assert_serves(n3)
-        self.troupe("backup", os.path.join(self.directory, "backup"), via=n3)
-        self.assertIn(n3, self.running())
-
     def assert_stays_up_while_replicas_restart(self, tables, log_line):
         n3 = self.start(3)
-        self.write({b"large%d" % i: os.urandom(200_000) for i in range(20)})
-        self.await_copies(n3)
-        n3.stop()
-        self.restart(n3)  # it now has tables, and empty caches
-        self.await_balance()
-        for table in Path(n3.data_dir).glob(tables):
-            os.truncate(table, 0)
+        with self.paused_in_a_table(n3, "state", COMPACTED_BYTES):
+            for table in Path(n3.data_dir).glob(tables):
+                os.truncate(table, 0)
         for key in self.keys:  # reads from its own replicas, which find the damage
             n3.kv.Get.future(kv_pb2.GetRequest(key=key, consistency={"stale": {}}), node.DEADLINE).exception()
+            if " restarts: " in n3.log():
+                break
         n3.await_log(log_line)
         self.await_finding(f"n3 {LOST}")
         self.assert_serves(n3)
+        self.troupe("backup", os.path.join(self.directory, "backup"), via=n3)
         self.assertIn(n3, self.running())
 
     def test_it_stays_up_when_a_replica_is_fetched_again(self):

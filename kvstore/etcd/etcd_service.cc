@@ -49,6 +49,7 @@ struct EtcdService::Parts {
   void Change(const std::string& keyspace, RequestOp request, Duration timeout, Then<ResponseOp> then) {
     request.DiscardUnknownFields();
     EtcdWrite write;
+    write.set_max_reply_bytes(node.max_reply_bytes());
     if (request.has_request_put()) *write.mutable_put() = request.request_put();
     if (request.has_request_delete_range()) *write.mutable_delete_range() = request.request_delete_range();
     if (request.has_request_txn()) *write.mutable_txn() = request.request_txn();

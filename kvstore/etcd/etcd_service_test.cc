@@ -94,7 +94,8 @@ class EtcdServiceTest : public LoneStoreFixture {
   EtcdServiceTest() : LoneStoreFixture(1) {
     SetClusterVersion(kKeyspacesVersion);
     // Pages end in the middle of ranges and revisions.
-    service_.host().set_options({.limits = {.page_rows = 3, .reply_bytes = kReplyLimit}});
+    // The owner allows larger replies than the service, as a leader with more memory does.
+    service_.host().set_options({.limits = {.page_rows = 3}});
     StartStore(host_);
     Run(absl::Seconds(1));
   }

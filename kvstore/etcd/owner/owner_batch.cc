@@ -100,6 +100,15 @@ class BatchEvaluation {
     return absl::OkStatus();
   }
 
+  // The sender may have less memory than this node, and must be able to reply once the request has committed.
+  Evaluator EvaluatorFor(const EtcdWrite& request) {
+    RowSource source = env_.source;
+    if (request.max_reply_bytes() != 0) {
+      source.limits.reply_bytes = std::min<size_t>(source.limits.reply_bytes, request.max_reply_bytes());
+    }
+    return {std::move(source), writes_};
+  }
+
   absl::Status Dispatch(const EtcdWrite& request, EtcdWriteResult& answer) {
     const auto keep = [&answer](absl::StatusOr<EtcdOutcome> outcome) {
       if (outcome.ok()) answer.mutable_outcome()->Swap(&*outcome);
@@ -112,9 +121,9 @@ class BatchEvaluation {
       case EtcdWrite::kPut:
         return keep(evaluator_.Put(request.put()));
       case EtcdWrite::kDeleteRange:
-        return keep(evaluator_.DeleteRange(request.delete_range()));
+        return keep(EvaluatorFor(request).DeleteRange(request.delete_range()));
       case EtcdWrite::kTxn:
-        return keep(evaluator_.Txn(request.txn()));
+        return keep(EvaluatorFor(request).Txn(request.txn()));
       case EtcdWrite::kCompact:
         return evaluator_.Compact(request.compact());
       case EtcdWrite::kGrant: {

@@ -64,7 +64,8 @@ class SplitCommandTest(ScaleTest):
         self.assertEqual([n1.metric(name) for name in metrics], [3, 5, 1])
 
         self.troupe("rebalance", "resume")
-        status = self.json("status", "--wait=balanced")
+        self.troupe("status", "--wait=balanced")
+        status = self.json("status")
         self.assertEqual((status["shards"], status["wanted_shards"], status["split"]), (5, 5, ""))
         self.assertEqual([n1.metric(name) for name in metrics], [5, 5, 0])
         self.assertEqual([line.split()[0] for line in self.troupe("shards").splitlines()], ["3", "4", "5", "6", "2"])

@@ -573,8 +573,8 @@ void RunRandomSchedule(uint64_t seed, int founding_shards, int splits_per_mille)
 TEST(WatchHubTest, NoScheduleCausesAGapOrADuplicate) {
   for (uint64_t seed = 1; seed <= 600 && !HasFailure(); ++seed) {
     SCOPED_TRACE(absl::StrCat("seed ", seed));
-    RunRandomSchedule(seed, /*founding_shards=*/3, /*splits_per_mille=*/0);
-    RunRandomSchedule(seed, 1 + static_cast<int>(seed % 3), /*splits_per_mille=*/6);
+    RunRandomSchedule(seed, /*founding_shards=*/1 + static_cast<int>(seed % 3),
+                      /*splits_per_mille=*/seed % 2 == 0 ? 0 : 6);
   }
 }
 

@@ -151,7 +151,7 @@ Command DefineRebalance() {
                     kWatchFlag},
           .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
                           {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
-          .summary = "show replica placement, pause or resume rebalancing, or split shards",
+          .summary = "show placement, pause or resume rebalancing, or split shards",
           .details =
               "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
               "all moves. Repairs and decommissions continue during a pause.\n"

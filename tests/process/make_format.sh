@@ -1,9 +1,11 @@
 #!/bin/bash
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
+# Since format 14 the node's shards have split, and a second archive has the same node in the middle of another split.
 # Run it once for each new format, and once with the programs of each release:
 #
-#   ./run build && tests/process/make_format.sh 13
+#   ./run build && bazel build --config=opt //tests/process:libhold_syncs.so
+#   tests/process/make_format.sh 14
 #   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.5
 #
 # The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
@@ -68,7 +70,7 @@ for ((attempt = 1; ; ++attempt)); do
 done
 
 # The first run ends in order, so its writes are in table files. The second is killed, so its writes are in the log.
-start n1 --replicas=1
+start n1 --replicas=1 --shards=3
 for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev/null
 "$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
 "$bin/troupe" auth user add alice --role=app >/dev/null
@@ -92,6 +94,8 @@ timeout 30 sh -c "until grep -q established '$work/watch.err'; do sleep 0.1; don
 "$bin/troupe" set '{watched}a' 1 >/dev/null
 wait $client
 "$bin/troupe" set '{watched}b' 2 >/dev/null
+"$bin/troupe" rebalance --shards=5 >/dev/null
+"$bin/troupe" status --wait=balanced --timeout=60s >/dev/null
 # Half of the shards move to a second node and back, which leaves tombstones and logged targets.
 "$bin/troupe-node" --name=n2 --data-dir="$work/n2" --listen=127.0.0.1:0 --join="$TROUPE_ENDPOINT" >"$work/n2.out" 2>&1 &
 second=$!
@@ -124,4 +128,23 @@ for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$w
 kill_node
 tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
   n1 auth.jsonl lock.json watch.json backup unfinished balances.jsonl
+
+# Kills a copy of the node while it splits on a slow disk. Succeeds if a shard is sealed, but has no children yet.
+interrupt_split() {
+  rm -rf "$work/splitting"
+  mkdir "$work/splitting"
+  cp -r "$work"/{n1,auth.jsonl,lock.json,watch.json} "$work/splitting"
+  LD_PRELOAD=$bin/../tests/process/libhold_syncs.so SYNC_MICROSECONDS=100000 start splitting/n1
+  "$bin/troupe" rebalance --shards=12 >/dev/null
+  sleep "$((RANDOM % 3000))e-3"
+  kill_node
+  [[ $("$bin/troupe-node" recover "$work/splitting/n1") == *'unfinished split'* ]]
+}
+
+for ((attempt = 1; ; ++attempt)); do
+  interrupt_split && break
+  ((attempt < 30)) || { echo 'error: no kill has left a split unfinished' >&2; exit 1; }
+done
+tar -C "$work/splitting" -czf "$here/formats/splitting-$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK \
+  --exclude=PEERS n1 auth.jsonl lock.json watch.json
 ls -l "$here/formats"

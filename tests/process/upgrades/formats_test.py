@@ -105,6 +105,43 @@ class FormatsTest(node.NodeTest):
     def test_format_13_resolves_the_transactions_that_a_kill_left_unfinished(self):
         self.assert_resolves_transactions(*self.unpack(13))
 
+    def test_format_14_keeps_the_same_in_shards_that_have_split(self):
+        n1, root = self.unpack(14)
+        self.assert_keeps_coordination(n1.start("--shards=3"), root)
+        self.assert_has_counters(n1)
+
+    def test_format_14_resolves_the_transactions_that_a_kill_left_unfinished(self):
+        self.assert_resolves_transactions(*self.unpack(14))
+
+    def test_format_14_finishes_the_split_that_a_kill_interrupted(self):
+        n1, root = self.unpack("splitting-14")
+        self.assert_splits_to(12, n1.start(), keys_of=14)
+        self.assert_keeps_coordination(n1, root)
+
+    def test_format_14_is_recovered_in_the_middle_of_a_split(self):
+        n1, root = self.unpack("splitting-14")
+        plan = subprocess.check_output([node.NODE, "recover", "--yes", n1.data_dir], text=True, timeout=node.DEADLINE)
+        self.assertRegex(plan, r"the unfinished split of shard \d is undone")
+        self.assert_splits_to(12, n1.start(), keys_of=14)
+        self.assert_has_users_of(root, n1)
+
+    def test_a_directory_of_release_0_5_splits(self):
+        n1, root = self.unpack("release-0.5")
+        self.troupe(n1.start(), "-c", "upgrade finalize; rebalance --shards=70")
+        self.assert_splits_to(70, n1, keys_of="release-0.5")
+        self.assert_keeps_coordination(n1, root)
+
+    def assert_splits_to(self, shards, at, keys_of):
+        def unleased(lines):
+            entries = map(entry_of, lines.splitlines())
+            return [{**entry, "shard": None, "revision": None} for entry in entries if not entry.get("lease")]
+
+        self.troupe(at, "status", "--wait=balanced", "--timeout=25s")
+        self.assertEqual(at.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).shards, shards)
+        self.assertEqual(unleased(self.troupe(at, "-o", "json", "list", "--limit=0")),
+                         unleased(node.read_text(os.path.join(FORMATS, f"{keys_of}.json"))))
+        self.assert_has_counters(at)
+
     def test_a_directory_of_release_0_4_keeps_all_through_an_upgrade(self):
         self.assert_upgrades("release-0.4")
 

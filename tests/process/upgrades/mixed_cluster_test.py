@@ -6,7 +6,6 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import threading
 import time
 import unittest
@@ -21,6 +20,7 @@ from bank_workloads import Bank
 from coordination_client import DirectClient, FailoverClient, Txn, calls_of_version_11, increment
 from coordination_workloads import WorkloadTest
 from lanes import await_connections, connections, write_through_each
+from released_sdk import ReleasedSdkLoad
 from unfinished_reads import UnfinishedReads
 
 import grpc
@@ -378,7 +378,7 @@ class Release04Test(SinceRelease03Test):
         super().assert_features_work(members, rounds)
         for count, member in enumerate(members, start=rounds * len(members) + 1):
             client = DirectClient(member.channel)
-            keys = client.keys_in_shards(b"count/", 8, 8)
+            keys = [b"count/%d" % i for i in range(8)]
             client.txn(*map(increment, keys))
             self.assertEqual([int(each.value) for each in client.get_together(keys)], [count] * 8)
             self.assert_pools_count(member, count)
@@ -490,20 +490,6 @@ class Release05Test(Release04Test):
         self.assertEqual(list(client.items()), [b"a", b"b"])
         self.assertNotIn("blue", self.troupe(n1, "keyspace", "list"))
 
-    def start_released_sdk(self, members: list[node.Node]):
-        """Returns a function that waits for the load's progress, and fails if the load has."""
-        command = [sys.executable, pathlib.Path(__file__).with_name("released_sdk_load.py"),
-                   ",".join(member.address for member in members)]
-        load = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0,
-                                                  env=node.clean_environment(PYTHONPATH=os.environ["OLD_PYTHON_SDK"])))
-        self.addCleanup(load.kill)
-
-        def await_progress() -> None:
-            load.stdin.write(b"\n")
-            self.assertEqual(load.stdout.readline(), b"ok\n")
-
-        return await_progress
-
     def test_data_of_every_kind_is_upgraded_and_split_under_the_released_sdk(self) -> None:
         n1 = self.start(self.node("n1"), OLD, "--shards=3")
         members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
@@ -511,9 +497,9 @@ class Release05Test(Release04Test):
         self.assert_features_work(members, 0)
         self.troupe(n1, "auth", "user", "add", "ada")
         reads = UnfinishedReads(self, n1)
-        await_progress = self.start_released_sdk(members)
+        load = ReleasedSdkLoad(self, os.environ["OLD_PYTHON_SDK"], members)
         for member in members:
-            await_progress()
+            load.await_progress()
             self.assertEqual(member.stop()[0], 0)
             self.await_copies(self.start(member, NEW, "--shards=3"))
             self.assertIn("upgrade finalize", self.troupe(member, "rebalance", "--shards=12", fails=True))
@@ -524,9 +510,9 @@ class Release05Test(Release04Test):
         for rounds, shards in enumerate((5, 12), start=1):
             self.troupe(n1, "rebalance", f"--shards={shards}")
             self.assert_features_work(members, rounds)
-            status = json.loads(self.troupe(n1, "status", "--wait=balanced", "--timeout=50s", "-o", "json"))
-            self.assertEqual(status["shards"], shards)
-            await_progress()
+            self.troupe(n1, "status", "--wait=balanced", "--timeout=50s")
+            self.assertEqual(n1.api("status")["shards"], shards)
+            load.await_progress()
 
         self.assertEqual(n1.stop()[0], 0)
         self.await_copies(self.start(n1, NEW, "--shards=3"))
@@ -534,7 +520,7 @@ class Release05Test(Release04Test):
         self.assert_features_work(members, 3)
         self.assertIn("ada", self.troupe(n1, "auth", "user", "list"))
         self.troupe(n1, "verify", "--full")
-        await_progress()
+        load.await_progress()
 
     def assert_keyspace_counts(self, member: node.Node, count: int) -> None:
         """Overwrites a leased etcd key. Its history must have each earlier call's write."""

@@ -29,14 +29,14 @@ def list_keys(at, token, prefix=b"old/"):
 
 
 def list_actors(at, token):
-    request = virtual_pb2.ListVirtualActorsRequest(type="counter", id_prefix="old", page_size=4, page_token=token)
+    request = virtual_pb2.ListVirtualActorsRequest(type="counter", page_size=4, page_token=token)
     page = virtual_pb2_grpc.VirtualActorServiceStub(at.channel).ListVirtualActors(request, timeout=node.DEADLINE)
     return list(page.actors), page.next_page_token
 
 
 def list_leases(at, token):
     page = leases(at).List(coordination_pb2.ListLeasesRequest(page_token=token), timeout=node.DEADLINE)
-    return [lease.id for lease in page.leases], page.next_page_token
+    return [each.lease for each in page.leases], page.next_page_token
 
 
 def delete_doomed(at, token):
@@ -57,7 +57,7 @@ class UnfinishedReads:
             at.actors.Ask(actor_pb2.Call(actor=actor, message="Add", json='{"n": 1}'), timeout=node.DEADLINE)
         grant = coordination_pb2.GrantLeaseRequest(ttl_ms=3_600_000)
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
-            self._leases = list(pool.map(lambda _: leases(at).Grant(grant, timeout=node.DEADLINE).id, range(LEASES)))
+            self._leases = list(pool.map(lambda _: leases(at).Grant(grant, timeout=node.DEADLINE).lease, range(LEASES)))
         self._first_pages = {listing: listing(at, "") for listing in (list_keys, list_actors, list_leases)}
         self._deletion = delete_doomed(at, "")
         stream = watch(at, "")
@@ -79,7 +79,7 @@ class UnfinishedReads:
             self._deletion = delete_doomed(at, self._deletion)
         self._test.assertEqual(list_keys(at, "", b"doomed/"), (DOOMED[:1], ""))
 
-        leases(at).Revoke(coordination_pb2.RevokeLeaseRequest(id=self._leases[0]), timeout=node.DEADLINE)
+        leases(at).Revoke(coordination_pb2.RevokeLeaseRequest(lease=self._leases[0]), timeout=node.DEADLINE)
         stream, events = watch(at, self._cursor), []
         while len(events) < 2 * len(KEYS):
             events += next(stream).events

@@ -94,6 +94,7 @@ class EtcdServiceTest : public LoneStoreFixture {
   EtcdServiceTest() : LoneStoreFixture(1) {
     SetClusterVersion(kKeyspacesVersion);
     // Pages end in the middle of ranges and revisions.
+    // The owner allows larger replies than the service, as a leader with more memory does.
     service_.host().set_options({.limits = {.page_rows = 3}});
     StartStore(host_);
     Run(absl::Seconds(1));
@@ -268,7 +269,7 @@ TEST_F(EtcdServiceTest, OnlyRepliesAboveTheLimitFail) {
 
   const std::string read = "success { request_range { key: 'a' range_end: 'z' } }";
   EXPECT_TRUE(absl::IsResourceExhausted(Call(&EtcdService::Txn, read).status()));
-  EXPECT_EQ(Call(&EtcdService::Txn, read + "success { request_put { key: 'z' } }").status(), kTimedOut());
+  EXPECT_EQ(Call(&EtcdService::Txn, read + "success { request_put { key: 'z' } }").status(), kRequestTooLarge());
 }
 
 TEST_F(EtcdServiceTest, AnUnreadReplyDelaysOnlyLargeOnesAndNotForLong) {

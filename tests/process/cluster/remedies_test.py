@@ -127,14 +127,6 @@ class LostNodeTest(remedies.RemedyTest):
             self.assertIn("n3", self.follow())
         self.await_health()
 
-    def test_a_paused_split(self):
-        self.create_cluster(1, shards=1)
-        self.troupe("rebalance", "pause")
-        self.troupe("rebalance", "--shards=2")
-        with self.remedy("troupe rebalance resume"):
-            self.follow()
-        self.assertEqual(self.await_balance().shards, 2)
-
     def test_too_many_dead_nodes_for_automatic_replacement(self):
         lost = self.create_cluster(6, shards=3, zones="abaccc")[3:]
         for each in lost:
@@ -389,6 +381,18 @@ class ActorTest(remedies.RemedyTest):
             self.host()
         self.await_state("[1]")
 
+    def test_many_types(self):
+        for first in (0, 205):
+            self.n1.stop()
+            self.restart(self.n1)
+            for start in range(first, first + 205, 41):
+                self.end(self.host([f"book{i}" for i in range(start, start + 41)]))
+            self.assertIn("the actor types of workers are near their limit (205 of 256)", self.troupe("status"))
+        with self.remedy("for the types that are no longer used"):
+            self.follow(TYPE="book0")
+            for i in range(1, 30):
+                self.troupe("actor", "forget", f"book{i}")
+
     def test_a_suspended_actor(self):
         newer = self.host(version=2)
         self.troupe("ask", "book:a", "add")
@@ -445,6 +449,16 @@ class KeyspaceTest(remedies.RemedyTest):
         stub.CreateKeyspace(keyspace_pb2.CreateKeyspaceRequest(name="a", creation_id=1, loading=True), node.DEADLINE)
         with self.remedy("or give it up"):
             self.follow()
+
+
+class WaitingSplitTest(remedies.RemedyTest):
+    def test_a_paused_split(self):
+        self.create_cluster(1, shards=1)
+        self.troupe("rebalance", "pause")
+        self.troupe("rebalance", "--shards=2")
+        with self.remedy("troupe rebalance resume"):
+            self.follow()
+        self.assertEqual(self.await_balance().shards, 2)
 
 
 if __name__ == "__main__":

@@ -47,12 +47,25 @@ TEST_F(SplitActorsTest, EachCallAndEachMessageTakesEffectOnce) {
           EXPECT_EQ(log.entries_size(), number);
         });
   }
-  cluster_.SetRoundTrip(absl::Milliseconds(10));
   load_.SplitTo(5);
   for (int client = 0; client < 4; ++client) {
     const std::string sent = Stored(absl::StrCat("probe:from", client));
     EXPECT_EQ(AwaitStored(absl::StrCat("probe:to", client), sent), sent);
   }
+}
+
+TEST_F(SplitActorsTest, CallsToActorsThatAreNotDurableRunOnceToo) {
+  size_t replies = 0;
+  for (int client = 0; client < 12; ++client) {
+    const actor::v1::Call call = ActCall(absl::StrCat("visitor:", client / 2), "append: 'v' clear: true");
+    load_.AddClient<actor::v1::Reply>(
+        [call](TroupeNode& node, int, auto done) {
+          node.virtual_actors().router().Ask(call, kTimeout, std::move(done));
+        },
+        [&](int, const actor::v1::Reply&) { ++replies; });
+  }
+  load_.SplitTo(4);
+  EXPECT_EQ(Runs("v"), replies);
 }
 
 TEST_F(SplitActorsTest, ChildrenKeepReceiptsAndFireReminders) {

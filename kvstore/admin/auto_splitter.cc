@@ -6,7 +6,6 @@
 #include <string>
 
 #include "kvstore/admin/node_reporter.h"
-#include "kvstore/admin/placement_health.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/store/fan_in.h"
@@ -26,7 +25,7 @@ struct ClusterSurvey {
   ClusterSize size;
   std::set<std::string> releases;
 
-  // During a rolling upgrade, this node may not know yet of the next cluster version.
+  // A plan would end the balance, which the script of a rolling upgrade may wait for.
   bool RunsOneRelease() const { return releases.size() == 1; }
 };
 using SurveyAnswers = std::shared_ptr<FanIn<ClusterSurvey>>;
@@ -81,14 +80,10 @@ Future<ClusterSurvey> SurveyCluster(Cluster& cluster, const ClusterMap& map, con
   return std::move(survey);
 }
 
-Future<bool> MaySplitNow(Cluster& cluster, const PlacementObserver& observer) {
+Future<bool> MaySplitNow(const PlacementObserver& observer) {
   auto [allowed, reply] = MakeFuture<bool>();
-  observer.Observe(kAutoSplitTimeout, [&cluster, reply = std::move(reply)](const PlacementSnapshot& snapshot) mutable {
-    const bool all_serve = AssessReplication(snapshot).serving_shards == snapshot.shards.size();
-    if (!all_serve || WhySplitsAreDeferred(snapshot).has_value()) return reply(false);
-    const auto answers = std::make_shared<FanIn<ClusterSurvey>>(
-        ClusterSurvey(), [reply = std::move(reply)](const ClusterSurvey& all) mutable { reply(all.RunsOneRelease()); });
-    SurveyNodes(cluster, snapshot.map, snapshot.conditions, answers);
+  observer.Observe(kAutoSplitTimeout, [reply = std::move(reply)](const PlacementSnapshot& snapshot) mutable {
+    reply(!WhySplitsAreDeferred(snapshot).has_value());
   });
   return std::move(allowed);
 }
@@ -124,18 +119,17 @@ void AutoSplitter::Plan(const ClusterMap& map, Context& context) {
 }
 
 void AutoSplitter::OrderNextSplit(Context& context) {
-  context.Then(MaySplitNow(host_.cluster, host_.observer),
-               [this, context](const absl::StatusOr<bool>& allowed) mutable {
-                 if (!allowed.value_or(false)) {
-                   context.After(kDeferredPollInterval, AutoSplitTick{});
-                   return;
-                 }
-                 const auto order = [](ClusterMap& next) {
-                   const bool due = next.planned_shards > next.shards() && !next.SplittingShard().has_value();
-                   return due ? SetWantedShards(next, next.shards() + 1) : absl::OkStatus();
-                 };
-                 Await(host_.service.ChangeMap(order, kAutoSplitTimeout), context);
-               });
+  context.Then(MaySplitNow(host_.observer), [this, context](const absl::StatusOr<bool>& allowed) mutable {
+    if (!allowed.value_or(false)) {
+      context.After(kDeferredPollInterval, AutoSplitTick{});
+      return;
+    }
+    const auto order = [](ClusterMap& next) {
+      const bool due = next.planned_shards > next.shards() && !next.SplittingShard().has_value();
+      return due ? SetWantedShards(next, next.shards() + 1) : absl::OkStatus();
+    };
+    Await(host_.service.ChangeMap(order, kAutoSplitTimeout), context);
+  });
 }
 
 void AutoSplitter::Await(Future<void> change, Context& context) {

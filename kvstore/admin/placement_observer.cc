@@ -20,6 +20,7 @@ struct RemoteObservations {
   std::vector<std::optional<ShardState>> shards;
   std::optional<ShardState> map_group;
   std::set<std::string> application_nodes;
+  std::set<std::string> releases;
   bool backup_or_restore = false;
 };
 
@@ -43,14 +44,20 @@ void RecheckIfOutOfSync(Router& router, const ShardState& state, const NodeCondi
 }
 
 // Any node may serve one, also one without storage.
-void AskForBackups(Cluster& cluster, Duration timeout, const std::shared_ptr<FanIn<RemoteObservations>>& answers) {
+void AskWhatDefersSplits(Cluster& cluster, const std::shared_ptr<const ClusterMap>& map, Duration timeout,
+                         const std::shared_ptr<FanIn<RemoteObservations>>& answers) {
   for (const swim::Member& member : cluster.Members()) {
     const absl::StatusOr<Address<NodeReporter>> reporter = cluster.Lookup<NodeReporter>(ReporterName(member.node.name));
     if (member.state != swim::State::kAlive || !reporter.ok()) continue;
-    reporter->Ask(DescribeNode{}, timeout).Then([answers](const absl::StatusOr<cluster::v1::NodeDescription>& node) {
-      if (!node.ok() || !node->serves_backup()) return;
-      answers->Update([](RemoteObservations& remote) { remote.backup_or_restore = true; });
-    });
+    reporter->Ask(DescribeNode{}, timeout)
+        .Then([answers, map](const absl::StatusOr<cluster::v1::NodeDescription>& node) {
+          if (!node.ok()) return;
+          const ClusterMap::Node* known = map->Find(node->info().node_id());
+          answers->Update([&](RemoteObservations& remote) {
+            remote.backup_or_restore |= node->serves_backup();
+            if (known != nullptr && known->Stores()) remote.releases.insert(node->info().version());
+          });
+        });
   }
 }
 
@@ -79,6 +86,7 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
         PlacementSnapshot snapshot = ObserveLocally(remote.shards);
         MarkDividing(*map, router_.map(), snapshot);
         snapshot.map_group = std::move(remote.map_group);
+        snapshot.mixed_releases = remote.releases.size() > 1;
         snapshot.backup_or_restore = remote.backup_or_restore;
         for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
         done(std::move(snapshot));
@@ -95,7 +103,7 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
     }
   });
   if (map->epoch == 0) return;
-  if (map->ShardsPlanned() > map->ShardsWanted()) AskForBackups(cluster_, timeout, answers);
+  if (map->ShardsPlanned() > map->ShardsWanted()) AskWhatDefersSplits(cluster_, map, timeout, answers);
   router_.State(kMapShard, timeout).Then([answers, recheck](const absl::StatusOr<ShardState>& state) {
     if (!state.ok()) return;
     answers->Update([&](RemoteObservations& remote) { remote.map_group = *state; });

@@ -264,10 +264,15 @@ TEST_F(SplitReportTest, NamesWhatDefersAPlannedSplit) {
   EXPECT_FALSE(Report(snapshot_).balanced());
   snapshot_.shards[3]->copies[2].ready = false;
   EXPECT_THAT(Current().description(), HasSubstr("under-replicated"));
+  snapshot_.shards[4].reset();
+  EXPECT_THAT(Current().description(), HasSubstr("shards do not serve"));
   snapshot_.backup_or_restore = true;
   EXPECT_THAT(Current().description(), HasSubstr("a backup or restore runs"));
   snapshot_.conditions.liveness[3] = Liveness::kDown;
   EXPECT_THAT(Current().description(), HasSubstr("n3 is down"));
+  snapshot_.mixed_releases = true;
+  EXPECT_THAT(Current().description(), HasSubstr("an upgrade is unfinished"));
+  snapshot_.mixed_releases = false;
   --snapshot_.map.version;
   EXPECT_THAT(Current().description(), HasSubstr("an upgrade is unfinished"));
 }

@@ -45,6 +45,8 @@ struct PlacementSnapshot {
   std::set<ShardId> stalled;  // the groups whose leaders cannot commit or apply
   // The shards that a split was creating or retiring when they reported. Their replicas divide one by one.
   std::set<ShardId> dividing;
+  // These two are known only while automatic splits are planned.
+  bool mixed_releases = false;     // among the storage nodes
   bool backup_or_restore = false;  // whether one is running; observed only while a split is planned
 };
 

@@ -88,12 +88,14 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
 std::optional<std::string> WhySplitsAreDeferred(const PlacementSnapshot& snapshot) {
   const ClusterMap& map = snapshot.map;
   if (map.paused) return "rebalancing is paused";
-  if (map.version < kNewestClusterVersion) return "an upgrade is unfinished";
+  if (map.version < kNewestClusterVersion || snapshot.mixed_releases) return "an upgrade is unfinished";
   for (const ClusterMap::Node& node : map.nodes) {
     if (!snapshot.conditions.IsUp(node.number) && map.HasReplicas(node)) return node.name + " is down";
   }
   if (snapshot.backup_or_restore) return "a backup or restore runs";
-  if (!AssessReplication(snapshot).under_replicated.empty()) return "shards are under-replicated";
+  const ReplicationHealth health = AssessReplication(snapshot);
+  if (health.serving_shards < snapshot.shards.size()) return "shards do not serve";
+  if (!health.under_replicated.empty()) return "shards are under-replicated";
   return std::nullopt;
 }
 

@@ -150,7 +150,8 @@ absl::Status SetAutoSplit(ClusterMap& map, bool on) {
 
 absl::Status PrepareForBytes(ClusterMap& map, uint64_t bytes) {
   if (!map.auto_split || map.paused) return absl::OkStatus();
-  return SetWantedShards(map, std::max(map.ShardsPlanned(), ShardsForBytes(map.shard_map(), bytes)));
+  const int needed = ShardsForBytes(ShardMap::Founding(map.shard_map().founding()), bytes);
+  return needed > map.ShardsWanted() ? SetWantedShards(map, needed) : absl::OkStatus();
 }
 
 // Version 5 does not record the groups' actual members, so each group has to confirm its target.

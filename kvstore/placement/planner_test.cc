@@ -160,6 +160,17 @@ TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
   EXPECT_EQ(map_.shards(), 768);
 }
 
+TEST_F(PlannerTest, ARestoreOrdersOnlyTheSplitsThatItsDataNeeds) {
+  Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  PublishSplit(map_);
+  map_.auto_split = true;
+  map_.planned_shards = 24;
+  EXPECT_EQ(PrepareForBytes(map_, 1000), absl::OkStatus());
+  EXPECT_EQ(map_.ShardsWanted(), 4);
+  EXPECT_EQ(PrepareForBytes(map_, 1 << 30), absl::OkStatus());
+  EXPECT_EQ(map_.ShardsWanted(), 6);
+}
+
 TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {
   Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
   ASSERT_EQ(SetWantedShards(map_, 4), absl::OkStatus());

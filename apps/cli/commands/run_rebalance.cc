@@ -114,8 +114,8 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
   }
   if (request.has_auto_split()) call.print.Ok("shards split by themselves as the cluster grows");
   if (request.has_shards()) {
-    call.print.Ok(absl::StrCat("the cluster will have ", Counted(request.shards(), "shard", "shards"),
-                               "; to wait for the splits: status --wait=balanced"));
+    call.print.Ok(absl::StrCat("the number of shards is set to ", request.shards(),
+                               "; to wait for any splits: status --wait=balanced"));
   }
   return ExitCode::kDone;
 }

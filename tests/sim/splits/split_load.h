@@ -26,7 +26,7 @@ class SplitLoad {
     std::function<void(int)>& step = clients_.emplace_back();
     step = [this, &step, call = std::move(call), check = std::move(check)](int number) {
       call(*cluster_.node(absl::StrCat("n", 1 + number % 3)), number,
-           [this, &step, &check, number](absl::StatusOr<Response> response) {
+           [this, &step, &check, number](const absl::StatusOr<Response>& response) {
              EXPECT_TRUE(response.ok()) << response.status();
              if (response.ok() && check != nullptr) check(number, *response);
              if (stopping_ || ::testing::Test::HasFailure()) {

@@ -17,6 +17,8 @@ absl::Status AwaitOrderedSplits(CommandCall call, Patience& patience) {
     const absl::StatusOr<cluster::v1::Placement> placement = call.placement.GetPlacement(patience.left());
     if (!placement.ok()) return placement.status();
     if (!placement->auto_split() || placement->paused() || !placement->has_split()) return absl::OkStatus();
+    // Splits that are only planned wait for the restore.
+    if (placement->split().state() == cluster::v1::ShardSplit::PLANNED) return absl::OkStatus();
     if (shards == 0) call.print.Note(absl::StrCat("splitting into ", placement->wanted_shards(), " shards first"));
     if (placement->shards() > shards) {
       shards = placement->shards();

@@ -12,7 +12,12 @@ namespace troupe::sim {
 namespace {
 
 void RunSplitSeeds(bool with_faults) {
-  const std::vector<uint64_t> seeds = SeedsToRun(12);
+#ifdef TROUPE_MUTANTS
+  constexpr uint64_t kSeeds = 60;  // a run ends at the first seed that finds its bug
+#else
+  constexpr uint64_t kSeeds = 12;
+#endif
+  const std::vector<uint64_t> seeds = SeedsToRun(kSeeds);
   SplitCoverage coverage;
   for (const uint64_t seed : seeds) {
     const absl::Status status = CheckSplitsUnderLoad(seed, with_faults, coverage);

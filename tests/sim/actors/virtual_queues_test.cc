@@ -359,7 +359,8 @@ TEST_F(ReminderTest, RemindersSurviveARestartOfTheClusterAndReportMissedTicks) {
 TEST_F(ReminderTest, AShardFiresMoreRemindersThanItsWindowHolds) {
   std::vector<std::string> actors;
   for (int id = 0; actors.size() < durable::DueWindow::kMaxKeys + 200; ++id) {
-    if (std::string actor = StrCat("probe:", id); cluster_.ShardOf(actor) == 0) actors.push_back(actor);
+    if (std::string actor = StrCat("probe:", id); cluster_.ShardOf(actor) == cluster_.shard_map().ShardAt(0))
+      actors.push_back(actor);
   }
   // The first round overflows the window, and the second finds the index after a restart.
   for (const std::string name : {"live", "recovered"}) {

@@ -109,11 +109,14 @@ absl::StatusOr<std::vector<durable::pb::QueuedMessage>> ActorCluster::DeadLetter
 absl::StatusOr<std::vector<std::string>> ActorCluster::Keys(SystemKind kind) {
   std::vector<std::string> keys;
   for (const ShardId shard : shard_map().shards()) {
-    const ScanShard scan{.request = {.max_entries = 1 << 16, .max_bytes = 2 << 20, .keys_only = true, .kind = kind}};
-    const absl::StatusOr<ScanResult> rows = Await(AnyNode().kv().router().Scan(shard, scan, kTimeout));
-    if (!rows.ok()) return rows.status();
-    if (rows->more) return absl::OutOfRangeError("the keys do not fit into one scan");
-    for (const KeyRecord& row : rows->entries) keys.push_back(row.key);
+    ScanShard scan{.request = {.max_entries = 1 << 16, .max_bytes = 2 << 20, .keys_only = true, .kind = kind}};
+    for (bool more = true; more;) {
+      const absl::StatusOr<ScanResult> rows = Await(AnyNode().kv().router().Scan(shard, scan, kTimeout));
+      if (!rows.ok()) return rows.status();
+      for (const KeyRecord& row : rows->entries) keys.push_back(row.key);
+      more = rows->more;
+      if (more) scan.request.after = keys.back();
+    }
   }
   return keys;
 }

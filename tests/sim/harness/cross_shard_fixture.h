@@ -41,23 +41,28 @@ class CrossShardFixture : public ClusterFixture {
     Start({"n1", "n2", "n3"});
     Run(absl::Seconds(30));
   }
+  static ShardMap FirstMap() {
+    return ClustersStartSplit() ? ShardMap::Founding(3).WithSize(5) : ShardMap::Founding(4);
+  }
+  // The shards by ascending number, from 0.
+  static ShardId Shard(int rank) { return static_cast<ShardId>(FirstMap().next_to_split() + rank); }
   static std::string KeyIn(ShardId shard, const std::string& name = "k") {
     for (int i = 0;; ++i) {
-      if (std::string key = absl::StrCat(name, i); ShardMap::Founding(4).ShardOf(key) == shard) return key;
+      if (std::string key = absl::StrCat(name, i); FirstMap().ShardOf(key) == shard) return key;
     }
   }
   std::string LeaderOf(ShardId shard) {
     return RouterOn("n1").routes().NodeNameOf(RouterOn("n1").routes().LeaderOf(shard));
   }
-  // The first shard after 0 that another node leads.
+  // The first shard after the lowest that another node leads.
   ShardId ShardElsewhere() {
-    ShardId shard = 1;
-    while (shard < 3 && LeaderOf(shard) == LeaderOf(0)) ++shard;
-    EXPECT_NE(LeaderOf(shard), LeaderOf(0));
+    ShardId shard = Shard(1);
+    while (shard < Shard(3) && LeaderOf(shard) == LeaderOf(Shard(0))) ++shard;
+    EXPECT_NE(LeaderOf(shard), LeaderOf(Shard(0)));
     return shard;
   }
 
-  // In the text, $a, $b and $c stand for keys in the shards 0, 1 and 2.
+  // In the text, $a, $b and $c stand for keys in the three lowest shards.
   template <typename Request>
   Request Parse(const std::string& text) {
     Request request;
@@ -88,11 +93,13 @@ class CrossShardFixture : public ClusterFixture {
   std::string Get(const std::string& key) { return cluster_.Get("n1", key); }
   void Set(const std::string& key, const std::string& value) { ASSERT_TRUE(cluster_.Set("n1", key, value).ok()); }
 
-  // An attempt whose home is shard 0.
+  // An attempt whose home is the lowest shard.
   std::string NewAttempt() {
-    const std::string fence = TxnRows(RouterOn("n1").map().RangeOf(0)).FenceKey(0);
+    const std::string fence = TxnRows(RouterOn("n1").map().RangeOf(Shard(0))).FenceKey(0);
     const KeyReading row = Await(RouterOn("n1").Read({.key = fence, .kind = SystemKind::kTxn}, kTimeout)).value();
-    return TxnAttempt{.fence_version = row.record.value_or(Record()).version, .random = {0, ++attempts_}}.Name();
+    return TxnAttempt{
+        .home = Shard(0), .fence_version = row.record.value_or(Record()).version, .random = {0, ++attempts_}}
+        .Name();
   }
   Future<Outcomes> SendLock(const std::string& attempt, WriteKey step, bool waits = false) {
     const ShardId shard = RouterOn("n1").map().ShardOf(step.key);
@@ -121,7 +128,7 @@ class CrossShardFixture : public ClusterFixture {
     return count;
   }
   absl::Status Barrier(BarrierStep::Kind kind, uint64_t token, const std::string& node = "n1") {
-    return Await(RouterOn(node).Barrier(/*shard=*/1, {kind, token}, /*view=*/0, absl::Milliseconds(200))).status();
+    return Await(RouterOn(node).Barrier(Shard(1), {kind, token}, /*view=*/0, absl::Milliseconds(200))).status();
   }
 
   // `between` runs before each further message is asked for.
@@ -144,7 +151,7 @@ class CrossShardFixture : public ClusterFixture {
     return end.value().ok() ? absl::StatusOr<Entries>(entries) : *end;
   }
 
-  std::string a_ = KeyIn(0), b_ = KeyIn(1), c_ = KeyIn(2);
+  std::string a_ = KeyIn(Shard(0)), b_ = KeyIn(Shard(1)), c_ = KeyIn(Shard(2));
   uint64_t attempts_ = 0;
 };
 

@@ -195,7 +195,7 @@ TEST_P(RebalanceTest, VerificationFindsNothingWhileReplicasMove) {
     int answers = 0;
     for (const ShardId shard : cluster.shard_map().shards()) {
       kv::v1::VerifyShardRequest request;
-      request.set_shard(shard);
+      request.set_shard(cluster.shard_map().PositionOf(shard));
       cluster.node("n1")->backup().VerifyShard(request, Seconds(5), [&](const auto& answer) {
         ++answers;
         ASSERT_TRUE(answer.ok()) << answer.status();

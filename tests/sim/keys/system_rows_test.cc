@@ -137,7 +137,8 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
   for (int i = 0; i < 4; ++i) WriteRange(i, i + 1, std::string(1 << 20, 'v'));
   BackupService& backup = cluster_.node("n2")->backup();
   kv::v1::HoldShardRequest hold;
-  hold.set_shard(RowShard());
+  hold.set_shard(cluster_.shard_map().PositionOf(RowShard()));
+  if (ClustersStartSplit()) hold.set_shards(cluster_.shard_map().size());
   EXPECT_EQ(Call(backup, &BackupService::HoldShard, hold).value().moment(), 0U) << "as in release 0.2, without keys";
   hold.set_with_system_rows(true);
   const kv::v1::HoldShardResponse held = Call(backup, &BackupService::HoldShard, hold).value();
@@ -149,7 +150,7 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
   keys.set_bucket(SlotOf("{t}") / kSlotsPerBucket);
   EXPECT_THAT(Call(backup, &BackupService::ReadBucket, keys).value().keys(), IsEmpty());
   kv::v1::ReadSystemRowsRequest read;
-  read.set_shard(RowShard());
+  read.set_shard(hold.shard());
   read.set_moment(held.moment());
   std::vector<std::string> pages;
   for (bool more = true; more && pages.size() < 9;) {

@@ -36,7 +36,7 @@ TEST_F(CrossShardTest, ATransferCommitsOnceWhicheverNodeGetsItsRetry) {
   EXPECT_EQ(End(second).value().DebugString(), response.DebugString());
   EXPECT_EQ(Txn(Transfer(1), "n3").value().DebugString(), response.DebugString());
   EXPECT_EQ(response.results(1).value(), "1");
-  EXPECT_EQ(response.results(1).shard(), 1);
+  EXPECT_EQ(response.results(1).shard(), Shard(1));
   EXPECT_GE(response.results(1).revision(), response.results(1).version());
   EXPECT_EQ(Get(a_) + " " + Get(b_), "-1 1");
   Run(Milliseconds(600));
@@ -110,7 +110,7 @@ TEST_F(CrossShardTest, RequestsAtTheLimitsWorkAndThoseBeyondChangeNothing) {
   };
   EXPECT_EQ(Txn(put("$a") + put("$b") + put("$c")).status().code(), StatusCode::kInvalidArgument);
   EXPECT_EQ(Get(a_), "<NOT_FOUND>");
-  ASSERT_TRUE(Txn(put("$a") + put(KeyIn(0, "other"))).ok());
+  ASSERT_TRUE(Txn(put("$a") + put(KeyIn(Shard(0), "other"))).ok());
   ASSERT_TRUE(Txn(put("$b") + put("$c")).ok());
   EXPECT_EQ(End(Begin(&KvService::BatchGet, "atomic: true keys: ['$a', '$b']")).value().results(1).value(), large);
   EXPECT_EQ(End(Begin(&KvService::BatchGet, "atomic: true keys: ['$a', '$b', '$c']")).status().code(),
@@ -204,7 +204,7 @@ TEST_F(CrossShardTest, ACommitWithoutAnAnswerHasAnUnknownOutcome) {
   StartUnreplicated();
   const ShardId other = ShardElsewhere();
   b_ = KeyIn(other);
-  const std::string home = LeaderOf(0), node = LeaderOf(other), rival = NewAttempt();
+  const std::string home = LeaderOf(Shard(0)), node = LeaderOf(other), rival = NewAttempt();
   // The coordinator gets the home's vote, and then waits for the rival.
   Lock(rival, {b_, "7"});
   const auto transfer = Begin(&KvService::Txn, Transfer(1), node);
@@ -223,11 +223,11 @@ TEST_F(CrossShardTest, ACommitWithoutAnAnswerHasAnUnknownOutcome) {
 TEST_F(CrossShardTest, ARefusedCommitHasDoneNothingOnceTheHomeLocksAgain) {
   StartUnreplicated();
   b_ = KeyIn(ShardElsewhere());
-  const std::string home = LeaderOf(0), away = LeaderOf(ShardElsewhere());
+  const std::string home = LeaderOf(Shard(0)), away = LeaderOf(ShardElsewhere());
   // Moves all fences without the coordinator's knowledge, so that its first Commit is refused.
   for (uint32_t group = 0; group < 256; ++group) {
-    const std::string attempt = TxnAttempt{.group = group}.Name();
-    cluster_.node(away)->transactions().listener()->OnAttemptOverdue(0, {attempt});
+    const std::string attempt = TxnAttempt{.home = Shard(0), .group = group}.Name();
+    cluster_.node(away)->transactions().listener()->OnAttemptOverdue(Shard(0), {attempt});
   }
   Run(Seconds(1));
   const auto transfer = Begin(&KvService::Txn, Transfer(1), home);
@@ -245,8 +245,8 @@ TEST_F(CrossShardTest, AResolverSeesACommitThatIsOnItsWay) {
   const std::string attempt = NewAttempt();
   Lock(attempt, {a_, "new"});
   Lock(attempt, {b_, "new"});
-  Future<Outcomes> commit = Send(Phase::kCommit, attempt, 0, {1});
-  cluster_.node("n1")->transactions().listener()->OnAttemptOverdue(1, {attempt});
+  Future<Outcomes> commit = Send(Phase::kCommit, attempt, Shard(0), {Shard(1)});
+  cluster_.node("n1")->transactions().listener()->OnAttemptOverdue(Shard(1), {attempt});
   ASSERT_EQ(Await(std::move(commit)).value().at(0).progress, TxnProgress::kDone);
   EXPECT_EQ(Get(a_) + Get(b_), "newnew");
 }
@@ -257,14 +257,14 @@ TEST_F(CrossShardTest, ADecisionOutlastsAShardThatIsAwayAndStatusNamesTheHome) {
   const std::string key = KeyIn(other), away = LeaderOf(other), attempt = NewAttempt();
   Lock(attempt, {a_, "new"});
   Lock(attempt, {key, "new"});
-  Do(Phase::kCommit, attempt, 0, {other});
+  Do(Phase::kCommit, attempt, Shard(0), {other});
   cluster_.Isolate(away);
   Run(Seconds(12));
   EXPECT_THAT(std::string(End(Begin(&KvService::Get, "key: '" + key + "'", away)).status().message()),
               HasSubstr("locked by a transaction"));
   const auto status = Call(cluster_.node(away)->cluster_service(), &ClusterService::GetStatus, {}).value();
   EXPECT_EQ(status.transaction_locks(), 1);
-  EXPECT_THAT(status.DebugString(), HasSubstr("its outcome is decided in shard/0"));
+  EXPECT_THAT(status.DebugString(), HasSubstr("its outcome is decided in " + ShardName(Shard(0))));
   cluster_.Heal();
   Run(Seconds(15));
   EXPECT_EQ(Get(a_) + Get(key), "newnew");
@@ -283,7 +283,7 @@ TEST_F(CrossShardTest, LinearizableReadsWaitForTheLocksThatCoverThem) {
   Run(Milliseconds(100));
   EXPECT_FALSE(get->has_value() || list->has_value());
   Future<Outcomes> later = SendLock(NewAttempt(), {b_, "later"}, /*waits=*/true);
-  Do(Phase::kFinish, attempt, 1);
+  Do(Phase::kFinish, attempt, Shard(1));
   Run(Milliseconds(20));
   ASSERT_TRUE(get->has_value() && list->has_value());
   EXPECT_EQ(End(get).value().value(), "new");
@@ -297,7 +297,7 @@ TEST_F(CrossShardTest, WritesWaitInOrderWithoutLogEntriesAndCannotKeepOutAFinish
   const std::string attempt = NewAttempt();
   Lock(attempt, {b_, "0"});
   EXPECT_EQ(Await(SendLock(NewAttempt(), {b_, "parallel"})).value().at(0).progress, TxnProgress::kConflict);
-  const uint64_t entries = Await(RouterOn("n1").Mark(1, kTimeout)).value();
+  const uint64_t entries = Await(RouterOn("n1").Mark(Shard(1), kTimeout)).value();
   std::vector<Pending<kv::v1::IncrementResponse>> waiting;
   waiting.reserve(kMaxWaitingWrites);
   for (size_t i = 0; i < kMaxWaitingWrites; ++i) {
@@ -305,24 +305,24 @@ TEST_F(CrossShardTest, WritesWaitInOrderWithoutLogEntriesAndCannotKeepOutAFinish
     Run(absl::Microseconds(100));
   }
   EXPECT_EQ(End(Begin(&KvService::Increment, "key: '$b' by: 1")).status().code(), StatusCode::kResourceExhausted);
-  EXPECT_EQ(StateOf(1).lock_waiters, kMaxWaitingWrites);
-  EXPECT_EQ(Await(RouterOn("n1").Mark(1, kTimeout)).value(), entries + 1);
-  Do(Phase::kFinish, attempt, 1);
+  EXPECT_EQ(StateOf(Shard(1)).lock_waiters, kMaxWaitingWrites);
+  EXPECT_EQ(Await(RouterOn("n1").Mark(Shard(1), kTimeout)).value(), entries + 1);
+  Do(Phase::kFinish, attempt, Shard(1));
   for (size_t i = 0; i < waiting.size(); ++i) ASSERT_EQ(End(waiting[i]).value().value(), i + 1);
 }
 
 TEST_F(CrossShardTest, OtherKeysExpireWhileOneIsLockedAndThatOneAfterItsRelease) {
   StartOne();
-  const std::string free = KeyIn(1, "free"), attempt = NewAttempt();
+  const std::string free = KeyIn(Shard(1), "free"), attempt = NewAttempt();
   ASSERT_TRUE(End(Begin(&KvService::Set, "key: '$b' value: '1' ttl_ms: 100")).ok());
   ASSERT_TRUE(End(Begin(&KvService::Set, "key: '" + free + "' ttl_ms: 200")).ok());
   Lock(attempt, {.key = b_, .add = 1});
-  const uint64_t revision = StateOf(1).revision;
+  const uint64_t revision = StateOf(Shard(1)).revision;
   Run(Milliseconds(600));
-  EXPECT_EQ(StateOf(1).revision, revision + 1);
-  EXPECT_EQ(Await(Send(Phase::kFinish, attempt, 1)).value().at(0).before.value().value, "1");
+  EXPECT_EQ(StateOf(Shard(1)).revision, revision + 1);
+  EXPECT_EQ(Await(Send(Phase::kFinish, attempt, Shard(1))).value().at(0).before.value().value, "1");
   Run(Milliseconds(200));
-  EXPECT_EQ(StateOf(1).revision, revision + 4) << "the write, the intent and the expiry";
+  EXPECT_EQ(StateOf(Shard(1)).revision, revision + 4) << "the write, the intent and the expiry";
   EXPECT_EQ(Get(b_), "<NOT_FOUND>");
 }
 
@@ -336,10 +336,10 @@ TEST_F(CrossShardTest, AnAtomicReadNoticesAKeyThatCameAndWent) {
   Run(Milliseconds(10));
   Set(a_, "v");
   Lock(second, {a_, std::nullopt});
-  Do(Phase::kFinish, first, 1);
+  Do(Phase::kFinish, first, Shard(1));
   Run(Milliseconds(10));
   Set(b_, "v");
-  Do(Phase::kFinish, second, 0);
+  Do(Phase::kFinish, second, Shard(0));
   EXPECT_TRUE(End(read).value().results(1).exists());
 }
 
@@ -404,10 +404,10 @@ TEST_F(CrossShardTest, ASnapshotOutlastsWritesASlowReaderAndChangesOfLeaderButNo
   Run(Seconds(10));
   Entries before;
   for (int i = 10; i < 16; ++i)
-    before.emplace_back(KeyIn(static_cast<ShardId>(i % 4), absl::StrCat(i, "-")), std::string(900'000, 'o'));
+    before.emplace_back(KeyIn(Shard(i % 4), absl::StrCat(i, "-")), std::string(900'000, 'o'));
   for (const auto& [key, value] : before) Set(key, value);
   const auto request = Parse<kv::v1::ScanRequest>("snapshot: true");
-  const std::string holder = LeaderOf(1) != "n1" ? LeaderOf(1) : LeaderOf(2);
+  const std::string holder = LeaderOf(Shard(1)) != "n1" ? LeaderOf(Shard(1)) : LeaderOf(Shard(2));
   ASSERT_NE(holder, "n1");
   EXPECT_EQ(Scan(request, [&] { cluster_.Kill(holder); }).status().code(), StatusCode::kAborted);
   cluster_.Start(holder);
@@ -418,7 +418,7 @@ TEST_F(CrossShardTest, ASnapshotOutlastsWritesASlowReaderAndChangesOfLeaderButNo
                      Parse<cluster::v1::DrainNodeRequest>("name: '" + holder + "'"))
                     .ok());
     Run(Seconds(70));
-    ASSERT_TRUE(LeaderOf(1) != holder && LeaderOf(2) != holder);
+    ASSERT_TRUE(LeaderOf(Shard(1)) != holder && LeaderOf(Shard(2)) != holder);
   };
   EXPECT_TRUE(Scan(request, disturb).value() == before);
 }
@@ -427,14 +427,15 @@ TEST_F(CrossShardTest, ASnapshotKeepsTheTtlsOfItsOwnTime) {
   StartOne();
   ASSERT_TRUE(End(Begin(&KvService::Set, "key: '$a' ttl_ms: 5000")).ok());
   BackupService& backup = cluster_.node("n1")->backup();
-  const uint64_t view = Call(backup, &BackupService::OpenSnapshot, {}).value().shards(0).moment();
+  const int position = FirstMap().PositionOf(Shard(0));
+  const uint64_t view = Call(backup, &BackupService::OpenSnapshot, {}).value().shards(position).moment();
   Run(Seconds(20));
-  const auto read = Parse<kv::v1::ReadShardRequest>(absl::StrCat("moment: ", view));
+  const auto read = Parse<kv::v1::ReadShardRequest>(absl::StrCat("shard: ", position, " moment: ", view));
   const kv::v1::ReadShardResponse part = Call(backup, &BackupService::ReadShard, read).value();
   ASSERT_EQ(part.keys_size(), 1);
   EXPECT_GT(part.keys(0).ttl_ms(), 4900);
   const ScanResult scan =
-      Await(RouterOn("n1").Scan(0, {.request = {.max_entries = 1}, .view = view}, kTimeout)).value();
+      Await(RouterOn("n1").Scan(Shard(0), {.request = {.max_entries = 1}, .view = view}, kTimeout)).value();
   EXPECT_GT(scan.entries.at(0).record.TtlAt(scan.clock), 4900);
 }
 
@@ -443,7 +444,7 @@ TEST_F(CrossShardTest, ASnapshotWaitsForATransactionThatIsHalfDone) {
   const std::string attempt = NewAttempt();
   Lock(attempt, {a_, "new"});
   Lock(attempt, {b_, "new"});
-  Do(Phase::kCommit, attempt, 0, {1});
+  Do(Phase::kCommit, attempt, Shard(0), {Shard(1)});
   EXPECT_EQ(Scan(Parse<kv::v1::ScanRequest>("snapshot: true")).value(),
             (a_ < b_ ? Entries{{a_, "new"}, {b_, "new"}} : Entries{{b_, "new"}, {a_, "new"}}));
 }
@@ -466,7 +467,7 @@ TEST_F(CrossShardTest, ALeaderThatIsCutOffCannotConfirmABarrier) {
   using Kind = BarrierStep::Kind;
   StartThree();
   Run(Seconds(10));
-  const std::string leader = LeaderOf(1);
+  const std::string leader = LeaderOf(Shard(1));
   ASSERT_EQ(Barrier(Kind::kDrain, 1, leader), absl::OkStatus());
   cluster_.Isolate(leader);
   ASSERT_EQ(Barrier(Kind::kHold, 1, leader), absl::OkStatus());
@@ -483,12 +484,14 @@ TEST_F(CrossShardTest, TransactionsAndSnapshotsWorkOnASlowNetwork) {
 
 TEST_F(CrossShardTest, APageInShardOrderEndsBeforeAShardThatIsAway) {
   StartUnreplicated();
-  Set(a_, "v");
-  const ShardId away = ShardElsewhere();
-  Router& router = RouterOn(LeaderOf(0));
+  const std::vector<ShardId> shards = FirstMap().shards();
+  const ShardId first = shards.front();
+  const ShardId away = *std::ranges::find_if(shards, [&](ShardId each) { return LeaderOf(each) != LeaderOf(first); });
+  Set(KeyIn(first), "v");
+  Router& router = RouterOn(LeaderOf(first));
   cluster_.Isolate(LeaderOf(away));
-  const Page page = Await(router.List({.max_entries = 10, .shards = {0, away}}, kTimeout)).value();
-  EXPECT_EQ(page.entries.at(0).key, a_);
+  const Page page = Await(router.List({.max_entries = 10, .shards = {first, away}}, kTimeout)).value();
+  EXPECT_EQ(page.entries.at(0).key, KeyIn(first));
   EXPECT_EQ(page.next_shard, away);
   EXPECT_EQ(page.next_after, "");
   EXPECT_FALSE(Await(router.List({.max_entries = 10, .shards = {away}}, kTimeout)).ok());
@@ -498,7 +501,7 @@ TEST_F(CrossShardTest, AHomeThatIsAwayDoesNotKeepOtherKeysLockedBeforeACommit) {
   StartUnreplicated();
   b_ = KeyIn(ShardElsewhere());
   const std::string node = LeaderOf(ShardElsewhere());
-  cluster_.Freeze(LeaderOf(0), Seconds(20));
+  cluster_.Freeze(LeaderOf(Shard(0)), Seconds(20));
   const auto transfer = Begin(&KvService::Txn, Transfer(1), node);
   Run(Milliseconds(10));
   EXPECT_EQ(End(Begin(&KvService::Get, "key: '$b'", node, Seconds(2))).status().code(), StatusCode::kNotFound);

@@ -151,6 +151,7 @@ TEST_F(StatePoolTest, AWatchSendsChangesOfItsPathAndEndsWithThePool) {
 }
 
 TEST_F(StatePoolTest, WatchersShareProbesWhichEndWithTheLastOfThem) {
+  cluster_.RunFor(absl::Seconds(10));  // a change of leader would cost probes, too
   CreatePool();
   const auto turns_of_an_update = [&] {
     const auto update = Begin(&StatePools::UpdateState, "pool: 'p' operations {path: 'n' add_json: '1'}");

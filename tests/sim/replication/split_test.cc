@@ -6,6 +6,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/split_error.h"
+#include "kvstore/replica/replica.h"
 #include "tests/sim/harness/cluster_fixture.h"
 #include "tests/sim/harness/rocksdb_disk.h"
 
@@ -183,6 +185,135 @@ TEST_F(SplitProtocolTest, AKeyExpiresOnTimeThoughItsShardWasIdleBeforeTheSeal) {
   ASSERT_TRUE(Eventually([&] { return cluster_.Get("n1", "k") == "<NOT_FOUND>"; }));
   EXPECT_GE(cluster_.simulator().Now() - written, absl::Seconds(60));
   EXPECT_LT(cluster_.simulator().Now() - written, absl::Seconds(61));
+}
+
+// Orders of events that random faults rarely produce.
+class SplitRaceTest : public SplitProtocolTest {
+ protected:
+  void SetUp() override {
+    StartAndFill();
+    leader_ = Leader();
+    follower_ = Follower();
+    third_ = *std::ranges::find_if(all_, [&](const std::string& node) { return node != leader_ && node != follower_; });
+  }
+
+  Address<Replica> ReplicaOn(const std::string& node, ShardId shard) {
+    return cluster_.node(node)->system().Lookup<Replica>(ReplicaName(shard, node)).value();
+  }
+  void Pause(const std::string& node, ShardId shard) {
+    cluster_.simulator().Pause(cluster_.number(node), ReplicaOn(node, shard).id().value);
+  }
+  void Resume(const std::string& node, ShardId shard) {
+    cluster_.simulator().Resume(cluster_.number(node), ReplicaOn(node, shard).id().value);
+  }
+  const MemoryLogs& LogsOn(const std::string& node) { return cluster_.disks_by_node().at(node)->logs->now(); }
+  void Decommission(const std::string& node) {
+    cluster::v1::DecommissionNodeRequest request;
+    request.set_name(node);
+    ASSERT_EQ(Call(cluster_.node(leader_)->placement_service(), &PlacementService::DecommissionNode, request).status(),
+              absl::OkStatus());
+  }
+  // Its parent then finds the order and the seal in its mailbox, when the children have long been created.
+  void SplitWhileTheFollowerIsPaused() {
+    Pause(follower_, 0);
+    SplitUntil(leader_, SplitStep::kErased);
+    ASSERT_TRUE(Eventually([&] { return cluster_.NodesMayFail(leader_) == 1; }));
+  }
+  void ExpectThatItReservesNoStates() {
+    const StateId highest = LogsOn(follower_).highest_state;
+    Resume(follower_, 0);
+    ExpectFinished();
+    EXPECT_EQ(LogsOn(follower_).highest_state, highest);
+  }
+
+  std::string leader_, follower_, third_;
+};
+
+TEST_F(SplitRaceTest, ALeaderThatAppliesTheSealLateServesNoStaleRead) {
+  const Address<Replica> parent = ReplicaOn(leader_, 0);
+  const auto barrier = [&](BarrierStep::Kind kind) {
+    return Await(parent.Ask(BarrierStep{kind, /*token=*/1}, kTimeout)).status();
+  };
+  const auto last_index = [&log = LogsOn(leader_).logs.at(0)] { return log.copy.start.index + log.entries.size(); };
+  cluster_.SetRoundTrip(absl::Milliseconds(10));
+  SplitUntil(leader_, SplitStep::kCopying);
+  ASSERT_EQ(barrier(BarrierStep::Kind::kDrain), absl::OkStatus());
+  ASSERT_TRUE(cluster_.simulator().RunUntil([&, before = last_index()] { return last_index() > before; }, kTimeout));
+  ASSERT_EQ(barrier(BarrierStep::Kind::kHold), absl::OkStatus());
+  SplitUntil(follower_, SplitStep::kDivided);
+  ASSERT_TRUE(cluster_.Set(follower_, "new", "in a child").ok());
+
+  Future<KeyReading> read = parent.Ask(ReadKey{"new"}, kTimeout);
+  cluster_.simulator().RunFor(absl::Milliseconds(50));
+  ASSERT_FALSE(HasReached(leader_, SplitStep::kSealed));
+  ASSERT_EQ(barrier(BarrierStep::Kind::kDrop), absl::OkStatus());
+  EXPECT_TRUE(IsSplit(Await(std::move(read)).status()));
+  ExpectFinished();
+}
+
+TEST_F(SplitRaceTest, ASnapshotRestartsTheCopy) {
+  SplitUntil(follower_, SplitStep::kCopying);
+  SetPaused(true);
+  const StateId copied = LogsOn(follower_).logs.at(0).copy.state;
+  cluster_.Isolate(follower_);
+  for (int i = 0; i < 5 * kKeys; ++i) Write(leader_);
+  cluster_.network().BreakConnections(follower_ + ":7101", "");
+  cluster_.Heal();
+  ASSERT_TRUE(Eventually([&] { return LogsOn(follower_).logs.at(0).copy.state != copied; }));
+  SetPaused(false);
+  ExpectFinished(follower_);
+}
+
+TEST_F(SplitRaceTest, UntilTheChildrenHaveAQuorumTheParentStays) {
+  cluster_.Kill(third_);
+  SplitUntil(leader_, SplitStep::kSealed);
+  Pause(follower_, 0);
+  cluster_.simulator().RunFor(absl::Seconds(10));
+  EXPECT_FALSE(HasReached(leader_, SplitStep::kPublished));
+  cluster_.Kill(follower_);
+  cluster_.Start(third_);
+  ExpectFinished(third_);
+}
+
+TEST_F(SplitRaceTest, AMoveThatIsOrderedAfterTheSealWaitsForTheChildren) {
+  Start({"n4"});
+  SplitUntil(leader_, SplitStep::kSealed);
+  Pause(follower_, 0);  // this delays publishing
+  Decommission(third_);
+  ASSERT_TRUE(Eventually([&] { return cluster_.node(leader_)->map().GroupFor(1)->Moving(); }));
+  ASSERT_FALSE(HasReached(leader_, SplitStep::kPublished));
+  SplitUntil(leader_, SplitStep::kPublished);
+  Resume(follower_, 0);
+  ASSERT_TRUE(Eventually([&] { return cluster_.left(third_); }));
+  ExpectFinished(leader_);
+}
+
+TEST_F(SplitRaceTest, ALeavingVoterThatMissedTheSplitCompletesTheQuorum) {
+  cluster_.Kill(follower_);
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  for (const std::string& node : {leader_, third_}) Pause(node, 1);
+  Start({"n4"});
+  Decommission(follower_);
+  ASSERT_TRUE(Eventually([&] { return !cluster_.node(leader_)->map().groups.at(1).leaving.empty(); }));
+  cluster_.Start(follower_);
+  Resume(leader_, 1);
+  const std::string key = TagWithin(cluster_.shard_map().RangeOf(1));
+  EXPECT_TRUE(Eventually([&] { return cluster_.Set(leader_, key, "v").ok(); }));
+}
+
+TEST_F(SplitRaceTest, ALateParentDoesNotReplaceItsChildren) {
+  SplitWhileTheFollowerIsPaused();
+  ExpectThatItReservesNoStates();
+}
+
+TEST_F(SplitRaceTest, ALateParentDoesNotBringBackAnErasedChild) {
+  SplitWhileTheFollowerIsPaused();
+  cluster::v1::ConfigurePlacementRequest request;
+  request.set_replication_factor(1);
+  ASSERT_TRUE(Call(cluster_.node(leader_)->placement_service(), &PlacementService::ConfigurePlacement, request).ok());
+  ASSERT_TRUE(
+      Eventually([&] { return LogsOn(follower_).tombstones.contains(1) || LogsOn(follower_).tombstones.contains(2); }));
+  ExpectThatItReservesNoStates();
 }
 
 class SplitStepTest : public SplitProtocolTest, public testing::WithParamInterface<SplitStep> {

@@ -7,6 +7,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/leases/lease_listing.h"
+#include "kvstore/leases/lease_rows.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/watch/test_watcher.h"
@@ -101,6 +102,37 @@ TEST_P(SplitCoordinationTest, LiveAndResumedWatchesGetEachEventOnce) {
   EXPECT_EQ(resumed.Events().size(), writes);
   EXPECT_EQ(absl::StrCat(one.Events().size()), cluster_.Get("n1", "k3"));
   for (const TestWatcher* watcher : {&live, &resumed, &one}) EXPECT_EQ(watcher->code(), absl::StatusCode::kOk);
+}
+
+TEST_P(SplitCoordinationTest, BothChildrenContinueAnInitialStateThatIsHalfSent) {
+  constexpr int kKeys = 30;
+  for (int i = 0; i < kKeys; ++i) ASSERT_TRUE(cluster_.Set("n1", absl::StrCat("k", i), std::string(100'000, 'v')).ok());
+  TestWatcher watcher("k", true, /*initial_state=*/true);
+  watcher.after_message = [&] { watcher.paused = !watcher.cache.empty() && cluster_.splits() == 0; };
+  WatchHandle handle = Watch("n1", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.paused; }));
+  ASSERT_LT(watcher.cache.size(), kKeys);
+  handle.reset();
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  handle = Watch("n2", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
+  EXPECT_EQ(watcher.Events().size(), kKeys);
+}
+
+// A cleanup closes the participant row of each child by itself.
+TEST_P(SplitCoordinationTest, AKeyIsAttachedOnlyUnderTheGuardOfItsOwnChild) {
+  const std::pair<ShardId, uint64_t> cases[] = {{1, Grant()}, {2, Grant()}};
+  for (const auto& [child, lease] : cases) Attach(lease, absl::StrCat("early", child), 1);
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  for (const auto& [child, lease] : cases) {
+    const SlotRange slots = cluster_.shard_map().RangeOf(child);
+    const WriteKey close{
+        .key = leases::ParticipantKey(lease, slots), .value = leases::kClosedParticipant, .kind = SystemKind::kLease};
+    ASSERT_TRUE(cluster_.Await(cluster_.AnyNode().kv().router().Write(OneWrite(close), kTimeout)).ok());
+    Pending<kv::v1::SetResponse> set;
+    cluster_.AnyNode().kv().Set(SetOf(TagWithin(slots), 1, lease), kTimeout, ActorCluster::Into(set));
+    EXPECT_EQ(cluster_.Await(set).status().code(), absl::StatusCode::kNotFound) << child;
+  }
 }
 
 TEST_P(SplitCoordinationTest, TheRecordOfAnAncestorLeadsToTheKeysOfAllDescendants) {

@@ -106,6 +106,7 @@ TEST_F(ShardLocksTest, AnIntentOfAnotherHomeMakesASealVoidEvenInItsBatch) {
 TEST_F(ShardLocksTest, AfterASealOnlyThePointMovesAndNoIntentCommits) {
   Apply(Lock(1, {Add("a", 5)}));
   AppliedPoint expected = state_.applied();
+  expected.scaled_limits = true;  // by the format of the Seal
   expected.sealed = At(raft_.Propose(EncodeSeal(clock_, kId)).index.value());
   const WriteKeys commit = End(Phase::kCommit, 1);
   raft_.Propose(EncodeCommand(9000, {&commit}));

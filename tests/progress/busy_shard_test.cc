@@ -36,7 +36,7 @@ TEST_P(BusyShardTest, RenewalsAndLocksPassTheBacklog) {
       absl::StrCat("lease: ", Send(entry().leases(), &LeaseService::Grant, "ttl_ms: 10000").lease());
   Flood();
   Send(entry().leases(), &LeaseService::KeepAlive, lease);
-  EXPECT_LE(trips_, 4);
+  EXPECT_LE(trips_, 5) << "two for its read, two for its write, and one for the entry in flight";
   Send(entry().locks(), &LockService::Acquire, lease + " name: 'job'");
   EXPECT_LE(trips_, 16);
   Send(entry().locks(), &LockService::Release, lease + " name: 'job'");

@@ -49,10 +49,10 @@ TEST(BankTest, TheSameSeedIsTheSameRun) {
 using durable::ActorMutant;
 
 // Tries a seed that is known to find the bug, and after a change of the code, others.
-// Only one in several hundred loses money without the fence, so record the seed that a search prints.
-void ExpectFound(ActorMutant bug, const std::string& check, uint64_t known_seed) {
+// Without the fence, money is lost only in the seeds that stall the disks, which are every twelfth.
+void ExpectFound(ActorMutant bug, const std::string& check, uint64_t known_seed, uint64_t stride = 1) {
   for (uint64_t i = 0; i <= 1500; ++i) {
-    const uint64_t seed = i == 0 ? known_seed : i;
+    const uint64_t seed = i == 0 ? known_seed : known_seed % stride + i * stride;
     durable::planted_actor_mutant = bug;
     const std::string found = BankTrial(seed).Run();
     durable::planted_actor_mutant = ActorMutant::kNone;
@@ -64,7 +64,7 @@ void ExpectFound(ActorMutant bug, const std::string& check, uint64_t known_seed)
   ADD_FAILURE() << "the check \"" << check << "\" found nothing";
 }
 
-TEST(PlantedActorBugsTest, ARemovedFence) { ExpectFound(ActorMutant::kNoFence, "conservation", 426); }
+TEST(PlantedActorBugsTest, ARemovedFence) { ExpectFound(ActorMutant::kNoFence, "conservation", 426, /*stride=*/12); }
 TEST(PlantedActorBugsTest, AnEarlyReply) { ExpectFound(ActorMutant::kEarlyReply, "lost", 2); }
 TEST(PlantedActorBugsTest, ALostReceipt) { ExpectFound(ActorMutant::kLostReceipt, "duplicate", 1); }
 TEST(PlantedActorBugsTest, AnUncheckedRead) { ExpectFound(ActorMutant::kNoReadCheck, "linearizability", 30); }

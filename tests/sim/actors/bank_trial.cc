@@ -45,11 +45,12 @@ class StallingDisk final : public SimDisk {
 };
 
 bool HasMoves(uint64_t seed) { return seed % 2 == 1; }
+bool StallsDisks(uint64_t seed) { return seed % 12 == 6; }
 bool HasPartialHosting(uint64_t seed) { return seed % 3 == 2; }
 
 Plan DrawFaults(uint64_t seed, Random& random) {
   // Commits time out and are applied later, while their leader stays. Only the fence keeps them apart from new ones.
-  if (seed % 12 == 6) return {{absl::Milliseconds(500), "n1", "stall-disks"}, {kLength, "n1", "heal"}};
+  if (StallsDisks(seed)) return {{absl::Milliseconds(500), "n1", "stall-disks"}, {kLength, "n1", "heal"}};
   const int nodes = HasMoves(seed) ? 4 : 3;
   const auto any_node = [&] { return absl::StrCat("n", 1 + random.Below(nodes)); };
   const auto up_to = [&](Duration limit) { return limit * random.Below(1000) / 1000; };
@@ -121,7 +122,7 @@ std::string BankTrial::Run() {
   history_.credits_failed = credits_fail_ = seed_ % 7 == 3;
   cluster_.After(kLength + absl::Seconds(4), [this] { credits_fail_ = false; });
   clients.Start(cluster_.Now() + kLength);
-  cluster_.SplitAtRandom(kLength * 3 / 4);
+  if (!StallsDisks(seed_)) cluster_.SplitAtRandom(kLength * 3 / 4);
   cluster_.Run(DrawFaults(seed_, random_));
   splits_under_load_ = cluster_.splits();
   cluster_.Heal();

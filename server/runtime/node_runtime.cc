@@ -186,6 +186,8 @@ absl::Status NodeRuntime::OpenFiles() {
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
   disk_monitor_ = std::make_unique<DiskMonitor>(*files_.disk, ReserveOf(config));
+  // Until the disk is measured, a split would report that it lacks space.
+  disk_monitor_->Check();
   first_join_ = files_.directory->cluster_id().empty();
   return absl::OkStatus();
 }

@@ -40,6 +40,13 @@ class SplitCommandTest(ScaleTest):
         self.assertIn("shard/8 has split into shard/19 and shard/20", texts)
         self.assertIn("cluster has 12 shards", texts)
 
+    def test_a_node_that_has_just_started_reports_no_lack_of_space(self):
+        self.add_node("--shards=1")
+        self.write({b"key": b"value"})
+        self.troupe("rebalance", "--shards=2")
+        placement = self.await_placement("the split ends or waits", lambda now: now.shards == 2 or now.split.remedy)
+        self.assertEqual(placement.split.description, "")
+
     def test_a_refused_count_changes_nothing(self):
         self.create_cluster(1, shards=3)
         before = self.placement()

@@ -216,8 +216,13 @@ class SplitSpaceTest(node.NodeTest):
             n1.kv.Set(kv_pb2.SetRequest(key=key, value=value), timeout=node.DEADLINE)
         n1.stop()  # which flushes the values
         n1.start(*flags, tracer=disk.enter)
-        disk.fill(leave=3 * RESERVE)
-        node.wait_until("the node has measured that", lambda: n1.metric("troupe_disk_free_bytes") <= 3 * RESERVE)
+
+        def fill_and_measure():
+            if disk.free() > 3 * RESERVE:  # a compaction after the start frees space again
+                disk.fill(leave=3 * RESERVE)
+            return n1.metric("troupe_disk_free_bytes") <= 3 * RESERVE
+
+        node.wait_until("the node sees little free space", fill_and_measure)
         placement = placement_pb2_grpc.PlacementServiceStub(n1.channel)
         placement.ConfigurePlacement(placement_pb2.ConfigurePlacementRequest(shards=2), timeout=node.DEADLINE)
 

@@ -359,7 +359,7 @@ class FormatsTest(node.NodeTest):
             files.extractall(self.directory)
             expected = entries(files.extractfile("list.jsonl"))
         self.assertEqual(len(expected), 33)
-        n1 = self.start_node()
+        n1 = self.start_node("--shards=64")
         troupe(command, os.path.join(self.directory, name))
         self.assertEqual(entries(troupe("-o", "json", "list", "--limit=0").splitlines()), expected)
         ttl_ms = n1.kv.Get(kv_pb2.GetRequest(key=b"expiring"), timeout=node.DEADLINE).ttl_ms

@@ -52,6 +52,16 @@ absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& le
   return absl::InternalError("the shard refused the transaction for an unknown reason");
 }
 
+// A shard stores its part in one row, which must fit into a frame together with a piece of a snapshot.
+bool FitsAcrossShards(const WriteKeys& request, const ShardMap& map) {
+  if (!request.all_or_none || PayloadBytesOf(request) <= kMaxPageBytes) return true;
+  // One shard took a larger batch before it split, and its children must answer a retry.
+  constexpr size_t kMaxPartBytes = 3 << 20;
+  const auto fits = [](const ShardSteps& part) { return PayloadBytesOf(part.request) <= kMaxPartBytes; };
+  return OnlyShardOf(request, map.WithSize(map.founding())).has_value() &&
+         std::ranges::all_of(SplitByShard(request, map), fits);
+}
+
 }  // namespace
 
 absl::Status CheckLeaseAndTtl(uint64_t lease, uint64_t ttl_ms) {
@@ -125,11 +135,10 @@ Future<std::vector<WriteOutcome>> TxnWriter::Commit(WriteKeys request, const Sha
   if (const std::optional<ShardId> shard = OnlyShardOf(request, map)) {
     return router_.WriteToShard(*shard, std::move(request), timeout);
   }
-  // A shard stores its part in one row.
-  if (const size_t bytes = PayloadBytesOf(request); request.all_or_none && bytes > kMaxPageBytes) {
+  if (!FitsAcrossShards(request, map)) {
     return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError(
-        absl::StrCat("the batch has ", bytes, " bytes including its conditions; at most ", kMaxPageBytes,
-                     " are allowed across shards: compare versions instead of values")));
+        absl::StrCat("the batch has ", PayloadBytesOf(request), " bytes including its conditions; at most ",
+                     kMaxPageBytes, " are allowed across shards: compare versions instead of values")));
   }
   return cross_shard_->Commit(std::move(request), map, timeout);
 }

@@ -23,7 +23,7 @@ class ShardBarrier {
  public:
   // The coordinator chooses when a step lapses, up to this.
   static constexpr Duration kMaxLapse = absl::Seconds(4);
-  // The shard of slot 0 is drained first, so it limits the rate for the cluster, and leaves transactions half of the time.
+  // The shard of slot 0 is drained first, so it limits the cluster's rate, and leaves transactions half of the time.
   static constexpr Duration kInterval = absl::Seconds(1);
 
   ShardBarrier(ShardId shard, SlotRange slots, ShardStateMachine& state, ParkedWrites& queue)

@@ -106,6 +106,21 @@ TEST_F(SplitRoutingTest, ARetryAfterSplitsGetsTheSameOutcomes) {
   }
 }
 
+TEST_F(SplitRoutingTest, ALargeBatchOfOneShardIsStillAcceptedAfterItsSplit) {
+  StartThree();
+  const std::string value = absl::StrCat("value: '", std::string(600'000, 'v'), "'");
+  const auto write_both = [&](const std::string& fields, int sequence) {
+    return Text(&KvService::BatchWrite,
+                absl::StrCat("writes { key: '$a' ", fields, " } writes { key: '$b' ", fields, " }", Id(sequence)));
+  };
+  write_both(value, 1);
+  const std::string compared = absl::StrCat(value, " condition { ", value, " }");
+  const std::string first = write_both(compared, 2);
+  ASSERT_TRUE(cluster_.SplitTo(5));
+  EXPECT_EQ(write_both(compared, 2), first);
+  EXPECT_NE(write_both(compared, 3), first);
+}
+
 TEST_F(SplitRoutingTest, NoRequestInFlightFailsOrRunsTwice) {
   StartThree();
   cluster_.SetRoundTrip(absl::Milliseconds(10));

@@ -29,10 +29,10 @@ class SimMachines {
   static constexpr Duration kStartTimeout = absl::Minutes(1);
 
   explicit SimMachines(uint64_t seed);
-  ~SimMachines() { DestroyNodes(); }
+  virtual ~SimMachines() { DestroyNodes(); }
 
   // Process-level verbs. Starting a node that runs, or killing one that does not, does nothing.
-  void Start(const std::string& name);
+  virtual void Start(const std::string& name);
   void Kill(const std::string& name);
   // The node's next write to its logs fails, half of the time after it has reached the disk, and the node ends itself.
   void FailDisk(const std::string& name);

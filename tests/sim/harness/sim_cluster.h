@@ -52,11 +52,11 @@ class SimCluster : public SimMachines {
  public:
   explicit SimCluster(uint64_t seed);
   // Requests in flight end while this part of the object still exists.
-  ~SimCluster();
+  ~SimCluster() override;
 
   // With TROUPE_START_SPLIT in the environment, the first node founds 3 shards and splits them to 5 before this
   // returns. Any test then runs on shards of two sizes, numbered from 2.
-  void Start(const std::string& name);
+  void Start(const std::string& name) override;
 
   // Requests, each run until it is answered. The node must be up.
   absl::StatusOr<kv::v1::SetResponse> Set(const std::string& node, const std::string& key, const std::string& value);

@@ -355,7 +355,7 @@ class ScreenTest(node.NodeTest):
         self.assertIn("no subscriptions", self.watch(self.start_node(), "subscriptions").before)
 
     def test_keys_move_through_what_has_no_room(self):
-        screen = self.watch(self.start_node())
+        screen = self.watch(self.start_node("--shards=64"))
         for keys, top in ((3 * "\x1b[B", 4), (UP, 3), ("\x1b[6~", 26), ("\x1b[5~", 3)):
             screen.send(keys)
             screen.expect("lines %d to %d of [0-9]+;.* q leaves" % (top, top + 22))

@@ -87,7 +87,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
       return;
     }
     const int number = last + 1;
-    const Duration left = deadline_ - router_.executor().Now();
+    const Instant sent = router_.executor().Now();
+    const Duration left = deadline_ - sent;
     if (left <= absl::ZeroDuration()) {
       --unanswered_;
       return Answer(absl::DeadlineExceededError(MaybeDone() ? "no answer in time; the outcome is not known"
@@ -111,9 +112,9 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const bool at_local_leader = target->here && !target->guessed;
     is_away_ = true;
     target->address.Ask(M(message_), patience)
-        .Then([self = this->shared_from_this(), number, target = *target, patience,
+        .Then([self = this->shared_from_this(), number, target = *target, sent, patience,
                tried = std::move(tried)](Outcome<Result> outcome) mutable {
-          self->Take(number, target, patience, std::move(tried), std::move(outcome));
+          self->Take(number, target, sent, patience, std::move(tried), std::move(outcome));
         });
     if (!at_local_leader) FollowLeader();
   }
@@ -160,7 +161,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     });
   }
 
-  void Take(int number, const Routes::Target& target, Duration patience, Routes::Tried tried, Outcome<Result> outcome) {
+  void Take(int number, const Routes::Target& target, Instant sent, Duration patience, Routes::Tried tried,
+            Outcome<Result> outcome) {
     if constexpr (std::is_same_v<M, WriteKeys>) {
       // Callers index the outcomes, which may come from another node.
       if (outcome.ok() && outcome->size() < (message_.part == nullptr ? message_.writes.size() : 1)) {
@@ -191,10 +193,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
-    // Nor does it count if a Lock could not get its turn within a try that had only kPatience.
-    const bool hurried = may_queue && !target.watched && patience == kPatience;
+    // Nor does it count if a try with only kPatience was too short to wait for a lock. A Lock is told so at once.
+    const bool hurried = sent + patience < deadline_ && (may_queue || router_.executor().Now() - sent > patience / 2);
     const bool refused_again =
-        std::is_same_v<M, WriteKeys> && (MaybeDone() || hurried) && absl::IsResourceExhausted(status);
+        (hurried || (std::is_same_v<M, WriteKeys> && MaybeDone())) && absl::IsResourceExhausted(status);
     if (!refused && !unknown && !refused_again) {
       // A try that another thread begins just now could still carry out the write.
       if (tries_.compare_exchange_strong(number, kGivenUp)) Answer(std::move(outcome));

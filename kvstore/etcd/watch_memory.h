@@ -28,7 +28,7 @@ class WatchMemory : public std::enable_shared_from_this<WatchMemory> {
     return {this, [self = shared_from_this(), share, bytes](void*) { self->Release(share, bytes); }};
   }
 
-  // Of the node's limit or of a keyspace's, whichever is nearest.
+  // The highest usage of the node's limit and of each keyspace's.
   size_t PercentUsed() const {
     const MutexLock lock(mutex_);
     size_t used = total_;

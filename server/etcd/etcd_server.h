@@ -47,7 +47,7 @@ class EtcdServer {
 
   // `advertised` is the host:port for the member list. `api` must outlive Shutdown.
   absl::Status Serve(const ApiBackend& api, const std::string& advertised);
-  // Of the nearest limit on calls, streams or HTTP connections. Any thread may call it between Serve and Shutdown.
+  // The highest usage of calls, streams or HTTP connections. Any thread may call it between Serve and Shutdown.
   size_t PercentOfCallsUsed() const;
 
   // These two work as those of GrpcServer.

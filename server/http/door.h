@@ -39,7 +39,7 @@ class Door {
   ~Door() { Close(); }
 
   const std::string& address() const { return server_->address(); }
-  // Of the nearest limit on connections, event streams or watches. Any thread may call it.
+  // The highest usage of the limits on connections, event streams or watches. Any thread may call it.
   size_t percent_used() const;
 
   // Returns when all is answered. The parts must outlive Close.

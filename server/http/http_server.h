@@ -146,7 +146,7 @@ class HttpServer {
   const std::string& address() const { return address_; }
   // Below the requested limit if file descriptors are scarce.
   size_t max_connections() const { return max_connections_; }
-  // Of the limit on connections or on streams, a moment ago. Idle connections give way, so they do not count.
+  // The higher usage of connections and streams, a moment ago. Idle connections give way, so they do not count.
   size_t percent_used() const;
   EventLoop& loop() { return loop_; }
 

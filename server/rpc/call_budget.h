@@ -56,7 +56,7 @@ class CallBudget {
   };
 
   Amounts held() const;
-  // Of the limit of the node or of a connection, whichever is nearest.
+  // The highest usage of the node's limit and of each connection's.
   size_t PercentUsed(Held kind) const;
 
  private:

@@ -102,7 +102,7 @@ class RpcServer {
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
   void Serve(AcceptedConnection accepted, std::shared_ptr<EventLoop> loop);
 
-  // Of the nearest limit on the number of calls and streams.
+  // The highest usage of the limits on the number of calls and streams.
   size_t PercentOfCallsUsed() const;
   // The calls that were refused since their callers held too much.
   uint64_t refused_as_too_much() const { return refused_as_too_much_; }

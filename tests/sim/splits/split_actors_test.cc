@@ -107,7 +107,7 @@ TEST_F(SplitActorsTest, ListingsAndCountsHaveEachActorOnce) {
   world_.broken = false;
   EXPECT_EQ(ReplayProbes().count(), 30U);
 
-  // Of a cluster with other founding shards, and of a split that has not happened.
+  // These tokens are from a cluster with other founding shards, or from a split that has not happened.
   for (const char* token : {"6/", "6.3/", "1.2/", "100.2/", "99999.2/"}) {
     actors.set_page_token(token);
     EXPECT_TRUE(absl::IsInvalidArgument(Inspect(&ActorInspector::ListVirtualActors, actors).status())) << token;

@@ -51,7 +51,7 @@ import json, sys
 both = ["idle.bytes", "ping_pong.ns", "ring.ns", "counting_1.per_s", "counting_8.per_s", "spawn_stop.per_s", "ask.us",
         "ask_outside.us", "ask_outside_sparse.us", "fork_join_create.per_s", "skynet.ms", "fan_out_in.per_s",
         "timers.per_s", "topic_1_1.per_s", "topic_1_32.per_s", "topic_8_1.per_s", "topic_8_32.per_s",
-        "topic_batch_1_32.per_s", "restart_tree.per_s",
+        "topic_batch_1_32.per_s", "restart_tree.per_s", "publish_to_full_mailbox.ns",
         "publish_to_nobody.ns", "publish_to_one_of_10000.ns", "counting_8_unbounded.per_s", "back_pressure.per_s",
         "publish_to_new_topic.ns", "ask_under_load.p999_us", "payload_1kb.ns", "payload_1gib.ns"]
 alone = ["speedup.ratio", "speedup_half_us.ratio", "speedup_50us.ratio", "ping_pong_across.ns"]

@@ -32,14 +32,16 @@ bench() {
     source bench/messaging/run.sh
     bench_messaging "$install_peers" "$@"
   fi
-  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then
+  local program=(bazel-bin/apps/troupe-bench) for_script=()
+  [[ " $* " != *' overview '* ]] || program=(bench/overview.py "--bench=${program[0]}") for_script=(python3)
+  if [[ " $* " != *' load '* && " $* " =~ \ (--nodes[=\ ]3|etcd|overview)\  && ! " $* " =~ \ --(etcd|down|watched|baseline-node) ]]; then
     steps=3
-    packages "${for_build[@]}"
+    packages "${for_build[@]}" "${for_script[@]}"
     build //apps:troupe-bench
     # shellcheck source=bench/peers.sh
     source bench/peers.sh
     ! compile_etcd "$install_peers" || set -- "$@" --etcd=.troupe/peers/etcd_peer
-    exec bazel-bin/apps/troupe-bench "$@" </dev/null
+    exec "${program[@]}" "$@" </dev/null
   fi
   local with_peers=no compile=compile_peers
   if [[ " $* " == *' remote '* ]]; then
@@ -51,7 +53,7 @@ bench() {
   [[ ! " $* " =~ \ (actors|remote|virtual)\  || " $* " == *' --quick '* || " $* " == *' --peers'* ]] || with_peers=yes
   [[ $with_peers == no ]] || steps=3
   [[ " $* " != *' raft '* ]] || for_peers+=(git)  # it patches the sources of check-raft
-  packages "${for_build[@]}" "${for_peers[@]}"
+  packages "${for_build[@]}" "${for_peers[@]}" "${for_script[@]}"
   if [[ $with_peers == yes ]]; then
     build //apps:troupe-bench
     # shellcheck source=bench/peers.sh
@@ -61,7 +63,7 @@ bench() {
   fi
   if [[ " $* " != *' raft '* ]]; then
     build //apps:troupe-bench
-    exec bazel-bin/apps/troupe-bench "$@" </dev/null
+    exec "${program[@]}" "$@" </dev/null
   fi
   build //apps:troupe-bench //tests/raft:check-raft
   local json=()

@@ -343,6 +343,9 @@ GO
 call ./run bench kv --nodes=3
 expect 'etcd is not built unasked' says err 'not compared with the current etcd: --install-peers builds it'
 expect 'without it the cluster is measured all the same' test "$status/$(cat out)" = '0/kv --nodes=3'
+stand_in bench/overview.py <<<'echo "$*"'
+call ./run bench overview --write
+expect 'the overview gets the benchmark' test "$status/$(cat out)" = '0/--bench=bazel-bin/apps/troupe-bench overview --write'
 call ./run bench kv --nodes=3 --install-peers
 expect 'etcd is built and named' says err ' ok   etcd 3.7.99 ('
 expect 'the etcd that was built is used' test "$(cat out)" = 'kv --nodes=3 --etcd=.troupe/peers/etcd_peer'

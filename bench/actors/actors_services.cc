@@ -149,6 +149,42 @@ absl::StatusOr<double> Topics8To1(const BenchSetting& setting) { return Topics(8
 absl::StatusOr<double> Topics8To32(const BenchSetting& setting) { return Topics(8, 32, setting); }
 absl::StatusOr<double> TopicBatches(const BenchSetting& setting) { return Topics(1, 32, setting, /*batched=*/true); }
 
+// Sends the next message when the last one is in the mailbox.
+class PatientPublisher : public Actor<PatientPublisher> {
+ public:
+  explicit PatientPublisher(Bus bus) : bus_(std::move(bus)) {}
+  Task<> Handle(Send job, Context&) {
+    for (int64_t i = 0; i < job.messages; ++i) {
+      Future<size_t> delivery = bus_.PublishWithin(absl::Seconds(10), "news.eu", News{});
+      (co_await std::move(delivery)).IgnoreError();  // the total shows a loss
+    }
+    job.done->set_value();
+  }
+
+ private:
+  Bus bus_;
+};
+
+// The mailbox holds one message. With one worker, the subscriber runs only while the publisher waits.
+absl::StatusOr<double> PublishToFullMailbox(const BenchSetting& setting) {
+  constexpr int64_t kMessages = 10'000;
+  System s(setting);
+  Bus bus(s.system);
+  const Address<Subscriber> subscriber = s.system.Spawn<Subscriber>(SpawnOptions{.mailbox_capacity = 1});
+  if (absl::Status done = bus.Subscribe("news.*", subscriber); !done.ok()) return done;
+  const std::vector<Address<PatientPublisher>> from = {s.system.Spawn<PatientPublisher>(bus)};
+  int64_t published = 0;
+  const double each = TimeEach(setting.seconds, kMessages, [&] {
+    SendAll(from, kMessages);
+    published += kMessages;
+  });
+  // The last message may still fill the mailbox.
+  absl::Status counted = CheckTotal(subscriber, published);
+  while (absl::IsResourceExhausted(counted)) counted = CheckTotal(subscriber, published);
+  if (!counted.ok()) return counted;
+  return 1e9 * each;
+}
+
 // Publishes once to each of some topics, and adds the seconds that it took.
 struct Announce {
   const std::string* begin;
@@ -390,6 +426,7 @@ std::vector<Program> ServicePrograms() {
       {.name = "actors.publish_to_nobody.ns", .unit = "ns", .run = PublishToNobody},
       {.name = "actors.publish_to_one_of_10000.ns", .unit = "ns", .run = PublishToOneOfMany},
       {.name = "actors.publish_to_new_topic.ns", .unit = "ns", .run = PublishToNewTopic},
+      {.name = "actors.publish_to_full_mailbox.ns", .unit = "ns", .run = PublishToFullMailbox},
       {.name = "actors.restart_tree.per_s",
        .unit = "1/s",
        .run = TreeRestarts,

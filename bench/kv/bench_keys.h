@@ -24,7 +24,7 @@ enum class CallKind {
   kSwap,              // a transaction that compares the version of the caller's own key, and writes it
   kTransfer,          // the same with two keys in different shards
   kTransferTag,       // the same with two keys that share a {tag}
-  kRandomTransfer,    // the same with two of the caller's keys, drawn for each call; only through the C++ client
+  kRandomTransfer,    // the same with two of the caller's keys, drawn for each call; not in LoadGenerator
   kHotTransfer,       // a transaction that increments two of kHotKeys, which all callers share
   kBatchGet,          // kKeysPerRead of kPlainKeys
   kAtomicGet,         // the same at one point in time

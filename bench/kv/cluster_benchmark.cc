@@ -60,7 +60,7 @@ constexpr Calls kCalls[] = {
     {"transfer_64", 64, CallKind::kTransfer, Via::kLeader, "transfer_64", "transfer_64_tag"},
     {"transfer_64_tag_session", 64, CallKind::kTransferTag, Via::kLibrary, "transfer_64"},
     {"transfer_64_session", 64, CallKind::kTransfer, Via::kLibrary, "transfer_64", "transfer_64_tag_session"},
-    {"transfer_64_random", 64, CallKind::kRandomTransfer, Via::kLibrary, "transfer_64", "transfer_64_session"},
+    {"transfer_64_random", 64, CallKind::kRandomTransfer, Via::kLibrary, "transfer_64_random", "transfer_64_session"},
     {"transfer_1", 1, CallKind::kTransfer, Via::kLibrary, "transfer_1", "set_1"},
     {"transfer_hot_1", 1, CallKind::kHotTransfer},
     {"transfer_hot_64", 64, CallKind::kHotTransfer, Via::kLibrary, nullptr, "transfer_hot_1"},

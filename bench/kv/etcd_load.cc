@@ -181,10 +181,12 @@ class EtcdApiStore : public ComparedStore {
   LoadResult Swap(CallKind kind, int callers, const ClosedLoop::WantsMore& wants_more) {
     std::vector<SwappedKeys> keys(callers);
     for (SwappedKeys& own : keys) own = NewSwappedKeys(kind);
+    std::vector<std::span<SwappedKey>> drawn(callers);
     etcdserverpb::TxnRequest txn;
     auto begin = [&](NextCall call) {
       txn.Clear();
-      for (const SwappedKey& each : keys[call.caller]) {
+      drawn[call.caller] = DrawSwappedKeys(keys[call.caller], caller_.random);
+      for (const SwappedKey& each : drawn[call.caller]) {
         etcdserverpb::Compare& compare = *txn.add_compare();
         compare.set_target(etcdserverpb::Compare::MOD);
         compare.set_key(each.key);
@@ -197,7 +199,7 @@ class EtcdApiStore : public ComparedStore {
       return Stub(caller_).AsyncTxn(call.context, txn, call.queue);
     };
     auto check = [&](size_t caller, const etcdserverpb::TxnResponse& response) {
-      for (SwappedKey& each : keys[caller]) each.version = response.header().revision();
+      for (SwappedKey& each : drawn[caller]) each.version = response.header().revision();
       return CheckSwapped(response.succeeded());
     };
     return ClosedLoop(callers, wants_more, stop_).Run(begin, check);

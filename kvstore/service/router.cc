@@ -231,7 +231,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   // The shard is sealed, so no try that begins from now on can have an effect.
   void EndWithSplit() {
     absl::Status split = std::is_same_v<M, WriteKeys> && MaybeDone() ? SplitAfterUnknownOutcome() : SplitError(shard_);
-    if constexpr (std::is_same_v<M, ReadKey> || std::is_same_v<M, WriteKeys>) {
+    if constexpr (std::is_same_v<M, ReadKey> || std::is_same_v<M, WriteKeys> || std::is_same_v<M, ListenerCall>) {
       if (at_split_ == AtSplit::kReplan) return ContinueInChild(std::move(split));
     }
     Answer(std::move(split));
@@ -380,11 +380,12 @@ Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeou
 }
 
 template <typename M>
-Future<ResultOf<M>> Router::AskRetiredShard(ShardId shard, const M& message, Duration timeout) {
+Future<ResultOf<M>> Router::AskUnknownHolder(ShardId shard, const M& message, Duration timeout) {
   using ToCaller = Reply<ResultOf<M>>;
   auto [future, reply] = MakeFuture<ResultOf<M>>();
   const auto caller = std::make_shared<FanIn<ToCaller>>(std::move(reply), [shard](ToCaller unanswered) {
-    unanswered(absl::AbortedError(absl::StrCat(ShardName(shard), " has split, and its snapshot is gone; start again")));
+    unanswered(absl::AbortedError(
+        absl::StrCat("the read snapshot expired, or its replica of ", ShardName(shard), " has stopped; read again")));
   });
   const std::shared_ptr<const ClusterMap> known = routes_.shared_map();
   for (const ClusterMap::Node& node : known->nodes) {
@@ -406,10 +407,15 @@ template <typename M>
 Future<ResultOf<M>> Router::AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout) {
   if (view == 0) return AskShard(shard, std::move(message), timeout);
   if (!IsPinned(view)) {
-    auto pass = [this, shard, message = std::move(message)](const ShardMap& shards, Duration left) {
-      return shards.IsRetired(shard) ? AskRetiredShard(shard, message, left) : AskShard(shard, message, left);
+    auto [future, reply] = MakeFuture<ResultOf<M>>();
+    auto finish = [this, shard, message, deadline = executor().Now() + timeout,
+                   reply = std::move(reply)](Outcome<ResultOf<M>> outcome) mutable {
+      if (!absl::IsAborted(outcome.status()) && !IsSplit(outcome.status())) return reply(std::move(outcome));
+      // A former leader has the view. If it hangs, the caller needs time to go on without it.
+      AskUnknownHolder(shard, message, (deadline - executor().Now()) / 2).Then(std::move(reply));
     };
-    return Replan<ResultOf<M>>(*this, executor().Now() + timeout, std::move(pass));
+    AskShard(shard, std::move(message), timeout).Then(std::move(finish));
+    return std::move(future);
   }
   const std::string node = routes_.NodeNameOf(MakeReplicaId(HolderOf(view), 0));
   const absl::StatusOr<Address<Replica>> holder = cluster_.Lookup<Replica>(ReplicaName(shard, node));
@@ -426,6 +432,12 @@ std::shared_ptr<void> Router::AssignId(WriteKeys& request) {
     request.id = ids_.Next();
   }
   return std::make_shared<OwnId>(*this, request.id);
+}
+
+Future<ListenerAnswer> Router::AskByKey(ListenerCall&& call, const ShardMap& shards, Duration timeout,
+                                        AtSplit at_split) {
+  const ShardId shard = shards.ShardOfSlot(call.slot);
+  return AskShard(shard, std::move(call), timeout, at_split);
 }
 
 Future<KeyReading> Router::AskByKey(ReadKey&& read, const ShardMap& shards, Duration timeout, AtSplit at_split) {
@@ -467,6 +479,8 @@ Future<std::vector<WriteOutcome>> Router::WritePart(ShardId shard, WriteKeys req
 }
 
 Future<ScanResult> Router::Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout) {
+  // A leader's reply does not tell whether it had the view to drop.
+  if (view != 0 && !IsPinned(view)) return AskUnknownHolder(shard, step, timeout);
   return AskHolderOrLeader(shard, view, step, timeout);
 }
 
@@ -481,8 +495,8 @@ Future<ChangePage> Router::Changes(ShardId shard, ReadChanges read, Duration tim
   return AskShard(shard, std::move(read), timeout);
 }
 
-Future<ListenerAnswer> Router::CallListener(ShardId shard, ListenerCall call, Duration timeout) {
-  return AskShard(shard, std::move(call), timeout);
+Future<ListenerAnswer> Router::CallListener(ListenerCall call, Duration timeout) {
+  return AskByKey(std::move(call), map(), timeout, AtSplit::kReplan);
 }
 
 absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& what) const {

@@ -72,7 +72,7 @@ class Router {
   // Asks the leader of a shard something else.
   Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);
   // A write runs at most once unless it is repeatable. After kUnknown and kDeadlineExceeded, it may have run.
-  Future<ListenerAnswer> CallListener(ShardId shard, ListenerCall call, Duration timeout);
+  Future<ListenerAnswer> CallListener(ListenerCall call, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
   Future<BucketPart> ReadPart(ShardId shard, ReadBucketPart read, Duration timeout);
   // Goes to the holder of `view`, or with 0 to the leader.
@@ -124,6 +124,7 @@ class Router {
 
   // With kReplan, a get or set enters the loop of replan.h when it meets a split, and pays nothing for it before.
   enum class AtSplit { kFail, kReplan };
+  Future<ListenerAnswer> AskByKey(ListenerCall&& call, const ShardMap& shards, Duration timeout, AtSplit at_split);
   Future<KeyReading> AskByKey(ReadKey&& read, const ShardMap& shards, Duration timeout, AtSplit at_split);
   Future<std::vector<WriteOutcome>> AskByKey(WriteKeys&& request, const ShardMap& shards, Duration timeout,
                                              AtSplit at_split);
@@ -137,7 +138,7 @@ class Router {
   Future<ResultOf<M>> AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout);
   // For a view that is not pinned. A retired shard has neither a leader nor a row in the map, so all nodes are asked.
   template <typename M>
-  Future<ResultOf<M>> AskRetiredShard(ShardId shard, const M& message, Duration timeout);
+  Future<ResultOf<M>> AskUnknownHolder(ShardId shard, const M& message, Duration timeout);
   void WaitForNewLeader(ShardId shard, const std::shared_ptr<Away>& request);
   void OnNewLeader(ShardId shard);
   absl::Status NobodyServed(ShardId shard, const absl::Status& why) const;

@@ -6,7 +6,6 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/service/replan.h"
 #include "kvstore/service/router.h"
 
 namespace troupe::etcd {
@@ -46,11 +45,8 @@ ShardId KeyspaceClient::ShardOf(const std::string& keyspace) const {
 Future<ListenerAnswer> KeyspaceClient::Send(const std::string& keyspace, ListenerCall call, Duration timeout) const {
   absl::Status possible = router_.CheckClusterVersion(kKeyspacesVersion, "etcd's API");
   if (!possible.ok()) return ResolvedFuture<ListenerAnswer>(std::move(possible));
-  auto pass = [&router = router_, slot = SlotOf(RowKeys(keyspace).Head()), call = std::move(call)](const ShardMap& map,
-                                                                                                   Duration left) {
-    return router.CallListener(map.ShardOfSlot(slot), call, left);
-  };
-  return Replan<ListenerAnswer>(router_, router_.executor().Now() + timeout, std::move(pass));
+  call.slot = SlotOf(RowKeys(keyspace).Head());
+  return router_.CallListener(std::move(call), timeout);
 }
 
 Future<EtcdWriteResult> KeyspaceClient::Write(const std::string& keyspace, EtcdWrite write, Duration timeout) const {

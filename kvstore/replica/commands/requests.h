@@ -164,6 +164,8 @@ struct WriteKey {
   // For a system row: the shard's clock at the write is stored in front of the value, in kStampBytes big-endian bytes.
   bool stamped = false;
   TxnStep step = {};
+  // Unless it is 0, the condition has the SHA-256 of a value of this size, in its place. Needs cluster version 14.
+  uint32_t hashed_bytes = 0;
 };
 inline constexpr int kStampBytes = 8;
 
@@ -315,6 +317,7 @@ struct ListenerCall {
   // after kUnavailable, which must mean that it had no effect.
   bool writes = false;
   bool repeatable = false;  // the write may run twice, so it is retried like a read; not sent to other nodes
+  uint16_t slot = 0;        // selects the shard; not sent either
 };
 
 struct CopyState {

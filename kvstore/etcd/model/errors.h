@@ -46,7 +46,7 @@ inline constexpr EtcdError kTimedOut{absl::StatusCode::kUnavailable, "request ti
 inline constexpr EtcdError kInvalidAuthToken{absl::StatusCode::kUnauthenticated, "invalid auth token"};
 inline constexpr EtcdError kPermissionDenied{absl::StatusCode::kPermissionDenied, "permission denied"};
 
-// These have no counterpart in etcd.
+// These have no counterpart in etcd. Nodes identify them by text too, since release 0.5 sends nothing else.
 inline constexpr EtcdError kNoKeyspace{absl::StatusCode::kFailedPrecondition, "the keyspace does not exist"};
 inline constexpr EtcdError kKeyspaceClosed{absl::StatusCode::kUnavailable, "the keyspace is being restored or deleted"};
 inline constexpr EtcdError kKeyspaceReplaced{absl::StatusCode::kUnavailable, "the keyspace was deleted or restored"};

@@ -101,7 +101,9 @@ bool EraseRows(char type, RowDraft& draft) {
 
 }  // namespace
 
-bool IsDeferred(const absl::Status& status) { return status.GetPayload(kDeferredUrl).has_value(); }
+bool IsDeferred(const absl::Status& status) {
+  return status.GetPayload(kDeferredUrl).has_value() || IsStillMeasuring(status);
+}
 
 bool NeedsPurge(const EtcdHead& head, int64_t revision) {
   const int64_t floor = FloorOfPurge(head, revision);
@@ -133,12 +135,12 @@ absl::StatusOr<EtcdOutcome> Evaluator::Put(const etcdserverpb::PutRequest& reque
   return ResultIfOk(Serve([&](RowDraft& draft) { return EvaluatePut(request, draft, outcome); }), outcome);
 }
 
-absl::StatusOr<EtcdOutcome> Evaluator::Txn(const etcdserverpb::TxnRequest& request) {
+absl::StatusOr<EtcdOutcome> Evaluator::Txn(const etcdserverpb::TxnRequest& request, PastTallies& tallies) {
   EtcdOutcome outcome;
   const etcdserverpb::DeleteRangeRequest* staged = nullptr;
   bool exceeds_commit = false;
   const auto evaluate = [&](RowDraft& draft) {
-    absl::Status evaluated = EvaluateTxn(request, staged, draft, outcome);
+    absl::Status evaluated = EvaluateTxn(request, staged, tallies, draft, outcome);
     exceeds_commit = draft.bytes() > source_.limits.commit_bytes;
     return evaluated;
   };

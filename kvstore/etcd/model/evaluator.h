@@ -2,7 +2,7 @@
 // A call that fails leaves the batch as it was, and its error is one of three kinds:
 //
 //   IsEtcdError  the answer for the client, once the batch has committed
-//   IsDeferred   call again with a later batch: this one is full, or a deletion is staged
+//   IsDeferred   call again with a later batch: this one is full, a deletion is staged, or IsStillMeasuring
 //   any other    the store failed, a row is malformed, or ReadFrom::kMemory did not suffice
 //
 // A dropped state reads as empty, so the owner must know that the state outlived the evaluation (RowReader::Head).
@@ -20,6 +20,7 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "kvstore/etcd/model/range_tally.h"
 #include "kvstore/etcd/model/row_batch.h"
 #include "kvstore/etcd/model/row_reader.h"
 #include "kvstore/etcd/model/rows.h"
@@ -41,7 +42,7 @@ class Evaluator {
   // Clients' requests, from here to Compact, fail with kKeyspaceClosed unless the head is open.
   absl::StatusOr<EtcdOutcome> Put(const etcdserverpb::PutRequest& request);
   // If this exceeds one commit, it stages its largest deletion. The outcome counts once the head has no `staged`.
-  absl::StatusOr<EtcdOutcome> Txn(const etcdserverpb::TxnRequest& request);
+  absl::StatusOr<EtcdOutcome> Txn(const etcdserverpb::TxnRequest& request, PastTallies& tallies);
   // If these two exceed one commit, they only set the head's `staged`, and the outcome comes from ContinueDeletion.
   absl::StatusOr<EtcdOutcome> DeleteRange(const etcdserverpb::DeleteRangeRequest& request);
   absl::StatusOr<EtcdOutcome> Revoke(int64_t lease);

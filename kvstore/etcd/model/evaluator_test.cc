@@ -28,7 +28,7 @@ class EvaluatorTest : public ::testing::Test {
     return evaluator().Put(FromText<etcdserverpb::PutRequest>("key: '" + key + "' " + rest)).status();
   }
   absl::Status Txn(const std::string& text) {
-    return evaluator().Txn(FromText<etcdserverpb::TxnRequest>(text)).status();
+    return evaluator().Txn(FromText<etcdserverpb::TxnRequest>(text), tallies_).status();
   }
   absl::Status Delete(const std::string& text) {
     return evaluator().DeleteRange(FromText<etcdserverpb::DeleteRangeRequest>(text)).status();
@@ -42,6 +42,7 @@ class EvaluatorTest : public ::testing::Test {
   }
   Evaluator evaluator() { return keyspace_.evaluator(); }
 
+  PastTallies tallies_;
   InterruptedStore store_;
   TestKeyspace keyspace_{store_, "blue"};
   WorkLimits& limits_ = keyspace_.source.limits;
@@ -120,6 +121,34 @@ TEST_F(EvaluatorTest, ATxnDoesNotCountTombstones) {
   limits_ = {.read_rows = 2, .read_bytes = 200};
   EXPECT_TRUE(Txn(txn).ok());
   EXPECT_EQ(head_.keys(), 0U);
+}
+
+TEST_F(EvaluatorTest, RangesAtAPastRevisionDoNotCountTombstones) {
+  Fill(1100);
+  ASSERT_TRUE(Delete("key: 'k' range_end: 'l'").ok());
+  keyspace_.Commit();
+  std::string txn = "success {request_put {key: 'a'}} ";
+  for (int i = 0; i < 4000; ++i) txn += "success {request_range {key: 'k' range_end: 'l' revision: 1102}} ";
+  EXPECT_EQ(Txn(txn), absl::OkStatus());
+}
+
+TEST_F(EvaluatorTest, ARangeAtAPastRevisionIsMeasuredInStepsAndExactly) {
+  Fill(50);
+  for (const char* range : {"key: 'k105' range_end: 'k145'", "key: 'k' range_end: 'l'"})
+    ASSERT_TRUE(Delete(range).ok());
+  const std::string txn =
+      "success {request_put {key: 'a'}} success {request_range {key: 'k' range_end: 'l' revision: 52}}";
+  constexpr size_t kReplyBytes = 10 * (5 + kItemOverheadBytes);
+  limits_.reply_bytes = kReplyBytes;
+  EXPECT_EQ(Txn(txn), StillMeasuring()) << "its revision is not committed";
+  keyspace_.Commit();
+  for (const size_t limit : {kReplyBytes - 1, kReplyBytes}) {
+    tallies_.clear();
+    limits_ = {.read_rows = 10, .reply_bytes = limit};
+    for (int step = 0; step < 4; ++step) EXPECT_EQ(Txn(txn), StillMeasuring());
+    EXPECT_FALSE(keyspace_.batch.changed);
+    EXPECT_EQ(Txn(txn), limit < kReplyBytes ? kRequestTooLarge() : absl::OkStatus());
+  }
 }
 
 TEST_F(EvaluatorTest, ARunOfTombstonesIsReadOnceAndHidesNoLaterPut) {

@@ -36,7 +36,7 @@ inline constexpr size_t kItemOverheadBytes = 64;
 struct WorkLimits {
   size_t commit_bytes = 3 << 20;  // as RequestBytes counts, without the head
   size_t page_rows = 10'000;      // visited for one page
-  size_t read_rows = 100'000;     // read by one stage of a deletion or purge; a Txn counts only live keys
+  size_t read_rows = 100'000;     // for a step of a deletion, purge or measurement; a Txn counts only live keys
   size_t read_bytes = 64 << 20;
   uint64_t reserve_bytes = 0;      // what a staged deletion may take of a full disk's reserve
   size_t reply_bytes = 256 << 20;  // the ranges and previous values of one write

@@ -146,7 +146,8 @@ class MvccTrial {
     } else if (choice < 75) {
       const pb::TxnRequest txn = RandomTxn(2);
       expected.Txn(txn);
-      if (Validate(txn).ok()) Check(expected, [&] { return real_.evaluator().Txn(txn); });
+      PastTallies tallies;
+      if (Validate(txn).ok()) Check(expected, [&] { return real_.evaluator().Txn(txn, tallies); });
     } else if (choice < 81) {
       const auto range = RandomRange<pb::DeleteRangeRequest>();
       expected.Delete(range);

@@ -100,7 +100,7 @@ class OperationRunner {
   OperationRunner(RowDraft& draft, EtcdOutcome& outcome, const etcdserverpb::DeleteRangeRequest* staged = nullptr)
       : draft_(draft), outcome_(outcome), staged_(staged) {}
 
-  void MeasureRanges() { meter_.emplace(draft_); }
+  void MeasureRanges(PastTallies& tallies) { meter_.emplace(draft_, tallies); }
 
   absl::Status Run(const etcdserverpb::RequestOp& operation) {
     if (draft_.head().has_staged() && WritesStagedKeys(operation)) return kRequestTooLarge();
@@ -219,12 +219,12 @@ const etcdserverpb::DeleteRangeRequest* LargestDeletion(const etcdserverpb::TxnR
 }
 
 absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserverpb::DeleteRangeRequest* staged,
-                         RowDraft& draft, EtcdOutcome& outcome) {
+                         PastTallies& tallies, RowDraft& draft, EtcdOutcome& outcome) {
   outcome.set_revision(draft.revision());
   std::vector<const etcdserverpb::RequestOp*> path;
   if (absl::Status chosen = ChoosePath(request, draft, outcome, path); !chosen.ok()) return chosen;
   OperationRunner runner(draft, outcome, staged);
-  if (ReplyMeter::IsNeeded(path, draft)) runner.MeasureRanges();
+  if (ReplyMeter::IsNeeded(path, draft)) runner.MeasureRanges(tallies);
   for (const etcdserverpb::RequestOp* operation : path) {
     if (absl::Status ran = runner.Run(*operation); !ran.ok()) return ran;
   }

@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "kvstore/etcd/model/range_tally.h"
 #include "kvstore/etcd/model/row_draft.h"
 #include "kvstore/etcd/model/rows.h"
 
@@ -15,7 +16,7 @@ namespace troupe::etcd {
 absl::Status EvaluatePut(const etcdserverpb::PutRequest& request, RowDraft& draft, EtcdOutcome& outcome);
 // If `staged` is one of the request's deletions, its keys are only counted, and its last stage completes the revision.
 absl::Status EvaluateTxn(const etcdserverpb::TxnRequest& request, const etcdserverpb::DeleteRangeRequest* staged,
-                         RowDraft& draft, EtcdOutcome& outcome);
+                         PastTallies& tallies, RowDraft& draft, EtcdOutcome& outcome);
 
 // Roughly what the deletion of a key writes.
 size_t TombstoneBytes(std::string_view key);

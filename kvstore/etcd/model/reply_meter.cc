@@ -1,6 +1,7 @@
 #include "kvstore/etcd/model/reply_meter.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/pages.h"
@@ -11,7 +12,7 @@ namespace {
 using etcdserverpb::RangeRequest;
 using etcdserverpb::RequestOp;
 
-// No reply has more. Measuring holds up the keyspace's other writes, so keys that are filtered out count too.
+// No reply has more. Measuring holds up the keyspace's other writes, so filtered live keys count too.
 constexpr size_t kMaxMeasuredKeys = WorkLimits().reply_bytes / kItemOverheadBytes;
 
 bool KeepsKeyOrder(const RangeRequest& range) {
@@ -32,6 +33,10 @@ size_t MostItemsHeld(const RequestOp& operation) {
   return operation.request_delete_range().range_end().empty() ? 1 : kMaxMeasuredKeys;
 }
 
+size_t BytesHeld(const RangeRequest& range, const RangeTally& tally) {
+  return std::min(tally.bytes, MostItemsHeld(range) * tally.largest_item);
+}
+
 }  // namespace
 
 bool ReplyMeter::IsNeeded(const std::vector<const RequestOp*>& path, const RowDraft& draft) {
@@ -46,35 +51,53 @@ bool ReplyMeter::IsNeeded(const std::vector<const RequestOp*>& path, const RowDr
 }
 
 absl::StatusOr<size_t> ReplyMeter::Measure(const RangeRequest& range) {
-  const size_t most_items = MostItemsHeld(range);
-  if (most_items == 0) return 0;
-  const bool with_values = !range.keys_only() || range.sort_target() == RangeRequest::VALUE;
-  size_t items = 0, total = 0, largest = 0;
-  const auto held = [&] { return std::min(total, most_items * largest); };
-  const auto add = [&](std::string_view key, const KeyMetadata& metadata) {
-    if (++visited_keys_ > kMaxMeasuredKeys) return false;
-    if (!metadata.live() || !PassesFilters(range, metadata)) return true;
-    const size_t bytes = key.size() + (with_values ? metadata.value_bytes : 0) + kItemOverheadBytes;
-    total += bytes;
-    largest = std::max(largest, bytes);
-    return held() <= draft_.limits().reply_bytes && (++items < most_items || !KeepsKeyOrder(range));
-  };
-  const KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
+  if (MostItemsHeld(range) == 0) return 0;
+  return range.revision() > 0 ? MeasurePast(range) : MeasureCurrent(range);
+}
+
+absl::StatusOr<size_t> ReplyMeter::MeasureCurrent(const RangeRequest& range) {
   const EtcdHead& head = draft_.head();
-  if (range.revision() > 0) {
-    stored_.VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
-      return add(key, stored_.MetadataBefore(key, latest, Position::After(range.revision())));
-    });
-  } else {
-    const KeyBounds staged{head.staged().next_key(), head.staged().end()};
-    current_.VisitLiveKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
-      return add(key, head.has_staged() && InBounds(staged, key) ? KeyMetadata() : latest);
-    });
-  }
-  if (!stored_.status().ok()) return stored_.status();
+  const KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
+  const KeyBounds staged{head.staged().next_key(), head.staged().end()};
+  RangeTally tally;
+  current_.VisitLiveKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+    if (current_.visited().live > kMaxMeasuredKeys) return false;
+    return (head.has_staged() && InBounds(staged, key)) || Add(range, key, latest, tally);
+  });
   if (!current_.status().ok()) return current_.status();
-  if (visited_keys_ > kMaxMeasuredKeys) return kRequestTooLarge();
-  return held();
+  if (current_.visited().live > kMaxMeasuredKeys) return kRequestTooLarge();
+  return BytesHeld(range, tally);
+}
+
+absl::StatusOr<size_t> ReplyMeter::MeasurePast(const RangeRequest& range) {
+  RangeTally& tally =
+      tallies_.try_emplace(range.SerializeAsString(), RangeTally{.next_key = range.key()}).first->second;
+  if (!tally.next_key.has_value()) return BytesHeld(range, tally);
+  if (draft_.IsUncommitted(range.revision())) return StillMeasuring();
+  KeyBounds bounds = BoundsOfRange(range.key(), range.range_end());
+  bounds.begin = *std::exchange(tally.next_key, std::nullopt);
+  stored_.VisitKeys(bounds, [&](std::string_view key, const KeyMetadata& latest) {
+    if (++past_keys_ > draft_.limits().read_rows) {
+      tally.next_key = key;
+      return false;
+    }
+    return Add(range, key, stored_.MetadataBefore(key, latest, Position::After(range.revision())), tally);
+  });
+  if (!stored_.status().ok()) return stored_.status();
+  if (tally.next_key.has_value()) return StillMeasuring();
+  return BytesHeld(range, tally);
+}
+
+bool ReplyMeter::Add(const RangeRequest& range, std::string_view key, const KeyMetadata& metadata,
+                     RangeTally& tally) const {
+  if (!metadata.live() || !PassesFilters(range, metadata)) return true;
+  const bool with_value = !range.keys_only() || range.sort_target() == RangeRequest::VALUE;
+  const size_t bytes = key.size() + (with_value ? metadata.value_bytes : 0) + kItemOverheadBytes;
+  ++tally.items;
+  tally.bytes += bytes;
+  tally.largest_item = std::max(tally.largest_item, bytes);
+  if (BytesHeld(range, tally) > draft_.limits().reply_bytes) return false;
+  return tally.items < MostItemsHeld(range) || !KeepsKeyOrder(range);
 }
 
 }  // namespace troupe::etcd

@@ -42,6 +42,8 @@ class RowDraft {
   Position next() const { return next_; }
   // The revision so far.
   int64_t revision() const { return next_.index == 0 ? next_.revision - 1 : next_.revision; }
+  // Whether an earlier request of the batch has made this revision.
+  bool IsUncommitted(int64_t revision) const { return batch_.rows.contains(keys().Event({revision, 0})); }
   // Makes the changes of keys visible, if there were any.
   void FinishRevision();
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/health/capacity.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/validation.h"
 #include "kvstore/etcd/owner/keyspace_finder.h"
@@ -17,6 +18,8 @@ constexpr size_t kMaxPollsPerShard = 4096;
 constexpr size_t kMaxBytesReadInTurn = 64 << 10;
 // Roughly what a waiting request takes besides its payload.
 constexpr size_t kRequestOverheadBytes = 512;
+constexpr Capacity kEtcdWriteBytes{.what = "queued writes of all keyspaces",
+                                   .remedy = "send fewer etcd writes at once, or raise --memory"};
 
 template <typename Call>
 absl::Status ParseCall(const std::string& payload, const ShardMap& map, ShardId shard, Call& call) {
@@ -136,7 +139,7 @@ void KeyspaceHost::Write(ShardId shard, const std::string& payload, Reply<Listen
   if (request.write.has_txn()) request.bytes += ParsedOverheadBytes(request.write.txn());
   // A backlog of writes must not make leases expire.
   if (!request.write.has_renew() || payload.size() > kRequestOverheadBytes) {
-    request.memory = write_memory_.TryReserve(request.bytes);
+    request.memory = write_memory_.TryReserve(request.bytes, &kEtcdWriteBytes);
     if (request.memory == nullptr) return reply(kTooManyRequests());
   }
   Address<KeyspaceOwner> owner;

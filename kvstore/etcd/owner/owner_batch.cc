@@ -74,7 +74,7 @@ class BatchEvaluation {
     result_.requests.resize(plan_.requests.size());
     for (size_t i = 0; i < plan_.requests.size(); ++i) {
       const EtcdWrite& request = plan_.requests[i];
-      if (absl::Status served = Serve(request, result_.requests[i]); !served.ok()) return served;
+      if (absl::Status served = Serve(i); !served.ok()) return served;
       if (request.has_renew()) {
         // Renewals have space of their own in the log entry, or a request that needs a whole batch would starve.
         writes_.bytes = 0;
@@ -85,12 +85,16 @@ class BatchEvaluation {
     return plan_.kind == BatchPlan::Kind::kMaintenance ? Maintain() : absl::OkStatus();
   }
 
-  absl::Status Serve(const EtcdWrite& request, RequestResult& result) {
+  absl::Status Serve(size_t index) {
+    const EtcdWrite& request = plan_.requests[index];
+    RequestResult& result = result_.requests[index];
     const bool was_staged = head_.has_staged();
     writes_.adds_data = false;
     EtcdWriteResult answer;
-    absl::Status status = Dispatch(request, answer);
+    PastTallies tallies = plan_.tallies.contains(index) ? plan_.tallies.at(index) : PastTallies();
+    absl::Status status = Dispatch(request, tallies, answer);
     if (IsStoreFailure(status)) return status;
+    if (IsStillMeasuring(status)) result_.tallies[index] = std::move(tallies);
     const bool staging = !was_staged && head_.has_staged() && !request.has_admin();
     result = {.adds_data = writes_.adds_data, .staged = staging};
     if (IsDeferred(status) || (request.has_admin() && status.ok() && lifecycle_.unfinished())) return absl::OkStatus();
@@ -109,7 +113,7 @@ class BatchEvaluation {
     return {std::move(source), writes_};
   }
 
-  absl::Status Dispatch(const EtcdWrite& request, EtcdWriteResult& answer) {
+  absl::Status Dispatch(const EtcdWrite& request, PastTallies& tallies, EtcdWriteResult& answer) {
     const auto keep = [&answer](absl::StatusOr<EtcdOutcome> outcome) {
       if (outcome.ok()) answer.mutable_outcome()->Swap(&*outcome);
       return outcome.status();
@@ -123,7 +127,7 @@ class BatchEvaluation {
       case EtcdWrite::kDeleteRange:
         return keep(EvaluatorFor(request).DeleteRange(request.delete_range()));
       case EtcdWrite::kTxn:
-        return keep(EvaluatorFor(request).Txn(request.txn()));
+        return keep(EvaluatorFor(request).Txn(request.txn(), tallies));
       case EtcdWrite::kCompact:
         return evaluator_.Compact(request.compact());
       case EtcdWrite::kGrant: {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -11,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
+#include "kvstore/etcd/model/range_tally.h"
 #include "kvstore/etcd/model/row_batch.h"
 #include "kvstore/etcd/owner/messages.h"
 
@@ -25,8 +27,9 @@ struct BatchPlan {
 
   Kind kind = Kind::kFence;
   EtcdHead head = {};
-  uint64_t head_version = 0;             // of its row; 0 if there is none
-  std::vector<EtcdWrite> requests = {};  // renewals come first, and at most they accompany an EtcdAdminChange
+  uint64_t head_version = 0;                   // of its row; 0 if there is none
+  std::vector<EtcdWrite> requests = {};        // renewals come first, and at most they accompany an EtcdAdminChange
+  std::map<size_t, PastTallies> tallies = {};  // from earlier batches, by the request's index
   std::vector<int64_t> due_leases = {};
   int64_t purge_below = 0;
 };
@@ -52,6 +55,7 @@ struct BatchResult {
   uint64_t head_version = 0;  // all of this holds only if the head's row still has this version
   bool deletes_head = false;
   std::vector<RequestResult> requests = {};
+  std::map<size_t, PastTallies> tallies = {};  // of those that are still being measured, by index
   std::optional<EtcdOutcome> finished_deletion = std::nullopt;
   // In order: when each of these leases expires, or none if it has ended.
   std::vector<std::pair<int64_t, std::optional<Duration>>> leases = {};

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "cluster/health/capacity.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/leases/reaper_schedule.h"
@@ -18,6 +19,8 @@ constexpr size_t kExpiriesPerBatch = 1000;
 constexpr Duration kExpiryInterval = absl::Milliseconds(100);
 constexpr Duration kPauseAfterFailure = absl::Milliseconds(250);
 constexpr Duration kClockSettlesIn = absl::Seconds(1);
+constexpr Capacity kKeyspaceWrites{.what = "queued writes of a keyspace",
+                                   .remedy = "send fewer etcd writes at once, or use faster disks"};
 
 absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interrupted; the outcome is not known"); }
 
@@ -32,6 +35,8 @@ void OwnerCore::Add(OwnerRequest request, Reply<ListenerAnswer> reply) {
   if (resigned_) return reply(NotOwner());
   const bool renews = request.write.has_renew();
   std::deque<WaitingRequest>& queue = renews ? renewals_ : writes_;
+  kKeyspaceWrites.Report(queue.size(), kMaxWaiting);
+  kKeyspaceWrites.Report(waiting_bytes_, kMaxWaitingBytes);
   if (queue.size() >= kMaxWaiting || (!renews && waiting_bytes_ + request.bytes > kMaxWaitingBytes))
     return reply(kTooManyRequests());
   waiting_bytes_ += request.bytes;
@@ -102,6 +107,7 @@ void OwnerCore::TakeFront(std::deque<WaitingRequest>& queue) {
   waiting_bytes_ -= request.bytes;
   // A write whose caller has given up must not take effect later.
   if (request.reply.awaited()) {
+    if (!request.tallies.empty()) plan_->tallies[taken_.size()] = request.tallies;
     plan_->requests.push_back(std::move(request.write));
     taken_.push_back(std::move(request));
   }
@@ -163,7 +169,7 @@ void OwnerCore::Succeed(BatchResult result, uint64_t head_version, Instant now) 
       Answer(taken_[i].reply, **std::move(answer));
     }
   }
-  EndBatch();
+  EndBatch(std::move(result.tallies));
 }
 
 void OwnerCore::Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const {
@@ -199,14 +205,19 @@ void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, In
   EndBatch();
 }
 
-void OwnerCore::EndBatch() {
+void OwnerCore::EndBatch(std::map<size_t, PastTallies> tallies) {
   for (; !taken_.empty(); taken_.pop_back()) {
     WaitingRequest& request = taken_.back();
     if (!request.reply.asked()) continue;
     request.write = std::move(plan_->requests[taken_.size() - 1]);
     waiting_bytes_ += request.bytes;
     std::deque<WaitingRequest>& queue = request.write.has_renew() ? renewals_ : writes_;
-    queue.push_front(std::move(request));
+    if (const auto measured = tallies.extract(taken_.size() - 1)) {
+      request.tallies = std::move(measured.mapped());
+      queue.push_back(std::move(request));
+    } else {
+      queue.push_front(std::move(request));
+    }
   }
   plan_ = nullptr;
   if (resigned_) Resign();

@@ -73,6 +73,7 @@ class OwnerCore {
  private:
   struct WaitingRequest : OwnerRequest {
     Reply<ListenerAnswer> reply;
+    PastTallies tallies = {};
   };
 
   bool exists() const { return head_.closed() != EtcdHead::DELETED; }
@@ -82,8 +83,8 @@ class OwnerCore {
   Instant MaintenanceDue() const;
   void TakeFront(std::deque<WaitingRequest>& queue);
   void TakeWrites();
-  // Puts the batch's unanswered requests back in front.
-  void EndBatch();
+  // Puts the batch's unanswered requests back in front. Those with new tallies have had a turn, and go last.
+  void EndBatch(std::map<size_t, PastTallies> tallies = {});
   void RejectWaiting(const absl::Status& error);
   void Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const;
   void ScheduleExpiry(int64_t lease, std::optional<Duration> delay, Instant now);

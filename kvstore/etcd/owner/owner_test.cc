@@ -368,6 +368,20 @@ TEST_F(KeyspaceHostTest, AStagedDeletionIsOneRevision) {
   EXPECT_EQ(deleted->value().outcome().operations(0).count(), 50);
 }
 
+TEST_F(KeyspaceHostTest, OtherWritesPassATxnWhoseReplyIsBeingMeasured) {
+  host_->set_options({.limits = {.read_rows = 10, .reply_bytes = 1000}});
+  for (int i = 0; i < 50; ++i) Track(Send(PutOf(absl::StrCat("k", i))));
+  EtcdWrite write;
+  write.mutable_txn()->add_success()->mutable_request_put()->set_key("a");
+  etcdserverpb::RangeRequest& range = *write.mutable_txn()->add_success()->mutable_request_range();
+  range.set_key("k");
+  range.set_range_end("l");
+  range.set_revision(Write(DeletionOf("k", "l")).value().outcome().revision());
+  Future<EtcdWriteResult> measured = Send(write);
+  EXPECT_EQ(Write(PutOf("b")).value().outcome().revision(), range.revision() + 1);
+  EXPECT_EQ(Await(std::move(measured)).value().outcome().revision(), range.revision() + 2);
+}
+
 TEST_F(KeyspaceHostTest, ALongPollWakesOnlyForEvents) {
   EtcdEventQuery query;
   query.mutable_from()->set_revision(2);

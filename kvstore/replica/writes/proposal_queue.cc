@@ -12,6 +12,7 @@
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/transaction.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "kvstore/replica/writes/traced_reply.h"
 #include "support/invariants.h"
 
@@ -24,13 +25,6 @@ constexpr size_t kMaxCommandBytes = 1 << 20;
 constexpr size_t kBytesPerOutcome = 64;
 // Any request of the lock service is smaller.
 constexpr size_t kMaxUrgentBytes = 8 << 10;
-
-// A lease that waited behind a busy tag's writes would expire, and a lock would stay idle.
-bool IsUrgent(const WriteKeys& request, size_t bytes) {
-  if (request.writes.empty() || bytes > kMaxUrgentBytes) return false;
-  const WriteKey& first = request.writes.front();
-  return first.kind == SystemKind::kLease || (first.kind == SystemKind::kNone && IsLockKey(first.key));
-}
 
 }  // namespace
 
@@ -46,6 +40,26 @@ ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
           .alone = HasAction(steps, TxnStep::Action::kDeletePrefix)};
 }
 
+// A lease that waited behind a busy tag's writes would expire, and a lock would stay idle.
+ProposalQueue::Precedence ProposalQueue::PrecedenceOf(const WriteKeys& request, size_t bytes) {
+  if (request.writes.empty()) return Precedence::kOrdinary;
+  const WriteKey& first = request.writes.front();
+  const bool small = bytes <= kMaxUrgentBytes;
+  if (first.kind == SystemKind::kEtcd) return small ? Precedence::kUrgent : Precedence::kAlternating;
+  const bool coordinates =
+      first.kind == SystemKind::kLease || (first.kind == SystemKind::kNone && IsLockKey(first.key));
+  return small && coordinates ? Precedence::kUrgent : Precedence::kOrdinary;
+}
+
+std::vector<ProposalQueue::Waiting>::iterator ProposalQueue::PositionFor(Precedence precedence, size_t bytes) {
+  if (precedence == Precedence::kOrdinary) return waiting_.end();
+  const auto stays_ahead = [precedence](const Waiting& other) { return other.precedence >= precedence; };
+  if (precedence == Precedence::kUrgent) return std::ranges::partition_point(waiting_, stays_ahead);
+  auto position = std::find_if(waiting_.rbegin(), waiting_.rend(), stays_ahead).base();
+  for (size_t yielded = 0; yielded < bytes && position != waiting_.end(); ++position) yielded += position->cost.bytes;
+  return position;
+}
+
 bool ProposalQueue::Fits(size_t bytes, size_t factor) const {
   return waiting_.size() < factor * kMaxWaitingWrites * scale_.requests &&
          waiting_bytes_ + bytes <= factor * kMaxWaitingWriteBytes * scale_.memory;
@@ -59,15 +73,19 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
   cost.alone |= runs_intent && intent == nullptr;
   // What ends a transaction has a reserve, because other requests wait for it.
   const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
-  const bool urgent = may_overtake && IsUrgent(write, cost.bytes);
-  const size_t factor = urgent ? 2 : 1;
-  if (!Fits(cost.bytes, unlocks ? 3 : factor)) return reply(BusyError(shard_));
+  const Precedence precedence = may_overtake ? PrecedenceOf(write, cost.bytes) : Precedence::kOrdinary;
+  const size_t factor = 1 + static_cast<size_t>(precedence);  // each has a reserve beyond the one below
+  kQueuedWrites.Report(waiting_.size(), kMaxWaitingWrites * scale_.requests, shard_);
+  kQueuedWrites.Report(waiting_bytes_ + cost.bytes, kMaxWaitingWriteBytes * scale_.memory, shard_);
+  if (!Fits(cost.bytes, unlocks ? 4 : factor)) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
-  const auto position = urgent ? std::ranges::partition_point(waiting_, &Waiting::urgent) : waiting_.end();
-  waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, urgent});
+  const auto position = PositionFor(precedence, cost.bytes);
+  waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, precedence});
 }
 
-void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged) {
+WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
+                                  WriteBytes allowance) {
+  paced_ = false;
   // A write whose caller has given up must not take effect later.
   std::erase_if(waiting_, [this](const Waiting& waiting) {
     if (waiting.reply.awaited()) return false;
@@ -76,25 +94,34 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
   });
   if (raft.role() != raft::Role::kLeader) {
     if (!waiting_.empty() && raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
-    return;
+    return {};
   }
+  WriteBytes used;
   while (!waiting_.empty() && !backlogged) {
     std::vector<const WriteKeys*> command;
+    WriteBytes with_command = used;
     size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
     for (const Waiting& waiting : waiting_) {
       const Cost& cost = waiting.cost;
       const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
       if (!command.empty() && (cost.alone || full || bytes + cost.bytes > kMaxCommandBytes)) break;
+      const bool urgent = waiting.precedence == Precedence::kUrgent;
+      int64_t& spent = urgent ? with_command.urgent : with_command.ordinary;
+      paced_ = spent >= (urgent ? allowance.urgent : allowance.ordinary);
+      if (paced_) break;
+      spent += static_cast<int64_t>(cost.bytes);
       bytes += cost.bytes;
       loaded_bytes += cost.loaded_bytes;
       result_bytes += cost.result_bytes;
       command.push_back(&waiting.write);
       if (cost.alone) break;
     }
+    if (command.empty()) break;
     const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
     const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
-    if (proposed.refusal != raft::Refusal::kNone) return;
+    if (proposed.refusal != raft::Refusal::kNone) break;
+    used = with_command;
     std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
     const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(command.size());
     for (auto waiting = waiting_.begin(); waiting != end; ++waiting) {
@@ -108,6 +135,7 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
     waiting_.erase(waiting_.begin(), end);
     waiting_bytes_ -= bytes;
   }
+  return used;
 }
 
 void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
@@ -161,7 +189,8 @@ void ProposalQueue::RejectProposed(const absl::Status& error) {
 
 void ProposalQueue::RejectNearDeadline(Instant now) {
   std::erase_if(waiting_, [&](Waiting& waiting) {
-    if (!RejectIfNearDeadline(shard_, waiting.reply, now)) return false;
+    if (!IsNearDeadline(waiting.reply, now)) return false;
+    waiting.reply(paced_ ? PacedError(shard_) : NoLeaderError(shard_));
     waiting_bytes_ -= waiting.cost.bytes;
     return true;
   });

@@ -3,7 +3,9 @@
 // Proposals are not held back to fill entries. Waiting for a sync or for the previous entry makes them no larger, and
 // lowers throughput.
 //
-// The writes of leases and locks pass the others, and have a reserve in a full queue.
+// The writes of leases and locks pass the others, and have a reserve in a full queue. So do the commits of an etcd
+// keyspace: it has one in flight, which its renewals and locks wait for. A large one lets as many bytes of ordinary
+// writes go first, so busy keyspaces cannot starve those in turn.
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 
@@ -20,6 +22,7 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/replica/host/shard_clock.h"
+#include "kvstore/replica/writes/write_bytes.h"
 
 namespace troupe {
 class Tracer;
@@ -45,8 +48,9 @@ class ProposalQueue {
            const WriteKeys* intent = nullptr, bool may_overtake = false);
   bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*factor=*/1); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
-  // leader is known, they keep waiting.
-  void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
+  // leader is known, they keep waiting. They also wait once `allowance` is used up. Returns what was used.
+  WriteBytes Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
+                     WriteBytes allowance = WriteBytes::Unlimited());
   // Replies to the proposals that these applied entries decide. `outcomes` has one element per entry and request.
   void Complete(const std::vector<raft::EntryPtr>& entries, const std::vector<std::vector<Outcomes>>& outcomes);
 
@@ -63,6 +67,7 @@ class ProposalQueue {
   void CheckInvariants() const;
 
  private:
+  enum class Precedence { kOrdinary, kAlternating, kUrgent };
   // What a request adds to its entry.
   struct Cost {
     size_t bytes = 0;
@@ -77,10 +82,12 @@ class ProposalQueue {
   struct Waiting : Proposal {
     WriteKeys write;
     Cost cost;
-    bool urgent = false;  // these come first
+    Precedence precedence = Precedence::kOrdinary;
   };
 
   static Cost CostOf(const WriteKeys& steps);
+  static Precedence PrecedenceOf(const WriteKeys& request, size_t bytes);
+  std::vector<Waiting>::iterator PositionFor(Precedence precedence, size_t bytes);
   bool Fits(size_t bytes, size_t factor) const;
 
   const ShardId shard_;
@@ -89,6 +96,7 @@ class ProposalQueue {
   const std::atomic<bool>* const scales_replicated_limits_;
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
+  bool paced_ = false;  // the last allowance was used up
   // Keyed by index and term, because a later leader's entry may take the same index.
   std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Proposal>> proposed_;
 };

@@ -100,14 +100,15 @@ void PlacementService::DecommissionNode(const cluster::v1::DecommissionNodeReque
 void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request, Duration timeout,
                                           Done<cluster::v1::ConfigurePlacementResponse> done) {
   using Response = cluster::v1::ConfigurePlacementResponse;
-  const auto edit = [request](ClusterMap& map) -> absl::StatusOr<Response> {
+  const auto edit = [this, request](ClusterMap& map) -> absl::StatusOr<Response> {
     absl::Status status;
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (status.ok() && (request.has_shards() || request.has_auto_split()))
       status = SetAutoSplit(map, request.auto_split());
-    if (status.ok() && request.has_expected_bytes()) status = PrepareForBytes(map, request.expected_bytes());
+    if (status.ok() && request.has_expected_bytes())
+      status = PrepareForBytes(map, observer_.Conditions(map), request.expected_bytes());
     if (!status.ok()) return status;
     Response response;
     response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));

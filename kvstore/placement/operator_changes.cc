@@ -148,10 +148,15 @@ absl::Status SetAutoSplit(ClusterMap& map, bool on) {
   return absl::OkStatus();
 }
 
-absl::Status PrepareForBytes(ClusterMap& map, uint64_t bytes) {
+absl::Status PrepareForBytes(ClusterMap& map, const NodeConditions& conditions, uint64_t bytes) {
   if (!map.auto_split || map.paused) return absl::OkStatus();
   const int needed = ShardsForBytes(ShardMap::Founding(map.shard_map().founding()), bytes);
-  return needed > map.ShardsWanted() ? SetWantedShards(map, needed) : absl::OkStatus();
+  if (needed <= map.ShardsWanted()) return absl::OkStatus();
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (conditions.IsUp(node.number) || !map.HasReplicas(node)) continue;
+    return absl::FailedPreconditionError(absl::StrCat(node.name, " is down; the shards will split once it is back"));
+  }
+  return SetWantedShards(map, needed);
 }
 
 // Version 5 does not record the groups' actual members, so each group has to confirm its target.

@@ -25,8 +25,8 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 // Turning it off drops the splits that are only planned.
 absl::Status SetAutoSplit(ClusterMap& map, bool on);
-// Orders the splits that the policy wants for so much data, if it is on and not paused.
-absl::Status PrepareForBytes(ClusterMap& map, uint64_t bytes);
+// Orders the splits that the policy wants for so much data, if it is on and not paused. Fails while a node is down.
+absl::Status PrepareForBytes(ClusterMap& map, const NodeConditions& conditions, uint64_t bytes);
 
 // Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
 void RaiseVersion(ClusterMap& map);

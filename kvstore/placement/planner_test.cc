@@ -165,10 +165,18 @@ TEST_F(PlannerTest, ARestoreOrdersOnlyTheSplitsThatItsDataNeeds) {
   PublishSplit(map_);
   map_.auto_split = true;
   map_.planned_shards = 24;
-  EXPECT_EQ(PrepareForBytes(map_, 1000), absl::OkStatus());
+  EXPECT_EQ(PrepareForBytes(map_, Conditions(), 1000), absl::OkStatus());
   EXPECT_EQ(map_.ShardsWanted(), 4);
-  EXPECT_EQ(PrepareForBytes(map_, 1 << 30), absl::OkStatus());
+  EXPECT_EQ(PrepareForBytes(map_, Conditions(), 1 << 30), absl::OkStatus());
   EXPECT_EQ(map_.ShardsWanted(), 6);
+}
+
+TEST_F(PlannerTest, ARestoreOrdersNoSplitWhileANodeIsDown) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  map_.auto_split = true;
+  Kill(3);
+  EXPECT_THAT(PrepareForBytes(map_, Conditions(), 1 << 30).ToString(), HasSubstr("n3 is down"));
+  EXPECT_EQ(map_.ShardsWanted(), 3);
 }
 
 TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {

@@ -24,10 +24,12 @@ void LogTruncator::Release(size_t bytes) {
 // Each log gives up its share of the node's excess, oldest entries first. A follower that is catching up may be past
 // those, and dropping more would cost it another snapshot.
 raft::LogIndex LogTruncator::LastOverBudget(const raft::Log& log) const {
-  const size_t total = *host_.uncut_bytes, budget = 3 * host_.max_log_bytes;
+  // Pinned entries (catch_up_pacer.h) cannot be dropped, and must leave some space for the other followers.
+  const auto pinned = static_cast<size_t>(host_.catch_up.pinned->bytes);
+  const size_t total = *host_.uncut_bytes, budget = std::max(3 * host_.max_log_bytes, pinned + host_.max_log_bytes);
   raft::LogIndex last = log.start().index;
   if (total <= budget) return last;
-  const double share = static_cast<double>(bytes_) / static_cast<double>(total);
+  const double share = static_cast<double>(bytes_) / static_cast<double>(total - pinned);
   const auto excess = static_cast<size_t>(share * static_cast<double>(total - budget));
   for (size_t bytes = 0; bytes < excess && last < log.last_index();) bytes += log.At(++last)->bytes();
   return last;

@@ -6,6 +6,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/conversion_step.h"
+#include "kvstore/replica/leadership/catch_up_pacer.h"
 #include "kvstore/replica/leadership/leader_transfer.h"
 #include "kvstore/replica/leadership/membership_changer.h"
 #include "kvstore/replica/leadership/progress_monitor.h"
@@ -429,6 +430,52 @@ TEST_F(ReplicaPartsTest, ALogOverItsBudgetKeepsItsNewestEntriesForASnapshot) {
   truncator.Truncate(raft_, LogIndex(5), {{.needs_snapshot = true}});
   EXPECT_EQ(raft_.log().start().index, LogIndex(2));
   EXPECT_EQ(*host_.uncut_bytes, 3 * host_.max_log_bytes);
+}
+
+// Node 3 fetches a snapshot of the first entry, and a large write has overdrawn its credit.
+class CatchUpPacerTest : public ReplicaPartsTest {
+ protected:
+  void SetUp() override {
+    ReplicaPartsTest::SetUp();
+    host_.catch_up.address_of = [](raft::ReplicaId id) { return std::to_string(NodeOf(id)); };
+    Lead();
+    raft_.Compact(LogIndex(1));
+    Receive(3, {.kind = MessageKind::kHeartbeatReply});
+    pacer_.OnSnapshotProgress(raft_, {.receiver = "3", .index = LogIndex(1)});
+    ASSERT_FALSE(pacer_.idle());
+    pacer_.Spend({.ordinary = pacer_.allowance().ordinary + (1 << 20)});
+  }
+  int64_t CreditOfNextTick() {
+    const int64_t before = pacer_.allowance().ordinary;
+    pacer_.Tick(raft_, now_);
+    return pacer_.allowance().ordinary - before;
+  }
+
+  CatchUpPacer pacer_{host_, peers_};
+};
+
+TEST_F(CatchUpPacerTest, ALeasePassesTheWritesThatWait) {
+  ProposalQueue queue(kId);
+  Caller<ProposalQueue::Outcomes> set, renewal;
+  queue.Add(OneWrite({"k", "v"}), set.reply());
+  queue.Add(OneWrite({.key = "l", .value = "v", .kind = SystemKind::kLease}), renewal.reply(), nullptr, nullptr,
+            /*may_overtake=*/true);
+  const WriteBytes used = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, pacer_.allowance());
+  EXPECT_EQ(used.ordinary, 0);
+  EXPECT_GT(used.urgent, 0);
+}
+
+TEST_F(CatchUpPacerTest, AfterItsSnapshotAFollowerGainsOnTheLeaderUntilItIsInSync) {
+  for (int i = 0; i < 100; ++i) Commit(Encode({"k", "v"}));
+  const int64_t minimum = CreditOfNextTick();
+  EXPECT_GT(minimum, 0);
+  Receive(3, {.kind = MessageKind::kAppendReply, .index = LogIndex(21), .ok = true});
+  EXPECT_EQ(CreditOfNextTick() - minimum, 10 * static_cast<int64_t>(raft_.log().At(LogIndex(2))->bytes()));
+  EXPECT_EQ(pacer_.LimitTruncation(LogIndex(101)), LogIndex(21));
+  Receive(3, {.kind = MessageKind::kAppendReply, .index = LogIndex(101), .ok = true});
+  pacer_.Tick(raft_, now_);
+  EXPECT_TRUE(pacer_.idle());
+  EXPECT_EQ(host_.catch_up.pinned->bytes, 0);
 }
 
 TEST_F(ReplicaPartsTest, RepeatedOffersShareOneTransferWhichMayBeNewer) {

@@ -12,6 +12,7 @@
 #include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "kvstore/replica/writes/traced_reply.h"
 
 namespace troupe {
@@ -66,6 +67,7 @@ void Replica::Open(RestoredCopy restored, Context& context) {
   const raft::Configuration& members = p.raft->configuration();
   if (members.voters.size() == 1 && members.IsVoter(options.id)) p.raft->Campaign();
   Advance(context);
+  for (RaftMessages& messages : p.early_messages.Take()) Handle(std::move(messages), context);
 }
 
 // A replica that fails again and again, as on an entry that it cannot apply, must not count as having a leader.
@@ -123,6 +125,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.quiescence.SetStall(p.progress.Tick(*p.raft, p.state.applied_index()));
   p.quiescence.Tick(*p.raft, p.IsIdle(now), p.expiry.next(), now);
   p.peers.Tick(*p.raft);
+  p.pacer.Tick(*p.raft, now);
   p.state.Tick();
   p.reader.Tick(now);
   p.notifier.Tick(p.state.locks(), now);
@@ -144,7 +147,7 @@ void Replica::Handle(RaftTick, Context& context) {
 
 void Replica::Handle(RaftMessages messages, Context& context) {
   Parts& p = *parts_;
-  if (!p.raft.has_value()) return;
+  if (!p.raft.has_value()) return p.early_messages.Add(std::move(messages));
   // On a slow link, replies to a leader's last heartbeats arrive after it has become quiescent.
   const auto is_news = [&p](const raft::Message& message) {
     return message.kind != raft::MessageKind::kHeartbeatReply || message.term != p.led_term();
@@ -183,8 +186,16 @@ void Replica::Handle(StatesFlushed message, Context& context) {
                         if (!flushed.ok() || !flushed->has_value()) return;
                         const raft::LogIndex index = (*flushed)->point.index;
                         if (message.keep_in_memory) return p.truncator.TruncateOnDisk(p.raft->log(), index);
-                        p.truncator.Truncate(*p.raft, index, p.peers.Positions(*p.raft, context.Now()));
+                        p.truncator.Truncate(*p.raft, p.pacer.LimitTruncation(index),
+                                             p.peers.Positions(*p.raft, context.Now()));
                       });
+}
+
+void Replica::Handle(const SnapshotProgress& progress, Context&) {
+  Parts& p = *parts_;
+  if (!p.raft.has_value()) return;
+  p.pacer.OnSnapshotProgress(*p.raft, progress);
+  if (!p.pacer.idle()) p.Wake();
 }
 
 void Replica::Handle(WantedCopies wanted, Context& context) {
@@ -310,9 +321,10 @@ void Replica::Handle(Batch<ListenerCall>& calls, Context& context) {
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
   if (p.splitter.has_split() && scan.view == 0) return reply(SplitError(shard_));
-  if (p.reads.scans() + p.reader.running_scans() >= kMaxScans * host_.scale.requests)
+  if (replica::kShardScans.IsFull(p.reads.scans() + p.reader.running_scans(), kMaxScans * host_.scale.requests, shard_))
     return reply(replica::BusyError(shard_));
-  if (IsPinned(scan.view) || p.splitter.has_split() || p.IsFresh(scan.freshness, context.Now())) {
+  // A view never changes, so its holder need not lead any more.
+  if (scan.view != 0 || p.IsFresh(scan.freshness, context.Now())) {
     const raft::Term term = p.raft.has_value() ? p.raft->term() : raft::Term();
     return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
   }
@@ -324,7 +336,8 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 
 void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
   if (parts_->splitter.has_split()) return reply(SplitError(shard_));
-  if (parts_->reads.scans() >= kMaxScans * host_.scale.requests) return reply(replica::BusyError(shard_));
+  if (replica::kShardScans.IsFull(parts_->reads.scans(), kMaxScans * host_.scale.requests, shard_))
+    return reply(replica::BusyError(shard_));
   parts_->reads.Add(std::move(confirm), std::move(reply));
   Advance(context);
 }

@@ -10,6 +10,7 @@
 //   barrier.h             stops the shard for a moment, for a snapshot of the whole cluster
 //   change_reader.h       serves watches from the history of changes (history.h)
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
+//   catch_up_pacer.h      slows writes that would outrun a follower's snapshot transfer
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
 //   progress_monitor.h    finds a leader that cannot commit or apply
@@ -54,8 +55,8 @@ struct ContinueSplit {};
 class Replica : public Actor<Replica> {
  public:
   static constexpr size_t kMaxBatch = 256;
-  using Control =
-      ControlMessages<RaftTick, RaftMessages, StatesFlushed, WantedCopies, NodeGone, GiveUpLead, ContinueSplit>;
+  using Control = ControlMessages<RaftTick, RaftMessages, StatesFlushed, WantedCopies, NodeGone, GiveUpLead,
+                                  ContinueSplit, SnapshotProgress>;
 
   Replica(ShardId shard, SlotRange slots, ReplicaHost host);
   ~Replica() override;
@@ -67,6 +68,7 @@ class Replica : public Actor<Replica> {
   void Handle(RaftTick, Context& context);
   void Handle(RaftMessages messages, Context& context);
   void Handle(StatesFlushed message, Context& context);
+  void Handle(const SnapshotProgress& progress, Context& context);
   void Handle(WantedCopies wanted, Context& context);
   void Handle(NodeGone gone, Context& context);
   void Handle(GiveUpLead, Context& context);

@@ -22,6 +22,15 @@ inline absl::Status BusyError(ShardId shard) {
       absl::StrCat("shard ", shard, " has too much waiting; nothing was done, try again in a moment"));
 }
 
+inline absl::Status PacedError(ShardId shard) {
+  return absl::ResourceExhaustedError(absl::StrCat(
+      ShardName(shard), " takes fewer writes while a replica catches up; nothing was done, try again in a moment"));
+}
+
+inline absl::Status NoLeaderError(ShardId shard) {
+  return absl::UnavailableError(absl::StrCat(ShardName(shard), " has no leader; nothing was done"));
+}
+
 inline absl::Status NotLeaderError(ShardId shard) {
   return absl::UnavailableError(absl::StrCat(ShardName(shard), " is led by another node; nothing was done"));
 }
@@ -87,7 +96,7 @@ void RejectEach(Requests& requests, const absl::Status& error) {
 template <typename R>
 bool RejectIfNearDeadline(ShardId shard, Reply<R>& reply, Instant now) {
   if (!IsNearDeadline(reply, now)) return false;
-  reply(absl::UnavailableError(absl::StrCat(ShardName(shard), " has no leader; nothing was done")));
+  reply(NoLeaderError(shard));
   return true;
 }
 

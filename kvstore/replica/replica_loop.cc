@@ -22,7 +22,7 @@ void Replica::Advance(Context& context) {
   }
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
   p.parked.Wake(context.Now());
-  p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
+  p.ProposeWrites(*host_.shard_clock, context.Now());
   RequestReadIndex(context);
   DriveRaft(context);
   const raft::LogIndex applied_before = p.state.applied_index();
@@ -30,7 +30,7 @@ void Replica::Advance(Context& context) {
   if (!p.splitter.idle()) AdvanceSplit(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
   const bool woken = p.parked.Wake(context.Now());
-  if (woken) p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
+  if (woken) p.ProposeWrites(*host_.shard_clock, context.Now());
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
   if (woken ||
       (p.leads() && p.state.applied_index() != applied_before && !p.membership.IsIdle(*p.raft, p.state.applied()))) {

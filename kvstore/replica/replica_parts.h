@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "kvstore/replica/checksums.h"
+#include "kvstore/replica/leadership/catch_up_pacer.h"
 #include "kvstore/replica/leadership/leader_transfer.h"
 #include "kvstore/replica/leadership/leadership_notifier.h"
 #include "kvstore/replica/leadership/membership_changer.h"
@@ -18,6 +19,7 @@
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/snapshot_receiver.h"
+#include "kvstore/replica/split/early_messages.h"
 #include "kvstore/replica/split/splitter.h"
 #include "kvstore/replica/state_repair.h"
 #include "kvstore/replica/writes/barrier.h"
@@ -39,6 +41,7 @@ struct Replica::Parts {
         notifier(shard, slots, host.listener.get()),
         freshness(shard, host, state),
         peers(host),
+        pacer(host, peers),
         quiescence(shard, host, peers, freshness),
         membership(peers, *host.shard_clock),
         transfer(shard, peers),
@@ -56,13 +59,16 @@ struct Replica::Parts {
   void Wake() {
     if (raft.has_value()) quiescence.Wake(*raft);
   }
+  void ProposeWrites(const ShardClock& clock, Instant now) {
+    pacer.Spend(proposals.Propose(*raft, clock, now, state.backlogged(), pacer.allowance()));
+  }
   bool IsFresh(const Freshness& wanted, Instant now) const {
     return raft.has_value() && freshness.Satisfies(wanted, *raft, now);
   }
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
     if (!proposals.empty() || !reads.idle() || !reader.idle() || state.defers() || !splitter.idle()) return false;
-    if (barrier.active() || parked.size() > 0 || (leads() && !state.locks().empty())) return false;
+    if (barrier.active() || parked.size() > 0 || !pacer.idle() || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
   // The state machine checks its own, after each change.
@@ -85,6 +91,7 @@ struct Replica::Parts {
   replica::LeadershipNotifier notifier;
   replica::FreshnessTracker freshness;
   replica::PeerTracker peers;
+  replica::CatchUpPacer pacer;
   replica::ProgressMonitor progress;
   replica::Quiescence quiescence;
   replica::MembershipChanger membership;
@@ -95,6 +102,7 @@ struct Replica::Parts {
   replica::Checksums checksums;
   replica::LogTruncator truncator;
   replica::Splitter splitter;
+  EarlyMessages early_messages;  // until `raft` is loaded
   raft::ReplicaId reported_leader;
   raft::Term heartbeat_term;  // the highest that was received since the start
   std::optional<ReplicaTerm> published_term;

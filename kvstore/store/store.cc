@@ -30,6 +30,7 @@ constexpr Duration kCheckLasts = absl::Seconds(10);
 constexpr size_t kMostWhoCheck = 1000;
 // A fetch ends by itself when it does not get on, so this is for the impossible.
 constexpr Duration kFetchTimeout = absl::Hours(12);
+constexpr Duration kInUseTimeout = absl::Seconds(30);
 
 SpawnOptions ShardOptions(LimitScale scale) {
   return {.mailbox_capacity = std::min((kMaxWaitingWrites + kMaxWaitingReads) * scale.requests, kMaxMailboxCapacity),
@@ -142,7 +143,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
       .tracer = &around_.cluster.tracer(),
       .loads = loads_,
       .bulk_loads = bulk_loads_,
-      .splits = SplitHostFor(shard, takes_over, context)};
+      .splits = SplitHostFor(shard, takes_over, context),
+      .catch_up = CatchUpHostFor(shard)};
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(host.scale), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);
   if (!registered.ok()) return context.Fail(registered);
@@ -150,6 +152,20 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
   replicas_[shard] = std::move(replica);
   TellWanted(shard);
   if (handing_over_) replicas_[shard].Tell(GiveUpLead{});
+  if (auto early = early_messages_.extract(shard)) {
+    for (RaftMessages& messages : early.mapped().Take()) replicas_[shard].Tell(std::move(messages));
+  }
+}
+
+CatchUpHost Store::CatchUpHostFor(ShardId shard) {
+  const auto address_of = [&cluster = around_.cluster](raft::ReplicaId follower) {
+    const std::optional<Directory::Holder> holder = cluster.Find(NodeName(NodeOf(follower)));
+    return holder.has_value() ? holder->node.address : std::string();
+  };
+  return {.pinned = pinned_logs_,
+          .address_of = address_of,
+          .on_paced = [this, shard](raft::ReplicaId follower) { health_.Paced(shard, follower); },
+          .on_outrun = [this, shard](raft::ReplicaId follower) { health_.Outrun(shard, follower); }};
 }
 
 void Store::TellOfElection(ShardId shard, raft::Term term) const {
@@ -183,12 +199,13 @@ void Store::Handle(RaftTick, Context& context) {
     last_told_ = now;
     std::vector<ShardId> shards;
     for (const auto& [shard, replica] : replicas_) {
-      if (shard != kMapShard && !around_.routes.HasSplit(shard)) shards.push_back(shard);
+      if (shard != kMapShard && !around_.routes.HasSplit(shard) && !moved_away_.contains(shard)) shards.push_back(shard);
     }
     health_.Look(shards);
     KeepClock(context);
     LookAtDisk(context);
     EraseSplitParents(context);
+    for (const ShardId shard : moved_away_) EraseUnlessInUse(shard, context);
   }
   TellOfLeaders(now);
   TellOfHandOver();
@@ -221,7 +238,7 @@ void Store::TellOfHandOver() {
   bool all = true;
   for (const auto& [shard, replica] : replicas_) {
     const ClusterMap::Group* const group = wanted_.GroupFor(shard);
-    if (group == nullptr || around_.routes.HasSplit(shard)) continue;
+    if (group == nullptr || around_.routes.HasSplit(shard) || moved_away_.contains(shard)) continue;
     const raft::ReplicaId leader = around_.routes.LeaderOf(shard);
     // When all nodes stop at once, the lead goes round. So once is enough.
     const bool alone = group->target.size() == 1 && !group->Moving();
@@ -339,7 +356,11 @@ void Store::Handle(RaftFrameIn in, Context& context) {
       std::erase_if(of_shard.messages, [](const auto& message) { return !message.entries.empty(); });
     }
     of_shard.place = in.place;
-    if (replica != replicas_.end()) replica->second.Tell(std::move(of_shard));
+    if (replica != replicas_.end()) {
+      replica->second.Tell(std::move(of_shard));
+    } else if (const auto child = early_messages_.find(shard); child != early_messages_.end()) {
+      child->second.Add(std::move(of_shard));
+    }
   }
 }
 
@@ -388,7 +409,24 @@ void Store::FollowMap(Context& context) {
       if (group != nullptr && group->ReplicaOn(number_) != create.id) FollowMap(context);
     });
   }
-  for (const ShardId shard : plan.erase) StopAndErase(shard, context);
+  moved_away_.clear();
+  for (const ShardId shard : plan.erase) {
+    const ClusterMap::Node* const self = wanted_.Find(number_);
+    const bool may_stay = self != nullptr && self->Stores() && wanted_.groups.at(shard).ReplicaOn(number_) == raft::kNobody;
+    if (may_stay) moved_away_.insert(shard);
+    may_stay ? EraseUnlessInUse(shard, context) : StopAndErase(shard, context);
+  }
+}
+
+// Open scans and backups go on in a replica that has moved or split.
+void Store::EraseUnlessInUse(ShardId shard, Context& context) {
+  const auto replica = replicas_.find(shard);
+  if (replica == replicas_.end()) return;
+  context.Then(replica->second.Ask(IsReplicaInUse{}, kInUseTimeout),
+               [this, context, shard, asked = replica->second.id()](const absl::StatusOr<bool>& in_use) mutable {
+                 const bool same = replicas_.contains(shard) && replicas_.at(shard).id() == asked;
+                 if (same && !in_use.value_or(true)) StopAndErase(shard, context);
+               });
 }
 
 void Store::StopAndErase(ShardId shard, Context& context) {

@@ -37,6 +37,7 @@
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/provisioner.h"
 #include "kvstore/store/routes.h"
+#include "kvstore/replica/split/early_messages.h"
 #include "kvstore/store/split_reservations.h"
 #include "kvstore/store/store_budget.h"
 #include "kvstore/store/store_health.h"
@@ -127,6 +128,8 @@ class Store : public Actor<Store> {
 
  private:
   void Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool takes_over = false);
+  CatchUpHost CatchUpHostFor(ShardId shard);
+  void EraseUnlessInUse(ShardId shard, Context& context);
   void StopAndErase(ShardId shard, Context& context);
   void TakeNumber(uint32_t number, Context& context);
   void FollowMap(Context& context);
@@ -160,6 +163,7 @@ class Store : public Actor<Store> {
   ClusterMap wanted_;
   absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
+  const std::shared_ptr<PinnedLogs> pinned_logs_ = std::make_shared<PinnedLogs>();
   const std::shared_ptr<std::atomic<bool>> scales_replicated_limits_ = std::make_shared<std::atomic<bool>>(false);
   const ReadBudget loads_{around_.budget.read_bytes};
   const ReadBudget bulk_loads_{around_.budget.read_bytes};
@@ -180,8 +184,10 @@ class Store : public Actor<Store> {
   ReplicasByShard on_disk_;
   std::set<ShardId> changing_;           // the shards whose replicas are being created or erased
   std::map<ActorId, ShardId> stopping_;  // the replicas that are erased once they have terminated
+  std::set<ShardId> moved_away_;  // those that are erased once nobody reads them
 
   SplitReservations reservations_;
+  std::map<ShardId, EarlyMessages> early_messages_;  // for the children of the latest reservation
   std::vector<ShardId> superseded_;  // at the last EraseSplitParents
   // Counting may take the disk a while, so one count answers all callers that ask for the same shards.
   std::map<std::set<ShardId>, std::vector<Reply<StateStats>>> waiting_for_stats_;

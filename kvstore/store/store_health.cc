@@ -248,6 +248,22 @@ void StoreHealth::Healed(ShardId shard, const std::string& text) {
   cluster_.health().events().Add({NodeEvent::Kind::kCopy, copy, text});
 }
 
+void StoreHealth::Paced(ShardId shard, raft::ReplicaId follower) {
+  cluster_.health().events().Add({NodeEvent::Kind::kCopy, ReplicaName(shard, routes_.NodeNameOf(follower)),
+                                  "is catching up, and its shard takes fewer writes until it is in sync"});
+}
+
+void StoreHealth::Outrun(ShardId shard, raft::ReplicaId follower) {
+  const std::string node = routes_.NodeNameOf(follower);
+  cluster_.health().Report(
+      Now(), absl::StrCat("catch-up of ", node),
+      {.summary = absl::StrCat("a replica on node ", node, " cannot catch up: writes outrun its snapshot transfer"),
+       .remedy = absl::StrCat("check the disk and network of ", node, ", raise --snapshot-rate, or write less"),
+       .details = ShardName(shard),
+       .own = true},
+      kUntilNextLook);
+}
+
 void StoreHealth::Failed(const absl::Status& error) {
   const std::string node = cluster_.self().name;
   if (absl::IsDataLoss(error)) {

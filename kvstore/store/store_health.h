@@ -45,6 +45,9 @@ class StoreHealth {
   void Failed(const absl::Status& error);
   // Tells what becomes of a shard's damaged copy here. May be called on any thread.
   void Healed(ShardId shard, const std::string& text);
+  // As in CatchUpHost. These may be called on any thread.
+  void Paced(ShardId shard, raft::ReplicaId follower);
+  void Outrun(ShardId shard, raft::ReplicaId follower);
 
  private:
   Instant Now() const { return cluster_.system().executor().Now(); }

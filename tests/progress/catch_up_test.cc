@@ -176,6 +176,70 @@ TEST_F(CatchUpTest, OneSnapshotOfEachIsEnoughForThreeLargeShards) {
   ExpectEqualReplicas();
 }
 
+// Snapshots take 8 s, in which the clients would write eight times what may be pinned in the logs.
+class HeavyWritesTest : public CatchUpTest {
+ protected:
+  static constexpr size_t kBytesPerSecond = 2 << 20;
+
+  HeavyWritesTest() { cluster_.max_log_bytes = cluster_.snapshot_rate = 1 << 20; }
+
+  void StartWrites() {
+    LeaveThirdBehind(8 << 20);
+    SteadyWriter::Load load{"n1", {}, kBytesPerSecond / 256, absl::Seconds(1) / 256, /*max_in_flight=*/4};
+    for (int i = 0; i < 12; ++i) load.keys.push_back(absl::StrCat("busy", i));
+    writer_ = std::make_unique<SteadyWriter>(cluster_, std::move(load));
+  }
+  size_t BytesOfNextSecond() {
+    const size_t before = writer_->written_bytes();
+    cluster_.simulator().RunFor(absl::Seconds(1));
+    return writer_->written_bytes() - before;
+  }
+  void StartPacedWrites() {
+    StartWrites();
+    cluster_.Start("n3");
+    ASSERT_TRUE(Eventually([&] { return BytesOfNextSecond() < kBytesPerSecond / 4; }, absl::Seconds(5)));
+  }
+  bool StatusSaysOutrun() {
+    const auto status =
+        Call(cluster_.node("n2")->cluster_service(), &ClusterService::GetStatus, cluster::v1::GetStatusRequest());
+    return status.value().DebugString().find("a replica on node n3 cannot catch up") != std::string::npos;
+  }
+
+  std::unique_ptr<SteadyWriter> writer_;
+};
+
+class HeavyWritesByShardsTest : public HeavyWritesTest, public ::testing::WithParamInterface<int> {};
+
+TEST_P(HeavyWritesByShardsTest, OneSnapshotOfEachShardIsEnough) {
+  cluster_.shards = static_cast<ShardId>(GetParam());
+  StartWrites();
+  ASSERT_TRUE(ThirdCatchesUp());
+  EXPECT_EQ(transfers_, GetParam());
+  EXPECT_LT(writer_->Finish(), absl::Seconds(2));
+  ExpectEqualReplicas();
+}
+INSTANTIATE_TEST_SUITE_P(Shards, HeavyWritesByShardsTest, ::testing::Values(1, 3, 12));
+
+TEST_F(HeavyWritesTest, ADeadFollowerSlowsNoWrites) {
+  StartPacedWrites();
+  cluster_.Kill("n3");
+  cluster_.simulator().RunFor(absl::Seconds(1));
+  EXPECT_GT(BytesOfNextSecond(), kBytesPerSecond * 9 / 10);
+}
+
+TEST_F(HeavyWritesTest, AStalledTransferSlowsNoWritesAndIsReportedUntilItRecovers) {
+  StartPacedWrites();
+  EXPECT_FALSE(StatusSaysOutrun());
+  on_frame_ = [](Frame& frame) {
+    if (frame.answer()) frame.Clear();
+  };
+  ASSERT_TRUE(Eventually([&] { return StatusSaysOutrun(); }, absl::Seconds(8)));
+  EXPECT_GT(BytesOfNextSecond(), kBytesPerSecond * 9 / 10);
+  on_frame_ = [](Frame&) {};
+  EXPECT_TRUE(Eventually([&] { return !StatusSaysOutrun() && cluster_.NodesMayFail("n1") == 1; }));
+  EXPECT_LT(writer_->Finish(), absl::Seconds(3));
+}
+
 TEST_F(CatchUpTest, AReplicaIsInSyncThoughManyEntriesAreInFlight) {
   StartThree();
   cluster_.SetRoundTrip(absl::Milliseconds(150));

@@ -31,8 +31,7 @@ class SplitTrial {
     cluster_.app = &app_;
     cluster_.shards = static_cast<ShardId>(OneOf(random_, {1, 2, 3}));
     cluster_.max_log_bytes = OneOf(random_, {4 << 10, 1 << 20});
-    // A copy then takes several pieces. With a short log too, the load would outrun every snapshot transfer.
-    if (cluster_.max_log_bytes > 4 << 10 && random_.PerMille(600)) cluster_.snapshot_rate = 64 << 10;
+    cluster_.snapshot_rate = OneOf(random_, {32 << 10, 64 << 20});
     cluster_.slow_disks = true;
     cluster_.joins_any_node = true;
     if (random_.PerMille(500)) cluster_.make_disk = NewMemoryDiskWithVolatileState;

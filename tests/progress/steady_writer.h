@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -20,6 +21,7 @@ class SteadyWriter {
     std::vector<std::string> keys;  // written in turn
     size_t value_bytes = 1;
     Duration interval;
+    size_t max_in_flight = SIZE_MAX;  // further writes are skipped
   };
 
   SteadyWriter(SimCluster& cluster, Load load) : state_(std::make_shared<State>(State{cluster, std::move(load)})) {
@@ -28,6 +30,8 @@ class SteadyWriter {
   SteadyWriter(const SteadyWriter&) = delete;
   SteadyWriter& operator=(const SteadyWriter&) = delete;
   ~SteadyWriter() { state_->stopped = true; }
+
+  size_t written_bytes() const { return state_->answered * state_->load.value_bytes; }
 
   // Stops, and waits for the responses. Returns the time of the slowest write, which is infinite if one has failed.
   Duration Finish() {
@@ -52,6 +56,8 @@ class SteadyWriter {
     if (state->stopped) return;
     const Load& load = state->load;
     Simulator& simulator = state->cluster.simulator();
+    simulator.At(simulator.Now() + load.interval, /*node=*/0, Simulator::Kind::kEvent, [state] { Write(state); });
+    if (state->sent - state->answered >= load.max_in_flight) return;
     kv::v1::SetRequest request;
     request.set_key(load.keys[state->sent++ % load.keys.size()]);
     request.set_value(std::string(load.value_bytes, 'w'));
@@ -60,7 +66,6 @@ class SteadyWriter {
       state->slowest = std::max(state->slowest, set.ok() ? simulator.Now() - began : absl::InfiniteDuration());
     };
     state->cluster.node(load.node)->kv().Set(request, kTimeout, done);
-    simulator.At(simulator.Now() + load.interval, /*node=*/0, Simulator::Kind::kEvent, [state] { Write(state); });
   }
 
   const std::shared_ptr<State> state_;

@@ -16,6 +16,7 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/commands/shard_listener.h"
 #include "kvstore/replica/host/beats.h"
+#include "kvstore/replica/host/catch_up_host.h"
 #include "kvstore/replica/host/cluster_clock.h"
 #include "kvstore/replica/host/read_budget.h"
 #include "kvstore/replica/host/read_rounds.h"
@@ -158,6 +159,7 @@ struct ReplicaHost {
   ReadBudget loads{512 << 20};
   ReadBudget bulk_loads{512 << 20};
   SplitHost splits = {};
+  CatchUpHost catch_up = {};
 };
 
 }  // namespace troupe

@@ -1,9 +1,11 @@
 #include "kvstore/replica/links/snapshot_sender.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/links/snapshot_meter.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/storage/rows.h"
 
@@ -44,8 +46,9 @@ void MoveRows(StateView::Piece& piece, internal::v1::SnapshotFrame& frame) {
 // Answers the requests of one transfer, on one blocking thread at a time.
 class SnapshotSender::PieceReader {
  public:
-  PieceReader(std::unique_ptr<StateView> view, uint64_t rate)
+  PieceReader(std::unique_ptr<StateView> view, StateStats stats, uint64_t rate)
       : view_(std::move(view)),
+        meter_(stats),
         piece_bytes_(std::clamp<uint64_t>(rate / kMinPiecesPerSecond, 1, Snapshots::kPieceBytes)) {}
 
   absl::StatusOr<Frame> Read(const Frame& request, size_t window_bytes) {
@@ -56,6 +59,11 @@ class SnapshotSender::PieceReader {
     const bool same = piece.ok() && request.has_piece_hash() && HashOfPiece(*piece) == request.piece_hash();
     if (piece.ok() && !same && bytes != piece_bytes_) piece = view_->Read(request.from(), piece_bytes_);
     if (!piece.ok()) return piece.status();
+    share_.reset();
+    if (!furthest_.has_value() || request.from() > *furthest_) {
+      furthest_ = request.from();
+      share_ = meter_.Count(*piece);
+    }
     Frame response = request;
     response.set_answer(true);
     response.set_same(same);
@@ -66,6 +74,10 @@ class SnapshotSender::PieceReader {
     if (pipelined) Announce(window_bytes, response);
     return response;
   }
+
+  const AppliedPoint& applied() const { return view_->applied(); }
+  // SnapshotProgress::share of the piece that was read last. None if that was a retry.
+  std::optional<double> share() const { return share_; }
 
  private:
   // Reads ahead to find where pieces begin. They are not kept, so a slow receiver costs this node no memory.
@@ -85,10 +97,19 @@ class SnapshotSender::PieceReader {
   }
 
   const std::unique_ptr<StateView> view_;
+  SnapshotMeter meter_;
   const size_t piece_bytes_;
+  std::optional<std::string> furthest_;  // the place of the last piece that was counted
+  std::optional<double> share_;
   std::map<std::string, size_t> announced_;  // the places and sizes of those pieces that are not sent yet
   std::string unannounced_;                  // the place after them; empty at the end
 };
+
+template <typename Message>
+void SnapshotSender::TellReplica(const Key& key, Message message, Context& context) const {
+  const std::string name = ReplicaName(static_cast<ShardId>(key.second), cluster_.self().name);
+  if (const auto replica = context.system().Lookup<Replica>(name); replica.ok()) replica->Tell(std::move(message));
+}
 
 SnapshotSender::Transfer* SnapshotSender::Find(const Key& key, uint64_t id) {
   const auto found = transfers_.find(key);
@@ -109,20 +130,25 @@ void SnapshotSender::Open(const Key& key, const Frame& request, Context& context
     return Refuse(key, request, absl::ZeroDuration(), context);
   }
   const StateId state = copy->second.state;
-  auto opened = [this, context, key, request, state](absl::StatusOr<std::unique_ptr<StateView>> view) mutable {
-    if (!view.ok()) return ReadFailed(key, request, {state, view.status()}, context);
+  auto open = [&states = disk_.states, state, rate = limits_.rate]() -> absl::StatusOr<std::shared_ptr<PieceReader>> {
+    const StateStats stats = states.Stats({state}).value_or(StateStats());
+    absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
+    if (!view.ok()) return view.status();
+    return std::make_shared<PieceReader>(*std::move(view), stats, rate);
+  };
+  auto opened = [this, context, key, request, state](absl::StatusOr<std::shared_ptr<PieceReader>> reader) mutable {
+    if (!reader.ok()) return ReadFailed(key, request, {state, reader.status()}, context);
     // Without anything in it, the log alone is enough. The receiver asks again.
-    if ((**view).applied().point.index == raft::LogIndex()) return;
+    if ((**reader).applied().point.index == raft::LogIndex()) return;
     // The receiver may be of a release that cannot continue in the middle of an entry.
-    if ((**view).applied().partial_requests > 0) return;
+    if ((**reader).applied().partial_requests > 0) return;
     // A request that came twice has opened two views. All pieces must come from one of them.
     if (Find(key, request.fetch()) == nullptr) {
-      transfers_[key] = {request.fetch(), state, std::make_shared<PieceReader>(*std::move(view), limits_.rate),
-                         context.Now()};
+      transfers_[key] = {request.fetch(), state, *std::move(reader), context.Now()};
     }
     Enqueue(key, transfers_.at(key), request, context);
   };
-  context.RunBlocking([&states = disk_.states, state] { return states.OpenView(state); }, std::move(opened));
+  context.RunBlocking(std::move(open), std::move(opened));
 }
 
 void SnapshotSender::Enqueue(const Key& key, Transfer& transfer, const Frame& request, Context& context) {
@@ -150,6 +176,9 @@ void SnapshotSender::ReadNext(const Key& key, const Transfer& transfer, Context&
     if (!response.ok()) {
       current->requests.clear();
       return ReadFailed(key, request, {current->state, response.status()}, context);
+    }
+    if (const std::optional<double> share = reader->share()) {
+      TellReplica(key, SnapshotProgress{key.first, reader->applied().point.index, *share}, context);
     }
     current->last = response->next().empty();
     PieceToSend piece{key.first, key.second, response->SerializeAsString(), reader};
@@ -182,8 +211,7 @@ void SnapshotSender::Refuse(const Key& key, Frame request, Duration delay, Conte
 void SnapshotSender::ReadFailed(const Key& key, const Frame& request, StateDamaged failure, Context& context) {
   if (!absl::IsDataLoss(failure.error)) return;
   transfers_.erase(key);
-  const std::string name = ReplicaName(static_cast<ShardId>(key.second), cluster_.self().name);
-  if (const auto replica = context.system().Lookup<Replica>(name); replica.ok()) replica->Tell(std::move(failure));
+  TellReplica(key, std::move(failure), context);
   Refuse(key, request, kPauseAfterDamage, context);
 }
 

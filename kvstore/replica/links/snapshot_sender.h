@@ -44,6 +44,8 @@ class SnapshotSender {
     bool last = false;  // that piece ends the snapshot
   };
 
+  template <typename Message>
+  void TellReplica(const Key& key, Message message, Context& context) const;
   Transfer* Find(const Key& key, uint64_t id);
   void Open(const Key& key, const Frame& request, Context& context);
   void Enqueue(const Key& key, Transfer& transfer, const Frame& request, Context& context);

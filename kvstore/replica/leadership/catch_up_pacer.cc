@@ -1,0 +1,131 @@
+#include "kvstore/replica/leadership/catch_up_pacer.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+namespace troupe::replica {
+namespace {
+
+// One full entry must fit, however short the logs are kept.
+constexpr size_t kMinPinBudget = 1 << 20;
+// Without progress, a follower stops pacing writes after 2 s, and loses its pin after 10 s.
+constexpr int kTicksUntilUnpaced = 40;
+constexpr int kTicksUntilUnpinned = 200;
+// At the minimum rate, a shard's writes use up the budget in 10 minutes.
+constexpr int64_t kMaxTicksPerBudget = 12'000;
+
+WriteBytes LeastOf(WriteBytes a, WriteBytes b) {
+  return {std::min(a.ordinary, b.ordinary), std::min(a.urgent, b.urgent)};
+}
+
+}  // namespace
+
+LogPin::LogPin(PinnedLogs& totals, raft::LogIndex after) : totals_(totals), after_(after), last_(after) {
+  ++totals_.followers;
+}
+
+LogPin::~LogPin() {
+  --totals_.followers;
+  totals_.bytes -= bytes_;
+}
+
+int64_t LogPin::Advance(const raft::Log& log, raft::LogIndex match) {
+  int64_t added = 0, released = 0;
+  while (last_ < log.last_index()) added += static_cast<int64_t>(log.At(++last_)->bytes());
+  while (after_ < match) released += static_cast<int64_t>(log.At(++after_)->bytes());
+  bytes_ += added - released;
+  totals_.bytes += added - released;
+  return released;
+}
+
+bool CatchUpPacer::Follower::Paces() const { return ticks_without_progress < kTicksUntilUnpaced; }
+
+void CatchUpPacer::Follower::Earn(int64_t bytes) { credit = {credit.ordinary + bytes, credit.urgent + bytes / 2}; }
+
+void CatchUpPacer::Follower::LimitCredit(int64_t bytes) { credit = LeastOf(credit, {bytes, bytes / 2}); }
+
+CatchUpPacer::CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers)
+    : host_(host.catch_up),
+      peers_(peers),
+      budget_(static_cast<int64_t>(std::max(2 * host.max_log_bytes, kMinPinBudget))) {}
+
+void CatchUpPacer::OnSnapshotProgress(const raft::Raft& raft, const SnapshotProgress& snapshot) {
+  ForgetEarlierLeadership(raft);
+  if (snapshot.index < raft.log().start().index) return;
+  for (const auto& [id, progress] : raft.progress()) {
+    if (progress.state != raft::Progress::State::kSnapshot || host_.address_of(id) != snapshot.receiver) continue;
+    if (outrun_.contains(id) && snapshot.index <= outrun_.at(id)) continue;
+    // A transfer that starts again has a newer snapshot.
+    if (followers_.contains(id) && followers_.at(id).pin.after() < snapshot.index) followers_.erase(id);
+    const auto [entry, is_new] = followers_.try_emplace(id, *host_.pinned, snapshot.index);
+    Follower& follower = entry->second;
+    follower.Earn(static_cast<int64_t>(static_cast<double>(FreeBytes()) * (is_new ? 0.5 : snapshot.share)));
+    follower.ticks_without_progress = 0;
+  }
+}
+
+void CatchUpPacer::Tick(const raft::Raft& raft, Instant now) {
+  ForgetEarlierLeadership(raft);
+  for (auto each = followers_.begin(); each != followers_.end();) {
+    each = TickFollower(raft, each->first, each->second, now) ? std::next(each) : followers_.erase(each);
+  }
+  std::erase_if(outrun_, [&](const auto& each) { return !IsCatchingUp(raft, each.first, now); });
+  for (const auto& [id, index] : outrun_) host_.on_outrun(id);
+}
+
+bool CatchUpPacer::TickFollower(const raft::Raft& raft, raft::ReplicaId id, Follower& follower, Instant now) {
+  if (!IsCatchingUp(raft, id, now)) return false;
+  const int64_t acknowledged = follower.pin.Advance(raft.log(), raft.progress().at(id).match);
+  const int64_t pinned = host_.pinned->bytes;
+  if (pinned > budget_ + budget_ / 2 && follower.pin.bytes() >= pinned / host_.pinned->followers) {
+    outrun_[id] = follower.pin.after();
+    return false;
+  }
+  follower.ticks_without_progress = acknowledged > 0 ? 0 : follower.ticks_without_progress + 1;
+  follower.LimitCredit(FreeBytes() / 2);  // other shards may have used the budget meanwhile
+  follower.Earn(acknowledged / 2 + budget_ / kMaxTicksPerBudget);
+  return follower.ticks_without_progress < kTicksUntilUnpinned;
+}
+
+WriteBytes CatchUpPacer::allowance() const {
+  WriteBytes least = WriteBytes::Unlimited();
+  for (const auto& [id, follower] : followers_) {
+    if (follower.Paces()) least = LeastOf(least, follower.credit);
+  }
+  return least;
+}
+
+void CatchUpPacer::Spend(WriteBytes bytes) {
+  for (auto& [id, follower] : followers_) {
+    if (!follower.Paces()) continue;
+    WriteBytes& credit = follower.credit;
+    credit = {credit.ordinary - bytes.ordinary, credit.urgent - bytes.urgent};
+    if (std::min(credit.ordinary, credit.urgent) < 0 && !std::exchange(follower.reported, true)) host_.on_paced(id);
+  }
+}
+
+raft::LogIndex CatchUpPacer::LimitTruncation(raft::LogIndex index) const {
+  for (const auto& [id, follower] : followers_) index = std::min(index, follower.pin.after());
+  return index;
+}
+
+void CatchUpPacer::ForgetEarlierLeadership(const raft::Raft& raft) {
+  const raft::Term term = raft.role() == raft::Role::kLeader ? raft.term() : raft::Term();
+  if (std::exchange(led_term_, term) == term) return;
+  followers_.clear();
+  outrun_.clear();
+}
+
+bool CatchUpPacer::IsCatchingUp(const raft::Raft& raft, raft::ReplicaId id, Instant now) const {
+  const auto progress = raft.progress().find(id);
+  if (progress == raft.progress().end() || !peers_.IsResponsive(id, now)) return false;
+  // The few entries that a caught-up follower lacks may be large.
+  return !peers_.IsCaughtUp(raft, id, now) || progress->second.next <= raft.log().last_index();
+}
+
+int64_t CatchUpPacer::FreeBytes() const {
+  return std::max<int64_t>(budget_ - host_.pinned->bytes, 0) / host_.pinned->followers;
+}
+
+}  // namespace troupe::replica

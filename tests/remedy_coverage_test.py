@@ -14,6 +14,7 @@ CASES = "tests/process/cluster/remedies_test.py"
 HAS_REMEDIES = re.compile(r"\.remedy\b|set_remedy|_remedies\.h|\bProblem\b")
 EXEMPT = [
     "while the node still runs",  # tests/process/mishaps/mishaps_test.py runs it
+    "troupe pool quota POOL SIZE",  # likewise
     "see troupe-node recover --help",  # an error at a node's start, which status never prints
     "troupe restore DIR --again",  # tests/process/backup/restore_test.py runs it
     "can take its replicas, and run",  # only in the log: status prints LostNodeRemedy instead

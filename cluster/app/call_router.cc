@@ -9,6 +9,7 @@
 #include "cluster/app/call_span.h"
 #include "cluster/app/gateway.h"
 #include "cluster/app/payload_codec.h"
+#include "cluster/health/capacity.h"
 
 namespace troupe {
 namespace {
@@ -16,6 +17,8 @@ namespace {
 constexpr Duration kMaxReplyMargin = absl::Milliseconds(250);
 // Far above any real name. With it, a call's size is that of its payload.
 constexpr size_t kMaxMessageNameBytes = 1024;
+constexpr Capacity kClientCalls{.what = "actor calls of clients",
+                                .remedy = "send fewer at once, or spread the clients over more nodes"};
 
 Duration LeaveReplyMargin(Duration timeout) { return timeout - std::min(timeout / 10, kMaxReplyMargin); }
 
@@ -111,6 +114,8 @@ void CallRouter::Route(M message, size_t bytes, Duration timeout, Done<ResultOf<
 bool CallRouter::Admit(size_t bytes) {
   const bool few_calls = ++calls_ <= kMaxCalls;
   const bool few_bytes = (bytes_ += bytes) <= max_bytes_;
+  kClientCalls.Report(calls_, kMaxCalls);
+  kClientCalls.Report(bytes_, max_bytes_);
   if (few_calls && few_bytes) return true;
   Release(bytes);
   return false;

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 #include "cluster/tracing/tracer.h"
 
 namespace troupe {
@@ -16,6 +17,8 @@ using actor::v1::ServerFrame;
 constexpr size_t kResultBatchBytes = 1 << 20;
 // Bounds the work and the results that one message causes.
 constexpr int kMaxFramesInMessage = 4096;
+constexpr Capacity kCallsOfStream{.what = "actor calls of a stream",
+                                  .remedy = "send fewer at once, or spread them over more clients"};
 
 ServerFrame FailureFrame(uint64_t id, const absl::Status& status) {
   ServerFrame frame;
@@ -80,6 +83,7 @@ absl::Status CallStream::Admit(size_t bytes) {
   MutexLock lock(mutex_);
   if (closing_.has_value()) return Undelivered(CallError::HOST_UNAVAILABLE, "the stream is closing");
   if (calls_ >= kMaxCalls || bytes_ + bytes > kMaxBytes) {
+    kCallsOfStream.ReportRefusal();  // no sooner, since a client may keep its own window full
     return Undelivered(CallError::OVERLOADED, "this stream has too many calls in flight: wait for results first");
   }
   ++calls_;

@@ -1,5 +1,6 @@
 #include "cluster/health/health.h"
 
+#include "cluster/health/capacity.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -124,6 +125,26 @@ TEST(WorkerWatchdogTest, ADispatcherGetsMoreTime) {
   EXPECT_THAT(workers.HungDispatchers(), IsEmpty());
   workers.Advance(absl::Seconds(1));
   EXPECT_THAT(workers.HungDispatchers(), ElementsAre("virtual"));
+}
+
+TEST(CapacityTest, GivesTheFullestObjectOnlyWhileTheUseLasts) {
+  static constexpr Capacity kSeats{.what = "seats", .of = "bus", .remedy = "walk"};
+  CapacityReader reader;
+  const auto period = [&reader](uint64_t used) {
+    kSeats.Report(used - 10, 200, "before");
+    kSeats.Report(used, 200, "fullest");
+    kSeats.Report(used - 10, 200, "after");
+    for (const CapacityUse& use : reader.EndPeriod()) {
+      if (use.capacity == &kSeats) return use;
+    }
+    return CapacityUse();
+  };
+  // A burst may straddle two periods.
+  for (const uint64_t used : {200, 200, 149, 300, 160}) EXPECT_EQ(period(used).percent, 0U);
+  EXPECT_EQ(period(180).percent, 80U);
+  EXPECT_EQ(period(180).name, "fullest");
+  EXPECT_EQ(period(150).percent, 75U);
+  EXPECT_EQ(period(149).percent, 0U);
 }
 
 }  // namespace

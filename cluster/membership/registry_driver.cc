@@ -7,6 +7,7 @@
 #include <optional>
 #include <set>
 
+#include "cluster/health/capacity.h"
 #include "cluster/membership/registry_wire.h"
 
 namespace troupe {
@@ -15,6 +16,8 @@ namespace {
 constexpr size_t kMaxDeltaBytes = 256 << 10;
 // A new name is pushed to this many peers at once; the others learn it from the digests.
 constexpr size_t kPushTo = 8;
+constexpr Capacity kRegisteredNames{.what = "registered actor names",
+                                    .remedy = "register fewer names, or use virtual actors"};
 
 // Draws `count` different numbers below `size`, or returns all of them if there are no more than that.
 std::set<size_t> DrawPlaces(size_t count, size_t size, Random& random) {
@@ -160,7 +163,10 @@ void RegistryDriver::Collect(Instant now, const std::vector<swim::Node>& live) {
     known_of_ours.emplace(node.id, version);
   }
   known_of_ours_ = std::move(known_of_ours);
-  directory_.WithRegistry([&](registry::Registry& registry) { registry.Collect(now, passed); });
+  directory_.WithRegistry([&](registry::Registry& registry) {
+    registry.Collect(now, passed);
+    kRegisteredNames.Report(registry.sizes().own_entries, registry::kMaxEntries);
+  });
 }
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 #include "cluster/pubsub/request_checks.h"
 #include "cluster/remote/wire_format.h"
 
@@ -50,6 +51,9 @@ constexpr Duration kFrameTimeout = absl::Seconds(5);
 constexpr Duration kProbePeriod = absl::Seconds(2);
 // How long a new subscription waits for other brokers, and how long a new member may take to show that it runs one.
 constexpr Duration kSyncTimeout = absl::Seconds(3);
+constexpr Capacity kLinkBytes{.what = "publications that wait for another node",
+                              .of = "the link to",
+                              .remedy = "check the network and the load of that node, or publish less"};
 
 // A delivery for each node, which so far has only its subscriptions.
 std::map<std::string, BrokerFrame::Delivery> AddressByNode(const std::vector<const TopicInterest*>& recipients) {
@@ -84,7 +88,9 @@ void Broker::Handle(BrokerTick, Context& context) {
   RefreshPeers(context);
   for (auto& [node, peer] : peers_) {
     if (subscribers_.size() > 0 && context.Now() >= peer.last_sent + kProbePeriod) peer.out.Probe();
+    kLinkBytes.Report(peer.out.queued_bytes(), OutboundLink::kMaxQueuedBytes, node);
   }
+  subscribers_.ReportCapacities();
   std::erase_if(publications_, [](const auto& entry) { return !entry.second.reply.awaited(); });
   context.UnstashAll();
   Flush(context);

@@ -55,6 +55,7 @@ class OutboundLink {
   void Confirm(const BrokerReply& reply);
 
   uint64_t id() const { return head_.link(); }
+  size_t queued_bytes() const { return queued_bytes_; }
 
  private:
   struct QueuedDelivery {

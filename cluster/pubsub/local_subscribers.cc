@@ -1,8 +1,21 @@
 #include "cluster/pubsub/local_subscribers.h"
 
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 
 namespace troupe::pubsub {
+namespace {
+
+constexpr Capacity kSubscriptionBytes{.what = "queued messages of a subscription",
+                                      .of = "subscription",
+                                      .remedy = "make its subscriber read faster, or share the work in a queue group"};
+constexpr Capacity kAllSubscriptionBytes{.what = "queued messages of all subscriptions",
+                                         .remedy = "make the subscribers read faster, or spread them over more nodes"};
+constexpr Capacity kUnacknowledged{.what = "unacknowledged deliveries",
+                                   .of = "subscription",
+                                   .remedy = "make the subscriber acknowledge each message that asks for it"};
+
+}  // namespace
 
 void LocalSubscribers::Add(uint64_t id, TopicFilter filter, std::shared_ptr<ClientSink> sink,
                            std::function<void()> on_read) {
@@ -55,8 +68,11 @@ void LocalSubscribers::DeliverRun(const BrokerFrame::Delivery& addressed, const 
     LocalSubscriber* subscriber = Find(id);
     if (subscriber == nullptr) continue;
     unflushed_.insert(id);
-    if (const uint64_t dropped = subscriber->queue.PushOrDrop(run); dropped > 0)
+    if (const uint64_t dropped = subscriber->queue.PushOrDrop(run); dropped > 0) {
       stats_.dropped_for_subscribers += dropped;
+      // Large messages stop fitting below the level that warns.
+      kSubscriptionBytes.ReportRefusal(subscriber->filter.pattern());
+    }
   }
 }
 
@@ -104,6 +120,14 @@ void LocalSubscribers::Resume(uint64_t id) {
 void LocalSubscribers::Flush() {
   for (const uint64_t id : std::exchange(unflushed_, {})) {
     if (LocalSubscriber* subscriber = Find(id)) subscriber->queue.Flush();
+  }
+}
+
+void LocalSubscribers::ReportCapacities() const {
+  kAllSubscriptionBytes.Report(stats_.queued_bytes, SubscriberQueue::kMaxNodeBytes);
+  for (const auto& [id, subscriber] : subscribers_) {
+    kSubscriptionBytes.Report(subscriber.queue.bytes(), SubscriberQueue::kMaxBytes, subscriber.filter.pattern());
+    kUnacknowledged.Report(subscriber.unacknowledged.size(), kMaxUnacknowledged, subscriber.filter.pattern());
   }
 }
 

@@ -52,6 +52,7 @@ class LocalSubscribers {
 
   // Sends what was queued since the last call, as far as the clients keep up.
   void Flush();
+  void ReportCapacities() const;
   std::vector<AddressedReceipt> TakeReceipts() { return std::exchange(receipts_, {}); }
 
   size_t size() const { return subscribers_.size(); }

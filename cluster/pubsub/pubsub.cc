@@ -5,6 +5,7 @@
 
 #include "cluster/app/call_error.h"
 #include "cluster/cluster.h"
+#include "cluster/health/capacity.h"
 #include "cluster/pubsub/broker.h"
 #include "cluster/pubsub/request_checks.h"
 #include "proto/call_status.h"
@@ -19,6 +20,8 @@ constexpr size_t kMaxPendingPublishBytes = 64 << 20;
 constexpr size_t kMaxPendingAckBytes = 8 << 20;  // for each stream
 constexpr size_t kBytesPerRequest = 1024;
 constexpr size_t kBrokerMailbox = 8192;
+constexpr Capacity kPendingPublications{.what = "pending publications",
+                                        .remedy = "send fewer at once, or spread the clients over more nodes"};
 
 // Returns null if `used` would exceed the limit.
 pubsub::MemoryTicket ReserveFor(size_t request_bytes, const std::shared_ptr<std::atomic<size_t>>& used, size_t limit) {
@@ -45,6 +48,7 @@ void SubmitToBroker(const Address<pubsub::Broker>& broker, Message message, size
                     const std::shared_ptr<std::atomic<size_t>>& used, Duration timeout, const char* late,
                     Done<typename Message::Result> done) {
   message.ticket = ReserveFor(bytes, used, kMaxPendingPublishBytes);
+  kPendingPublications.Report(*used, kMaxPendingPublishBytes);
   if (message.ticket == nullptr) {
     return done(Undelivered(CallError::OVERLOADED, "too many publications are pending on this node; retry later"));
   }

@@ -50,6 +50,7 @@ class SubscriberQueue {
   void Finish(const absl::Status& status) { sink_->Finish(status); }
 
   bool opened() const { return opened_; }
+  size_t bytes() const { return bytes_; }
   void Describe(messaging::v1::ListSubscriptionsResponse::Subscription& subscription) const;
 
  private:

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/executor/outside_batch.h"
+#include "cluster/health/capacity.h"
 #include "cluster/remote/remote_cell.h"
 #include "cluster/remote/wire_status.h"
 
@@ -20,6 +21,8 @@ constexpr uint64_t kFirstRemoteId = uint64_t{1} << 63;
 constexpr Duration kMaxTimeoutOfPeers = absl::Hours(1);
 // The most bytes that the details of one error have together. They always fit into a frame.
 constexpr size_t kMaxErrorDetails = 1 << 20;
+constexpr Capacity kRemoteAsks{.what = "asks to other nodes",
+                               .remedy = "send fewer at once, or shorten their timeouts"};
 
 // The first number of a run's questions. Each run has numbers of its own, so that an answer to a question of the run
 // before, at the same address, matches no question of this one. A run has 2^44 numbers, and they repeat after 2^20
@@ -152,6 +155,7 @@ absl::Status RemoteActors::SendQuestion(const swim::Node& to, OutgoingMessage& m
     const OutsideBatch batch;
     MutexLock lock(mutex_);
     message.ask = next_ask_++;
+    kRemoteAsks.Report(questions_.size(), kMaxQuestions);
     const absl::StatusOr<uint64_t> sent =
         questions_.size() < kMaxQuestions
             ? SendMessage(to, message)

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 #include "cluster/remote/remote_actors.h"
 #include "cluster/remote/remote_cell.h"
 #include "cluster/remote/wire_status.h"
@@ -14,6 +15,8 @@ constexpr size_t kMaxWatchesOfPeers = 65536;
 // A watch is renewed every this many ticks, even when no loss was noticed here: the other node may have lost the
 // notice, or may have held this node for dead for a while.
 constexpr uint64_t kTicksPerRenewal = 16;
+constexpr Capacity kWatchesOfPeers{.what = "actors that other nodes watch",
+                                   .remedy = "watch fewer actors, or spread them over more nodes"};
 
 }  // namespace
 
@@ -156,6 +159,7 @@ void RemoteActors::Tick() {
   {
     MutexLock lock(mutex_);
     tick = ++ticks_;
+    kWatchesOfPeers.Report(watch_proxies_.size(), kMaxWatchesOfPeers);
     shaken.swap(shaken_);
     for (auto it = questions_.begin(); it != questions_.end();) {
       if (it->second.deadline > now) {

@@ -4,8 +4,15 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 
 namespace troupe {
+namespace {
+
+constexpr Capacity kQueuedFrames{.what = "frames that wait for another node",
+                                 .remedy = "check the network and the load of the other nodes, or send less"};
+
+}  // namespace
 
 LaneQueue::Limits LaneQueue::LimitsOf(Lane lane) {
   constexpr size_t kNoLimit = std::numeric_limits<size_t>::max();
@@ -26,6 +33,7 @@ absl::Status LaneQueue::Push(uint64_t number, std::string frame, Instant now) {
     PopFront();
     ++dropped_full_;
   }
+  if (!limits_.drop_oldest) kQueuedFrames.Report(bytes_, limits_.max_bytes);
   if (!HasRoomFor(bytes)) {
     ++dropped_full_;
     return absl::ResourceExhaustedError(absl::StrCat(frames_.size(), " frames of ", bytes_, " bytes wait already"));

@@ -5,10 +5,18 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 #include "cluster/workers/pool_limits.h"
 
 namespace troupe::workers {
 namespace {
+
+constexpr Capacity kTasksOfPool{
+    .what = "tasks of a worker pool", .of = "pool", .remedy = "add workers to the pool, or submit fewer tasks at once"};
+constexpr Capacity kTasksOfNode{.what = "tasks of all worker pools",
+                                .remedy = "add workers, or submit through more nodes"};
+constexpr Capacity kQueuedPools{.what = "worker pools with tasks",
+                                .remedy = "use fewer pools, or submit through more nodes"};
 
 // Release 0.3 sends neither name.
 std::string DescribeWorker(const std::string& client, const std::string& node) {
@@ -110,7 +118,10 @@ void TaskQueues::Settle(internal::v1::BorrowRequest& request, Loans& loans) {
 }
 
 void TaskQueues::Tick(Instant now) {
+  kTasksOfNode.Report(bytes_, kMaxQueueBytes);
+  kQueuedPools.Report(pools_.size(), kMaxQueuedPools);
   for (auto& [name, pool] : pools_) {
+    kTasksOfPool.Report(pool.tasks, kMaxTasksPerPool, name);
     std::vector<uint64_t> expired;
     for (const auto& [borrower, loans] : pool.borrowers) {
       if (now - loans.renewed < kLoanTtl) continue;

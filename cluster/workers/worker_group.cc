@@ -4,9 +4,16 @@
 #include <utility>
 
 #include "absl/status/status.h"
+#include "cluster/health/capacity.h"
 #include "cluster/workers/pool_limits.h"
 
 namespace troupe::workers {
+namespace {
+
+constexpr Capacity kUnsentResults{
+    .what = "task results that wait for another node", .of = "the link to", .remedy = "use smaller results or workers"};
+
+}  // namespace
 
 void WorkerGroup::Add(uint64_t worker, const api::WorkRequest::Open& open, std::shared_ptr<ClientSink> sink,
                       std::function<void()> on_read) {
@@ -58,6 +65,7 @@ void WorkerGroup::Remove(uint64_t worker) {
 void WorkerGroup::Report(const BorrowedTask& task, internal::v1::BorrowRequest::Outcome outcome) {
   Lender& lender = lenders_.at(task.node);
   --lender.running;
+  kUnsentResults.Report(lender.outcome_bytes, kMaxUnsentResultBytes, task.node);
   if (lender.outcome_bytes + outcome.result().data().size() > kMaxUnsentResultBytes) {
     *outcome.mutable_result() = FailedResult(absl::ResourceExhaustedError(
         "the task ran, but too many results were waiting on its worker's node; use smaller results or workers"));

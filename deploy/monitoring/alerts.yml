@@ -103,7 +103,7 @@ groups:
           severity: warning
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} uses {{ $value | humanizePercentage }} of its quota."
-          description: "Delete keys and compact with etcdctl, or run troupe keyspace set {{ $labels.keyspace }} --quota=SIZE."
+          description: "Run troupe keyspace set {{ $labels.keyspace }} --quota=SIZE, or delete keys and compact with etcdctl."
       - alert: TroupeKeyspaceFull
         expr: max by (job, keyspace) (troupe_keyspace_bytes / troupe_keyspace_quota_bytes) >= 1
         labels:
@@ -231,7 +231,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} is near its {{ $labels.subject }}."
+          summary: "{{ $labels.instance }} is running out of capacity ({{ $labels.subject }})."
           description: "Run troupe status for the numbers and the remedy."
       - alert: TroupeBackupNearLimit
         expr: sum by (job) (troupe_backup_limited_bytes) >= 90 * 2^30

@@ -17,6 +17,9 @@ inline constexpr size_t kMaxReminders = 64;
 inline constexpr size_t kMaxReminderNameBytes = 100;
 inline constexpr Duration kMinReminderInterval = absl::Milliseconds(100);
 
+// A projection's view with its offsets. During a rebuild, the actor's state holds two.
+inline constexpr size_t kMaxViewBytes = 440 << 10;
+
 // The messages, events and reply of one turn. A request with a timeout counts twice, and so does its context.
 inline constexpr size_t kMaxTurnRows = 400;
 inline constexpr size_t kMaxTurnBytes = 768 << 10;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/actor_limits.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 
@@ -12,6 +13,12 @@ namespace {
 
 constexpr uint32_t kMaxSnapshotInterval = 1000;
 constexpr size_t kSnapshotAfterBytes = 256 << 10;
+
+// The owner knows a state's size only from snapshots, so a change of this level needs one.
+int WarningLevelOf(size_t state_bytes) {
+  if (!Capacity::IsNear(state_bytes, kMaxStateBytes)) return 0;
+  return 100 * state_bytes < Capacity::kWarnFromPercent * kMaxStateBytes ? 1 : 2;
+}
 
 }  // namespace
 
@@ -49,14 +56,16 @@ absl::Status EventSourcedBase::Restore(const actor::v1::StoredState* stored, uin
 bool EventSourcedBase::IsSnapshotDue() const {
   // Only a snapshot can store a change that has no event.
   if (emitted_count_ == 0) return undo_ != nullptr;
-  return last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
+  return changes_warning_ || last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
          BytesSinceSnapshot() >= kSnapshotAfterBytes;
 }
 
 absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) {
   result.mutable_events()->Swap(&emitted_);
+  const size_t bytes = emitted_count_ > 0 ? StateMessage().ByteSizeLong() : 0;
+  changes_warning_ = emitted_count_ > 0 && WarningLevelOf(bytes) != WarningLevelOf(undo_->ByteSizeLong());
   // An oversize state fails its snapshot. Waiting for that would fail later turns, even those that shrink it.
-  const bool oversize = emitted_count_ > 0 && StateMessage().ByteSizeLong() > kMaxStateBytes;
+  const bool oversize = bytes > kMaxStateBytes;
   if (!invalid_event_.ok() || !(oversize || IsSnapshotDue())) return invalid_event_;
   result.set_keep_events(Journal().keep_events);
   return WriteState(result);

@@ -64,6 +64,7 @@ class EventSourcedBase : public DurableActorBase {
   google::protobuf::RepeatedPtrField<actor::v1::Event> emitted_;
   uint64_t emitted_count_ = 0;
   size_t emitted_bytes_ = 0;
+  bool changes_warning_ = false;
   absl::Status invalid_event_;
 };
 

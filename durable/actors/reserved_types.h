@@ -12,6 +12,8 @@ inline constexpr char kTopicActorType[] = "troupe.topic";
 inline constexpr char kStatePoolActorType[] = "troupe.state";
 // A value of 2 MiB with its version.
 inline constexpr size_t kMaxStatePoolReplyBytes = (2 << 20) + 64;
+inline constexpr size_t kMaxPoolQuota = 64 << 20;
+inline constexpr int kMaxTopicConsumers = 1000;
 
 inline bool IsReservedActorType(std::string_view type) {
   return type == kTopicActorType || type == kStatePoolActorType;

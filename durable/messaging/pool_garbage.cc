@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/health/capacity.h"
+
 namespace troupe {
 namespace {
 
@@ -12,16 +14,28 @@ constexpr uint64_t kFullGarbageBytes = 128 << 20;
 // Each subtree takes about 14 bytes of the state.
 constexpr int kLargeGarbageNodes = 2048;
 constexpr int kFullGarbageNodes = 16384;
+constexpr Capacity kPoolGarbage{
+    .what = "removed values that await purging", .of = "pool", .remedy = "remove or replace large values less often"};
+
+uint64_t BytesOfGarbage(const internal::v1::StoredPool& pool) {
+  uint64_t bytes = 0;
+  for (const PoolNode& node : pool.garbage()) bytes += node.bytes();
+  return bytes;
+}
 
 }  // namespace
 
 PoolBacklog BacklogOf(const internal::v1::StoredPool& pool) {
   if (pool.garbage().empty()) return PoolBacklog::kNone;
-  uint64_t bytes = 0;
-  for (const PoolNode& node : pool.garbage()) bytes += node.bytes();
+  const uint64_t bytes = BytesOfGarbage(pool);
   if (bytes > kFullGarbageBytes || pool.garbage_size() > kFullGarbageNodes) return PoolBacklog::kFull;
   return bytes > kLargeGarbageBytes || pool.garbage_size() > kLargeGarbageNodes ? PoolBacklog::kLarge
                                                                                 : PoolBacklog::kSmall;
+}
+
+void ReportPoolBacklog(const internal::v1::StoredPool& pool, std::string_view name) {
+  kPoolGarbage.Report(BytesOfGarbage(pool), kFullGarbageBytes, name);
+  kPoolGarbage.Report(pool.garbage_size(), kFullGarbageNodes, name);
 }
 
 void AddPoolGarbage(const PoolNode& node, internal::v1::StoredPool& pool) {

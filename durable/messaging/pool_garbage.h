@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "durable/actors/turn_rows.h"
 #include "durable/messaging/pool_layout.h"
@@ -19,6 +20,7 @@ enum class PoolBacklog : uint8_t {
 };
 
 PoolBacklog BacklogOf(const internal::v1::StoredPool& pool);
+void ReportPoolBacklog(const internal::v1::StoredPool& pool, std::string_view name);
 // Adds the parts of a subtree that have rows, and reads none.
 void AddPoolGarbage(const PoolNode& node, internal::v1::StoredPool& pool);
 // Deletes at most so many rows.

@@ -30,7 +30,6 @@ namespace {
 namespace api = messaging::v1;
 namespace pb = internal::v1;
 
-constexpr uint64_t kMaxPoolQuota = 64 << 20;
 static_assert(kMaxPoolReadBytes < kMaxStatePoolReplyBytes);
 
 constexpr size_t kPurgedPoolRows = 1024;
@@ -180,6 +179,7 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
     pb::StoredPool& pool = mutable_state();
     const uint64_t bytes_before = JsonBytesOf(pool);
     const PoolBacklog backlog = BacklogOf(pool);
+    if (backlog >= PoolBacklog::kLarge) ReportPoolBacklog(pool, context.id());
     const int garbage_before = pool.garbage_size();
     durable::TurnRows rows = RowsOf(context);
     PoolTree tree(pool, rows);

@@ -29,7 +29,6 @@ constexpr uint64_t kDefaultRetainedMessages = 1'000'000;
 // Fewer than a snapshot truncates, so retention keeps up.
 constexpr int kMaxAppendedMessages = 100;
 constexpr size_t kMaxAppendedBytes = 512 << 10;
-constexpr int kMaxTopicConsumers = 1000;
 constexpr size_t kMaxConsumerNameBytes = 128;
 
 constexpr char kPurgeReminder[] = "purge";

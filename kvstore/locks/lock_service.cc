@@ -5,6 +5,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -14,6 +15,7 @@
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/cluster.h"
+#include "cluster/health/capacity.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
@@ -33,6 +35,12 @@ namespace {
 constexpr size_t kMaxWorkingCalls = 4096;
 // A caller whose wait has ended usually calls again at once.
 constexpr Duration kWatchLinger = absl::Seconds(1);
+constexpr size_t kMaxReportedQueues = 16;
+constexpr Duration kQueueReportPeriod = absl::Seconds(1);
+constexpr Capacity kLockWaiters{.what = "waiters of a lock",
+                                .of = "lock",
+                                .remedy = "check whether its holder hangs, or let fewer clients wait for it",
+                                .private_names = true};
 
 Task<absl::Status> HoldWatch(std::shared_ptr<QueueWatch> watch, Executor& executor, Instant until) {
   co_await SleepUntil(executor, until);
@@ -132,6 +140,7 @@ class LockService::Calls {
     Instant read_at = Now();
     absl::StatusOr<QueueReader::Result> queue = co_await Join(request, times, own_token);
     if (!queue.ok()) co_return queue.status();
+    ReportIfLong(request.name(), (*queue)->entries.size());
     kv::v1::AcquireLockResponse response;
     while (true) {
       const std::vector<kv::v1::LockEntry>& entries = (*queue)->entries;
@@ -228,6 +237,7 @@ class LockService::Calls {
       const absl::StatusOr<QueueReader::Result> queue = co_await reader_.Read(request.name(), deadline);
       if (!queue.ok()) co_return queue.status();
       const size_t length = (*queue)->entries.size();
+      ReportIfLong(request.name(), length);
       if (length >= kMaxLockQueue && PlaceOfLease(**queue, request.lease()) == length)
         co_return QueueFull(request.name());
     }
@@ -277,6 +287,29 @@ class LockService::Calls {
     return watch;
   }
 
+  void ReportIfLong(const std::string& name, size_t length) {
+    if (!Capacity::IsNear(length, kMaxLockQueue)) return;
+    kLockWaiters.Report(length, kMaxLockQueue, name);
+    if (reported_.size() < kMaxReportedQueues && !reported_.contains(name)) {
+      (void)runner_.Start(ReportWhileLong(name), Now() + kDefaultTimeout);
+    }
+  }
+
+  // A lease keeps its place without any call, so this watches the queue.
+  Task<absl::Status> ReportWhileLong(std::string name) {
+    if (reported_.size() == kMaxReportedQueues || !reported_.insert(name).second) co_return absl::OkStatus();
+    const std::shared_ptr<QueueWatch> watch = FindOrStartWatch(name);
+    while (!watch->ended()) {
+      if (const std::optional<size_t> length = watch->length()) {
+        if (!Capacity::IsNear(*length, kMaxLockQueue)) break;
+        kLockWaiters.Report(*length, kMaxLockQueue, name);
+      }
+      co_await SleepUntil(kv_.router().executor(), Now() + kQueueReportPeriod);
+    }
+    reported_.erase(name);
+    co_return absl::OkStatus();
+  }
+
   // As QueueWatch::Wait. The call keeps `watch` for its next wait.
   Task<QueueWatch::Wakeup> Wait(const std::string& name, std::shared_ptr<QueueWatch>& watch, QueueWatch::Goal goal,
                                 Instant read_at, Instant until) {
@@ -302,6 +335,7 @@ class LockService::Calls {
   // The calls own the watches. Entries without one are erased when the map has doubled.
   std::map<std::string, std::weak_ptr<QueueWatch>> watches_;
   size_t sweep_watches_at_ = 0;
+  std::set<std::string> reported_;  // by ReportWhileLong
   // A waiter repeats its request every few seconds. This has its `own_token`, so that waiting costs no writes.
   RecentCache<JoinId, uint64_t> waiting_joins_;
   QueueReader reader_;

@@ -67,6 +67,11 @@ bool QueueWatch::HasPlaceFor(uint64_t lease) const {
          (tokens_.size() < kMaxLockQueue || token_of_key_.contains(LockKey(name_, lease)));
 }
 
+std::optional<size_t> QueueWatch::length() const {
+  MutexLock lock(mutex_);
+  return synced_at_ == Instant::Never() ? std::nullopt : std::optional(tokens_.size());
+}
+
 bool QueueWatch::ended() const {
   MutexLock lock(mutex_);
   return end_.has_value();

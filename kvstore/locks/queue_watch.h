@@ -52,6 +52,8 @@ class QueueWatch {
   // Whether the copy shows that the lease is in the queue, or that there is space for it.
   bool HasPlaceFor(uint64_t lease) const;
   bool ended() const;
+  // Empty until the copy is complete.
+  std::optional<size_t> length() const;
 
  private:
   // With a number for each call.

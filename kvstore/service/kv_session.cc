@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 #include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
@@ -24,6 +25,8 @@ constexpr size_t kExpectedOfBatch = 512 << 10;
 constexpr size_t kExpectedOfWrite = 64 << 10;
 // A message may have every call that can be under way, and as many cancellations.
 constexpr int kMostInMessage = 2 * kMaxSessionCalls;
+constexpr Capacity kCallsOfSession{.what = "calls of a session",
+                                   .remedy = "send fewer at once, or spread them over more clients"};
 
 absl::Status TooMuch(const char* what) {
   return absl::ResourceExhaustedError(absl::StrCat(what, "; nothing was done, try again in a moment"));
@@ -168,6 +171,8 @@ absl::Status KvSession::Admit(const Call& call) {
     return absl::InvalidArgumentError(absl::StrCat("another call in flight has the id ", call.id()));
   }
   const bool writes = !IsRead(call);
+  // A client may keep its own window full.
+  if (calls_.size() >= kMaxSessionCalls || (writes && writes_ >= kMaxSessionWrites)) kCallsOfSession.ReportRefusal();
   if (calls_.size() >= kMaxSessionCalls) return TooMuch("this session has too many calls in flight");
   if (writes && writes_ >= kMaxSessionWrites) return TooMuch("this session has too many writes in flight");
   if (budget_.calls >= budget_.limits.calls || budget_.bytes + bytes > budget_.limits.bytes) {

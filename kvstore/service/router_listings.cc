@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "cluster/health/capacity.h"
 #include "kvstore/service/router.h"
 #include "kvstore/service/shards_unknown.h"
 
@@ -13,6 +14,8 @@ namespace {
 constexpr size_t kMaxListingsWaiting = 1024;
 // Listings of all shards may hold every place while one shard is down.
 constexpr size_t kPlacesForOneShard = 4;
+constexpr Capacity kWaitingListings{.what = "waiting listings",
+                                    .remedy = "send fewer at once, or spread the clients over more nodes"};
 
 }  // namespace
 
@@ -42,6 +45,7 @@ Future<Page> Router::List(PageRequest request, Duration timeout) {
   {
     MutexLock lock(mutex_);
     if (listings_ >= budget_.listings + (one_shard ? kPlacesForOneShard : 0)) {
+      kWaitingListings.Report(listings_waiting_.size(), kMaxListingsWaiting);
       if (listings_waiting_.size() == kMaxListingsWaiting) {
         return ResolvedFuture<Page>(absl::ResourceExhaustedError("too many listings wait here; try again in a moment"));
       }

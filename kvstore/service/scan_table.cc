@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/health/capacity.h"
 #include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
@@ -15,6 +16,8 @@ constexpr Duration kSnapshotIdleAfter = absl::Minutes(15);
 // A view expires after 60 s, or 20 s on a full disk. So that of an idle scan does not keep a disk full.
 constexpr Duration kViewRenewalPeriod = absl::Seconds(3);
 constexpr Duration kIdleViewRenewalPeriod = absl::Seconds(24);
+constexpr Capacity kOpenScans{.what = "open scans",
+                              .remedy = "end the scans that nobody reads, or spread them over more nodes"};
 
 }  // namespace
 
@@ -27,6 +30,7 @@ absl::StatusOr<uint64_t> ScanTable::Open(PageRequest request, const ClusterSnaps
   ReleasableMutexLock lock(mutex_);
   const std::vector<OpenScan> removed = MakeRoom(now);
   const uint64_t id = ++last_id_;
+  kOpenScans.Report(scans_.size(), router_.budget().scans);
   const bool admitted = scans_.size() < router_.budget().scans;
   if (admitted) scans_.emplace(id, OpenScan{*listing, snapshot, std::move(reader), now});
   lock.Unlock();
@@ -96,6 +100,7 @@ void ScanTable::Renew(uint64_t id) {
   const auto found = scans_.find(id);
   if (found == scans_.end()) return;
   OpenScan& scan = found->second;
+  kOpenScans.Report(scans_.size(), router_.budget().scans);
   const bool abandoned = scan.reader.expired();
   ClusterSnapshot due;
   if (now < scan.idle_from || now - scan.renewed >= kIdleViewRenewalPeriod) {

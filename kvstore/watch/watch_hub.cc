@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 #include "glog/logging.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -23,6 +24,8 @@ constexpr Duration kMaxReadAheadAge = absl::Seconds(30);
 // Bounds one Flush to a few milliseconds. A message costs as much as so many bytes of events.
 constexpr size_t kBytesPerFlush = 2 << 20;
 constexpr size_t kBytesPerMessage = 8 << 10;
+constexpr Capacity kWatchedShards{.what = "shards that watches cover",
+                                  .remedy = "watch prefixes with a {tag}, or spread the watches over more nodes"};
 
 absl::Status ShardIsSilent(ShardId shard, const absl::Status& error) {
   return absl::UnavailableError(absl::StrCat("shard ", shard, " has not answered for ",
@@ -175,6 +178,7 @@ std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, co
 }
 
 void WatchHub::Tick(Instant now) {
+  kWatchedShards.Report(watched_shards_, limits_.watched_shards);
   // IDs are in the order of arrival.
   while (!early_.empty() && now >= early_.begin()->second.arrived_at + kMaxShardSilence) {
     End(early_.begin()->first, SplitIsUnknown());

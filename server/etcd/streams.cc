@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actor/base/mutex.h"
+#include "cluster/health/capacity.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/limits.h"
@@ -19,6 +20,8 @@ constexpr size_t kRenewalsAtOnce = 256;
 // A client renews all its leases on one stream, without waiting for replies. Each that waits takes 8 bytes.
 constexpr size_t kMaxRenewalsOfStream = 2 * WorkLimits().leases;
 constexpr size_t kMaxRenewalsOfNode = 5 * kMaxRenewalsOfStream;
+constexpr Capacity kQueuedRenewals{.what = "queued etcd lease renewals",
+                                   .remedy = "renew less often, or let keys share leases"};
 
 absl::Status UnparsableMessage() { return absl::InvalidArgumentError("a request of this stream cannot be parsed"); }
 
@@ -53,6 +56,8 @@ class KeepAliveQueue : public std::enable_shared_from_this<KeepAliveQueue> {
     {
       MutexLock lock(mutex_);
       if (!request.ParseFromString(message)) return End(UnparsableMessage());
+      kQueuedRenewals.Report(queued_.size(), kMaxRenewalsOfStream);
+      kQueuedRenewals.Report(*of_node_, kMaxRenewalsOfNode);
       if (queued_.size() >= kMaxRenewalsOfStream || *of_node_ >= kMaxRenewalsOfNode) return End(kTooManyRequests());
       queued_.push_back(request.id());
       ++*of_node_;

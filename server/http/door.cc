@@ -7,6 +7,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
+#include "cluster/health/capacity.h"
 #include "server/http/answers.h"
 #include "server/http/browser_rules.h"
 #include "server/http/key_api.h"
@@ -24,6 +25,8 @@ constexpr size_t kMaxHttpConnections = 1536;
 constexpr size_t kReservedConnections = 256;
 // Each of those other requests may hold megabytes, or ask all shards.
 constexpr size_t kMaxRunningRequests = 64;
+constexpr Capacity kHttpRequests{.what = "HTTP requests in progress",
+                                 .remedy = "send fewer at once, or spread the clients over more nodes"};
 
 size_t MaxActorCalls(size_t connections) { return connections - std::min(connections / 2, kReservedConnections); }
 
@@ -160,6 +163,7 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
   if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return RespondWith(hardened, std::move(*refusal));
   const Admitted& admitted = std::get<Admitted>(outcome);
   if (!admitted.route->options.counted) return Dispatch(admitted, request, hardened);
+  kHttpRequests.Report(running_requests_, kMaxRunningRequests);
   if (running_requests_ == kMaxRunningRequests) {
     const absl::Status busy =
         absl::UnavailableError("this node has too many HTTP requests in progress; try again soon");

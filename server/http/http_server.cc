@@ -340,7 +340,8 @@ void HttpServer::Impl::RunSoon() {
 void HttpServer::Impl::MeasureUse() {
   const auto percent = [](size_t used, size_t limit) { return 100 * used / std::max<size_t>(limit, 1); };
   const size_t busy = std::ranges::count_if(connections_, [](const auto& each) { return !each.second.idle; });
-  percent_used_ = std::max(percent(busy, limits_.connections), percent(streams_.size() + held_.size(), max_streams()));
+  percent_used_ = std::max({percent(busy, limits_.connections), percent(streams_.size() + held_.size(), max_streams()),
+                            percent(buffered_bytes_, limits_.buffered_bytes)});
 }
 
 void HttpServer::Impl::Look() {

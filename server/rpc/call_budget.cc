@@ -80,4 +80,12 @@ size_t CallBudget::PercentUsed(Held kind) const {
   return std::clamp<size_t>(100 * fullest / LimitOfAddress(i), 100 * held_[i] / limits_[i], 100);
 }
 
+size_t CallBudget::PercentUsed() const {
+  size_t percent = 0;
+  for (size_t i = 0; i < kHeldKinds; ++i) {
+    if (limits_[i] > 0) percent = std::max(percent, PercentUsed(static_cast<Held>(i)));
+  }
+  return percent;
+}
+
 }  // namespace troupe

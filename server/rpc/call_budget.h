@@ -58,6 +58,8 @@ class CallBudget {
   Amounts held() const;
   // The highest usage of the node's limit and of each connection's.
   size_t PercentUsed(Held kind) const;
+  // The highest of all kinds.
+  size_t PercentUsed() const;
 
  private:
   static constexpr size_t kPartOfNode = 4;

@@ -68,8 +68,7 @@ void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {
 }
 
 size_t RpcServer::PercentOfCallsUsed() const {
-  return std::max(
-      {budget_->PercentUsed(Held::kCalls), waits_->PercentUsed(Held::kCalls), waits_->PercentUsed(Held::kWatches)});
+  return std::max({budget_->PercentUsed(), waits_->PercentUsed(), operators_->PercentUsed(), health_->PercentUsed()});
 }
 
 void RpcServer::AskToReconnect() {

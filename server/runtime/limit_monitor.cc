@@ -1,5 +1,7 @@
 #include "server/runtime/limit_monitor.h"
 
+#include <glog/logging.h>
+
 #include <algorithm>
 #include <optional>
 #include <utility>
@@ -14,6 +16,7 @@
 #include "kvstore/etcd/model/limits.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
 #include "kvstore/locks/lock_service.h"
+#include "kvstore/service/kv_session.h"
 #include "kvstore/watch/watch_service.h"
 #include "server/etcd/etcd_server.h"
 #include "server/grpc/grpc_server.h"
@@ -21,23 +24,29 @@
 #include "server/http/process_stats.h"
 #include "server/node/node.h"
 #include "server/websocket/websocket_server.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
 
 // Counting the descriptors takes time in proportion to their number.
 constexpr uint64_t kTicksPerLimitCheck = 5;
-// The gap keeps a number that hovers from filling the log and resetting the alert.
-constexpr uint64_t kWarnFromPercent = 80;
-constexpr uint64_t kWarnUntilPercent = 75;
+// Listing them takes time and memory.
+constexpr uint64_t kMaxCheckedMailboxes = 100'000;
 
 constexpr char kSpread[] = "spread the clients over more nodes, or find the one that holds so many";
 constexpr char kSpreadCalls[] =
     "spread subscriptions and other open calls over more connections, client hosts or nodes";
 constexpr char kRaise[] = "raise the hard limit of open files (LimitNOFILE, ulimit -Hn), and restart the node";
 
-// A burst of calls is no reason to warn.
-uint64_t Sustained(uint64_t percent, uint64_t& last) { return std::min(percent, std::exchange(last, percent)); }
+constexpr Capacity kGrpcCalls{.what = "gRPC calls and streams", .remedy = kSpreadCalls};
+constexpr Capacity kSessionCalls{.what = "calls of all sessions", .remedy = kSpread};
+constexpr Capacity kWebSocketCalls{.what = "WebSocket calls and streams", .remedy = kSpreadCalls};
+constexpr Capacity kHttpConnections{.what = "HTTP connections and streams", .remedy = kSpread};
+constexpr Capacity kOpenEtcdCalls{.what = "etcd calls and streams", .remedy = kSpread};
+constexpr Capacity kMailboxMessages{.what = "messages in a mailbox",
+                                    .of = "actor",
+                                    .remedy = "send less at once, or spread the work over more actors or nodes"};
 
 }  // namespace
 
@@ -45,6 +54,9 @@ void LimitMonitor::Tick() {
   if (ticks_++ % kTicksPerLimitCheck != 0) return;
   CheckServers();
   CheckServices();
+  ReportCalls();
+  ReportMailboxes();
+  for (const CapacityUse& use : reports_.EndPeriod()) CheckReported(use);
 }
 
 void LimitMonitor::CheckServers() {
@@ -54,13 +66,6 @@ void LimitMonitor::CheckServers() {
   const uint64_t max_websockets = servers_.websocket.max_connections();
   Check("WebSockets", servers_.websocket.stats().connections, max_websockets,
         max_websockets < WebSocketServer::kMaxConnections ? kRaise : kSpread);
-  CheckPercent("gRPC calls and streams", Sustained(servers_.grpc.PercentOfCallsUsed(), last_grpc_percent_),
-               kSpreadCalls);
-  if (servers_.http != nullptr) CheckPercent("HTTP connections and streams", servers_.http->percent_used(), kSpread);
-  if (servers_.etcd_api != nullptr) {
-    CheckPercent("etcd calls and streams", Sustained(servers_.etcd_api->PercentOfCallsUsed(), last_etcd_percent_),
-                 kSpread);
-  }
 }
 
 void LimitMonitor::CheckServices() {
@@ -78,6 +83,36 @@ void LimitMonitor::CheckServices() {
         absl::StrCat("revoke unused leases of keyspace ", most_leases.second, ", or let its keys share leases"));
 }
 
+void LimitMonitor::ReportCalls() const {
+  kGrpcCalls.Report(servers_.grpc.PercentOfCallsUsed(), 100);
+  kSessionCalls.Report(servers_.sessions.calls, servers_.sessions.limits.calls);
+  kSessionCalls.Report(servers_.sessions.bytes, servers_.sessions.limits.bytes);
+  kWebSocketCalls.Report(servers_.websocket.PercentOfCallsUsed(), 100);
+  if (servers_.http != nullptr) kHttpConnections.Report(servers_.http->percent_used(), 100);
+  if (servers_.etcd_api != nullptr) kOpenEtcdCalls.Report(servers_.etcd_api->PercentOfCallsUsed(), 100);
+}
+
+void LimitMonitor::ReportMailboxes() const {
+  if (node_.system().stats().alive > kMaxCheckedMailboxes) return;
+  for (const ActorInfo& info : node_.system().List()) {
+    kMailboxMessages.Report(info.mailbox_depth, info.mailbox_capacity, info.name.empty() ? info.type : info.name);
+  }
+}
+
+void LimitMonitor::CheckReported(const CapacityUse& use) {
+  const Capacity& capacity = *use.capacity;
+  if (use.name.empty()) return CheckPercent(capacity.what, use.percent, capacity.remedy);
+  std::string details = absl::StrCat(use.percent, "% used by ", capacity.of, " ", AsWord(use.name));
+  if (capacity.private_names && access_control_) {
+    const std::string warned = use.percent >= Capacity::kWarnFromPercent ? use.name : "";
+    if (std::exchange(logged_names_[&capacity], warned) != warned && !warned.empty()) {
+      LOG(WARNING) << capacity.what << ": " << details;
+    }
+    details = absl::StrCat(use.percent, "% used; the node's log names the ", capacity.of);
+  }
+  CheckPercent(capacity.what, use.percent, capacity.remedy, details);
+}
+
 void LimitMonitor::Check(const std::string& what, uint64_t used, uint64_t limit, const std::string& remedy) {
   CheckPercent(what, 100 * used / std::max<uint64_t>(limit, 1), remedy, absl::StrCat(used, " of ", limit));
 }
@@ -86,11 +121,11 @@ void LimitMonitor::CheckPercent(const std::string& what, uint64_t percent, const
                                 const std::string& details) {
   // The alert TroupeNearLimit matches this suffix.
   const std::string subject = what + " limit";
-  if (percent >= kWarnFromPercent) {
+  if (percent >= Capacity::kWarnFromPercent) {
     node_.health().Warn(subject, {.summary = absl::StrCat("the ", what, " are near their limit"),
                                   .remedy = remedy,
                                   .details = details.empty() ? absl::StrCat(percent, "% used") : details});
-  } else if (percent < kWarnUntilPercent) {
+  } else if (percent < Capacity::kWarnUntilPercent) {
     node_.health().EndWarning(subject, absl::StrCat("the ", what, " are well below their limit again"));
   }
 }

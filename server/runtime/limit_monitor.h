@@ -1,10 +1,13 @@
-// Warns before a node runs out of what its clients hold for long, such as connections, watches and leases. Limits on
-// bytes in flight fill within moments, so only their refusals are reported.
+// Warns before a node runs out of something. It measures what the node counts anyway, such as connections and watches.
+// Queues and single objects report themselves: see cluster/health/capacity.h.
 #ifndef TROUPE_SERVER_RUNTIME_LIMIT_MONITOR_H_
 #define TROUPE_SERVER_RUNTIME_LIMIT_MONITOR_H_
 
 #include <cstdint>
+#include <map>
 #include <string>
+
+#include "cluster/health/capacity.h"
 
 namespace troupe {
 
@@ -12,6 +15,7 @@ class Door;
 class GrpcServer;
 class TroupeNode;
 class WebSocketServer;
+struct SessionBudget;
 namespace etcd {
 class EtcdServer;
 }
@@ -24,9 +28,12 @@ class LimitMonitor {
     WebSocketServer& websocket;
     const Door* http;
     const etcd::EtcdServer* etcd_api;
+    const SessionBudget& sessions;
   };
 
-  LimitMonitor(TroupeNode& node, Servers servers) : node_(node), servers_(servers) {}
+  // With `access_control`, private names go only to the log.
+  LimitMonitor(TroupeNode& node, Servers servers, bool access_control)
+      : node_(node), servers_(servers), access_control_(access_control) {}
 
   // To be called once a second, on a thread that may block.
   void Tick();
@@ -34,15 +41,19 @@ class LimitMonitor {
  private:
   void CheckServers();
   void CheckServices();
+  void ReportCalls() const;
+  void ReportMailboxes() const;
+  void CheckReported(const CapacityUse& use);
   void Check(const std::string& what, uint64_t used, uint64_t limit, const std::string& remedy);
   void CheckPercent(const std::string& what, uint64_t percent, const std::string& remedy,
                     const std::string& details = "");
 
   TroupeNode& node_;
   const Servers servers_;
+  const bool access_control_;
   uint64_t ticks_ = 0;
-  uint64_t last_grpc_percent_ = 0;
-  uint64_t last_etcd_percent_ = 0;
+  CapacityReader reports_;
+  std::map<const Capacity*, std::string> logged_names_;
 };
 
 }  // namespace troupe

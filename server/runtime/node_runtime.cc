@@ -343,7 +343,8 @@ absl::Status NodeRuntime::Serve() {
     if (absl::Status served = etcd_->Serve(*api_, advertised); !served.ok()) return served;
   }
   MutexLock lock(mutex_);
-  limit_monitor_.emplace(*node_, LimitMonitor::Servers{*grpc_, *websocket_, http_.get(), etcd_.get()});
+  limit_monitor_.emplace(*node_, LimitMonitor::Servers{*grpc_, *websocket_, http_.get(), etcd_.get(), *api_->sessions},
+                         access_.mode() != TlsMode::kOff);
   return absl::OkStatus();
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/health/capacity.h"
 #include "proto/rpc_status.h"
 #include "server/rpc/overload_errors.h"
 
@@ -19,6 +20,9 @@ constexpr size_t kUnchargedRefusalBytes = 64 << 10;
 constexpr Duration kStreamStallWhileDraining = absl::Milliseconds(500);
 // The service then says whether the call had an effect, which closing the connection would leave unknown.
 constexpr Duration kTimeoutWhileCutOff = absl::Seconds(1);
+constexpr Capacity kCallsOfWebSocket{.what = "calls of a WebSocket",
+                                     .of = "client",
+                                     .remedy = "end unused streams, or spread them over more connections"};
 
 absl::Status NodeIsStopping() { return absl::UnavailableError("this node is stopping; nothing was done"); }
 
@@ -239,6 +243,7 @@ std::string CallMultiplexer::NextFrame(Calls::iterator entry, Instant now) {
 }
 
 void CallMultiplexer::CheckDeadlines(Instant now) {
+  kCallsOfWebSocket.Report(calls_.size(), kMaxCalls, caller_->peer().address);
   if (const ReconnectRounds& rounds = methods_.reconnect_rounds(); rounds.DueSince(opened_in_round_)) {
     const auto waiting = std::ranges::find_if(
         calls_, [](const auto& entry) { return entry.second.awaits_quorum && !entry.second.call->ended(); });

@@ -54,6 +54,9 @@ class WebSocketServer::Impl {
 
   WebSocketLedger& ledger() const { return *endpoint_.ledger; }
   size_t limit() const { return limit_; }
+  size_t PercentOfCallsUsed() const {
+    return std::max(ledger().budget.PercentUsed(), endpoint_.input_budget.PercentUsed());
+  }
   bool HasRoom() const { return ledger().stats.connections < limit_; }
 
   void Serve(int fd, std::string first_bytes, RemotePeer peer, std::shared_ptr<void> reservation) {
@@ -139,6 +142,7 @@ size_t WebSocketServer::max_connections() const { return impl_->limit(); }
 bool WebSocketServer::HasRoom() const { return impl_->HasRoom(); }
 
 WebSocketStats& WebSocketServer::stats() { return impl_->ledger().stats; }
+size_t WebSocketServer::PercentOfCallsUsed() const { return impl_->PercentOfCallsUsed(); }
 
 void WebSocketServer::Serve(int fd, std::string first_bytes, RemotePeer peer, std::shared_ptr<void> reservation) {
   impl_->Serve(fd, std::move(first_bytes), std::move(peer), std::move(reservation));

@@ -42,6 +42,7 @@ class WebSocketServer {
   [[nodiscard]] bool Stop(Instant deadline);
 
   WebSocketStats& stats();
+  size_t PercentOfCallsUsed() const;
 
  private:
   class Impl;

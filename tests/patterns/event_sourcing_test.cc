@@ -92,6 +92,16 @@ TEST(EventSourcingTest, TheTurnThatMakesTheStateTooLargeFailsEvenBetweenSnapshot
   EXPECT_EQ(cluster.Events("hoard:a").size(), 2);
 }
 
+TEST(EventSourcingTest, ALargeStateWarnsEvenBetweenSnapshots) {
+  TestCluster cluster(App().Virtual<Hoard, Recorded>("hoard"));
+  for (const auto& [percent, warned] : {std::pair(79, ""), std::pair(2, "hoard:a"), std::pair(0, "")}) {
+    Recorded grow;
+    grow.set_number(kMaxStateBytes * percent / 100);
+    ASSERT_THAT(cluster.Ask("hoard:a", grow), Succeeds());
+    EXPECT_EQ(NearLimit(cluster, "bytes of an actor's state"), warned);
+  }
+}
+
 TEST(EventSourcingTest, AnUnknownEventSuspendsTheActorUntilTheProgramKnowsIt) {
   TestCluster cluster(TallyApp());
   Record note = RecordOf(1);

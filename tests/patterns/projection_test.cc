@@ -26,7 +26,7 @@ class DigestView : public Projection<DigestView, Digests, Recorded> {
   static void Apply(Digests& view, const Recorded& recorded, const EventOrigin& origin) {
     Fold((*view.mutable_by_id())[origin.id], recorded);
     if (flaw == Flaw::kThrows) throw std::runtime_error("bad \xff");
-    if (flaw == Flaw::kGrows) view.mutable_padding()->append(kMaxViewBytes / 3, 'x');
+    if (flaw == Flaw::kGrows) view.mutable_padding()->append(kMaxViewBytes / 5, 'x');
   }
   absl::StatusOr<Digests> Handle(const GetDigests&, Context&) const { return view(); }
 
@@ -151,6 +151,18 @@ TEST(ProjectionTest, AFlawedApplyStopsTheViewButNotItsSources) {
     EXPECT_EQ(Rebuild(cluster).error(), "");
     ExpectView(cluster, {{"a", events += 5}});
   }
+}
+
+TEST(ProjectionTest, ALargeViewWarnsUntilItShrinks) {
+  TestCluster cluster(ProjectedApp());
+  DigestView::flaw = Flaw::kGrows;
+  EXPECT_THAT(cluster.Ask("tally:a", RecordOf(4)), Succeeds());
+  EXPECT_EQ(StatusWhenIdle(cluster).error(), "");
+  EXPECT_EQ(NearLimit(cluster, "bytes of a projection's view"), kView);
+
+  DigestView::flaw = Flaw::kNone;
+  EXPECT_EQ(Rebuild(cluster).error(), "");
+  EXPECT_EQ(NearLimit(cluster, "bytes of a projection's view"), "");
 }
 
 TEST(ProjectionTest, AViewOfAnotherTypeNeedsARebuild) {

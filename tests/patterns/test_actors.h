@@ -7,6 +7,7 @@
 #include <string>
 #include <utility>
 
+#include "cluster/health/capacity.h"
 #include "gmock/gmock.h"
 #include "tests/patterns/test_actors.pb.h"
 #include "troupe/node.h"
@@ -107,6 +108,19 @@ MATCHER_P2(FailsWith, code, text, "") {
   const absl::Status status = StatusOf(arg);
   *result_listener << status;
   return status.code() == code && status.message().find(text) != absl::string_view::npos;
+}
+
+// The object that a node would now warn of, or nothing.
+inline std::string NearLimit(TestCluster& cluster, const std::string& what) {
+  CapacityReader reader;
+  for (int period = 0; period < 3; ++period) {
+    reader.EndPeriod();
+    cluster.RunFor(absl::Seconds(2));
+  }
+  for (const CapacityUse& use : reader.EndPeriod()) {
+    if (use.capacity->what == what && use.percent >= Capacity::kWarnFromPercent) return use.name;
+  }
+  return "";
 }
 
 }  // namespace troupe::patterns_test

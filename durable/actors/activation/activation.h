@@ -108,6 +108,8 @@ class Activation {
   size_t MemoryUsage() const;
   bool durable() const { return durable_; }
   const ActorRecord& record() const { return record_; }
+  const MessageQueue& inbox() const { return inbox_.queue(); }
+  const MessageQueue& outbox() const { return outbox_.queue(); }
   bool host_has_failed() const { return turns_.backoff().failed(); }
   bool has_turns_at_host() const { return turns_.has_batch(); }
   bool running() const { return turns_.running(); }

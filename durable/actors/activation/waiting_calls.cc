@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
+#include "cluster/health/capacity.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
@@ -14,6 +15,11 @@
 
 namespace troupe::durable {
 namespace {
+
+constexpr Capacity kCallsOfActor{.what = "calls that wait for an actor",
+                                 .of = "actor",
+                                 .remedy = "make its handlers faster, or spread the calls over more actors",
+                                 .private_names = true};
 
 bool HasReceipt(const pb::OwnerCall& call) {
   return call.kind() == pb::OwnerCall::ASK || call.kind() == pb::OwnerCall::TELL ||
@@ -33,6 +39,8 @@ void WaitingCalls::Add(WaitingCall&& call) {
   const pb::OwnerCall::Kind kind = call.call.kind();
   const size_t shares =
       kind == pb::OwnerCall::DELIVER || kind == pb::OwnerCall::DELETE || !call.call.callers().empty() ? 2 : 1;
+  kCallsOfActor.Report(arrivals_.size() + asks_.size(), shares * kMaxQueueMessages, record_.name());
+  kCallsOfActor.Report(bytes_ + call.bytes, shares * kMaxQueueBytes, record_.name());
   if (arrivals_.size() + asks_.size() >= shares * kMaxQueueMessages || bytes_ + call.bytes > shares * kMaxQueueBytes) {
     return call.reply(Undelivered(CallError::MAILBOX_FULL,
                                   absl::StrCat("too many calls are waiting for ", record_.name(), ": retry later")));

@@ -4,6 +4,7 @@
 
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/type_host.h"
@@ -20,6 +21,8 @@ constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
 constexpr Duration kLongestReservation = absl::Seconds(2);
 // A suspect that comes later must reserve again, so its place outlasts the slowest commit.
 constexpr Duration kLongestSuspectReservation = absl::Seconds(7);
+constexpr Capacity kWaitingTurns{.what = "turns that wait for workers",
+                                 .remedy = "add workers, or raise their concurrency"};
 static_assert(kLongestSuspectReservation > kDefaultTimeout);
 // What a waiting batch needs besides its bytes.
 constexpr size_t kQueuedBatchOverhead = 1024;
@@ -97,6 +100,8 @@ void BatchScheduler::Run(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
   const bool waits = place.host == 0 && !hosts.empty() && may_wait;
   const Duration waited = work.has_place() ? kMaxTurnTimeout : Duration();
   if (waits) queue_.Push(needs, hosts, {progress, preferred, work.ByteSizeLong() + kQueuedBatchOverhead}, waited, now);
+  // A stored message that finds no space only waits in its inbox.
+  if (needs.priority() != 0) kWaitingTurns.Report(queue_.percent_used_by_asks(), 100);
   if (place.host != 0) Deliver(progress, place);
   Dispatch();
   lock.Unlock();

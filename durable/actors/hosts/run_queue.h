@@ -99,6 +99,7 @@ class RunQueue {
     return std::get<3>(best) == 0 ? HostPlace() : Occupy(std::get<3>(best), needs);
   }
 
+  size_t percent_used_by_asks() const { return 100 * bytes_[1] / kMaxQueuedBytes; }
   bool full(const pb::BatchNeeds& needs) const {
     return bytes_[needs.priority() != 0] >= kMaxQueuedBytes * (needs.priority() > kAskPriority ? 2 : 1);
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/inspect/inspection.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -15,6 +16,8 @@ namespace {
 constexpr double kStepsShare = 0.9;
 constexpr double kStatusWaitShare = 0.8;
 constexpr uint32_t kMaxStatusWaitMs = 20'000;
+constexpr Capacity kStatusCalls{.what = "actor status calls",
+                                .remedy = "send fewer at once, or spread the clients over more nodes"};
 
 }  // namespace
 
@@ -48,7 +51,8 @@ void ActorInspector::GetActorStatus(const actor::v1::GetActorStatusRequest& requ
         absl::StrCat("wait_ms is at most ", kMaxStatusWaitMs, "; repeat the call to wait longer")));
   }
   const durable::StatusBudget& budget = runtime_.status_budget();
-  ReadReservation place = (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1);
+  ReadReservation place =
+      (request.wait_ms() > 0 ? budget.waiting_calls : budget.other_calls).TryReserve(1, &kStatusCalls);
   if (place == nullptr) {
     return done(absl::ResourceExhaustedError("this node has too many status calls in flight: retry later"));
   }

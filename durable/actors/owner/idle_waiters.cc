@@ -5,11 +5,18 @@
 
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
+#include "cluster/health/capacity.h"
 
 namespace troupe::durable {
+namespace {
+
+constexpr Capacity kIdleWaiters{.what = "status calls that wait in a shard", .remedy = "wait for fewer actors at once"};
+
+}  // namespace
 
 void IdleWaiters::Add(const std::string& actor, Reply<actor::v1::Reply> reply) {
   constexpr size_t kMaxWaitersOfShard = 32768;
+  kIdleWaiters.Report(size_, kMaxWaitersOfShard * scale_.memory);
   if (std::cmp_greater_equal(size_, kMaxWaitersOfShard * scale_.memory)) {
     return reply(Undelivered(CallError::OVERLOADED, "too many calls wait in the shard of " + actor + ": retry later"));
   }

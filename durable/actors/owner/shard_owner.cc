@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/activation/cycle_probes.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/hosts/host_directory.h"
@@ -22,6 +23,8 @@ namespace {
 // Beyond this, the owner takes no further calls.
 constexpr size_t kMaxBusyActors = 16384;
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
+constexpr Capacity kBusyActors{
+    .what = "busy actors", .of = "shard", .remedy = "add workers or nodes, or call fewer actors at once"};
 
 // What the callers of an actor get when its storage fails. Routers retry HOST_UNAVAILABLE.
 absl::Status StorageFailure(const std::string& actor, const absl::Status& cause) {
@@ -68,7 +71,7 @@ void ShardOwner::Handle(pb::OwnerCall&& call, Reply<actor::v1::Reply> reply, Con
     if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
   }
   const bool cancels = call.kind() == pb::OwnerCall::DELETE && table_.busy().contains(call.call().actor());
-  if (table_.at_work() >= kMaxBusyActors * scale_.memory && !cancels) {
+  if (kBusyActors.IsFull(table_.at_work(), kMaxBusyActors * scale_.memory, shard_) && !cancels) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
   }

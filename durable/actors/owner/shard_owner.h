@@ -28,6 +28,7 @@
 #include "durable/actors/owner/congestion.h"
 #include "durable/actors/owner/delivery_gate.h"
 #include "durable/actors/owner/due_window.h"
+#include "durable/actors/owner/full_actors.h"
 #include "durable/actors/owner/idle_waiters.h"
 #include "durable/actors/owner/owner_table.h"
 #include "durable/actors/owner/shard_census.h"
@@ -134,6 +135,8 @@ class ShardOwner : public Actor<ShardOwner> {
   void ListDeadLetters(const ActorPtr& actor, Context& context);
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
   void ProbeDisks(Context& context);
+  void Measure(const Activation& activation, Context& context);
+  void ReportFullActors(Context& context);
 
   // shard_owner_cycles.cc
   void SearchCycles(Context& context);
@@ -151,6 +154,7 @@ class ShardOwner : public Actor<ShardOwner> {
   ActivationTable table_;
   DeliveryGate gate_;
   DiskShortage shortage_;
+  FullActors full_;
   std::map<std::string, std::pair<Instant, TimerId>> timers_;
   DueWindow due_;
   size_t waking_ = 0;

@@ -4,6 +4,7 @@
 
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_reader.h"
+#include "durable/actors/hosts/host_directory.h"
 #include "durable/actors/hosts/turn_spans.h"
 #include "durable/actors/owner/shard_owner.h"
 #include "kvstore/keyspace/limits.h"
@@ -15,6 +16,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
+constexpr Duration kFullActorsInterval = absl::Seconds(1);
 
 absl::Status FencedError() { return absl::AbortedError("the actor has changed since it was loaded"); }
 
@@ -32,6 +34,7 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
           shard_clock_ = stored->shard_clock;
           shard_clock_read_ = context.Now();
           activation.Load(*std::move(stored), env_.hosts.FindLocal(TypeOfActor(activation.record().name())) != nullptr);
+          Measure(activation, context);
           return absl::OkStatus();
         });
 }
@@ -80,6 +83,7 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
           spans.End(absl::OkStatus());
           ++stats.commits;
           activation.OnCommitted(removes ? 0 : outcomes->front().version);
+          Measure(activation, context);
           return absl::OkStatus();
         });
 }
@@ -130,6 +134,22 @@ void ShardOwner::ProbeDisks(Context& context) {
                    if (table_.busy().contains(name)) Advance(ActorPtr(table_.busy().at(name)), context);
                  }
                });
+}
+
+void ShardOwner::Measure(const Activation& activation, Context& context) {
+  uint32_t inbox_capacity = 0;
+  if (!activation.inbox().empty()) {
+    const std::string_view type = TypeOfActor(activation.record().name());
+    const VirtualType* const local = env_.hosts.FindLocal(type);
+    inbox_capacity = local != nullptr ? local->inbox_capacity : env_.hosts.catalog().InboxCapacityOf(type);
+  }
+  full_.Measure(activation, inbox_capacity);
+  if (!full_.empty()) Later("full", kFullActorsInterval, &ShardOwner::ReportFullActors, context);
+}
+
+void ShardOwner::ReportFullActors(Context& context) {
+  full_.Report();
+  if (!full_.empty()) Later("full", kFullActorsInterval, &ShardOwner::ReportFullActors, context);
 }
 
 }  // namespace troupe::durable

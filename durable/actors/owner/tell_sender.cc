@@ -7,6 +7,7 @@
 
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/owner/virtual_router.h"
 
 namespace troupe::durable {
@@ -17,6 +18,8 @@ constexpr size_t kMaxTellBytesInFlight = 32 << 20;
 constexpr size_t kMinTellBytes = 2 << 10;
 // Long enough for a failover.
 constexpr Duration kActorTellTimeout = absl::Seconds(10);
+constexpr Capacity kTellsInFlight{.what = "tells of handlers",
+                                  .remedy = "make handlers tell less, or use sends, which are never dropped"};
 
 }  // namespace
 
@@ -30,6 +33,7 @@ void TellSender::Send(const std::string& sender, actor::v1::Call call, TypeStats
     LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << "a tell from " << QuotedExcerpt(sender) << " to "
                                                    << QuotedExcerpt(target) << " failed: " << result.status().message();
   };
+  kTellsInFlight.Report(bytes_in_flight_, kMaxTellBytesInFlight);
   if (bytes_in_flight_.fetch_add(bytes) + bytes > kMaxTellBytesInFlight) {
     return done(Undelivered(CallError::OVERLOADED, "this node's actors have too many tells in flight"));
   }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/health/capacity.h"
 #include "durable/actors/actor_rows.h"
 #include "durable/actors/hosts/actor_instance.h"
 #include "durable/actors/hosts/host_directory.h"
@@ -24,6 +25,8 @@ namespace {
 // Clients' calls, nested asks and deliveries together.
 constexpr size_t kMaxRoutedCalls = 65536;
 constexpr Duration kLeaderCheckInterval = absl::Milliseconds(100);
+constexpr Capacity kRoutedCalls{.what = "calls to virtual actors",
+                                .remedy = "add workers or nodes, or send fewer calls at once"};
 
 }  // namespace
 
@@ -169,6 +172,7 @@ void VirtualRouter::Probe(pb::CycleProbe probe) {
 }
 
 absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
+  kRoutedCalls.Report(calls_, kMaxRoutedCalls);
   if (calls_ >= kMaxRoutedCalls) {
     return Undelivered(CallError::OVERLOADED,
                        "this node has too many calls to virtual actors in flight: retry shortly");

@@ -9,13 +9,11 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "durable/actors/actor_limits.h"
 #include "durable/actors/turn_context.h"
 #include "troupe/internal/v1/patterns.pb.h"
 
 namespace troupe {
-
-// A view with its offsets. During a rebuild, the actor's state holds two.
-inline constexpr size_t kMaxViewBytes = 440 << 10;
 
 // A view's type, erased.
 struct ViewType {

@@ -23,8 +23,8 @@ std::vector<Problem> KeyspaceWarnings(const EtcdService& service) {
       warnings.push_back(
           {.summary = absl::StrCat("keyspace ", name, " holds ", SizeText(head.bytes()),
                                    ", and rejects puts beyond its quota of ", SizeText(head.quota_bytes())),
-           .remedy = absl::StrCat("delete keys and compact with etcdctl, or raise the quota: troupe keyspace set ",
-                                  name, " --quota=", (head.bytes() >> 19) + 1, "MiB")});
+           .remedy = absl::StrCat("run `troupe keyspace set ", name, " --quota=", (head.bytes() >> 19) + 1,
+                                  "MiB` to raise the quota, or delete keys and compact with etcdctl")});
     }
   }
   for (const SnapshotProgress& snapshot : service.snapshots()) {

@@ -9,12 +9,15 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
+#include "cluster/health/capacity.h"
 #include "support/invariants.h"
 
 namespace troupe {
 namespace {
 
 constexpr size_t kBytesOfWaitingRead = 1 << 10;
+constexpr Capacity kReadsWithoutMemory{.what = "reads that wait for memory",
+                                       .remedy = "send fewer reads at once, or raise --memory"};
 
 std::atomic<size_t> bytes_of_checked_budgets = 0;
 
@@ -30,13 +33,15 @@ class ReadBudget::Ledger : public std::enable_shared_from_this<Ledger> {
  public:
   explicit Ledger(size_t limit) : limit_(limit) {}
 
-  ReadReservation TryTake(size_t bytes) {
+  ReadReservation TryTake(size_t bytes, const Capacity* capacity) {
     MutexLock lock(mutex_);
+    if (capacity != nullptr) capacity->Report(reserved_ + bytes, limit_);
     return queue_.empty() && Fits(bytes) ? Take(bytes) : nullptr;
   }
 
   void Enqueue(size_t bytes, size_t request_bytes, Reply<ReadReservation> reply) {
     ReleasableMutexLock lock(mutex_);
+    kReadsWithoutMemory.Report(queued_bytes_, limit_);
     if (queued_bytes_ >= limit_) {
       lock.Unlock();
       reply(NoMemoryForRead());
@@ -102,7 +107,9 @@ ReadBudget::ReadBudget(size_t limit) : ledger_(std::make_shared<Ledger>(limit)) 
 
 size_t ReadBudget::ReservedInSimulation() { return bytes_of_checked_budgets; }
 
-ReadReservation ReadBudget::TryReserve(size_t bytes) const { return ledger_->TryTake(bytes); }
+ReadReservation ReadBudget::TryReserve(size_t bytes, const Capacity* capacity) const {
+  return ledger_->TryTake(bytes, capacity);
+}
 
 Future<ReadReservation> ReadBudget::Reserve(size_t bytes) const {
   auto [granted, grant] = MakeFuture<ReadReservation>();
@@ -117,7 +124,9 @@ Future<ReadReservation> ReadBudget::Reserve(size_t bytes, Executor& executor, In
   auto [granted, grant] = MakeFuture<ReadReservation>(executor, now + (deadline - now) * 3 / 4);
   auto [result, reply] = MakeFuture<ReadReservation>();
   std::move(granted).Then([reply = std::move(reply)](absl::StatusOr<ReadReservation> reservation) mutable {
-    absl::IsDeadlineExceeded(reservation.status()) ? reply(NoMemoryForRead()) : reply(std::move(reservation));
+    if (!absl::IsDeadlineExceeded(reservation.status())) return reply(std::move(reservation));
+    kReadsWithoutMemory.ReportRefusal();
+    reply(NoMemoryForRead());
   });
   ledger_->Enqueue(bytes, request_bytes, std::move(grant));
   return std::move(result);

@@ -23,6 +23,8 @@
 
 namespace troupe {
 
+struct Capacity;
+
 // Gives its bytes back when it is destroyed, which may start other reads on this thread. It may outlive its budget.
 using ReadReservation = std::shared_ptr<void>;
 
@@ -32,8 +34,8 @@ class ReadBudget {
   // A reservation above the limit is granted when it is the only one.
   explicit ReadBudget(size_t limit);
 
-  // Null if the read would have to wait.
-  ReadReservation TryReserve(size_t bytes) const;
+  // Null if the read would have to wait. A caller that then refuses its request passes a capacity to report to.
+  ReadReservation TryReserve(size_t bytes, const Capacity* capacity = nullptr) const;
   // Fails with kResourceExhausted when too little time is left before the read's deadline, or if the waiting requests
   // themselves exceed the limit.
   Future<ReadReservation> Reserve(size_t bytes, Executor& executor, Instant deadline, size_t request_bytes = 0) const;

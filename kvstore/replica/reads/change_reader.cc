@@ -4,6 +4,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/shard_capacities.h"
 
 namespace troupe::replica {
 namespace {
@@ -20,7 +21,8 @@ size_t MemoryOf(const KeyChange& change) { return sizeof(change) + change.key.si
 }  // namespace
 
 bool ChangeReader::IsFull() const {
-  return parked_.size() + awaiting_history_.size() + for_disk_.size() >= kMaxWaitingReads * host_.scale.requests;
+  return kQueuedReads.IsFull(parked_.size() + awaiting_history_.size() + for_disk_.size(),
+                             kMaxWaitingReads * host_.scale.requests, shard_);
 }
 
 void ChangeReader::Add(ReadChanges read, Reply<ChangePage> reply, bool leads, Instant now) {

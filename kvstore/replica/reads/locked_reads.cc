@@ -6,6 +6,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 
 namespace troupe::replica {
 
@@ -37,7 +38,7 @@ void LockedReads::TakeFrom(ReadBatch& batch) {
   const auto take = [&](auto list, size_t& count, size_t limit) {
     std::erase_if(batch.*list, [&](auto& read) {
       if (!MustWait(read.first, horizon)) return false;
-      if (count >= limit * scale_.requests) {
+      if (kLockedRequests.IsFull(count, limit * scale_.requests, shard_)) {
         read.second(BusyError(shard_));
       } else {
         ++count;

@@ -7,6 +7,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "support/invariants.h"
 
 namespace troupe::replica {
@@ -20,25 +21,25 @@ void ReadQueue::RemoveIf(ReadBatch& batch, Predicate remove) {
 }
 
 void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
-  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
+  if (kQueuedReads.IsFull(keys_, kMaxWaitingReads * scale_.requests, shard_)) return reply(BusyError(shard_));
   ++keys_;
   waiting_.keys.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ReadKeyBatch&& read, Reply<KeyReadings>&& reply) {
-  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
+  if (kQueuedReads.IsFull(keys_, kMaxWaitingReads * scale_.requests, shard_)) return reply(BusyError(shard_));
   ++keys_;
   waiting_.key_batches.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
-  if (changes_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
+  if (kQueuedReads.IsFull(changes_, kMaxWaitingReads * scale_.requests, shard_)) return reply(BusyError(shard_));
   ++changes_;
   waiting_.changes.emplace_back(std::move(read), std::move(reply));
 }
 
 void ReadQueue::Add(ListenerCall&& call, Reply<ListenerAnswer>&& reply) {
-  if (keys_ >= kMaxWaitingReads * scale_.requests) return reply(BusyError(shard_));
+  if (kQueuedReads.IsFull(keys_, kMaxWaitingReads * scale_.requests, shard_)) return reply(BusyError(shard_));
   ++keys_;
   waiting_.calls.emplace_back(std::move(call), std::move(reply));
 }
@@ -144,16 +145,11 @@ void ReadQueue::RejectWaiting(const absl::Status& error) {
   });
 }
 
-void ReadQueue::RejectAllButViews(const absl::Status& error) {
+void ReadQueue::RejectAll(const absl::Status& error) {
   for (auto& [id, batch] : rounds_) Retry(std::exchange(batch, {}));
   for (auto& [id, shared] : shared_rounds_) Retry(std::exchange(shared.batch, {}));
   for (auto& [index, batch] : std::exchange(confirmed_, {})) Retry(std::move(batch));
   for (ReadBatch& batch : std::exchange(after_proposals_, {})) Retry(std::move(batch));
-  ReadBatch in_views;
-  for (auto& scan : std::exchange(waiting_.scans, {})) {
-    (scan.first.view != 0 ? in_views : waiting_).scans.push_back(std::move(scan));
-  }
-  if (!in_views.empty()) confirmed_.emplace_back(raft::LogIndex(), std::move(in_views));
   RejectWaiting(error);
 }
 

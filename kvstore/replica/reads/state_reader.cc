@@ -7,6 +7,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/reads/skipping_scan.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "kvstore/storage/bucket_reads.h"
 
 namespace troupe::replica {
@@ -77,6 +78,7 @@ void StateReader::Tick(Instant now) {
   locked_.RejectStuckBatches(now);
   locked_.RejectNearDeadline(now);
   if (views_.empty()) return;
+  kShardScans.Report(views_.size(), kMaxViews * host_.scale.requests, shard_);
   const bool disk_full = host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;
   const Duration lifetime = disk_full ? kViewLifetimeOnFullDisk : kViewLifetime;
   std::erase_if(views_, [&](const auto& held) { return now - held.second.since > lifetime; });

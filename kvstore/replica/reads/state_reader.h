@@ -26,6 +26,7 @@
 #include "kvstore/replica/reads/locked_reads.h"
 #include "kvstore/replica/reads/read_queue.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "kvstore/replica/state_machine.h"
 
 namespace troupe::replica {
@@ -259,7 +260,8 @@ class StateReader {
 
   template <typename Context, typename OnError>
   void ReadMany(ReadKeyBatch read, Reply<KeyReadings> reply, Context& context, OnError on_error) {
-    if (batches_ >= kMaxRunningBatches * host_.scale.requests) return reply(BusyError(shard_));
+    if (kQueuedReads.IsFull(batches_, kMaxRunningBatches * host_.scale.requests, shard_))
+      return reply(BusyError(shard_));
     ++batches_;
     const auto batch = std::make_shared<ReadKeyBatch>(std::move(read));
     LoadCallers callers{CallerOf(reply)};

@@ -8,6 +8,7 @@
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/shard_capacities.h"
 #include "support/invariants.h"
 
 namespace troupe::replica {
@@ -64,6 +65,8 @@ void ParkedWrites::Park(const Entry& waiter, Instant now) {
   if (CannotExpectTurn(*waiter, now)) return Dismiss(waiter, ContendedError(shard_));
   if (host_.tracer != nullptr) waiter->span = host_.tracer->Start(waiter->request.traceparent, "txn.wait");
   queue_.Insert(waiter);
+  kLockedRequests.Report(queue_.entries().size(), kMaxWaitingWrites * host_.scale.requests, shard_);
+  kLockedRequests.Report(queue_.bytes(), kMaxWaitingWriteBytes * host_.scale.memory, shard_);
   while (queue_.Overflows(host_.scale)) Dismiss(Entry(*queue_.entries().rbegin()), BusyError(shard_));
 }
 

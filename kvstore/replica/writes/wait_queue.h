@@ -58,6 +58,7 @@ class WaitQueue {
   Duration ExpectedWait(size_t position) const;
 
   const Entries& entries() const { return entries_; }
+  size_t bytes() const { return bytes_; }
   bool Overflows(LimitScale scale) const;
   void CheckInvariants() const;
 

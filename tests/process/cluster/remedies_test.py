@@ -441,7 +441,7 @@ class KeyspaceTest(remedies.RemedyTest):
         client = etcd_api.connect(self, self.add_node("--shards=1", etcd_api.LISTEN))
         self.troupe("keyspace", "create", "default", "--quota=100kB")
         client.Put(key=b"a", value=bytes(85_000))
-        with self.remedy("or raise the quota"):
+        with self.remedy("troupe keyspace set "):
             self.follow()
 
     def test_a_keyspace_that_an_import_has_left_closed(self):

@@ -16,10 +16,10 @@ import node
 import outcomes
 from outcomes import Row
 from steps import (
-    add_node_in_place_of, change_address, etcd_puts, etcd_watch_must_list_again, fill_volume, follow, free_volume,
-    freeze, hang_disks, interrupt, kill, kill_worker, leak_connections, loses_locks, loses_recent_writes, mount_volume,
-    put_into_keyspace, refuses_writes, release_disks, restart, rewrites, run, serves_no_data, sh, start, start_fails,
-    start_worker, status_says, stop, stranger_fails, swap_addresses, told,
+    add_node_in_place_of, change_address, create_state_pool, etcd_puts, etcd_watch_must_list_again, fill_volume, follow,
+    free_volume, freeze, hang_disks, interrupt, kill, kill_worker, leak_connections, loses_locks, loses_recent_writes,
+    mount_volume, put_into_keyspace, refuses_writes, release_disks, restart, rewrites, run, serves_no_data, sh, start,
+    start_fails, start_worker, status_says, stop, stranger_fails, swap_addresses, told,
 )
 
 ALL = "n1 n2 n3"
@@ -181,6 +181,15 @@ TABLE = [
         cause="keyspace default .* quota", alert="TroupeKeyspaceNearQuota", remedy=RAISE_QUOTA),
     Row("keyspace_fills", [put_into_keyspace("n3", 100_000)], given=SMALL_KEYSPACE,
         cause="keyspace default .* quota", alert="TroupeKeyspaceFull", remedy=RAISE_QUOTA),
+
+    # One object nears its limit.
+    Row("state_pool_runs_low", [create_state_pool("board", 8500, quota=10_000)],
+        cause="85% used by pool board", alert="TroupeNearLimit",
+        remedy=[follow("troupe pool quota", POOL="board", SIZE="1MiB")]),
+    Row("actor_state_grows", [start_worker("ctx.state.append('x' * 780_000)"), run("troupe tell mail:a send")],
+        cause="85% used by actor mail:a", alert="TroupeNearLimit",
+        remedy=[told("shrink the state"), kill_worker(), start_worker("ctx.state.clear()"),
+                run("troupe tell mail:a send")]),
 
     # A deployment of workers goes wrong.
     Row("no_worker_left", [kill_worker(), run("troupe tell mail:a send")], given=[start_worker("pass")],

@@ -10,7 +10,7 @@ import application
 import node
 import remedies
 
-SHARDS = 2
+SHARDS = 3
 REPORTED_WITHIN = 60
 # The report of a duplicate name lasts longest: two minutes.
 CLEARS_WITHIN = 120 + node.DEADLINE

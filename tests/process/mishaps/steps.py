@@ -1,6 +1,7 @@
 """What happens in a row of mishaps_test.py. A step names its nodes in one string, such as "n1 n3"."""
 
 import functools
+import json
 import os
 import shutil
 import socket
@@ -12,6 +13,7 @@ import python_worker
 import remedies
 from fencing_test import Relay
 from full_disk_test import SmallDisk
+from troupe.messaging.v1 import state_pools_pb2, state_pools_pb2_grpc
 
 
 def step(action):
@@ -105,6 +107,13 @@ def start_worker(test, handler, concurrency=None, turn_timeout=30):
 def kill_worker(test):
     test.worker.kill()
     test.worker.wait()
+
+
+@step
+def create_state_pool(test, pool, size, quota):
+    document = json.dumps({"a": "x" * size})
+    request = state_pools_pb2.CreateStatePoolRequest(pool=pool, initial_json=document, quota_bytes=quota)
+    state_pools_pb2_grpc.StatePoolServiceStub(test.named("n2").channel).CreateStatePool(request, node.DEADLINE)
 
 
 # Files and disks

@@ -122,6 +122,10 @@ class BackupApi {
   // Gives what is damaged in a node's files; empty if nothing is.
   virtual absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) = 0;
   virtual absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) = 0;
+  // With HoldShardRequest.live_position, which makes reading system rows faster once shards have split.
+  virtual absl::StatusOr<HeldShard> HoldLiveShard(uint32_t position, absl::Duration timeout) {
+    return HoldShard(position, timeout);
+  }
   virtual absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) = 0;
   virtual absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
 

@@ -10,8 +10,6 @@ namespace troupe {
 namespace {
 
 static_assert(kShardIdLimit <= 1 << kViewShardBits);
-// Above the term of a LeaderView.
-constexpr uint64_t kShiftedMark = uint64_t{1} << 62;
 // A place has the number of splits above its index.
 constexpr int kPlaceIndexBits = 52;
 
@@ -35,20 +33,6 @@ absl::StatusOr<ShardId> ShardOfMoment(const Routes& routes, uint64_t moment, uin
   if (map.IsValid(ShardOfView(moment))) return ShardOfView(moment);
   return absl::AbortedError("the read snapshot is unknown; read the shard again");
 }
-
-bool MayHaveShifted(ShardMap map, uint32_t counted) {
-  return map.size() > map.founding() && std::cmp_not_equal(counted, map.size());
-}
-
-absl::Status ShiftedError() {
-  return absl::OutOfRangeError(
-      "a shard may have split since this backup began, which would leave it incomplete; repeat the backup, or use the "
-      "CLI of the cluster's release");
-}
-
-uint64_t MarkShifted(uint64_t view) { return view | kShiftedMark; }
-bool IsShifted(uint64_t moment) { return !IsPinned(moment) && (moment & kShiftedMark) != 0; }
-uint64_t ViewOfMoment(uint64_t moment) { return IsShifted(moment) ? moment & ~kShiftedMark : moment; }
 
 uint64_t PlaceOfIndex(ShardMap map, uint64_t index) {
   return static_cast<uint64_t>(map.size() - map.founding()) << kPlaceIndexBits | index;

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/backup_positions.h"
+#include "kvstore/admin/range_backup.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -131,7 +132,6 @@ struct HeldBuckets {
 
 // The buckets whose keys may be read from a moment.
 absl::StatusOr<HeldBuckets> BucketsOfMoment(const Router& router, uint64_t moment, uint32_t position) {
-  if (IsShifted(moment)) return ShiftedError();
   const absl::StatusOr<ShardId> shard = ShardOfMoment(router.routes(), moment, position);
   if (!shard.ok()) return shard.status();
   const SlotRange slots = router.map().RangeOf(*shard);
@@ -223,24 +223,59 @@ kv::v1::VerifyShardResponse VerifyResponseOf(const VerifiedShard& verified, Shar
   return response;
 }
 
-// Runs `ask(map, shard, timeout)` for the shard at a position, again if that splits, and then `finish(result, map,
-// shard)`.
-template <typename Result, typename Response, typename Ask, typename Finish>
-void AskAtPosition(const Router& router, uint32_t position, Duration timeout, Ask ask, Finish finish,
-                   Done<Response> done) {
-  const auto pass = [&router, position, ask, finish](const ShardMap& map, Duration left) -> Future<Response> {
-    if (std::cmp_greater_equal(position, map.size()))
-      return ResolvedFuture<Response>(NoSuchPosition(router.routes(), position));
-    const ShardId shard = map.ShardAt(static_cast<int>(position));
-    auto [response, reply] = MakeFuture<Response>();
-    ask(map, shard, left)
-        .Then([map, shard, finish, reply = std::move(reply)](const absl::StatusOr<Result>& result) mutable {
-          if (!result.ok()) return reply(result.status());
-          reply(finish(*result, map, shard));
-        });
-    return std::move(response);
-  };
-  Replan<Response>(router, router.executor().Now() + timeout, pass).Then(std::move(done));
+Future<kv::v1::VerifyShardResponse> VerifyAtPosition(Cluster& cluster, Router& router, const ShardMap& map,
+                                                     const kv::v1::VerifyShardRequest& request, Duration timeout) {
+  if (std::cmp_greater_equal(request.shard(), map.size())) {
+    return ResolvedFuture<kv::v1::VerifyShardResponse>(NoSuchPosition(router.routes(), request.shard()));
+  }
+  const ShardId shard = map.ShardAt(static_cast<int>(request.shard()));
+  auto [response, reply] = MakeFuture<kv::v1::VerifyShardResponse>();
+  VerifyShard(cluster, router, shard, IndexOfPlace(map, request.place()), timeout)
+      .Then([map, shard, reply = std::move(reply)](const absl::StatusOr<VerifiedShard>& verified) mutable {
+        if (!verified.ok()) return reply(verified.status());
+        reply(VerifyResponseOf(*verified, map, shard));
+      });
+  return std::move(response);
+}
+
+// In slot order.
+std::vector<ShardId> ShardsToHold(const ShardMap& map, const kv::v1::HoldShardRequest& request) {
+  const auto position = static_cast<int>(request.shard());
+  if (request.live_position()) return {map.ShardAt(position)};
+  return position < map.founding() ? map.LiveShardsOf(static_cast<ShardId>(position)) : std::vector<ShardId>();
+}
+
+Future<RangeViews> HoldAtPosition(Router& router, const ShardMap& map, const kv::v1::HoldShardRequest& request,
+                                  Duration timeout) {
+  if (std::cmp_greater_equal(request.shard(), map.size())) {
+    return ResolvedFuture<RangeViews>(NoSuchPosition(router.routes(), request.shard()));
+  }
+  const std::vector<ShardId> shards = ShardsToHold(map, request);
+  std::vector<Future<ScanResult>> scans;
+  scans.reserve(shards.size());
+  for (const ShardId shard : shards) {
+    // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
+    const ScanShard hold{.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
+                         .hold_view = true,
+                         .checks_system_rows = request.with_system_rows()};
+    scans.push_back(router.Scan(shard, hold, timeout));
+  }
+  auto [held, reply] = MakeFuture<RangeViews>();
+  AllOf(std::move(scans)).Then([map, shards, reply = std::move(reply)](const auto& all) mutable {
+    if (!all.ok()) return reply(all.status());
+    RangeViews views;
+    for (size_t i = 0; i < shards.size(); ++i) {
+      const absl::StatusOr<ScanResult>& scan = (*all)[i];
+      if (!scan.ok()) return reply(scan.status());
+      if (NeedsView(*scan) && scan->view == 0) {
+        return reply(
+            absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
+      }
+      *views.add_shards() = HeldShardOf(*scan, map.RangeOf(shards[i]));
+    }
+    reply(std::move(views));
+  });
+  return std::move(held);
 }
 
 // Children inherit the revision, and raising it twice does no harm. So no pass depends on an earlier one.
@@ -263,11 +298,11 @@ Future<void> RaiseEachRevision(Router& router, const ShardMap& map, uint64_t rev
 
 void BackupService::VerifyShard(const kv::v1::VerifyShardRequest& request, Duration timeout,
                                 Done<kv::v1::VerifyShardResponse> done) {
-  const auto verify = [this, place = request.place()](ShardMap map, ShardId shard, Duration left) {
-    return troupe::VerifyShard(cluster_, router_, shard, IndexOfPlace(map, place), left);
+  const auto pass = [this, request](const ShardMap& map, Duration left) {
+    return VerifyAtPosition(cluster_, router_, map, request, left);
   };
-  AskAtPosition<VerifiedShard>(router_, request.shard(), LeaveWayBack(timeout), verify, &VerifyResponseOf,
-                               std::move(done));
+  Replan<kv::v1::VerifyShardResponse>(router_, router_.executor().Now() + LeaveWayBack(timeout), pass)
+      .Then(std::move(done));
 }
 
 void BackupService::VerifyFiles(const kv::v1::VerifyFilesRequest& request, Duration timeout,
@@ -285,24 +320,25 @@ void BackupService::VerifyFiles(const kv::v1::VerifyFilesRequest& request, Durat
 
 void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout,
                               Done<kv::v1::HoldShardResponse> done) {
-  // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
-  const auto hold = [this, with_system_rows = request.with_system_rows()](ShardMap, ShardId shard, Duration left) {
-    return router_.Scan(shard,
-                        {.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
-                         .hold_view = true,
-                         .checks_system_rows = with_system_rows},
-                        left);
+  const Instant deadline = router_.executor().Now() + timeout;
+  const auto pass = [this, request](const ShardMap& map, Duration left) {
+    return HoldAtPosition(router_, map, request, left);
   };
-  const auto finish = [counted = request.shards()](const ScanResult& scan, ShardMap map,
-                                                   ShardId shard) -> absl::StatusOr<kv::v1::HoldShardResponse> {
-    if ((scan.more || scan.has_system_rows) && scan.view == 0) {
-      return absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment");
-    }
-    kv::v1::HoldShardResponse held = HeldShardOf(scan, map.RangeOf(shard));
-    if (MayHaveShifted(map, counted)) held.set_moment(MarkShifted(scan.view));
-    return held;
-  };
-  AskAtPosition<ScanResult>(router_, request.shard(), timeout, hold, finish, std::move(done));
+  Replan<RangeViews>(router_, deadline, pass)
+      .Then([this, deadline, done = std::move(done)](absl::StatusOr<RangeViews> views) mutable {
+        if (!views.ok()) return done(views.status());
+        JoinRange(cluster_, *std::move(views), deadline - router_.executor().Now(), std::move(done));
+      });
+}
+
+template <typename Request, typename Response>
+void BackupService::ReadRange(const Request& request, Duration timeout, Done<Response> done) {
+  const Instant deadline = router_.executor().Now() + timeout;
+  FindRange(cluster_, router_.routes(), request.moment(), timeout)
+      .Then([this, request, deadline, done = std::move(done)](absl::StatusOr<RangeViews> views) mutable {
+        if (!views.ok()) return done(AsReadError(views.status()));
+        RangeReader(*this, router_.executor(), *std::move(views), deadline).Read(request, std::move(done));
+      });
 }
 
 void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration timeout,
@@ -322,6 +358,7 @@ void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration ti
 
 void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout,
                                Done<kv::v1::ReadBucketResponse> done) {
+  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   if (request.bucket() >= kBuckets) return done(absl::InvalidArgumentError("there is no such bucket"));
   const ShardMap map = router_.map();
   const int position = map.PositionOf(map.ShardOfSlot(static_cast<uint16_t>(request.bucket() * kSlotsPerBucket)));
@@ -347,6 +384,7 @@ void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duratio
 
 void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout,
                               Done<kv::v1::ReadShardResponse> done) {
+  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   const absl::StatusOr<HeldBuckets> buckets =
       BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
@@ -371,6 +409,7 @@ void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration 
 
 void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration timeout,
                               Done<kv::v1::HashShardResponse> done) {
+  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
   const absl::StatusOr<HeldBuckets> buckets =
       BucketsOfPass(router_, request.moment(), request.shard(), request.cursor());
   if (!buckets.ok()) return done(buckets.status());
@@ -407,7 +446,8 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
 
 void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
                                    Done<kv::v1::ReadSystemRowsResponse> done) {
-  const uint64_t view = ViewOfMoment(request.moment());
+  if (IsRangeMoment(request.moment())) return ReadRange(request, timeout, std::move(done));
+  const uint64_t view = request.moment();
   const absl::StatusOr<HeldBuckets> buckets = BucketsOfMoment(router_, view, request.shard());
   if (!buckets.ok()) return done(buckets.status());
   const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());

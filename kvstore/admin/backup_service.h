@@ -43,6 +43,10 @@ class BackupService {
   bool InUse() const { return activity_.IsRunning(router_.executor().Now()); }
 
  private:
+  // For a moment that spans several shards (range_backup.h).
+  template <typename Request, typename Response>
+  void ReadRange(const Request& request, Duration timeout, Done<Response> done);
+
   Cluster& cluster_;
   Router& router_;
   const TxnWriter& txn_writer_;

@@ -7,12 +7,10 @@
 #include "cluster/operators/trace_service.h"
 #include "durable/actors/delivery_pause.h"
 #include "durable/actors/virtual_runtime.h"
-#include "kvstore/admin/backup_positions.h"
 #include "kvstore/auth/auth_service.h"
 #include "kvstore/etcd/admin/keyspace_admin.h"
 #include "server/api/handlers.h"
 #include "server/api/query_message.h"
-#include "server/api/told_shards.h"
 #include "server/node/node.h"
 #include "troupe/internal/v1/peer.pb.h"
 
@@ -57,40 +55,6 @@ void ServeIdentify(const ApiCall& call, const internal::v1::IdentifyRequest&) {
   call.rpc->Finish(absl::OkStatus(), &response);
 }
 
-void ServeGetStatus(const ApiCall& call, const cluster::v1::GetStatusRequest& request) {
-  call.backend.node.cluster_service().GetStatus(request, TimeoutOf(call.rpc->timeout()),
-                                                [told = ToldShards(call.rpc), finish = FinishCall(call)](
-                                                    const absl::StatusOr<cluster::v1::GetStatusResponse>& status) {
-                                                  if (status.ok()) told.Tell(status->shards());
-                                                  finish(status);
-                                                });
-}
-
-void ServeHoldShard(const ApiCall& call, kv::v1::HoldShardRequest request) {
-  const ToldShards told(call.rpc);
-  if (request.shards() == 0) request.set_shards(told.count());
-  call.backend.node.backup().HoldShard(
-      request, TimeoutOf(call.rpc->timeout()),
-      [told, finish = FinishCall(call)](const absl::StatusOr<kv::v1::HoldShardResponse>& held) {
-        if (held.ok() && IsShifted(held->moment())) told.Forget();
-        finish(held);
-      });
-}
-
-// Success tells the caller that the shards that it has held have all actors.
-void ServeResumeDelivery(const ApiCall& call, const kv::v1::ResumeDeliveryRequest& request) {
-  auto check = [&router = call.backend.node.kv().router(), told = ToldShards(call.rpc),
-                finish = FinishCall(call)](absl::StatusOr<kv::v1::ResumeDeliveryResponse> resumed) {
-    if (resumed.ok() && MayHaveShifted(router.map(), told.count())) {
-      told.Forget();
-      resumed = ShiftedError();
-    }
-    finish(resumed);
-  };
-  ServiceOf(call.backend, ServiceTag<durable::DeliveryPause>())
-      .ResumeDelivery(request, TimeoutOf(call.rpc->timeout()), std::move(check));
-}
-
 // For the calls that show a backup or restore to be running.
 template <auto kLogic>
 void DeferringSplits(const ApiCall& call, typename LogicTraits<decltype(kLogic)>::Request& request) {
@@ -106,7 +70,7 @@ absl::Status ReadNodesQuery(const UrlQuery& query, google::protobuf::Message& re
 ApiService ClusterRpcs() {
   const RpcMethod operating{.for_operators = true};
   const std::vector<ApiMethod> rows = {
-      {"GetStatus", Unary<ServeGetStatus>(), allow::kMonitor, operating,
+      {"GetStatus", Unary<&ClusterService::GetStatus>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/status", kMonitoringRoutes, ReadLeniently}},
       {"ListMembers", Unary<&ClusterService::ListMembers>(), allow::kMonitor, operating,
        HttpBinding{"GET /api/v1/members", kMonitoringRoutes, ReadLeniently}},
@@ -142,14 +106,14 @@ ApiService BackupRpcs() {
       {"VerifyShard", Unary<&BackupService::VerifyShard>(), allow::kAdmin},
       {"VerifyFiles", Unary<&BackupService::VerifyFiles>(), allow::kAdmin},
       // Every read of a backup names the moment that one of these two calls gives.
-      {"HoldShard", Unary<DeferringSplits<ServeHoldShard>>(), allow::kAdminDataTransfer},
+      {"HoldShard", Unary<DeferringSplits<&BackupService::HoldShard>>(), allow::kAdminDataTransfer},
       {"OpenSnapshot", Unary<DeferringSplits<&BackupService::OpenSnapshot>>(), allow::kAdminDataTransfer},
       {"ReadBucket", Unary<DeferringSplits<&BackupService::ReadBucket>>(), allow::kAdmin, reading},
       {"ReadShard", Unary<DeferringSplits<&BackupService::ReadShard>>(), allow::kAdmin, reading},
       {"ReadSystemRows", Unary<DeferringSplits<&BackupService::ReadSystemRows>>(), allow::kAdmin, reading},
       {"HashShard", Unary<DeferringSplits<&BackupService::HashShard>>(), allow::kAdmin},
       {"PauseDelivery", Unary<&durable::DeliveryPause::PauseDelivery>(), allow::kAdminAction, operating},
-      {"ResumeDelivery", Unary<ServeResumeDelivery>(), allow::kAdmin, operating},
+      {"ResumeDelivery", Unary<&durable::DeliveryPause::ResumeDelivery>(), allow::kAdmin, operating},
       {"RestoreKeys", Unary<DeferringSplits<&BackupService::RestoreKeys>>(), allow::kAdminDataTransfer},
       {"RestoreSystemRows", Unary<&BackupService::RestoreSystemRows>(), allow::kAdminOpaqueAction},
       {"RaiseRevisions", Unary<DeferringSplits<&BackupService::RaiseRevisions>>(), allow::kAdminDataTransfer},

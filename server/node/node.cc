@@ -20,6 +20,7 @@
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/admin/auto_splitter.h"
+#include "kvstore/admin/range_keeper.h"
 #include "kvstore/admin/verifier.h"
 #include "kvstore/etcd/admin/keyspace_warnings.h"
 #include "kvstore/etcd/etcd_service.h"
@@ -181,6 +182,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   TraceService::Expose(cluster_);
   WorkerPools::Expose(cluster_);
   durable::TypeReporter::Expose(cluster_);
+  ExposeRangeKeeper(cluster_);
   cluster_service_.set_application_warnings(std::bind_front(&durable::FindTypeWarnings, std::ref(*virtual_actors_)));
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   quarantine_.Attach(cluster_, env.probation, env.save_probation);
@@ -238,6 +240,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
+  StartRangeKeeper(cluster_, router_);
   auth_.Start();
   StartMessaging(env.random.Split("messaging"));
 }

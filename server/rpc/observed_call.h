@@ -26,7 +26,6 @@ class ObservedCall final : public RpcCall {
   std::string_view tracestate() const override { return call_->tracestate(); }
   bool requires_leader() const override { return call_->requires_leader(); }
   uint64_t partial_reads() const override { return call_->partial_reads(); }
-  std::atomic<uint32_t>* told_shards() override { return call_->told_shards(); }
   void Send(const google::protobuf::MessageLite& message) override { call_->Send(message); }
   void SendBytes(std::string_view serialized) override { call_->SendBytes(serialized); }
   size_t untaken() const override { return call_->untaken(); }

@@ -3,7 +3,6 @@
 #ifndef TROUPE_SERVER_RPC_RPC_CALL_H_
 #define TROUPE_SERVER_RPC_RPC_CALL_H_
 
-#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -47,8 +46,6 @@ class RpcCall {
   virtual bool requires_leader() const { return false; }
   // Grows whenever the call's connection receives a part of a message that is still incomplete.
   virtual uint64_t partial_reads() const { return 0; }
-  // A number that the calls of one connection share (server/api/told_shards.h). Null unless the call came by gRPC.
-  virtual std::atomic<uint32_t>* told_shards() { return nullptr; }
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;

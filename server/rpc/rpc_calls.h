@@ -40,7 +40,6 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   std::string_view tracestate() const override { return head.tracestate(); }
   bool requires_leader() const override { return head.requires_leader(); }
   uint64_t partial_reads() const override { return connection->partial_reads_; }
-  std::atomic<uint32_t>* told_shards() override { return &connection->told_shards_; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }

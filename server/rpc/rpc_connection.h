@@ -121,7 +121,6 @@ class RpcConnection final : public EventLoop::Watcher,
   const int fd_;
   const std::shared_ptr<TlsStream> tls_;
   const RemotePeer peer_;
-  std::atomic<uint32_t> told_shards_ = 0;
   const Instant opened_ = EventLoop::Now();
   RpcServer& server_;
   // Changed under mutex_ by the loop's own thread, which therefore may read it without the lock.

@@ -1,6 +1,6 @@
 """Backups, restores and verifications that meet a split. mixed_backup_test.py runs the released CLIs."""
 
-import contextlib
+import itertools
 
 import actor_backups
 import claims
@@ -14,24 +14,16 @@ from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
 
 
 class OldBackup:
-    """Makes the calls of the released CLIs' backups, on a connection of its own. The first is GetStatus."""
+    """Makes the calls of the released CLIs' backups. Like a gRPC proxy, it sends each to the next node."""
 
-    def __init__(self, test, at):
-        self._test, self._address = test, at.address
-        self.reconnect()
-        self.shards = self.count_shards()
-
-    def reconnect(self):
-        self._channel = grpc.insecure_channel(self._address, [("grpc.use_local_subchannel_pool", 1)])
-        self._test.addCleanup(self._channel.close)
-
-    def count_shards(self):
-        stub = cluster_pb2_grpc.ClusterServiceStub(self._channel)
-        return stub.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).shards
+    def __init__(self, *nodes):
+        self._channels = itertools.cycle(each.channel for each in nodes)
+        stub = cluster_pb2_grpc.ClusterServiceStub(next(self._channels))
+        self.shards = stub.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).shards
 
     def call(self, method, **fields):
         request = getattr(backup_pb2, method + "Request")(**fields)
-        return getattr(backup_pb2_grpc.BackupServiceStub(self._channel), method)(request, timeout=node.DEADLINE)
+        return getattr(backup_pb2_grpc.BackupServiceStub(next(self._channels)), method)(request, timeout=node.DEADLINE)
 
     def holds(self, **fields):
         return (self.call("HoldShard", shard=shard, **fields) for shard in range(self.shards))
@@ -42,10 +34,30 @@ class OldBackup:
                  for view in views if view.moment for bucket in range(view.first_bucket, view.last_bucket + 1))
         return sorted(each.key for part in parts for each in part.keys)
 
-    def read_shards(self, views):
+    def read_shards(self, views, **fields):
         """As later releases do."""
-        parts = (self.call("ReadShard", shard=i, moment=view.moment) for i, view in enumerate(views) if view.moment)
-        return sorted(each.key for part in parts for each in part.keys)
+        keys = []
+        for i, view in enumerate(views):
+            cursor = b"" if view.moment else None
+            while cursor is not None:
+                part = self.call("ReadShard", shard=i, moment=view.moment, cursor=cursor, **fields)
+                keys += (each.key for each in part.keys)
+                cursor = part.cursor or None
+        return sorted(keys)
+
+    def hashes(self, view):
+        part = self.call("HashShard", moment=view.moment)
+        while part.cursor:
+            part = self.call("HashShard", moment=view.moment, cursor=part.cursor, hashes=part.hashes)
+        return list(part.hashes)
+
+    def system_rows(self, view):
+        rows, after, more = [], {}, True
+        while more:
+            part = self.call("ReadSystemRows", moment=view.moment, **after)
+            rows += ((row.kind, row.key) for row in part.rows)
+            after, more = {"after_kind": rows[-1][0], "after_key": rows[-1][1]}, part.more
+        return rows
 
     def cut(self):
         """The views from which release 0.3 reads actors, after the keys."""
@@ -61,12 +73,6 @@ class OldBackup:
 
 
 class BackupSplitTest(SplitBackupCase):
-    @contextlib.contextmanager
-    def assert_told_to_repeat(self):
-        with self.assertRaisesRegex(grpc.RpcError, "repeat the backup") as caught:
-            yield
-        self.assertEqual(caught.exception.code(), grpc.StatusCode.OUT_OF_RANGE)
-
     def test_a_backup_keeps_its_snapshot_through_splits(self):
         n1, n2, _ = self.start_cluster(flags=["--shards=2"])
         self.await_copies(self.fill(n1))
@@ -122,58 +128,58 @@ class BackupSplitTest(SplitBackupCase):
             self.assertEqual(self.troupe(n1, "export"), self.backup.read_text())
         self.assertEqual(self.troupe(n1, "export", "--snapshot"), self.backup.read_text())
 
-    def test_the_calls_of_0_2_and_0_3_fail_after_a_split_and_work_when_repeated(self):
-        n1 = self.fill(self.start_node("--shards=3"), counters=[])
-        for read in (OldBackup.read_buckets, OldBackup.read_shards):
-            backup = OldBackup(self, n1)
+    def test_the_calls_of_0_2_and_0_3_get_every_row_with_an_outdated_count_through_any_node(self):
+        nodes = self.start_cluster(flags=["--shards=2"])
+        self.await_copies(self.fill(nodes[0]))
+        backups = [OldBackup(*nodes)]
+        split(nodes[0])
+        backups.append(OldBackup(*nodes))
+        for backup, read in zip(backups, (OldBackup.read_buckets, OldBackup.read_shards)):
             holds = backup.holds()
             first = next(holds)
-            split(n1)
-            backup.count_shards()  # as another client of the same proxy may do
-            with self.assert_told_to_repeat():
-                read(backup, [first, *holds])
-            backup.shards = backup.count_shards()
-            views = list(backup.holds())
-            split(n1)
-            self.assertEqual(read(backup, views), KEYS)
+            split(nodes[0], more=2)
+            self.assertEqual(read(backup, [first, *holds]), KEYS)
+        self.troupe(nodes[0], "status", "--wait=balanced")
+        for backup in (*backups, OldBackup(*nodes)):
+            self.assertEqual(backup.count_actors(backup.cut()), len(COUNTERS))
 
-    def test_they_fail_even_if_only_the_omitted_shard_has_keys(self):
-        n1 = self.start_node("--shards=2")
-        for key in KEYS[:8]:
-            if n1.kv.Set(kv_pb2.SetRequest(key=key), timeout=node.DEADLINE).shard == 0:
-                n1.kv.Delete(kv_pb2.DeleteRequest(key=key), timeout=node.DEADLINE)
-        backup = OldBackup(self, n1)
-        split(n1)
-        with self.assert_told_to_repeat():
-            backup.read_buckets(backup.holds())
+    def test_a_range_reads_as_its_shard_did_before_the_splits(self):
+        n1 = self.start_node("--shards=1")
+        n1.kv.Set(kv_pb2.SetRequest(key=KEYS[0]), timeout=node.DEADLINE)
+        backup = OldBackup(n1)
+        # One tag fills several pages, and its rows sort between those of the others.
+        tags = [b"{large}" if i % 2 else b"{%d}" % (i % 3) for i in range(14)]
+        for i, tag in enumerate(tags):
+            row = backup_pb2.SystemRow(kind=2, key=b"j%02d" % i + tag, value=bytes(500_000), version=1)
+            backup.call("RestoreActorRows", rows=[row])
+            n1.kv.Set(kv_pb2.SetRequest(key=row.key, value=row.value), timeout=node.DEADLINE)
 
-    def test_a_new_connection_must_give_the_count_only_once_the_cluster_has_split(self):
-        n1 = self.fill(self.start_node("--shards=2"), counters=[])
-        backup = OldBackup(self, n1)
-        backup.reconnect()
-        self.assertEqual(backup.read_shards(backup.holds()), KEYS)
-        split(n1)
-        with self.assert_told_to_repeat():
-            backup.read_shards(backup.holds())
-        backup.shards = 3
-        self.assertEqual(backup.read_shards(backup.holds(shards=3)), KEYS)
+        def read():
+            (view,) = backup.holds(with_system_rows=True)
+            hashes = backup.hashes(view)
+            used = [bucket for bucket, each in enumerate(hashes) if each]
+            return (view.revision, hashes, backup.system_rows(view), backup.read_shards([view]),
+                    backup.read_shards([view], skip_buckets=used[::2]))
 
-    def test_the_calls_of_0_3_fail_if_a_shard_splits_between_keys_and_actors(self):
-        n1 = self.fill(self.start_node("--shards=2"))
-        backup = OldBackup(self, n1)
-        split(n1)
-        with self.assert_told_to_repeat():
-            backup.cut()
-        backup.shards = backup.count_shards()
-        self.assertEqual(backup.count_actors(backup.cut()), len(COUNTERS))
+        before = read()
+        self.assertEqual((len(before[2]), len(before[3])), (14, 15))
+        split(n1, more=6)
+        self.assertEqual(read(), before)
+
+        stub, moment = actor_backups.backup_service(n1), next(backup.holds()).moment
+        for code, call, request in (
+            ("INVALID_ARGUMENT", stub.ReadShard, backup_pb2.ReadShardRequest(moment=moment, cursor=b"7/")),
+            ("INVALID_ARGUMENT", stub.HashShard, backup_pb2.HashShardRequest(moment=moment, cursor=b"0/")),
+            ("ABORTED", stub.ReadShard, backup_pb2.ReadShardRequest(moment=moment + 1)),
+        ):
+            self.assert_refused(grpc.StatusCode[code], call, request)
 
     def test_the_calls_of_0_4_read_a_snapshot_by_its_old_positions(self):
         n1 = self.fill(self.start_node("--shards=3"))
-        backup = OldBackup(self, n1)
+        backup = OldBackup(n1)
         views = backup.call("OpenSnapshot").shards
         split(n1, more=4)
         n1.kv.Delete(kv_pb2.DeleteRequest(key=KEYS[0]), timeout=node.DEADLINE)
-        backup.reconnect()
         backup.call("ReadSystemRows", shard=1, moment=views[1].moment, renew_only=True)
         self.assertEqual((backup.read_shards(views), backup.count_actors(views)), (KEYS, len(COUNTERS)))
 

@@ -13,8 +13,8 @@ OLD_RELEASE = os.environ["OLD_RELEASE"]
 KNOWN_COUNTERS = [] if OLD_RELEASE == "0.2" else COUNTERS
 # By the method after which a shard splits: the backup's error, or None if it succeeds.
 OUTCOMES = {
-    "0.2": dict.fromkeys(("GetStatus", "HoldShard", "ReadBucket"), "repeat the backup"),
-    "0.3": {**dict.fromkeys(("GetStatus", "HoldShard", "PauseDelivery"), "repeat the backup"), "ResumeDelivery": None},
+    "0.2": dict.fromkeys(("GetStatus", "HoldShard", "ReadBucket")),
+    "0.3": dict.fromkeys(("GetStatus", "HoldShard", "PauseDelivery", "ResumeDelivery")),
 }.get(OLD_RELEASE, {"GetStatus": "does not have all shards", "OpenSnapshot": None, "ReadShard": None})
 
 

@@ -47,10 +47,11 @@ absl::StatusOr<std::string> ClientBackup::VerifyFiles(const std::string& node, a
   return response->damage();
 }
 
-absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t shard, absl::Duration timeout) {
+absl::StatusOr<BackupApi::HeldShard> ClientBackup::Hold(uint32_t shard, bool live, absl::Duration timeout) {
   kv::v1::HoldShardRequest request;
   request.set_shard(shard);
   request.set_with_system_rows(true);
+  request.set_live_position(live);
   const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
   if (!response.ok()) return response.status();
   return HeldShardOf(*response);

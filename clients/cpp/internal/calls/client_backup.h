@@ -18,7 +18,12 @@ class ClientBackup final : public BackupApi {
 
   absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) override;
   absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) override;
-  absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) override;
+  absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) override {
+    return Hold(shard, /*live=*/false, timeout);
+  }
+  absl::StatusOr<HeldShard> HoldLiveShard(uint32_t position, absl::Duration timeout) override {
+    return Hold(position, /*live=*/true, timeout);
+  }
   absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout) override;
   absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) override;
   absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
@@ -37,6 +42,8 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& reached, absl::Duration timeout) override;
 
  private:
+  absl::StatusOr<HeldShard> Hold(uint32_t shard, bool live, absl::Duration timeout);
+
   RetryingCalls& calls_;
 };
 

@@ -12,6 +12,7 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/commands/command.h"
+#include "kvstore/replica/commands/judge.h"
 #include "kvstore/service/replan.h"
 #include "kvstore/service/shard_steps.h"
 #include "kvstore/store/fan_in.h"
@@ -50,16 +51,6 @@ absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& le
           "the transaction increments a value that is no whole number, or the sum exceeds 64 bits; nothing was done");
   }
   return absl::InternalError("the shard refused the transaction for an unknown reason");
-}
-
-// A shard stores its part in one row, which must fit into a frame together with a piece of a snapshot.
-bool FitsAcrossShards(const WriteKeys& request, const ShardMap& map) {
-  if (!request.all_or_none || PayloadBytesOf(request) <= kMaxPageBytes) return true;
-  // One shard took a larger batch before it split, and its children must answer a retry.
-  constexpr size_t kMaxPartBytes = 3 << 20;
-  const auto fits = [](const ShardSteps& part) { return PayloadBytesOf(part.request) <= kMaxPartBytes; };
-  return OnlyShardOf(request, map.WithSize(map.founding())).has_value() &&
-         std::ranges::all_of(SplitByShard(request, map), fits);
 }
 
 }  // namespace
@@ -135,10 +126,14 @@ Future<std::vector<WriteOutcome>> TxnWriter::Commit(WriteKeys request, const Sha
   if (const std::optional<ShardId> shard = OnlyShardOf(request, map)) {
     return router_.WriteToShard(*shard, std::move(request), timeout);
   }
-  if (!FitsAcrossShards(request, map)) {
-    return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError(
-        absl::StrCat("the batch has ", PayloadBytesOf(request), " bytes including its conditions; at most ",
-                     kMaxPageBytes, " are allowed across shards: compare versions instead of values")));
+  // A shard stores its part in one row, which must fit into a frame together with a piece of a snapshot.
+  if (request.all_or_none && PayloadBytesOf(request) > kMaxPageBytes) {
+    if (router_.routes().shared_map()->version < kSplitVersion) {
+      return ResolvedFuture<std::vector<WriteOutcome>>(absl::InvalidArgumentError(
+          absl::StrCat("the batch has ", PayloadBytesOf(request), " bytes including its conditions; at most ",
+                       kMaxPageBytes, " are allowed across shards: compare versions instead of values")));
+    }
+    HashComparedValues(request);
   }
   return cross_shard_->Commit(std::move(request), map, timeout);
 }

@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/etcd/model/limits.h"
-#include "kvstore/etcd/snapshot/sha256.h"
+#include "support/sha256.h"
 #include "troupe/internal/v1/etcd_rows.pb.h"
 
 namespace troupe::etcd {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "kvstore/etcd/snapshot/bolt_writer.h"
-#include "kvstore/etcd/snapshot/sha256.h"
 #include "kvstore/etcd/snapshot/snapshot_format.h"
+#include "support/sha256.h"
 #include "troupe/etcd/v3/etcd.pb.h"
 
 namespace troupe::etcd {

@@ -17,7 +17,8 @@ constexpr size_t kMaxBytesFromMemory = 4 << 20;
 
 size_t NeededValueBytes(const WriteKey& write, bool may_load_all) {
   if (may_load_all && (write.keeps_value || write.return_previous)) return SIZE_MAX;
-  return NeedsRecord(write) ? std::max(kMaxValueBytesInDetails, write.condition.value.size() + 1) : 0;
+  const size_t compared = std::max<size_t>(write.condition.value.size(), write.hashed_bytes);
+  return NeedsRecord(write) ? std::max(kMaxValueBytesInDetails, compared + 1) : 0;
 }
 
 absl::Status AddRangeKeys(StateStore& states, StateId state, SlotRange slots, const std::vector<RowKey>& prefixes,

@@ -54,6 +54,7 @@ void Set(const WriteKey& write, ShardWriteKey& out) {
   out.set_role(static_cast<uint32_t>(write.step.role));
   out.set_action(static_cast<uint32_t>(write.step.action));
   out.set_relation(static_cast<uint32_t>(write.step.relation));
+  out.set_hashed_bytes(write.hashed_bytes);
   switch (write.condition.kind) {
     case Condition::Kind::kNone:
       break;
@@ -83,7 +84,8 @@ WriteKey Get(ShardWriteKey& from) {
                  .lease = from.lease(),
                  .stamped = from.stamped(),
                  .step = {static_cast<TxnStep::Role>(from.role()), static_cast<TxnStep::Action>(from.action()),
-                          static_cast<TxnStep::Relation>(from.relation())}};
+                          static_cast<TxnStep::Relation>(from.relation())},
+                 .hashed_bytes = from.hashed_bytes()};
   if (from.has_value()) write.value = std::move(*from.mutable_value());
   if (from.has_add()) write.add = from.add();
   switch (from.condition_case()) {
@@ -103,6 +105,7 @@ WriteKey Get(ShardWriteKey& from) {
 }
 
 char FormatOf(const WriteKey& write) {
+  if (write.hashed_bytes != 0) return replica::kSplitFormat;
   if (write.kind == SystemKind::kEtcd) return replica::kProgressFormat;
   if (write.kind >= SystemKind::kTxn) return replica::kTransactionsFormat;
   if (write.lease != 0 || write.stamped || write.step != TxnStep() || IsTransient(write.kind)) {
@@ -113,6 +116,7 @@ char FormatOf(const WriteKey& write) {
 }
 
 void ClearNewerThan(char format, WriteKey& write) {
+  if (format < replica::kSplitFormat) write.hashed_bytes = 0;
   if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
   if (format < replica::kSystemRowsFormat) write.kind = SystemKind::kNone;
   if (format < replica::kCoordinationFormat) {

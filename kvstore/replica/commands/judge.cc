@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/storage/rows.h"
+#include "support/sha256.h"
 
 namespace troupe {
 namespace {
@@ -47,7 +48,28 @@ uint64_t ExpiresAfter(const WriteKey& write, const PartialRecord* record, uint64
   return ttl_ms == 0 ? 0 : clock + ttl_ms + kClocksDiffer;
 }
 
+std::string DigestOf(const std::string& value) {
+  Sha256 hash;
+  hash.Add(value);
+  return hash.Finish();
+}
+
+bool ConditionHolds(const WriteKey& write, const PartialRecord* record) {
+  if (write.hashed_bytes == 0) return write.condition.HoldsFor(record);
+  return record != nullptr && record->value_bytes() == write.hashed_bytes &&
+         DigestOf(record->value) == write.condition.value;
+}
+
 }  // namespace
+
+void HashComparedValues(WriteKeys& batch) {
+  for (WriteKey& write : batch.writes) {
+    std::string& compared = write.condition.value;
+    if (write.step.only_reads() || compared.size() <= Sha256::kBytes) continue;
+    write.hashed_bytes = static_cast<uint32_t>(compared.size());
+    compared = DigestOf(compared);
+  }
+}
 
 PartialRecord TruncateRecord(Record record, size_t max_value_bytes) {
   if (record.value.size() <= max_value_bytes) return {std::move(record)};
@@ -67,7 +89,7 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
       record->version >= write.restored_version) {
     return {.version = record->version, .shard = shard, .revision = revision};
   }
-  WriteOutcome outcome{.condition_held = possible && write.condition.HoldsFor(record), .shard = shard};
+  WriteOutcome outcome{.condition_held = possible && ConditionHolds(write, record), .shard = shard};
   // What a copy happens to know of a key beside this must not show: all copies answer alike.
   if (record != nullptr && NeedsRecord(write)) {
     outcome.before_bytes = record->value_bytes();

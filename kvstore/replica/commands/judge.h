@@ -28,6 +28,9 @@ using KeyRecords = std::map<RowKey, std::optional<PartialRecord>>;
 // Whether the write's outcome depends on the present record of its key. That of an overwrite without a condition does
 // not.
 bool NeedsRecord(const WriteKey& write);
+
+// Shrinks the conditions of the writes without changing their outcomes; see WriteKey::hashed_bytes.
+void HashComparedValues(WriteKeys& batch);
 // Whether the record should be there when the write is judged. One that gives the key another end wants to know the
 // former one, so that no trace of that is left.
 inline bool WantsRecord(const WriteKey& write) { return NeedsRecord(write) || write.ttl_ms != 0 || write.lease != 0; }

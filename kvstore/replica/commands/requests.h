@@ -258,7 +258,7 @@ struct ScanShard {
   using Result = ScanResult;
   ScanRequest request;  // its shard is ignored
   // Whether the moment is held, for up to a minute, so that later requests can scan on in it. Those name it. When it
-  // has ended, or the shard has another leader, they get kAborted.
+  // has ended, or its replica has stopped, they get kAborted.
   bool hold_view = false;
   uint64_t view = 0;
   Freshness freshness = {};

@@ -116,10 +116,9 @@ TEST_F(CrossShardTest, RequestsAtTheLimitsWorkAndThoseBeyondChangeNothing) {
   EXPECT_EQ(End(Begin(&KvService::BatchGet, "atomic: true keys: ['$a', '$b', '$c']")).status().code(),
             StatusCode::kOutOfRange);
   const std::string replace = "value: '" + large + "' condition { value: '" + large + "' } } ";
-  EXPECT_EQ(End(Begin(&KvService::BatchWrite, "writes { key: '$a' " + replace + "writes { key: '$b' " + replace))
-                .status()
-                .code(),
-            StatusCode::kInvalidArgument);
+  EXPECT_EQ(
+      End(Begin(&KvService::BatchWrite, "writes { key: '$a' " + replace + "writes { key: '$b' " + replace)).status(),
+      absl::OkStatus());
   std::string many;
   for (size_t i = 0; i < kMaxTxnSteps; ++i) absl::StrAppend(&many, "success { increment { key: 'n", i, "' by: 2 } } ");
   EXPECT_EQ(Txn(many).value().results(999).value(), "2");

@@ -1,5 +1,5 @@
-#ifndef TROUPE_KVSTORE_ETCD_SNAPSHOT_SHA256_H_
-#define TROUPE_KVSTORE_ETCD_SNAPSHOT_SHA256_H_
+#ifndef TROUPE_SUPPORT_SHA256_H_
+#define TROUPE_SUPPORT_SHA256_H_
 
 #include <glog/logging.h>
 #include <openssl/evp.h>
@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-namespace troupe::etcd {
+namespace troupe {
 
 // OpenSSL's SHA-256, of bytes that come in pieces.
 class Sha256 {
@@ -32,6 +32,6 @@ class Sha256 {
   std::unique_ptr<EVP_MD_CTX, void (*)(EVP_MD_CTX*)> context_{EVP_MD_CTX_new(), EVP_MD_CTX_free};
 };
 
-}  // namespace troupe::etcd
+}  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_ETCD_SNAPSHOT_SHA256_H_
+#endif  // TROUPE_SUPPORT_SHA256_H_

@@ -166,6 +166,13 @@ std::optional<std::string> HeldFile::FindDamage(const std::string& path) {
   return Compare(path);
 }
 
+bool HeldFile::IsTruncated(const std::string& path) {
+  const MutexLock lock(mutex_);
+  struct stat found {};
+  return Compare(path).has_value() && stat(path.c_str(), &found) == 0 && FileIdOf(found) == id_ &&
+         std::cmp_less(found.st_size, size_);
+}
+
 std::optional<std::string> HeldFile::Compare(const std::string& path) {
   if (released_) return std::nullopt;
   struct stat found {};

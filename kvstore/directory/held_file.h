@@ -53,6 +53,8 @@ class HeldFile {
 
   // What has happened to the file at `path`, as in "was deleted". None if that is this file, and whole.
   std::optional<std::string> FindDamage(const std::string& path);
+  // Whether the file at `path` is this one, and lacks its end.
+  bool IsTruncated(const std::string& path);
   // Durably puts the content back at `path`, unless it is there. What it finds there is kept as `path`.replaced.
   //   kDataLoss:          the content is gone.
   //   kResourceExhausted: the volume has no space for this file and `later_bytes`.

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/commands/run_cluster.h"
@@ -79,14 +78,7 @@ std::optional<std::string> UnknownTypeError(CommandCall call, const std::string&
 }
 
 ExitCode ActorRequestFailed(CommandCall call, const absl::Status& status, const std::string& name) {
-  if (!absl::IsNotFound(status)) {
-    const ExitCode code = call.print.Failed(status, Effect::kReads);
-    // That release ignores the type, and complains of an empty actor.
-    if (absl::IsInvalidArgument(status) && absl::StartsWith(status.message(), R"("" is not the name)")) {
-      call.print.Note("  a node of release 0.3 takes only TYPE:ID");
-    }
-    return code;
-  }
+  if (!absl::IsNotFound(status)) return call.print.Failed(status, Effect::kReads);
   return call.print.Error(UnknownTypeError(call, TypePartOf(name)).value_or(FailureText(status, Effect::kReads)),
                           ExitCode::kNo);
 }

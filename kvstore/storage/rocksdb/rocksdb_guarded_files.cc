@@ -144,7 +144,7 @@ class GuardedDirectory final : public rocksdb::FSDirectory {
 };
 
 bool IsTruncatedTable(const std::string& path, HeldFile& file) {
-  return path.ends_with(".sst") && file.FindDamage(path) == "was truncated";
+  return path.ends_with(".sst") && file.IsTruncated(path);
 }
 
 // What truncated tables have done to the stores. Thread-safe.

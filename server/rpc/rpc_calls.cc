@@ -325,7 +325,8 @@ void RpcConnection::Callbacks::Hand(Call& call, Message::Kind kind) {
 
 bool RpcConnection::Callbacks::Take(Call& call, Held kind, size_t amount) {
   if (!call.budget->Take(kind, amount)) {
-    ++call.connection->server_.refused_as_too_much_;
+    // The Python SDK connects with one health check for each waiting call, and takes a refusal for success.
+    if (!call.IsHealthCheck()) ++call.connection->server_.refused_as_too_much_;
     return false;
   }
   call.held[static_cast<size_t>(kind)] += amount;

@@ -108,6 +108,7 @@ class Served {
       unanswered_ = call;
     };
     return {{"/echo", {.handle = echo}},
+            {"/grpc.health.v1.Health/Check", {.handle = echo}},
             {"/status", {.for_operators = true, .handle = echo}},
             {"/freeze",
              {.handle =
@@ -284,6 +285,16 @@ TEST(RpcServerTest, WhatAStreamsCallerDoesNotTakeIsCounted) {
   const int32_t more = still.Begin("/talk", TestCaller::Message("600000"), /*whole=*/false);
   EXPECT_EQ(CodeOf(still, more), Code::kResourceExhausted) << "a message that does not fit is not kept";
   EXPECT_EQ(served.server().refused_as_too_much(), 1);
+}
+
+TEST(RpcServerTest, ARefusedHealthCheckIsNoOverload) {
+  RpcLimits limits;
+  limits.held_for_operators[static_cast<size_t>(Held::kCalls)] = 0;
+  Served served(limits);
+  TestCaller caller(served.port());
+  const int32_t check = caller.Begin("/grpc.health.v1.Health/Check", TestCaller::Message(""));
+  EXPECT_EQ(CodeOf(caller, check), Code::kResourceExhausted);
+  EXPECT_EQ(served.server().refused_as_too_much(), 0);
 }
 
 TEST(RpcServerTest, WhatWaitedWhileTheProcessWasFrozenIsNotBegun) {

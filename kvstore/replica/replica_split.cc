@@ -14,7 +14,7 @@ void Replica::AdvanceSplit(Context& context) {
   if (p.splitter.has_split()) {
     const absl::Status error = SplitError(shard_);
     if (p.notifier.Update(raft::Term())) p.changes.OnLeadershipLost();
-    p.reads.RejectAllButViews(error);
+    p.reads.RejectAll(error);
     RejectWaiting(error);
     p.proposals.AbandonProposed();  // those of a replica that has missed the seal
   }
@@ -28,7 +28,7 @@ void Replica::AdvanceSplit(Context& context) {
 void Replica::Handle(ContinueSplit, Context& context) { Advance(context); }
 
 void Replica::Handle(IsReplicaInUse, Reply<bool> reply, Context&) {
-  reply(!parts_->reader.idle() || parts_->splitter.copying());
+  reply(!parts_->reader.idle() || (parts_->splitter.has_split() && parts_->splitter.copying()));
 }
 
 }  // namespace troupe

@@ -136,7 +136,7 @@ class Router {
   Future<ResultOf<M>> AskAnyCopy(ShardId shard, M message, Duration timeout, AtSplit at_split = AtSplit::kFail);
   template <typename M>
   Future<ResultOf<M>> AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout);
-  // For a view that is not pinned. A retired shard has neither a leader nor a row in the map, so all nodes are asked.
+  // For a view that is not pinned. Its replica may have split or moved, and so be in no map: all nodes are asked.
   template <typename M>
   Future<ResultOf<M>> AskUnknownHolder(ShardId shard, const M& message, Duration timeout);
   void WaitForNewLeader(ShardId shard, const std::shared_ptr<Away>& request);

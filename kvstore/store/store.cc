@@ -199,7 +199,8 @@ void Store::Handle(RaftTick, Context& context) {
     last_told_ = now;
     std::vector<ShardId> shards;
     for (const auto& [shard, replica] : replicas_) {
-      if (shard != kMapShard && !around_.routes.HasSplit(shard) && !moved_away_.contains(shard)) shards.push_back(shard);
+      if (shard != kMapShard && !around_.routes.HasSplit(shard) && !moved_away_.contains(shard))
+        shards.push_back(shard);
     }
     health_.Look(shards);
     KeepClock(context);
@@ -412,7 +413,8 @@ void Store::FollowMap(Context& context) {
   moved_away_.clear();
   for (const ShardId shard : plan.erase) {
     const ClusterMap::Node* const self = wanted_.Find(number_);
-    const bool may_stay = self != nullptr && self->Stores() && wanted_.groups.at(shard).ReplicaOn(number_) == raft::kNobody;
+    const bool may_stay =
+        self != nullptr && self->Stores() && wanted_.groups.at(shard).ReplicaOn(number_) == raft::kNobody;
     if (may_stay) moved_away_.insert(shard);
     may_stay ? EraseUnlessInUse(shard, context) : StopAndErase(shard, context);
   }

@@ -33,11 +33,11 @@
 #include "kvstore/replica/links/snapshots.h"
 #include "kvstore/replica/links/term_exchange.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/replica/split/early_messages.h"
 #include "kvstore/store/layout_converter.h"
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/provisioner.h"
 #include "kvstore/store/routes.h"
-#include "kvstore/replica/split/early_messages.h"
 #include "kvstore/store/split_reservations.h"
 #include "kvstore/store/store_budget.h"
 #include "kvstore/store/store_health.h"
@@ -184,11 +184,11 @@ class Store : public Actor<Store> {
   ReplicasByShard on_disk_;
   std::set<ShardId> changing_;           // the shards whose replicas are being created or erased
   std::map<ActorId, ShardId> stopping_;  // the replicas that are erased once they have terminated
-  std::set<ShardId> moved_away_;  // those that are erased once nobody reads them
+  std::set<ShardId> moved_away_;         // those that are erased once nobody reads them
 
   SplitReservations reservations_;
   std::map<ShardId, EarlyMessages> early_messages_;  // for the children of the latest reservation
-  std::vector<ShardId> superseded_;  // at the last EraseSplitParents
+  std::vector<ShardId> superseded_;                  // at the last EraseSplitParents
   // Counting may take the disk a while, so one count answers all callers that ask for the same shards.
   std::map<std::set<ShardId>, std::vector<Reply<StateStats>>> waiting_for_stats_;
   std::vector<Reply<void>> waiting_for_check_;

@@ -10,7 +10,6 @@ namespace {
 
 // These steps wait only for the disk, which has a deadline of its own.
 constexpr Duration kSplitStepTimeout = absl::Hours(12);
-constexpr Duration kInUseTimeout = absl::Seconds(30);
 
 }  // namespace
 
@@ -35,6 +34,8 @@ void Store::Handle(ReserveChildStates request, Reply<ChildStates> reply, Context
   if (std::ranges::all_of(map.ChildrenOf(request.parent), [this](ShardId child) { return HasOrHadReplica(child); })) {
     return reply(absl::AlreadyExistsError("the replica has divided"));
   }
+  early_messages_.clear();
+  for (const ShardId child : map.ChildrenOf(request.parent)) early_messages_.try_emplace(child);
   context.Then(
       provisioner_.Ask(TakeChildStates{request}, kSplitStepTimeout),
       [this, map, parent = request.parent, reply = std::move(reply)](const absl::StatusOr<StateId>& first) mutable {
@@ -74,11 +75,7 @@ void Store::EraseSplitParents(Context& context) {
   if (replicas_.empty() || !around_.routes.HasSplit(replicas_.begin()->first)) return;
   for (const ShardId shard :
        std::exchange(superseded_, SupersededReplicas(wanted_, number_, around_.disk.logs.Copies()))) {
-    if (!replicas_.contains(shard)) continue;
-    context.Then(replicas_.at(shard).Ask(IsReplicaInUse{}, kInUseTimeout),
-                 [this, context, shard](const absl::StatusOr<bool>& in_use) mutable {
-                   if (!in_use.value_or(true) && replicas_.contains(shard)) StopAndErase(shard, context);
-                 });
+    EraseUnlessInUse(shard, context);
   }
 }
 

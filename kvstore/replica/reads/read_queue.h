@@ -74,8 +74,8 @@ class ReadQueue {
   // These two affect only reads that are in no round yet.
   void RejectWaiting(const absl::Status& error);
   void RejectNearDeadline(Instant now);
-  // Rejects the reads in every stage. Scans in a held view need no confirmation, so they become ready instead.
-  void RejectAllButViews(const absl::Status& error);
+  // Rejects the reads in every stage.
+  void RejectAll(const absl::Status& error);
 
   size_t scans() const { return scans_; }
   // Reads in shared rounds do not count: they need no ticks, so the shard may be quiescent.

@@ -14,6 +14,7 @@
 #include "kvstore/service/replan.h"
 #include "kvstore/service/system_rows.h"
 #include "tests/sim/harness/cross_shard_fixture.h"
+#include "tests/sim/harness/move_checker.h"
 #include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe::sim {
@@ -106,19 +107,48 @@ TEST_F(SplitRoutingTest, ARetryAfterSplitsGetsTheSameOutcomes) {
   }
 }
 
-TEST_F(SplitRoutingTest, ALargeBatchOfOneShardIsStillAcceptedAfterItsSplit) {
+TEST_F(SplitRoutingTest, TheLargestBatchOfOneShardIsStillAcceptedAfterItsSplit) {
   StartThree();
-  const std::string value = absl::StrCat("value: '", std::string(600'000, 'v'), "'");
-  const auto write_both = [&](const std::string& fields, int sequence) {
-    return Text(&KvService::BatchWrite,
-                absl::StrCat("writes { key: '$a' ", fields, " } writes { key: '$b' ", fields, " }", Id(sequence)));
+  const std::string value(kMaxValueBytes - 80, 'v');
+  Set(a_ + "1", value);
+  Set(a_ + "2", value);
+  // Nearly all of its 4 MiB are in one child.
+  const auto write_if = [&](const std::string& compared, int sequence) {
+    auto batch = Parse<kv::v1::BatchWriteRequest>(
+        "writes { key: '$a1' } writes { key: '$a2' } writes { key: '$b' value: 'v' }" + Id(sequence));
+    for (const int i : {0, 1}) {
+      batch.mutable_writes(i)->set_value(value);
+      batch.mutable_writes(i)->mutable_condition()->set_value(i == 0 ? value : compared);
+    }
+    return Call(cluster_.node("n1")->kv(), &KvService::BatchWrite, batch);
   };
-  write_both(value, 1);
-  const std::string compared = absl::StrCat(value, " condition { ", value, " }");
-  const std::string first = write_both(compared, 2);
+  const std::string first = write_if(value, 1).value().DebugString();
   ASSERT_TRUE(cluster_.SplitTo(5));
-  EXPECT_EQ(write_both(compared, 2), first);
-  EXPECT_NE(write_both(compared, 3), first);
+  EXPECT_EQ(write_if(value, 1).value().DebugString(), first);
+  EXPECT_NE(write_if(value, 2).value().DebugString(), first);
+  int sequence = 2;
+  for (const std::string& other : {value.substr(1), value.substr(1) + "w", value + "v"}) {
+    EXPECT_EQ(write_if(other, ++sequence).status().code(), absl::StatusCode::kFailedPrecondition);
+  }
+}
+
+// A node has to guess the leader of a new shard, and gives that attempt only a second.
+TEST_F(SplitRoutingTest, ARequestToAGuessedLeaderWaitsForALockUntilItsOwnDeadline) {
+  StartUnreplicated();
+  const std::string node = LeaderOf(0) == "n3" ? "n2" : "n3";
+  const std::string attempt = NewAttempt();
+  Lock(attempt, {a_, "7"});
+  Routes& routes = RouterOn(node).routes();
+  Routes::Tried tried;
+  routes.Refused(0, routes.Find(0, tried).value());
+  ASSERT_FALSE(routes.Find(0, tried).value().watched);
+  const auto get = Begin(&KvService::Get, "key: '$a'", node);
+  const auto increment = Begin(&KvService::Increment, "key: '$a' by: 0", node);
+  Run(absl::Milliseconds(990));
+  ASSERT_FALSE(get->has_value() || increment->has_value());
+  Do(Phase::kCommit, attempt, 0, {1});
+  EXPECT_EQ(End(get).value().value(), "7");
+  EXPECT_EQ(End(increment).value().value(), 7);
 }
 
 TEST_F(SplitRoutingTest, NoRequestInFlightFailsOrRunsTwice) {
@@ -247,23 +277,40 @@ TEST_F(SplitRoutingTest, AnOpenScanKeepsReadingTheRetiredShard) {
   StartThree();
   Run(absl::Seconds(30));
   for (const bool snapshot : {false, true}) {
-    // The leaders of other shards are rebalanced after the split, and only a snapshot outlasts a change of leader.
-    const std::string prefix = snapshot ? "p/" : a_;
-    const std::string request = absl::StrCat("prefix: '", prefix, "' snapshot: ", snapshot);
+    const std::string request = absl::StrCat("prefix: 'p/' snapshot: ", snapshot);
     // Each shard needs several chunks.
-    const Entries all = Fill(2200, std::string(400, 'v'), prefix);
+    const Entries all = Fill(2200, std::string(400, 'v'));
     const int count = RouterOn("n1").map().size() + 1;
     bool split = false;
     const absl::StatusOr<Entries> scanned = Scan(Parse<kv::v1::ScanRequest>(request), [&] {
       if (std::exchange(split, true)) return;
       SplitUntilKnown(count);
-      Fill(2200, "later", prefix);
+      Fill(2200, "later");
       Run(absl::Seconds(20));  // the replicas without a view are erased
     });
     ASSERT_EQ(scanned.status(), absl::OkStatus()) << request;
     EXPECT_TRUE(*scanned == all) << request;
     EXPECT_TRUE(cluster_.AwaitShards(count, absl::Seconds(20))) << "the view was not dropped";
   }
+}
+
+TEST_F(SplitRoutingTest, AnOpenScanOutlastsTheMovesThatFollowSplits) {
+  cluster_.placement = [](const auto&) { return PlacementSettings{.replication_factor = 1}; };
+  StartOne();
+  const Entries all = Fill(2200, std::string(400, 'v'));
+  const auto has_moved = [&](ShardId shard) { return RouterOn("n1").routes().NodesOf(shard).front() != "n1"; };
+  const absl::StatusOr<Entries> scanned = Scan(Parse<kv::v1::ScanRequest>("prefix: 'p/'"), [&] {
+    if (cluster_.up("n2")) return;
+    SplitUntilKnown(5);
+    Start({"n2", "n3"});
+    ASSERT_TRUE(Eventually([&] { return has_moved(1) || has_moved(2) || has_moved(3); }));
+    Fill(2200, "later");
+    Run(absl::Seconds(10));
+  });
+  ASSERT_EQ(scanned.status(), absl::OkStatus());
+  EXPECT_TRUE(*scanned == all);
+  Run(absl::Seconds(5));
+  EXPECT_EQ(DifferenceFromMap(cluster_.node("n1")->map(), cluster_.disks_by_node()), "");
 }
 
 TEST_F(SplitRoutingTest, ASnapshotThatMeetsASplitBeginsAgain) {

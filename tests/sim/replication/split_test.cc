@@ -372,5 +372,21 @@ INSTANTIATE_TEST_SUITE_P(EachStep, SplitStepTest,
                          testing::Values(SplitStep::kCopying, SplitStep::kSealed, SplitStep::kDivided,
                                          SplitStep::kPublished, SplitStep::kErased));
 
+TEST_F(SplitProtocolTest, AChildThatStartsLateKnowsItsLeaderWithoutAHeartbeat) {
+  StartAndFill();
+  const Routes& routes = RouterOn("n1").routes();
+  const std::string late = routes.NodeNameOf(routes.LeaderOf(0)) == "n3" ? "n2" : "n3";
+  SplitUntil(late, SplitStep::kSealed);
+  const auto parent = cluster_.node(late)->system().Lookup<Replica>(ReplicaName(0, late)).value();
+  cluster_.simulator().Pause(cluster_.number(late), parent.id().value);
+  ASSERT_TRUE(cluster_.simulator().RunUntil([&] { return routes.IsLed(1); }, kTimeout));
+  cluster_.simulator().RunFor(absl::Milliseconds(10));
+  cluster_.Isolate(late);
+  cluster_.simulator().Resume(cluster_.number(late), parent.id().value);
+  EXPECT_TRUE(cluster_.simulator().RunUntil([&] { return RouterOn(late).routes().IsLed(1); }, kTimeout));
+  cluster_.Heal();
+  ExpectFinished();
+}
+
 }  // namespace
 }  // namespace troupe::sim

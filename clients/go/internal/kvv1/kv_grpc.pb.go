@@ -87,8 +87,8 @@ type KvServiceClient interface {
 	BatchWrite(ctx context.Context, in *BatchWriteRequest, opts ...grpc.CallOption) (*BatchWriteResponse, error)
 	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
-	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
-	// has another leader: go on with a new scan after the last key.
+	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or its
+	// replica has stopped: go on with a new scan after the last key.
 	// With `snapshot`, all keys are of one point in time, for as long as the caller keeps reading. It is ABORTED, and
 	// must start over, if a replica that holds the snapshot stops; or if the caller takes no message for 15 minutes, and
 	// the node is at its limit of scans or a disk is full. A scan that is left unread for 6 hours is cancelled.
@@ -294,8 +294,8 @@ type KvServiceServer interface {
 	BatchWrite(context.Context, *BatchWriteRequest) (*BatchWriteResponse, error)
 	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
 	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
-	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
-	// has another leader: go on with a new scan after the last key.
+	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or its
+	// replica has stopped: go on with a new scan after the last key.
 	// With `snapshot`, all keys are of one point in time, for as long as the caller keeps reading. It is ABORTED, and
 	// must start over, if a replica that holds the snapshot stops; or if the caller takes no message for 15 minutes, and
 	// the node is at its limit of scans or a disk is full. A scan that is left unread for 6 hours is cancelled.

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limit_scale.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {
@@ -12,6 +13,8 @@ namespace {
 
 constexpr Duration kVerifyTimeout = absl::Seconds(30);
 constexpr Duration kLasts = absl::Hours(1);
+// Comparisons should take no more than a hundredth of the time.
+constexpr int kIntervalPerComparisonTime = 100;
 
 // The epoch of the shard's placement; none while it moves.
 std::optional<uint64_t> SettledEpoch(const Routes& routes, ShardId shard) {
@@ -21,9 +24,13 @@ std::optional<uint64_t> SettledEpoch(const Routes& routes, ShardId shard) {
   return group->Moving() ? std::nullopt : std::optional(group->epoch);
 }
 
+bool MayStillBeHashing(const VerifiedCopy& replica) { return absl::IsDeadlineExceeded(replica.status); }
+
 }  // namespace
 
 void Verifier::Handle(VerifyNext, Context& context) {
+  // The timer is not exact, so a pause ends with the nearest tick.
+  if (context.Now() + kPeriod / 2 < paused_until_) return;
   const std::string self = cluster_.self().name;
   const ShardMap shards = router_.map();
   for (int tries = 0; tries < shards.size(); ++tries) {
@@ -33,14 +40,33 @@ void Verifier::Handle(VerifyNext, Context& context) {
     // During a move too few replicas are compared to outvote a bad one.
     const std::optional<uint64_t> epoch = SettledEpoch(router_.routes(), last_);
     if (!epoch.has_value()) continue;
+    const Duration allowance = kPeriod * LimitScale::Of(shards.RangeOf(last_)).requests;
+    paused_until_ = context.Now() + allowance;
     // A single copy has nothing to be compared with, but it is read, which finds damage.
-    context.Then(VerifyShard(cluster_, router_, last_, /*place=*/0, kVerifyTimeout),
-                 [this, context, epoch, shard = last_](const absl::StatusOr<VerifiedShard>& verified) mutable {
-                   if (!verified.ok() || SettledEpoch(router_.routes(), shard) != epoch) return;
-                   Judge(shard, *verified, context.Now());
-                 });
+    return Compare({last_, *epoch, context.Now(), allowance}, context);
+  }
+}
+
+void Verifier::Compare(const Comparison& comparison, Context& context) {
+  context.Then(VerifyShard(cluster_, router_, comparison.shard, comparison.place, kVerifyTimeout),
+               [this, context, comparison](const absl::StatusOr<VerifiedShard>& verified) mutable {
+                 OnCompared(comparison, verified, context);
+               });
+}
+
+void Verifier::OnCompared(Comparison comparison, const absl::StatusOr<VerifiedShard>& verified, Context& context) {
+  if (!verified.ok() || SettledEpoch(router_.routes(), comparison.shard) != comparison.epoch) {
+    paused_until_ = context.Now();
     return;
   }
+  const Duration elapsed = context.Now() - comparison.began;
+  if (std::ranges::any_of(verified->copies, MayStillBeHashing) &&
+      elapsed + kVerifyTimeout <= comparison.allowance / 2) {
+    comparison.place = verified->place;
+    return Compare(comparison, context);
+  }
+  paused_until_ = comparison.began + std::min(comparison.allowance, kIntervalPerComparisonTime * elapsed);
+  Judge(comparison.shard, *verified, context.Now());
 }
 
 void Verifier::Judge(ShardId shard, const VerifiedShard& verified, Instant now) {

@@ -1,5 +1,8 @@
 // Compares the copies of the shards that are led here, one shard a minute. A copy that differs from the others is
 // replaced, and the event log says so.
+//
+// With few shards, that would read all data every minute. So a wide shard may take a minute for each 64th of the slots
+// that it has: its replicas get half of that to hash their rows, and a long comparison is followed by a pause.
 #ifndef TROUPE_KVSTORE_ADMIN_VERIFIER_H_
 #define TROUPE_KVSTORE_ADMIN_VERIFIER_H_
 
@@ -23,11 +26,22 @@ class Verifier : public Actor<Verifier> {
   void Handle(VerifyNext, Context& context);
 
  private:
+  struct Comparison {
+    ShardId shard = 0;
+    uint64_t epoch = 0;
+    Instant began;
+    Duration allowance;  // until the next one begins at the latest
+    uint64_t place = 0;  // see VerifyShard
+  };
+
+  void Compare(const Comparison& comparison, Context& context);
+  void OnCompared(Comparison comparison, const absl::StatusOr<VerifiedShard>& verified, Context& context);
   void Judge(ShardId shard, const VerifiedShard& verified, Instant now);
 
   Cluster& cluster_;
   Router& router_;
   ShardId last_ = 0;
+  Instant paused_until_;
 };
 
 }  // namespace troupe

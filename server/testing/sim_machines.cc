@@ -45,7 +45,7 @@ void SimMachines::Start(const std::string& name) {
   machine.refused.clear();
   // Each run has its own random stream: what the first run draws must not shift what the second draws.
   const Random random = simulator_.StreamFor(absl::StrCat(name, " run ", machine.run));
-  machine.executor = std::make_unique<DeterministicExecutor>(simulator_, machine.number);
+  machine.executor = std::make_unique<DeterministicExecutor>(simulator_, machine.number, executor_options);
   machine.transport = network_.NewTransport(AddressOf(name));
   std::vector<std::string> seeds = machine.memory.peers;
   for (const auto& [other, its_machine] : machines_) {

@@ -83,6 +83,8 @@ class SimMachines {
   bool slow_disks = false;
   // The node whose disk takes 40 times as long as those of the others. A disk in memory follows changes at once.
   std::string slowest_disk;
+  // For the nodes that start from now on.
+  DeterministicExecutorOptions executor_options;
   // By node: the mean time of a sync, in place of the above. A disk in memory follows changes at once.
   std::map<std::string, Duration> sync_times;
   // By node: the free space that it finds, once a second. Writes succeed regardless.

@@ -89,5 +89,29 @@ TEST(DiskSpeedTest, ACopyThatDiffersWithoutAnyErrorIsFoundAndReplaced) {
   EXPECT_EQ(cluster.Get("n3", key), "right");
 }
 
+TEST(DiskSpeedTest, AWideShardGetsMoreTimeToBeComparedAndThenAPause) {
+  SimCluster cluster(/*seed=*/2);
+  cluster.shards = 1;
+  for (const char* node : {"n1", "n2", "n3"}) cluster.Start(node);
+  ASSERT_TRUE(cluster.simulator().RunUntil([&] { return cluster.NodesMayFail("n1") == 1; }, absl::Minutes(1)));
+  ASSERT_TRUE(cluster.Set("n1", "key", "right").ok());
+  // The third node needs longer for its hashes than one request waits, and only they can outvote the second.
+  cluster.Kill("n3");
+  cluster.executor_options = {.blocking_min = absl::Seconds(40), .blocking_max = absl::Seconds(40)};
+  cluster.Start("n3");
+  cluster.simulator().RunFor(absl::Seconds(5));
+  const auto state_on = [&](size_t node) { return MemoryLogStore(cluster.disks()[node]->logs).Copies().at(0).state; };
+  const StateId wrong = state_on(1);
+  cluster.disks()[1]->states->Do({.state = wrong, .change = {.writes = {{"key", "wrong", 1}}}});
+  cluster.simulator().RunFor(absl::Minutes(5));
+  EXPECT_NE(state_on(1), wrong);
+  EXPECT_EQ(DifferenceOfCopies(cluster.disks()), "");
+
+  const auto applied = [&] { return cluster.disks()[0]->states->now().states.at(state_on(0)).applied->point.index; };
+  const raft::LogIndex before = applied();
+  cluster.simulator().RunFor(absl::Minutes(3));
+  EXPECT_EQ(applied(), before) << "each comparison is an entry";
+}
+
 }  // namespace
 }  // namespace troupe::sim

@@ -4,7 +4,6 @@ import http.client
 import json
 import socket
 import subprocess
-import time
 
 import claims
 import etcd_api
@@ -77,9 +76,9 @@ class EtcdEndpointTest(node.NodeTest):
         self.addCleanup(connection.close)
         connection.request("POST", "/v3/kv/range", json.dumps({"key": "AA==", "range_end": "AA=="}))
         response, body = connection.getresponse(), b""
-        for _ in range(35):
-            body += response.read(200_000)
-            time.sleep(1)
+        for _ in range(7):  # outlasts the time limit of a call
+            body += response.read(1_000_000)
+            etcd.await_expiry(ttl=5)
         self.assertEqual(len(json.loads(body + response.read())["kvs"]), 20)
 
     def test_pings_are_answered_and_an_ended_watch_that_is_not_read_is_reset(self):
@@ -164,8 +163,7 @@ class EtcdEndpointTest(node.NodeTest):
             return sum(samples[f'troupe_shard_{kind}_total{{shard="0"}}'] for kind in ("reads", "writes"))
 
         before = work()
-        etcd.Put(key=b"timer", lease=etcd.LeaseGrant(TTL=35).ID)  # outlasts the time limit of other calls
-        next(etcd.watch(key=b"timer", timeout=35 + node.DEADLINE))
+        etcd.await_expiry(ttl=35)  # outlasts the time limit of other calls
         self.assertLess(work() - before, 256)
         etcd.LeaseRevoke(ID=leases[0])
         self.assertEqual(over_json.getresponse().status, 200)
@@ -185,7 +183,7 @@ class EtcdEndpointTest(node.NodeTest):
         for each in followers:
             each.kill()
         self.assertIsNotNone(etcd.Lock(name=b"a", lease=waiter, future=True, timeout=0.5).exception())
-        time.sleep(31)  # the write's time limit
+        etcd_api.bystander(self).await_expiry(ttl=31)  # outlasts the write's time limit
         # Only the old leader can be elected, since it alone has the write.
         followers[0].start(listen=followers[0].address)
         node.wait_until("the keyspace serves", lambda: probes(leader) == [200] * 4)

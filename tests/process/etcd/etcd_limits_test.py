@@ -60,6 +60,11 @@ class TransactionTest(node.NodeTest):
         done = self.client.Txn(compare=[{**QUEUE, "version": 1}] * 4000, success=[{"request_delete_range": QUEUE}])
         self.assertEqual(done.responses[0].response_delete_range.deleted, 1)
 
+        # Together they pass 4.3 million deleted keys.
+        past = {"request_range": {**QUEUE, "revision": done.header.revision - 1}}
+        done = self.client.Txn(success=[*puts([b"a"]), *[past] * 41])
+        self.assertEqual([each.response_range.count for each in done.responses[1:]], [1] * 41)
+
 
 class ReplyLimitTest(node.NodeTest):
     def test_a_transaction_gets_its_reply_or_writes_nothing(self):
@@ -126,7 +131,7 @@ class OutageTest(node.NodeTest):
         lease = native.Grant(coordination_pb2.GrantLeaseRequest(ttl_ms=ttl * 1000), node.DEADLINE).lease
         for each in others:
             each.pause()
-        time.sleep(ttl + 2)
+        etcd_api.bystander(self).await_expiry(ttl + 1)
         resumed = time.monotonic()
         for each in others:
             each.resume()

@@ -61,9 +61,8 @@ class EtcdctlTest(ProgramsTest):
         holder = self.spawn(*self.command("lock", "--ttl=5", "job"))
         holder.await_output("job/")
         journal = pathlib.Path(self.directory, "journal")
-        script = 'echo begin >>"$0"; sleep 0.1; echo end >>"$0"'
-        waiters = [self.spawn(*self.command("lock", "job", "--", "sh", "-c", script, journal, at=at))
-                   for at in 2 * self.endpoints]
+        job = ["sh", "-c", 'echo begin >>"$0"; "$@"; echo end >>"$0"', journal, *self.command("put", "work", "done")]
+        waiters = [self.spawn(*self.command("lock", "job", "--", *job, at=at)) for at in 2 * self.endpoints]
         self.await_key_count("job/", 1 + len(waiters))
         self.assertFalse(journal.exists())
         holder.kill()

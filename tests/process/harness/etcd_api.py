@@ -83,6 +83,13 @@ class Client:
         """Waits until the keyspace has so many keys."""
         node.wait_until(f"there are {count} keys", lambda: self.Range(**ALL_KEYS, count_only=True).count == count)
 
+    def await_expiry(self, ttl):
+        """Grants a lease and waits until it expires. Any shorter time limit that began earlier has then passed."""
+        deletions = self.watch(key=b"sentinel", filters=["NOPUT"], timeout=ttl + node.DEADLINE)
+        self.Put(key=b"sentinel", lease=self.LeaseGrant(TTL=ttl).ID)
+        next(deletions)
+        deletions.call.cancel()
+
     def watch(self, timeout=node.DEADLINE, metadata=(), **fields):
         """A stream with one watch, whose `created` has been read."""
         stream = self.Watch(timeout, metadata)
@@ -97,6 +104,11 @@ def assert_error(test, code, text, call, **fields):
     with test.assertRaises(grpc.RpcError) as caught:
         call(**fields)
     test.assertEqual((caught.exception.code().name, caught.exception.details()), (code, "etcdserver: " + text))
+
+
+def bystander(test):
+    """A client of a new cluster of one node, whose leases expire while the tested cluster has no quorum."""
+    return connect(test, test.start_node(LISTEN, "--shards=1", name="bystander"))
 
 
 def connect(test, to, certificate=None, token=None, tls=False):

@@ -43,7 +43,7 @@ size_t LoadedBytesOf(const WriteKeys& request) {
     if (write.keeps_value || write.return_previous) {
       bytes += kMaxValueBytes;
     } else if (NeedsRecord(write)) {
-      bytes += kMaxValueBytesInDetails;
+      bytes += kMaxValueBytesInDetails + write.hashed_bytes;
     }
   }
   return bytes;

@@ -454,7 +454,7 @@ class CatchUpPacerTest : public ReplicaPartsTest {
   CatchUpPacer pacer_{host_, peers_};
 };
 
-TEST_F(CatchUpPacerTest, ALeasePassesTheWritesThatWait) {
+TEST_F(CatchUpPacerTest, LeasesAndOrdinaryWritesDoNotWaitForEachOther) {
   ProposalQueue queue(kId);
   Caller<ProposalQueue::Outcomes> set, renewal;
   queue.Add(OneWrite({"k", "v"}), set.reply());
@@ -463,6 +463,11 @@ TEST_F(CatchUpPacerTest, ALeasePassesTheWritesThatWait) {
   const WriteBytes used = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, pacer_.allowance());
   EXPECT_EQ(used.ordinary, 0);
   EXPECT_GT(used.urgent, 0);
+  queue.Add(OneWrite({.key = "m", .value = "v", .kind = SystemKind::kLease}), renewal.reply(), nullptr, nullptr,
+            /*may_overtake=*/true);
+  const WriteBytes later = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, {.ordinary = 1});
+  EXPECT_GT(later.ordinary, 0);
+  EXPECT_EQ(later.urgent, 0);
 }
 
 TEST_F(CatchUpPacerTest, AfterItsSnapshotAFollowerGainsOnTheLeaderUntilItIsInSync) {

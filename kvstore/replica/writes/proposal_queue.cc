@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <span>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
@@ -101,11 +102,15 @@ WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Ins
     std::vector<const WriteKeys*> command;
     WriteBytes with_command = used;
     size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
-    for (const Waiting& waiting : waiting_) {
+    // Urgent writes that have used up their allowance must not starve the others.
+    const auto is_urgent = [](const Waiting& waiting) { return waiting.precedence == Precedence::kUrgent; };
+    paced_ = used.urgent >= allowance.urgent;
+    const auto first = paced_ ? std::ranges::partition_point(waiting_, is_urgent) : waiting_.begin();
+    for (const Waiting& waiting : std::span(first, waiting_.end())) {
       const Cost& cost = waiting.cost;
       const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
       if (!command.empty() && (cost.alone || full || bytes + cost.bytes > kMaxCommandBytes)) break;
-      const bool urgent = waiting.precedence == Precedence::kUrgent;
+      const bool urgent = is_urgent(waiting);
       int64_t& spent = urgent ? with_command.urgent : with_command.ordinary;
       paced_ = spent >= (urgent ? allowance.urgent : allowance.ordinary);
       if (paced_) break;
@@ -123,8 +128,8 @@ WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Ins
     if (proposed.refusal != raft::Refusal::kNone) break;
     used = with_command;
     std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
-    const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(command.size());
-    for (auto waiting = waiting_.begin(); waiting != end; ++waiting) {
+    const auto end = first + static_cast<std::ptrdiff_t>(command.size());
+    for (auto waiting = first; waiting != end; ++waiting) {
       if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
         const TraceSpan span = tracer_->Start(waiting->write.traceparent, "raft.replicate");
         span.SetAttribute("troupe.batch_size", absl::StrCat(command.size()));
@@ -132,7 +137,7 @@ WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Ins
       }
       proposals.push_back({std::move(waiting->reply), std::move(waiting->claim)});
     }
-    waiting_.erase(waiting_.begin(), end);
+    waiting_.erase(first, end);
     waiting_bytes_ -= bytes;
   }
   return used;

@@ -146,7 +146,7 @@ TEST_F(PlannerTest, ShardsAreBalancedAfterEverySplit) {
 TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
   Create(3, /*replicas=*/3, /*zones=*/0, InitialShards(3));
   // The last size before each doubling has the fewest shards per node.
-  for (const int nodes : {4, 6, 7, 12, 13, 24, 48, 96, 192, 200}) {
+  for (const int nodes : {4, 5, 6, 7, 11, 12, 13, 23, 24, 48, 96, 192, 200}) {
     SCOPED_TRACE(nodes);
     Join(nodes - static_cast<int>(map_.nodes.size()));
     Settle();
@@ -155,7 +155,10 @@ TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
     Settle();
     ExpectBalanced();
     EXPECT_LT(map_.shards(), 4 * nodes);
-    for (const ClusterMap::Node& node : map_.nodes) EXPECT_GE(Leaders(node.number), 1) << node.name;
+    for (const ClusterMap::Node& node : map_.nodes) {
+      EXPECT_GE(Leaders(node.number), 1) << node.name;
+      EXPECT_LE(Leaders(node.number), 1.5 * map_.shards() / nodes) << node.name;
+    }
   }
   EXPECT_EQ(map_.shards(), 768);
 }

@@ -441,7 +441,7 @@ class CatchUpPacerTest : public ReplicaPartsTest {
     Lead();
     raft_.Compact(LogIndex(1));
     Receive(3, {.kind = MessageKind::kHeartbeatReply});
-    pacer_.OnSnapshotProgress(raft_, {.receiver = "3", .index = LogIndex(1)});
+    pacer_.OnTransferProgress(raft_, {.receiver = "3", .index = LogIndex(1)});
     ASSERT_FALSE(pacer_.idle());
     pacer_.Spend({.ordinary = pacer_.allowance().ordinary + (1 << 20)});
   }
@@ -468,6 +468,12 @@ TEST_F(CatchUpPacerTest, LeasesAndOrdinaryWritesDoNotWaitForEachOther) {
   const WriteBytes later = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, {.ordinary = 1});
   EXPECT_GT(later.ordinary, 0);
   EXPECT_EQ(later.urgent, 0);
+}
+
+TEST_F(CatchUpPacerTest, ASlowInstallKeepsItsEntriesButSlowsNoWrites) {
+  for (int tick = 0; tick < 1000; ++tick) pacer_.Tick(raft_, now_);
+  EXPECT_EQ(pacer_.allowance().ordinary, WriteBytes::Unlimited().ordinary);
+  EXPECT_EQ(pacer_.LimitTruncation(LogIndex(9)), LogIndex(1));
 }
 
 TEST_F(CatchUpPacerTest, AfterItsSnapshotAFollowerGainsOnTheLeaderUntilItIsInSync) {

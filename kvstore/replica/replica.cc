@@ -191,10 +191,10 @@ void Replica::Handle(StatesFlushed message, Context& context) {
                       });
 }
 
-void Replica::Handle(const SnapshotProgress& progress, Context&) {
+void Replica::Handle(const TransferProgress& progress, Context&) {
   Parts& p = *parts_;
   if (!p.raft.has_value()) return;
-  p.pacer.OnSnapshotProgress(*p.raft, progress);
+  p.pacer.OnTransferProgress(*p.raft, progress);
   if (!p.pacer.idle()) p.Wake();
 }
 

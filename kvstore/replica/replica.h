@@ -56,7 +56,7 @@ class Replica : public Actor<Replica> {
  public:
   static constexpr size_t kMaxBatch = 256;
   using Control = ControlMessages<RaftTick, RaftMessages, StatesFlushed, WantedCopies, NodeGone, GiveUpLead,
-                                  ContinueSplit, SnapshotProgress>;
+                                  ContinueSplit, TransferProgress>;
 
   Replica(ShardId shard, SlotRange slots, ReplicaHost host);
   ~Replica() override;
@@ -68,7 +68,7 @@ class Replica : public Actor<Replica> {
   void Handle(RaftTick, Context& context);
   void Handle(RaftMessages messages, Context& context);
   void Handle(StatesFlushed message, Context& context);
-  void Handle(const SnapshotProgress& progress, Context& context);
+  void Handle(const TransferProgress& progress, Context& context);
   void Handle(WantedCopies wanted, Context& context);
   void Handle(NodeGone gone, Context& context);
   void Handle(GiveUpLead, Context& context);

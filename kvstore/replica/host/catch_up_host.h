@@ -13,7 +13,7 @@
 namespace troupe {
 
 // The node is sending another piece of a snapshot of this replica.
-struct SnapshotProgress {
+struct TransferProgress {
   std::string receiver;  // its address
   raft::LogIndex index;  // the last entry that the snapshot contains
   double share = 0;      // the piece's estimated part of all that was still to be sent

@@ -9,9 +9,9 @@ namespace {
 
 // One full entry must fit, however short the logs are kept.
 constexpr size_t kMinPinBudget = 1 << 20;
-// Without progress, a follower stops pacing writes after 2 s, and loses its pin after 10 s.
+// Without progress, a follower stops pacing writes after 2 s, and after 10 s its pin yields to those of others.
 constexpr int kTicksUntilUnpaced = 40;
-constexpr int kTicksUntilUnpinned = 200;
+constexpr int kTicksUntilPinYields = 200;
 // At the minimum rate, a shard's writes use up the budget in 10 minutes.
 constexpr int64_t kMaxTicksPerBudget = 12'000;
 
@@ -50,7 +50,7 @@ CatchUpPacer::CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers)
       peers_(peers),
       budget_(static_cast<int64_t>(std::max(2 * host.max_log_bytes, kMinPinBudget))) {}
 
-void CatchUpPacer::OnSnapshotProgress(const raft::Raft& raft, const SnapshotProgress& snapshot) {
+void CatchUpPacer::OnTransferProgress(const raft::Raft& raft, const TransferProgress& snapshot) {
   ForgetEarlierLeadership(raft);
   if (snapshot.index < raft.log().start().index) return;
   for (const auto& [id, progress] : raft.progress()) {
@@ -77,15 +77,17 @@ void CatchUpPacer::Tick(const raft::Raft& raft, Instant now) {
 bool CatchUpPacer::TickFollower(const raft::Raft& raft, raft::ReplicaId id, Follower& follower, Instant now) {
   if (!IsCatchingUp(raft, id, now)) return false;
   const int64_t acknowledged = follower.pin.Advance(raft.log(), raft.progress().at(id).match);
-  const int64_t pinned = host_.pinned->bytes;
-  if (pinned > budget_ + budget_ / 2 && follower.pin.bytes() >= pinned / host_.pinned->followers) {
+  const int64_t pinned = host_.pinned->bytes, pins = host_.pinned->followers;
+  const bool yields = pins > 1 && follower.ticks_without_progress == kTicksUntilPinYields;
+  if (pinned > (yields ? budget_ / 2 : budget_ + budget_ / 2) && follower.pin.bytes() >= pinned / pins) {
     outrun_[id] = follower.pin.after();
     return false;
   }
-  follower.ticks_without_progress = acknowledged > 0 ? 0 : follower.ticks_without_progress + 1;
+  follower.ticks_without_progress =
+      acknowledged > 0 ? 0 : std::min(follower.ticks_without_progress + 1, kTicksUntilPinYields);
   follower.LimitCredit(FreeBytes() / 2);  // other shards may have used the budget meanwhile
   follower.Earn(acknowledged / 2 + budget_ / kMaxTicksPerBudget);
-  return follower.ticks_without_progress < kTicksUntilUnpinned;
+  return true;
 }
 
 WriteBytes CatchUpPacer::allowance() const {

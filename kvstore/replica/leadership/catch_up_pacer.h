@@ -50,7 +50,7 @@ class CatchUpPacer {
   CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers);
 
   // Call these in any role.
-  void OnSnapshotProgress(const raft::Raft& raft, const SnapshotProgress& snapshot);
+  void OnTransferProgress(const raft::Raft& raft, const TransferProgress& snapshot);
   void Tick(const raft::Raft& raft, Instant now);
 
   // What may be proposed now.

@@ -76,7 +76,7 @@ class SnapshotSender::PieceReader {
   }
 
   const AppliedPoint& applied() const { return view_->applied(); }
-  // SnapshotProgress::share of the piece that was read last. None if that was a retry.
+  // TransferProgress::share of the piece that was read last. None if that was a retry.
   std::optional<double> share() const { return share_; }
 
  private:
@@ -178,7 +178,7 @@ void SnapshotSender::ReadNext(const Key& key, const Transfer& transfer, Context&
       return ReadFailed(key, request, {current->state, response.status()}, context);
     }
     if (const std::optional<double> share = reader->share()) {
-      TellReplica(key, SnapshotProgress{key.first, reader->applied().point.index, *share}, context);
+      TellReplica(key, TransferProgress{key.first, reader->applied().point.index, *share}, context);
     }
     current->last = response->next().empty();
     PieceToSend piece{key.first, key.second, response->SerializeAsString(), reader};

@@ -74,7 +74,9 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
   cost.alone |= runs_intent && intent == nullptr;
   // What ends a transaction has a reserve, because other requests wait for it.
   const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
-  const Precedence precedence = may_overtake ? PrecedenceOf(write, cost.bytes) : Precedence::kOrdinary;
+  Precedence precedence = may_overtake ? PrecedenceOf(write, cost.bytes) : Precedence::kOrdinary;
+  // Behind paced writes, a transaction would keep its keys locked for seconds, in other shards too.
+  if (paced_ && intent != nullptr && cost.bytes <= kMaxUrgentBytes) precedence = Precedence::kUrgent;
   const size_t factor = 1 + static_cast<size_t>(precedence);  // each has a reserve beyond the one below
   kQueuedWrites.Report(waiting_.size(), kMaxWaitingWrites * scale_.requests, shard_);
   kQueuedWrites.Report(waiting_bytes_ + cost.bytes, kMaxWaitingWriteBytes * scale_.memory, shard_);

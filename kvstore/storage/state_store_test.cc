@@ -95,6 +95,19 @@ TEST_P(StateStoreTest, DataAndAppliedPointChangeTogether) {
   EXPECT_EQ(*store_->Applied(kOne), At(6));
 }
 
+TEST_P(StateStoreTest, TheLastWriteOfAKeyInAChangeCounts) {
+  std::vector<KeyWrite> writes = {{"b", std::nullopt, 1}};
+  for (uint64_t revision = 2; revision < 50; ++revision) {
+    for (const char* key : {"c", "b", "a"}) writes.push_back(Put(key, "early", revision));
+  }
+  writes.push_back({"c", std::nullopt, 50});
+  writes.push_back(Put("a", "restored", 7));
+  Apply(kOne, writes, At(1));
+  EXPECT_EQ(Get(kOne, "a"), "restored@7");
+  EXPECT_EQ(Get(kOne, "b"), "early@49");
+  EXPECT_EQ(Get(kOne, "c"), "none");
+}
+
 TEST_P(StateStoreTest, ACrashTakesWhatWasNotFlushed) {
   Apply(kOne, {Put("a", "1", 1)}, At(1));
   ASSERT_TRUE(store_->Flush().ok());

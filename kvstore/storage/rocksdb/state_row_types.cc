@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <functional>
+#include <tuple>
 #include <utility>
+#include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 #include "kvstore/storage/rows.h"
 
@@ -45,11 +48,30 @@ void WriteRecordRow(std::string_view key, const KeyWrite& write, RowWriter& writ
   writer.PutParts(key, EncodeRecordHeader(write), *write.value);
 }
 
+// The last write of each wanted row, sorted. A change is atomic, so nobody could see the earlier ones, such as an
+// intent that it also deletes. And a memtable inserts a row much faster right after its neighbour.
+std::vector<const KeyWrite*> LastWritesOf(const StateChange& change, absl::FunctionRef<bool(const KeyWrite&)> wanted) {
+  std::vector<const KeyWrite*> writes;
+  for (const KeyWrite& write : change.writes) {
+    if (wanted(write)) writes.push_back(&write);
+  }
+  const auto row_of = [](const KeyWrite* write) { return std::tie(write->kind, write->key); };
+  std::ranges::sort(writes, [&](const KeyWrite* a, const KeyWrite* b) {
+    const auto order = row_of(a) <=> row_of(b);
+    return order == 0 ? a > b : order < 0;  // the last write of a row comes first
+  });
+  const auto same_row = [&](const KeyWrite* a, const KeyWrite* b) { return row_of(a) == row_of(b); };
+  writes.erase(std::unique(writes.begin(), writes.end(), same_row), writes.end());
+  return writes;
+}
+
 template <char Kind>
 void WriteDataRows(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) {
-  for (const KeyWrite& write : change.writes) {
-    if (write.kind != SystemKind::kNone || layout.IsOrdered(write.key) != (Kind == kOrdered)) continue;
-    WriteRecordRow(DataKey(state, layout, write.key), write, writer);
+  const auto is_of_kind = [&layout](const KeyWrite& write) {
+    return write.kind == SystemKind::kNone && layout.IsOrdered(write.key) == (Kind == kOrdered);
+  };
+  for (const KeyWrite* write : LastWritesOf(change, is_of_kind)) {
+    WriteRecordRow(DataKey(state, layout, write->key), *write, writer);
   }
 }
 
@@ -62,8 +84,9 @@ absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::
 }
 
 void WriteSystemRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
-  for (const KeyWrite& write : change.writes) {
-    if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, writer);
+  const auto is_system_row = [](const KeyWrite& write) { return write.kind != SystemKind::kNone; };
+  for (const KeyWrite* write : LastWritesOf(change, is_system_row)) {
+    WriteRecordRow(SystemKey(state, write->kind, write->key), *write, writer);
   }
   if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value()) {
     writer.DeleteRange(SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key));

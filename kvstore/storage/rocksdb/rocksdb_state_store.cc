@@ -98,6 +98,9 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   options.memtable_insert_with_hint_prefix_extractor = std::make_shared<RowsOfEachBatch>();
   // Memtables that several threads write into at once take no such hint.
   options.allow_concurrent_memtable_write = false;
+  // Most keys are not in the memtable, and a Bloom filter spares their reads the search.
+  options.memtable_whole_key_filtering = true;
+  options.memtable_prefix_bloom_size_ratio = 0.01;
   options.max_open_files = MaxOpenFiles();
   // The limit is divided among the shards of the table cache and rounded up for each; by default there are 64.
   options.table_cache_numshardbits = 3;

@@ -22,6 +22,7 @@ constexpr Duration kAvoidWhileJoining = absl::Seconds(5);
 // A discovered node that has restarted may be unusable until another node has told its new identity.
 constexpr Duration kNodeRefreshInterval = absl::Seconds(5);
 
+constexpr int kMaxEventsBeforeSending = 16;
 constexpr int kMaxCallsInMessage = 512;
 constexpr size_t kMaxBytesInMessage = 1 << 20;
 // What a call's id and timeout need in a message.
@@ -195,6 +196,7 @@ bool Sessions::AwaitNone(Duration timeout) {
 
 void Sessions::Run() {
   bool shut_down = false;
+  int events_since_sending = 0;
   while (true) {
     std::chrono::system_clock::time_point until = std::chrono::system_clock::time_point::max();
     {
@@ -206,6 +208,7 @@ void Sessions::Run() {
       sleeps_ = calls_.empty() && Now() - last_begun_ > kAwake;
       if (!sleeps_) until = std::chrono::system_clock::now() + absl::ToChronoMilliseconds(kLook);
     }
+    if (events_since_sending > 0) until = {};  // only polls
     void* tag = nullptr;
     bool ok = false;
     const grpc::CompletionQueue::NextStatus next = queue_.AsyncNext(&tag, &ok, until);
@@ -222,6 +225,10 @@ void Sessions::Run() {
     }
     Tell(ended);
     MutexLock lock(mutex_);
+    // Other answers may have arrived too. The calls that follow on all of them then leave in fewer messages.
+    const bool expects_more = tag != nullptr && !sent_.empty();
+    if (expects_more && ++events_since_sending < kMaxEventsBeforeSending) continue;
+    events_since_sending = 0;
     SendAll();
   }
 }

@@ -33,7 +33,7 @@ absl::Status LaneQueue::Push(uint64_t number, std::string frame, Instant now) {
     PopFront();
     ++dropped_full_;
   }
-  if (!limits_.drop_oldest) kQueuedFrames.Report(bytes_, limits_.max_bytes);
+  if (!limits_.drop_oldest) kQueuedFrames.Report(bytes_ + bytes, limits_.max_bytes);
   if (!HasRoomFor(bytes)) {
     ++dropped_full_;
     return absl::ResourceExhaustedError(absl::StrCat(frames_.size(), " frames of ", bytes_, " bytes wait already"));

@@ -174,7 +174,8 @@ class ObjectTest(scale_cluster.ScaleTest):
 
     def test_a_worker_pool_a_websocket_a_subscription_and_scans(self):
         self.n1 = self.start_node("--memory=256MiB")
-        self.write({b"%d" % i: bytes(1_000_000) for i in range(24)})
+        for i in range(24):
+            self.write({b"%d" % i: bytes(1_000_000)})
         submit = worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel).Submit
         calls = [submit.future(worker_pools_pb2.SubmitRequest(pool="resize", tasks=[{}] * 1000)) for _ in range(8)]
         websocket = WebSocket(self, self.n1.http_address).hello()

@@ -4,6 +4,14 @@
 
 namespace troupe::replica {
 
+// A busy leader offers ever newer snapshots until it hears of the install. Such an offer would start a needless
+// transfer, so they are ignored up to the first after the acknowledgement. One that is needed is repeated.
+bool SnapshotReceiver::MayPrecedeAcknowledgement(const raft::Message& offer, const raft::Raft& raft) {
+  if (!just_installed_) return false;
+  just_installed_ = raft.durable() < raft.log().start().index;
+  return offer.term == offer_.term;
+}
+
 // The snapshot was read after the offer, so it may be newer. It holds only committed entries, which makes it safe to
 // acknowledge the later index.
 bool SnapshotReceiver::StepOffer(raft::Raft& raft) const {
@@ -17,6 +25,7 @@ bool SnapshotReceiver::StepOffer(raft::Raft& raft) const {
 
 SnapshotReceiver::Install SnapshotReceiver::TakeInstall(const raft::Raft& raft, raft::Ready& ready) {
   CHECK(fetched_.has_value() && ready.install->at == fetched_->applied.point);
+  just_installed_ = true;
   LogWrite write{.shard = shard_,
                  .begin = Copy{raft.options().id, fetched_->state, fetched_->applied.point},
                  .hard_state = raft::HardState{raft.term(), raft.vote(), raft.commit()},

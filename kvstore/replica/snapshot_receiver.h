@@ -22,6 +22,7 @@ class SnapshotReceiver {
   template <typename Context, typename Done>
   void OnOffer(raft::Message offer, raft::Raft& raft, Context& context, Done done) {
     if (offer.snapshot.at.index <= raft.commit()) return raft.Step(offer);  // the leader's view is out of date
+    if (MayPrecedeAcknowledgement(offer, raft)) return;
     offer_ = std::move(offer);
     if (fetched_.has_value()) return Deliver(raft, context);
     if (fetching_) return;
@@ -50,6 +51,7 @@ class SnapshotReceiver {
   void Deliver(raft::Raft& raft, Context& context) {
     if (!StepOffer(raft)) DropState(host_.disk, std::exchange(fetched_, std::nullopt)->state, context);
   }
+  bool MayPrecedeAcknowledgement(const raft::Message& offer, const raft::Raft& raft);
   // Returns whether the snapshot is still needed.
   bool StepOffer(raft::Raft& raft) const;
 
@@ -58,6 +60,7 @@ class SnapshotReceiver {
   const ReplicaHost& host_;
   raft::Message offer_;  // the newest one
   bool fetching_ = false;
+  bool just_installed_ = false;
   std::optional<FetchedState> fetched_;  // on disk, but not installed
 };
 

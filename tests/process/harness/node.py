@@ -158,6 +158,8 @@ class Node:
         assert self.process is None or self.process.poll() is not None, "it runs already"
         self.disconnect()
         self.address = self.pid = None
+        if shards := os.environ.get("FORCED_SHARDS"):
+            flags = (*(flag for flag in flags if not flag.startswith("--shards=")), "--shards=" + shards)
         command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
                    "--data-dir=" + self.data_dir, *flags]
         if descriptors:

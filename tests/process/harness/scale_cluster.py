@@ -11,7 +11,7 @@ import grpc
 from troupe.cluster.v1 import cluster_pb2, placement_pb2, placement_pb2_grpc
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
-SHARDS = 8
+SHARDS = int(os.environ.get("FORCED_SHARDS", "8"))
 MOVES_DEADLINE = 120.0
 
 

@@ -127,7 +127,8 @@ class FormatsTest(node.NodeTest):
 
     def test_a_directory_of_release_0_5_splits(self):
         n1, root = self.unpack("release-0.5")
-        self.troupe(n1.start(), "-c", "upgrade finalize; rebalance --shards=70")
+        self.assertIn("64, split only on request", self.troupe(n1.start(), "-c", "upgrade finalize; rebalance"))
+        self.troupe(n1, "rebalance", "--shards=70")
         self.assert_splits_to(70, n1, keys_of="release-0.5")
         self.assert_keeps_coordination(n1, root)
 

@@ -138,7 +138,7 @@ TEST_F(SystemRowsTest, ABackupReadsThemInPagesFromTheHeldView) {
   BackupService& backup = cluster_.node("n2")->backup();
   kv::v1::HoldShardRequest hold;
   hold.set_shard(cluster_.shard_map().PositionOf(RowShard()));
-  if (ClustersStartSplit()) hold.set_shards(cluster_.shard_map().size());
+  hold.set_live_position(ClustersStartSplit());
   EXPECT_EQ(Call(backup, &BackupService::HoldShard, hold).value().moment(), 0U) << "as in release 0.2, without keys";
   hold.set_with_system_rows(true);
   const kv::v1::HoldShardResponse held = Call(backup, &BackupService::HoldShard, hold).value();

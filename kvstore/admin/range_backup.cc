@@ -8,12 +8,21 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
 
 namespace troupe {
 namespace {
 
 bool HasBucket(const kv::v1::HoldShardResponse& held, uint32_t bucket) {
   return held.first_bucket() <= bucket && bucket <= held.last_bucket();
+}
+
+// It has no buckets. CLIs check that the last position ends with the last bucket.
+kv::v1::HoldShardResponse EmptyPosition() {
+  kv::v1::HoldShardResponse held;
+  held.set_first_bucket(kBuckets);
+  held.set_last_bucket(kBuckets - 1);
+  return held;
 }
 
 // The index of the first shard from `index` on that is not empty, or the number of shards.
@@ -66,7 +75,7 @@ kv::v1::ReadSystemRowsResponse MergeRowPages(kv::v1::ReadSystemRowsResponse a, k
 }  // namespace
 
 void JoinRange(Cluster& cluster, RangeViews views, Duration timeout, Done<kv::v1::HoldShardResponse> done) {
-  if (views.shards().empty()) return done(kv::v1::HoldShardResponse());
+  if (views.shards().empty()) return done(EmptyPosition());
   kv::v1::HoldShardResponse range = views.shards(0);
   for (const kv::v1::HoldShardResponse& held : views.shards()) {
     range.set_last_bucket(held.last_bucket());

@@ -39,6 +39,15 @@ class MixedBackupTest(SplitBackupCase):
                 shutil.rmtree(self.backup)
         self.assertIn(f" {len(KEYS)} keys", self.old_troupe(n1, "verify"))
 
+    def test_a_backup_without_a_snapshot_goes_on_through_splits(self):
+        n1 = self.fill(self.start_node("--shards=2"), KNOWN_COUNTERS)
+        # The second backup keeps the files of the first.
+        for _ in range(2):
+            relay = SplittingRelay(self, n1, "GetStatus", "HoldShard", "PauseDelivery", unknown=["OpenSnapshot"])
+            self.old_troupe(relay, "backup", self.backup)
+            self.assertIn("HoldShard", relay.calls)
+            self.assert_backup_is_whole(KNOWN_COUNTERS)
+
     def test_a_restore_goes_on_through_splits(self):
         source = self.fill(self.start_node("--shards=3"), KNOWN_COUNTERS)
         split(source, more=2)

@@ -438,7 +438,9 @@ class CatchUpPacerTest : public ReplicaPartsTest {
   void SetUp() override {
     ReplicaPartsTest::SetUp();
     host_.catch_up.address_of = [](raft::ReplicaId id) { return std::to_string(NodeOf(id)); };
-    Lead();
+    Elect();
+    Acknowledge(2);
+    raft_.Applied(LogIndex(1));
     raft_.Compact(LogIndex(1));
     Receive(3, {.kind = MessageKind::kHeartbeatReply});
     pacer_.OnTransferProgress(raft_, {.receiver = "3", .index = LogIndex(1)});
@@ -477,7 +479,8 @@ TEST_F(CatchUpPacerTest, ASlowInstallKeepsItsEntriesButSlowsNoWrites) {
 }
 
 TEST_F(CatchUpPacerTest, AfterItsSnapshotAFollowerGainsOnTheLeaderUntilItIsInSync) {
-  for (int i = 0; i < 100; ++i) Commit(Encode({"k", "v"}));
+  for (int i = 0; i < 100; ++i) raft_.Propose(Encode({"k", "v"}));
+  Acknowledge(2);
   const int64_t minimum = CreditOfNextTick();
   EXPECT_GT(minimum, 0);
   Receive(3, {.kind = MessageKind::kAppendReply, .index = LogIndex(21), .ok = true});

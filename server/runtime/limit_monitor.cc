@@ -31,8 +31,8 @@ namespace {
 
 // Counting the descriptors takes time in proportion to their number.
 constexpr uint64_t kTicksPerLimitCheck = 5;
-// Listing them takes time and memory.
-constexpr uint64_t kMaxCheckedMailboxes = 100'000;
+// A node with more actors searches their mailboxes less often, and follows the full ones in between.
+constexpr uint64_t kSearchedMailboxesPerCheck = 100'000;
 
 constexpr char kSpread[] = "spread the clients over more nodes, or find the one that holds so many";
 constexpr char kSpreadCalls[] =
@@ -47,6 +47,15 @@ constexpr Capacity kOpenEtcdCalls{.what = "etcd calls and streams", .remedy = kS
 constexpr Capacity kMailboxMessages{.what = "messages in a mailbox",
                                     .of = "actor",
                                     .remedy = "send less at once, or spread the work over more actors or nodes"};
+
+std::vector<ActorId> FindFullMailboxes(ActorSystem& system) {
+  std::vector<ActorId> full;
+  for (const std::shared_ptr<LocalCell>& cell : system.host().AllCells()) {
+    const ActorInfo info = cell->Info();
+    if (Capacity::IsNear(info.mailbox_depth, info.mailbox_capacity)) full.push_back(info.id);
+  }
+  return full;
+}
 
 }  // namespace
 
@@ -92,9 +101,17 @@ void LimitMonitor::ReportCalls() const {
   if (servers_.etcd_api != nullptr) kOpenEtcdCalls.Report(servers_.etcd_api->PercentOfCallsUsed(), 100);
 }
 
-void LimitMonitor::ReportMailboxes() const {
-  if (node_.system().stats().alive > kMaxCheckedMailboxes) return;
-  for (const ActorInfo& info : node_.system().List()) {
+void LimitMonitor::ReportMailboxes() {
+  ActorSystem& system = node_.system();
+  mailbox_search_credit_ += kSearchedMailboxesPerCheck;
+  if (mailbox_search_credit_ >= system.stats().alive) {
+    mailbox_search_credit_ = 0;
+    full_mailboxes_ = FindFullMailboxes(system);
+  }
+  for (const ActorId id : full_mailboxes_) {
+    const std::shared_ptr<LocalCell> cell = system.Find(id);
+    if (cell == nullptr) continue;
+    const ActorInfo info = cell->Info();
     kMailboxMessages.Report(info.mailbox_depth, info.mailbox_capacity, info.name.empty() ? info.type : info.name);
   }
 }

@@ -6,7 +6,9 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <vector>
 
+#include "actor/actor.h"
 #include "cluster/health/capacity.h"
 
 namespace troupe {
@@ -42,7 +44,7 @@ class LimitMonitor {
   void CheckServers();
   void CheckServices();
   void ReportCalls() const;
-  void ReportMailboxes() const;
+  void ReportMailboxes();
   void CheckReported(const CapacityUse& use);
   void Check(const std::string& what, uint64_t used, uint64_t limit, const std::string& remedy);
   void CheckPercent(const std::string& what, uint64_t percent, const std::string& remedy,
@@ -52,6 +54,8 @@ class LimitMonitor {
   const Servers servers_;
   const bool access_control_;
   uint64_t ticks_ = 0;
+  uint64_t mailbox_search_credit_ = 0;
+  std::vector<ActorId> full_mailboxes_;
   CapacityReader reports_;
   std::map<const Capacity*, std::string> logged_names_;
 };

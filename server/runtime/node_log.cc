@@ -16,6 +16,7 @@
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "actor/executor/turn.h"
+#include "cluster/health/capacity.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -25,6 +26,8 @@ constexpr size_t kMaxLines = 10'000;
 constexpr size_t kMaxBytes = 4 << 20;
 constexpr Duration kLastWords = absl::Milliseconds(500);
 constexpr int kLookForEndMs = 100;
+constexpr Capacity kWaitingLogLines{.what = "log lines that wait to be written",
+                                    .remedy = "check the program or the disk that takes the node's log"};
 
 std::string PathOf(int fd) {
   struct stat about {};
@@ -140,6 +143,8 @@ void NodeLog::WaitTillSent() {
 void NodeLog::Push(Record record) {
   const size_t bytes = record.text.size() + record.message.size();
   MutexLock lock(mutex_);
+  kWaitingLogLines.Report(records_.size(), kMaxLines);
+  kWaitingLogLines.Report(bytes_ + bytes, kMaxBytes);
   if (records_.size() >= kMaxLines || bytes_ + bytes > kMaxBytes) {
     ++lost_;
     return;

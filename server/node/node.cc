@@ -170,7 +170,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
     watchdog.OnStall(stall.actor, stall.over);
     events.Add({NodeEvent::Kind::kStall, stall.actor,
                 absl::StrCat(stall.over ? "held a thread for " : "has been holding a thread for ",
-                             absl::FormatDuration(stall.lasted), " with ", stall.message_type)});
+                             absl::FormatDuration(stall.lasted), " with ",
+                             stall.message_type.empty() ? "a hook or continuation" : stall.message_type)});
   });
   kv_.txn_writer().UseCrossShardCalls(*transactions_);
   ExposeStore(cluster_);

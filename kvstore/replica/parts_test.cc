@@ -452,8 +452,26 @@ class CatchUpPacerTest : public ReplicaPartsTest {
     pacer_.Tick(raft_, now_);
     return pacer_.allowance().ordinary - before;
   }
+  bool ReportsOutrunAfter(int ticks) {
+    for (int tick = 1; tick < ticks; ++tick) pacer_.Tick(raft_, now_);
+    reported_ = false;
+    pacer_.Tick(raft_, now_);
+    return reported_;
+  }
+  void Write(size_t bytes) {
+    raft_.Propose(Encode({"k", std::string(bytes, 'v')}));
+    Acknowledge(2);
+    pacer_.Spend({.ordinary = static_cast<int64_t>(bytes)});
+  }
+  const ReplicaHost& HostWithSmallBudget() {
+    host_.max_log_bytes = kBudget / 2;
+    host_.catch_up.on_outrun = [this](raft::ReplicaId) { reported_ = true; };
+    return host_;
+  }
 
-  CatchUpPacer pacer_{host_, peers_};
+  static constexpr size_t kBudget = 1 << 20;
+  bool reported_ = false;
+  CatchUpPacer pacer_{HostWithSmallBudget(), peers_};
 };
 
 TEST_F(CatchUpPacerTest, LeasesAndOrdinaryWritesDoNotWaitForEachOther) {
@@ -476,6 +494,31 @@ TEST_F(CatchUpPacerTest, ASlowInstallKeepsItsEntriesButSlowsNoWrites) {
   for (int tick = 0; tick < 1000; ++tick) pacer_.Tick(raft_, now_);
   EXPECT_EQ(pacer_.allowance().ordinary, WriteBytes::Unlimited().ordinary);
   EXPECT_EQ(pacer_.LimitTruncation(LogIndex(9)), LogIndex(1));
+}
+
+TEST_F(CatchUpPacerTest, AStalledPinYieldsOnlyToOneThatTakesWrites) {
+  Write(kBudget * 3 / 4);
+  LogPin other(*host_.catch_up.pinned, raft_.log().last_index());
+  EXPECT_FALSE(ReportsOutrunAfter(300));
+  EXPECT_EQ(pacer_.LimitTruncation(LogIndex(2)), LogIndex(1));
+  Write(kBudget / 8);
+  other.Advance(raft_.log(), LogIndex());
+  EXPECT_TRUE(ReportsOutrunAfter(1));
+  EXPECT_EQ(pacer_.LimitTruncation(LogIndex(2)), LogIndex(2));
+}
+
+TEST_F(CatchUpPacerTest, AnOutrunTransferIsReportedOnlyWhileWritesContinue) {
+  for (int i = 0; i < 4; ++i) Write(kBudget / 2);
+  EXPECT_TRUE(ReportsOutrunAfter(1));
+  EXPECT_FALSE(ReportsOutrunAfter(600));
+  Write(kBudget / 2);
+  EXPECT_TRUE(ReportsOutrunAfter(1));
+}
+
+TEST_F(CatchUpPacerTest, TheGroupStatusTellsWhoNeedsASnapshot) {
+  for (const MemberStatus& member : peers_.Group(raft_, now_).members) {
+    EXPECT_EQ(member.needs_snapshot, member.id == Id(3));
+  }
 }
 
 TEST_F(CatchUpPacerTest, AfterItsSnapshotAFollowerGainsOnTheLeaderUntilItIsInSync) {

@@ -27,6 +27,15 @@ bool HasQuorumAfter(const GroupStatus& group, const MemberStatus& changed) {
   return caught_up >= raft::Majority(voters);
 }
 
+// A learner's snapshot would take bandwidth from that of a voter, and keep the shard under-replicated for longer. The
+// replacement of a dead member is just as urgent, and an unfit voter may never finish.
+bool LearnersMustWait(const GroupStatus& group, const DesiredPlacement& desired) {
+  const auto recovers = [&](const MemberStatus& member) {
+    return member.voter && member.needs_snapshot && member.fit && desired.Wants(member.id);
+  };
+  return std::ranges::all_of(group.members, &MemberStatus::responsive) && std::ranges::any_of(group.members, recovers);
+}
+
 }  // namespace
 
 bool DesiredPlacement::Wants(raft::ReplicaId id) const { return voters.empty() || std::ranges::count(voters, id) > 0; }
@@ -44,7 +53,8 @@ MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlaceme
     if (!wanted) leaving.push_back(&member);
   }
   for (const raft::ReplicaId id : desired.voters) {
-    if (FindMember(group, id) == nullptr) return {Kind::kAddLearner, id};
+    if (FindMember(group, id) != nullptr) continue;
+    return LearnersMustWait(group, desired) ? MembershipStep{} : MembershipStep{Kind::kAddLearner, id};
   }
   if (!std::ranges::all_of(learners, &MemberStatus::caught_up)) return {};
 

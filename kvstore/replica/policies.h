@@ -21,6 +21,7 @@ struct MemberStatus {
   bool fit = true;             // its node should lead shards (Beats::DiskNews::fit)
   bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
   bool lags = false;           // it lacks more than a few entries, however recent
+  bool needs_snapshot = false;
 };
 
 struct GroupStatus {

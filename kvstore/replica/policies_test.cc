@@ -22,13 +22,14 @@ std::vector<raft::ReplicaId> Ids(std::string_view names) {
 
 // The first voter leads.
 struct Scenario {
-  std::string voters, learners, target, dead, behind, unfit, drained, legacy;
+  std::string voters, learners, target, dead, behind, fetching, unfit, drained, legacy;
   char preferred = '-';
   bool new_leader = false;
 
   MemberStatus Member(char name, bool voter) const {
     const auto in = [name](const std::string& names) { return names.find(name) != std::string::npos; };
-    return {Id(name), voter, !in(dead), !in(dead) && !in(behind), !in(unfit), in(legacy)};
+    return {Id(name),   voter,      !in(dead),      !in(dead) && !in(behind) && !in(fetching),
+            !in(unfit), in(legacy), /*lags=*/false, in(fetching)};
   }
   GroupStatus Status() const {
     GroupStatus group{.leader = Id(voters[0]), .liveness_known = !new_leader};
@@ -88,6 +89,14 @@ TEST(MembershipStepTest, KeepsACaughtUpQuorum) {
   EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "b"}), "+d^d-c");
   EXPECT_EQ(Steps({.voters = "abcde", .target = "abc", .dead = "bc"}), "");
   EXPECT_EQ(Steps({.voters = "abc", .target = "c", .dead = "c"}), "");
+}
+
+TEST(MembershipStepTest, AMoveWaitsForAVotersSnapshotButARepairDoesNot) {
+  EXPECT_EQ(Steps({.voters = "abc", .target = "bcd", .fetching = "c"}), "");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .fetching = "c"}), "+d^d-c");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "acd", .fetching = "c", .unfit = "c"}), "+d^d-b");
+  EXPECT_EQ(Steps({.voters = "abcde", .target = "abcdf", .dead = "e", .fetching = "c"}), "+f-e^f");
+  EXPECT_EQ(Steps({.voters = "a", .target = "abc", .fetching = "b"}), "+b+c");
 }
 
 TEST(MembershipStepTest, UndoesACancelledMove) {

@@ -14,6 +14,10 @@ constexpr int kTicksUntilUnpaced = 40;
 constexpr int kTicksUntilPinYields = 200;
 // At the minimum rate, a shard's writes use up the budget in 10 minutes.
 constexpr int64_t kMaxTicksPerBudget = 12'000;
+// A pin yields only once the others hold this fraction of the budget. Until then, few writes wait for them.
+constexpr int64_t kContendedPinDivisor = 64;
+// Writes count as recent for up to 30 s.
+constexpr int64_t kMaxRecentWriteTicks = 600;
 
 WriteBytes LeastOf(WriteBytes a, WriteBytes b) {
   return {std::min(a.ordinary, b.ordinary), std::min(a.urgent, b.urgent)};
@@ -71,6 +75,10 @@ void CatchUpPacer::Tick(const raft::Raft& raft, Instant now) {
     each = TickFollower(raft, each->first, each->second, now) ? std::next(each) : followers_.erase(each);
   }
   std::erase_if(outrun_, [&](const auto& each) { return !IsCatchingUp(raft, each.first, now); });
+  // Without further writes, the next snapshot will be enough.
+  const int64_t minimum = budget_ / kMaxTicksPerBudget;
+  recent_bytes_ = std::clamp<int64_t>(recent_bytes_ - minimum, 0, kMaxRecentWriteTicks * minimum);
+  if (recent_bytes_ == 0) return;
   for (const auto& [id, index] : outrun_) host_.on_outrun(id);
 }
 
@@ -78,7 +86,8 @@ bool CatchUpPacer::TickFollower(const raft::Raft& raft, raft::ReplicaId id, Foll
   if (!IsCatchingUp(raft, id, now)) return false;
   const int64_t acknowledged = follower.pin.Advance(raft.log(), raft.progress().at(id).match);
   const int64_t pinned = host_.pinned->bytes, pins = host_.pinned->followers;
-  const bool yields = pins > 1 && follower.ticks_without_progress == kTicksUntilPinYields;
+  const bool contended = pinned - follower.pin.bytes() > budget_ / kContendedPinDivisor;
+  const bool yields = contended && follower.ticks_without_progress == kTicksUntilPinYields;
   if (pinned > (yields ? budget_ / 2 : budget_ + budget_ / 2) && follower.pin.bytes() >= pinned / pins) {
     outrun_[id] = follower.pin.after();
     return false;
@@ -99,6 +108,7 @@ WriteBytes CatchUpPacer::allowance() const {
 }
 
 void CatchUpPacer::Spend(WriteBytes bytes) {
+  recent_bytes_ += bytes.ordinary + bytes.urgent;
   for (auto& [id, follower] : followers_) {
     if (!follower.Paces()) continue;
     WriteBytes& credit = follower.credit;

@@ -10,7 +10,8 @@
 // Urgent writes get half as much again, in an account of their own, so that a large value never delays a lease.
 //
 // Availability comes first. No write waits for a follower that is unresponsive or stalled, and there is a minimum rate.
-// If pins exceed the budget by half as a result, the largest are released and `status` reports it.
+// If pins exceed the budget by half as a result, the largest are released. `status` reports that while the
+// writes continue.
 #ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_CATCH_UP_PACER_H_
 #define TROUPE_KVSTORE_REPLICA_LEADERSHIP_CATCH_UP_PACER_H_
 
@@ -87,6 +88,7 @@ class CatchUpPacer {
   raft::Term led_term_;
   std::map<raft::ReplicaId, Follower> followers_;
   std::map<raft::ReplicaId, raft::LogIndex> outrun_;  // where the released pins began
+  int64_t recent_bytes_ = 0;                          // written beyond the minimum rate; a leaky bucket
 };
 
 }  // namespace troupe::replica

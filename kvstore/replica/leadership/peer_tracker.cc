@@ -70,13 +70,16 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
     const auto progress = raft.progress().find(id);
     const bool lags =
         progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
+    const bool needs_snapshot =
+        progress != raft.progress().end() && progress->second.state == raft::Progress::State::kSnapshot;
     group.members.push_back({.id = id,
                              .voter = voter,
                              .responsive = self || IsResponsive(id, now),
                              .caught_up = self || IsCaughtUp(raft, id, now),
                              .fit = IsFit(raft, id, now),
                              .shortens_ttls = ShortensTtls(id, now),
-                             .lags = lags});
+                             .lags = lags,
+                             .needs_snapshot = needs_snapshot});
   };
   const raft::Configuration& members = raft.configuration();
   group.members.reserve(members.voters.size() + members.learners.size());

@@ -50,6 +50,27 @@ std::string StartAgain(const std::set<std::string>& names) {
   return absl::StrCat("start ", absl::StrJoin(names, ", "), " again");
 }
 
+// Names the live voters that are behind. If there are none, the missing replicas are those that moves will add.
+std::string AwaitReplicas(const PlacementSnapshot& snapshot) {
+  std::set<std::string> nodes;
+  std::set<ShardId> shards;
+  const auto examine = [&](ShardId shard, const std::optional<ShardState>& state) {
+    // During a membership change, no replica is ready.
+    if (!state.has_value() || std::ranges::none_of(state->copies, &CopyState::ready)) return;
+    for (const CopyState& replica : state->copies) {
+      if (!replica.voter || replica.ready || !snapshot.conditions.IsUp(replica.node)) continue;
+      nodes.insert(snapshot.map.Find(replica.node)->name);
+      shards.insert(shard);
+    }
+  };
+  for (const auto& [shard, state] : snapshot.shards) examine(shard, state);
+  examine(kMapShard, snapshot.map_group);
+  if (nodes.empty()) return kAwaitMoves;
+  return absl::StrCat("wait for ", absl::StrJoin(nodes, ", "), " to catch up on ", ShardName(*shards.begin()),
+                      shards.size() > 1 ? absl::StrCat(" and ", shards.size() - 1, " more") : "",
+                      "; if that is slow, check the disk and network there, or raise --snapshot-rate");
+}
+
 }  // namespace
 
 std::string LostNodeRemedy(const PlacementSnapshot& snapshot, const std::string& name) {
@@ -75,7 +96,7 @@ std::string LostNodeRemedy(const PlacementSnapshot& snapshot, const std::string&
 std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
   std::set<std::string> down = DownHolders(snapshot);
   std::erase_if(down, [&](const std::string& name) { return RemovalOf(snapshot, name) == Removal::kUnderWay; });
-  if (down.empty()) return kAwaitMoves;
+  if (down.empty()) return AwaitReplicas(snapshot);
   if (snapshot.conditions.mass_failure || RemovalOf(snapshot, *down.begin()) != Removal::kPossible)
     return StartAgain(down);
   return absl::StrCat(

@@ -170,6 +170,14 @@ TEST(PlacementRemediesTest, ARecoveryIsAdvisedOnlyWithoutAQuorum) {
   EXPECT_EQ(MassFailureRemedy(snapshot), "start n2, n3 again");
 }
 
+TEST(PlacementRemediesTest, ALaggingVoterIsNamed) {
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.shards[4]->copies[2].ready = false;
+  EXPECT_THAT(UnderReplicationRemedy(snapshot), HasSubstr("wait for n3 to catch up on shard/4;"));
+  snapshot.map_group->copies[1].ready = false;
+  EXPECT_THAT(UnderReplicationRemedy(snapshot), HasSubstr("wait for n2, n3 to catch up on shard/4 and 1 more;"));
+}
+
 TEST(PlacementRemediesTest, AReplacedNodeNeedNotBeStarted) {
   PlacementSnapshot snapshot = Settled(3);
   snapshot.conditions.liveness[3] = Liveness::kDown;

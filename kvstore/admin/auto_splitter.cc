@@ -124,11 +124,7 @@ void AutoSplitter::OrderNextSplit(Context& context) {
       context.After(kDeferredPollInterval, AutoSplitTick{});
       return;
     }
-    const auto order = [](ClusterMap& next) {
-      const bool due = next.planned_shards > next.shards() && !next.SplittingShard().has_value();
-      return due ? SetWantedShards(next, next.shards() + 1) : absl::OkStatus();
-    };
-    Await(host_.service.ChangeMap(order, kAutoSplitTimeout), context);
+    Await(host_.service.ChangeMap(OrderPlannedSplit, kAutoSplitTimeout), context);
   });
 }
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_upgrade.h"
+#include "kvstore/admin/split_report.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/placement.h"
@@ -28,6 +29,17 @@ absl::Status MapKeepsChanging() {
 
 absl::Status Prefixed(const std::string& prefix, const absl::Status& status) {
   return {status.code(), absl::StrCat(prefix, ": ", status.message())};
+}
+
+// Orders one planned split as the AutoSplitter would, except that the calling restore does not defer it.
+void SplitForRestore(PlacementService& service, const PlacementObserver& observer, Duration step_timeout,
+                     absl::AnyInvocable<void(const absl::Status&)> done) {
+  auto order = [&service, step_timeout, done = std::move(done)](PlacementSnapshot snapshot) mutable {
+    snapshot.backup_or_restore = false;
+    if (WhySplitsAreDeferred(snapshot).has_value()) return done(absl::OkStatus());
+    service.ChangeMap(OrderPlannedSplit, step_timeout).Then(std::move(done));
+  };
+  observer.Observe(std::min(step_timeout, kMaxStepTimeout), std::move(order));
 }
 
 }  // namespace
@@ -100,21 +112,28 @@ void PlacementService::DecommissionNode(const cluster::v1::DecommissionNodeReque
 void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request, Duration timeout,
                                           Done<cluster::v1::ConfigurePlacementResponse> done) {
   using Response = cluster::v1::ConfigurePlacementResponse;
-  const auto edit = [this, request](ClusterMap& map) -> absl::StatusOr<Response> {
+  const auto edit = [request](ClusterMap& map) -> absl::StatusOr<Response> {
     absl::Status status;
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (status.ok() && (request.has_shards() || request.has_auto_split()))
       status = SetAutoSplit(map, request.auto_split());
-    if (status.ok() && request.has_expected_bytes())
-      status = PrepareForBytes(map, observer_.Conditions(map), request.expected_bytes());
     if (!status.ok()) return status;
+    if (request.has_expected_bytes()) PlanForBytes(map, request.expected_bytes());
     Response response;
     response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
     return response;
   };
-  Change<Response>(edit, router_.executor().Now() + timeout, std::move(done));
+  const Instant deadline = router_.executor().Now() + timeout;
+  if (!request.has_expected_bytes()) return Change<Response>(edit, deadline, std::move(done));
+  Change<Response>(edit, deadline, [this, deadline, done = std::move(done)](absl::StatusOr<Response> planned) mutable {
+    if (!planned.ok()) return done(std::move(planned));
+    SplitForRestore(*this, observer_, Left(deadline) / 2,
+                    [planned, done = std::move(done)](const absl::Status& ordered) mutable {
+                      ordered.ok() ? done(std::move(planned)) : done(ordered);
+                    });
+  });
 }
 
 Future<void> PlacementService::ChangeMap(std::function<absl::Status(ClusterMap&)> change, Duration timeout) {

@@ -148,15 +148,15 @@ absl::Status SetAutoSplit(ClusterMap& map, bool on) {
   return absl::OkStatus();
 }
 
-absl::Status PrepareForBytes(ClusterMap& map, const NodeConditions& conditions, uint64_t bytes) {
-  if (!map.auto_split || map.paused) return absl::OkStatus();
+void PlanForBytes(ClusterMap& map, uint64_t bytes) {
+  if (!map.auto_split || map.paused) return;
   const int needed = ShardsForBytes(ShardMap::Founding(map.shard_map().founding()), bytes);
-  if (needed <= map.ShardsWanted()) return absl::OkStatus();
-  for (const ClusterMap::Node& node : map.nodes) {
-    if (conditions.IsUp(node.number) || !map.HasReplicas(node)) continue;
-    return absl::FailedPreconditionError(absl::StrCat(node.name, " is down; the shards will split once it is back"));
-  }
-  return SetWantedShards(map, needed);
+  if (needed > map.ShardsPlanned()) map.planned_shards = needed;
+}
+
+absl::Status OrderPlannedSplit(ClusterMap& map) {
+  const bool due = map.planned_shards > map.shards() && !map.SplittingShard().has_value();
+  return due ? SetWantedShards(map, map.shards() + 1) : absl::OkStatus();
 }
 
 // Version 5 does not record the groups' actual members, so each group has to confirm its target.

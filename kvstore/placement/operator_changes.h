@@ -25,8 +25,10 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 // Turning it off drops the splits that are only planned.
 absl::Status SetAutoSplit(ClusterMap& map, bool on);
-// Orders the splits that the policy wants for so much data, if it is on and not paused. Fails while a node is down.
-absl::Status PrepareForBytes(ClusterMap& map, const NodeConditions& conditions, uint64_t bytes);
+// Plans the splits that the policy wants for so much data, if it is on and not paused.
+void PlanForBytes(ClusterMap& map, uint64_t bytes);
+// Orders the next planned split, unless one is running.
+absl::Status OrderPlannedSplit(ClusterMap& map);
 
 // Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
 void RaiseVersion(ClusterMap& map);

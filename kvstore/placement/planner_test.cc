@@ -163,23 +163,17 @@ TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
   EXPECT_EQ(map_.shards(), 768);
 }
 
-TEST_F(PlannerTest, ARestoreOrdersOnlyTheSplitsThatItsDataNeeds) {
+TEST_F(PlannerTest, ARestorePlansTheSplitsThatItsDataNeedsAndTheyAreOrderedOneByOne) {
   Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
   PublishSplit(map_);
   map_.auto_split = true;
-  map_.planned_shards = 24;
-  EXPECT_EQ(PrepareForBytes(map_, Conditions(), 1000), absl::OkStatus());
+  PlanForBytes(map_, 1000);
+  EXPECT_EQ(map_.ShardsPlanned(), 4);
+  PlanForBytes(map_, 1 << 30);
+  EXPECT_EQ(map_.ShardsPlanned(), 6);
   EXPECT_EQ(map_.ShardsWanted(), 4);
-  EXPECT_EQ(PrepareForBytes(map_, Conditions(), 1 << 30), absl::OkStatus());
-  EXPECT_EQ(map_.ShardsWanted(), 6);
-}
-
-TEST_F(PlannerTest, ARestoreOrdersNoSplitWhileANodeIsDown) {
-  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
-  map_.auto_split = true;
-  Kill(3);
-  EXPECT_THAT(PrepareForBytes(map_, Conditions(), 1 << 30).ToString(), HasSubstr("n3 is down"));
-  EXPECT_EQ(map_.ShardsWanted(), 3);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(OrderPlannedSplit(map_), absl::OkStatus());
+  EXPECT_EQ(map_.ShardsWanted(), 5);
 }
 
 TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {

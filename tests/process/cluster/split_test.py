@@ -7,7 +7,7 @@ import claims
 import node
 from scale_cluster import ScaleTest, counts
 
-from troupe.cluster.v1 import cluster_pb2, placement_pb2
+from troupe.cluster.v1 import cluster_pb2, placement_pb2, placement_pb2_grpc
 
 
 class SplitCommandTest(ScaleTest):
@@ -46,6 +46,23 @@ class SplitCommandTest(ScaleTest):
         self.troupe("rebalance", "--shards=2")
         placement = self.await_placement("the split ends or waits", lambda now: now.shards == 2 or now.split.remedy)
         self.assertEqual(placement.split.description, "")
+
+    def test_the_splits_for_a_restore_stop_while_a_node_is_down(self):
+        n1, _, n3 = self.create_cluster(3, shards=1)
+        self.troupe("rebalance", "--shards=auto")
+        stub = placement_pb2_grpc.PlacementServiceStub(n1.channel)
+
+        def ask_for_shards():
+            request = placement_pb2.ConfigurePlacementRequest(expected_bytes=10 << 30)
+            stub.ConfigurePlacement(request, timeout=node.DEADLINE)
+            return self.placement()
+
+        node.wait_until("a shard has split", lambda: ask_for_shards().shards > 1)
+        n3.kill()
+        before = self.await_placement("splits stop", lambda now: "deferred while n3 is down" in now.split.description)
+        self.assertEqual(ask_for_shards().split, before.split)
+        self.restart(n3)
+        node.wait_until("the splits resume", lambda: ask_for_shards().shards > before.shards)
 
     def test_a_refused_count_changes_nothing(self):
         self.create_cluster(1, shards=3)

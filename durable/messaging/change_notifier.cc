@@ -5,6 +5,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "durable/actors/reserved_types.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/topic_actor.h"
 
@@ -112,7 +113,13 @@ void ChangeNotifier::Poll(ShardId shard, const Address<ChangeLog>& log, uint64_t
           for (auto& [name, watched] : state.names) Invalidate(shard, name, watched, context);
         }
         for (const std::string& name : changes->names()) {
-          if (WatchedName* const watched = Find(shard, name)) Invalidate(shard, name, *watched, context);
+          WatchedName* const watched = Find(shard, name);
+          if (watched == nullptr) continue;
+          // Nearly every commit of a pool is a new version, so a probe would only delay a single watcher's read.
+          if (type_ == kStatePoolActorType && watched->readers.size() == 1) {
+            std::exchange(watched->readers, {}).front().reply(absl::OkStatus());
+          }
+          Invalidate(shard, name, *watched, context);
         }
       });
 }

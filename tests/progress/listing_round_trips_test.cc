@@ -261,9 +261,12 @@ TEST_F(ListingRoundTripsTest, StateWatches) {
                        [](const absl::Status&) {}};
   const auto watch = pools().WatchState(Parsed<messaging::v1::GetStateRequest>("pool: 'p'"), std::move(watcher));
   EXPECT_EQ(RoundTripsUntil([&] { return values == 1; }), 2);
-  cluster_.simulator().RunFor(absl::Milliseconds(500));
-  Send(pools(), &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
-  EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == 2; }), 4);
+  // An update's reply and the report of its commit arrive in either order.
+  for (int expected = 2; expected < 10; ++expected) {
+    cluster_.simulator().RunFor(absl::Milliseconds(500));
+    Send(pools(), &StatePools::UpdateState, "pool: 'p' operations { path: 'n' add_json: '1' }");
+    EXPECT_EQ(trips_ + RoundTripsUntil([&] { return values == expected; }), 4);
+  }
 }
 
 // Copies the row of a deleted topic and of a deleted pool, which is quicker than deleting so many.

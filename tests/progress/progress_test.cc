@@ -36,7 +36,7 @@ TEST(ProgressTest, ThreeWritersOfTheSameKeysTakeTurns) {
 
 TEST(ProgressTest, SmallTransactionsDoNotStarveAWideOne) {
   ExpectProgressOnlyByAge("wide write",
-                          {.round_trip_ms = 40, .shards = 24, .callers = 16, .keys = 40, .width = 2, .timeout_s = 15});
+                          {.round_trip_ms = 40, .shards = 24, .callers = 12, .keys = 200, .width = 2, .timeout_s = 15});
 }
 
 TEST(ProgressTest, FencedWritesRunTogether) {

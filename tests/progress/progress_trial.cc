@@ -47,7 +47,7 @@ class ProgressTrial {
   }
 
  private:
-  enum class Phase { kDisturbed, kCalm, kStopping };
+  enum class Phase { kDisturbed, kSettling, kCalm, kStopping };
   static constexpr const char* kNodes[] = {"n1", "n2", "n3", "n4"};
   static constexpr uint32_t kCallersMachine = 9;
 
@@ -84,6 +84,9 @@ class ProgressTrial {
   }
 
   void RunCalm() {
+    // Only operations that begin in this phase are checked, so an earlier one of the rival could starve unnoticed.
+    phase_ = Phase::kSettling;
+    Await("the rival does not finish", 2 * (FairTime() + env_.Timeout()), [this] { return !rival_is_busy_; });
     const uint64_t entries_before = CountEntries();
     const Instant began = Now();
     const int least = env_.callers + 30, most = least + 500;
@@ -135,20 +138,22 @@ class ProgressTrial {
     const int all_shards = env_.shards + env_.splits;
     const int shards = is_rival ? all_shards : std::min(env_.width, all_shards);
     while (phase_ != Phase::kStopping) {
+      if (phase_ == Phase::kSettling) (co_await PauseUntilCalm(absl::Hours(1))).IgnoreError();
       const Instant began = Now();
       const bool calm = phase_ == Phase::kCalm;
+      if (is_rival) rival_is_busy_ = true;
       const absl::Status status = co_await activity.run(caller);
+      if (is_rival) rival_is_busy_ = false;
       const std::vector<absl::Status> errors = caller.TakeErrors();
       if (calm) {
         served_.insert(&caller);
         CheckOperation(status, errors, Now() - began, is_rival);
       }
+      if (phase_ == Phase::kSettling) continue;
       if (phase_ == Phase::kDisturbed) {
         // This phase is long, and so its load is light.
-        auto pause =
-            MakeFuture<void>(executor_, Now() + Milliseconds(is_rival ? 3000 : 300 * env_.callers + env_.width));
-        calm_.push_back(std::move(pause.second));
-        (co_await std::move(pause.first)).IgnoreError();
+        const Duration pause = Milliseconds(is_rival ? 3000 : 300 * env_.callers + env_.width);
+        (co_await PauseUntilCalm(pause)).IgnoreError();
         continue;
       }
       needed_entries_ += (1 + errors.size()) * (activity.entries + activity.entries_per_shard * shards);
@@ -156,6 +161,12 @@ class ProgressTrial {
       if (is_rival) co_await caller.Sleep(std::min(4 * (Now() - began), env_.Timeout()));
     }
     co_return absl::OkStatus();
+  }
+
+  Future<void> PauseUntilCalm(Duration limit) {
+    auto [future, reply] = MakeFuture<void>(executor_, Now() + limit);
+    calm_.push_back(std::move(reply));
+    return std::move(future);
   }
 
   // An operation's own steps and the rival's, those of the operations before it, and one more turn for a yield.
@@ -235,6 +246,7 @@ class ProgressTrial {
   absl::Status violation_;
   Phase phase_ = Phase::kDisturbed;
   int running_ = 0;
+  bool rival_is_busy_ = false;
   // These are about the calm phase.
   int completed_ = 0;
   uint64_t needed_entries_ = 0;

@@ -134,7 +134,7 @@ class BackupSplitTest(SplitBackupCase):
         backups = [OldBackup(*nodes)]
         split(nodes[0])
         backups.append(OldBackup(*nodes))
-        for backup, read in zip(backups, (OldBackup.read_buckets, OldBackup.read_shards)):
+        for backup, read in zip(backups, (OldBackup.read_buckets, OldBackup.read_shards), strict=True):
             holds = backup.holds()
             first = next(holds)
             split(nodes[0], more=2)

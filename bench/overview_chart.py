@@ -4,7 +4,7 @@ import html
 import math
 from typing import NamedTuple
 
-WIDTH, LEFT, RIGHT, TOP, ROW = 760, 260, 690, 56, 24
+WIDTH, LEFT, RIGHT, TOP, ROW = 800, 300, 730, 56, 24
 GAIN, LOSS, INK, GRID = "#5b9bd5", "#e8913a", "#222222", "#dddddd"
 
 

@@ -1,4 +1,4 @@
-// The JSON frames of server/websocket/json_frames.h.
+// The JSON frames of docs/reference/http.md.
 import { type DescMessage, fromBinary, fromJson, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
 
 import { codeOf } from "./errors.js";

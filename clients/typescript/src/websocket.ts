@@ -1,4 +1,4 @@
-// The transport for browsers. server/websocket/json_frames.h describes its protocol.
+// The transport for browsers. docs/reference/http.md describes its protocol.
 import type { DescMethod } from "@bufbuild/protobuf";
 
 import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";

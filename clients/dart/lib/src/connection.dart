@@ -37,7 +37,7 @@ abstract interface class Receiver {
   void onEnd(Failure? failure);
 }
 
-/// One WebSocket, which carries many calls. server/websocket/json_frames.h has the protocol.
+/// One WebSocket, which carries many calls. docs/reference/http.md has the protocol.
 final class Connection {
   Connection(this._uri, this._channel, this._cluster, this._isOutdated) {
     _channel.listen(onBytes: _heard, onFrame: _receive, onBreak: _break);

@@ -13,6 +13,8 @@ RUN apt-get update && \
     xargs apt-get install --yes --no-install-recommends ca-certificates python3-venv tini tzdata </etc/troupe-packages && \
     apt-get clean
 ENV LANG=C.UTF-8
+# The guides run these.
+RUN apt-get update && apt-get install --yes --no-install-recommends cmake etcd-client make && apt-get clean
 
 FROM toolchain AS devcontainer
 RUN apt-get update && apt-get install --yes --no-install-recommends less openssh-client sudo && apt-get clean && \

@@ -59,6 +59,7 @@ def start_demo(terminal: Any, command: str) -> int:
 def image(host: Host) -> None:
     host.run("command -v sudo g++ bazel", status=1)
     assert host.run("./run shell which bazel") == "/usr/bin/bazel\n"
+    host.run("./run shell which cmake curl etcdctl make python3")  # for the guides
 
 
 def demo(host: Host) -> None:

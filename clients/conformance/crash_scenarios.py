@@ -13,14 +13,17 @@ PATIENCE = 120
 
 
 class CrashTest(HostingScenario):
-    def supervise(self, op: str, **arguments: Any) -> Supervisor:
+    def supervise(self, op: str, prestarted: int = 0, **arguments: Any) -> Supervisor:
+        """The processes for the first `prestarted` runs are started at once, so that those restarts take no time."""
         endpoints = self.cluster.endpoints(1)
-        supervisor = Supervisor(lambda: self.cluster.start_driver(endpoints), op, stall=False, **arguments)
+        spares = [self.start_driver(endpoints) for _ in range(prestarted)]
+        supervisor = Supervisor(lambda: spares.pop() if spares else self.cluster.start_driver(endpoints), op,
+                                stall=False, **arguments)
         self.addCleanup(supervisor.stop)
         return supervisor
 
-    def supervise_host(self) -> Supervisor:
-        return self.supervise("host", type=self.name, durable=True, schema_version=1)
+    def supervise_host(self, prestarted: int = 0) -> Supervisor:
+        return self.supervise("host", prestarted, type=self.name, durable=True, schema_version=1)
 
     @needs("hosting")
     def test_only_the_poison_message_becomes_a_dead_letter(self) -> None:
@@ -45,9 +48,10 @@ class CrashTest(HostingScenario):
     @needs("hosting")
     def test_a_poison_ask_fails_after_five_starts(self) -> None:
         self.host(self.peer).close()
+        # An ask lasts at most a minute, whatever its timeout. A busy machine needs longer to start the processes.
+        workers = self.supervise_host(prestarted=6)
         ask = self.sdk.send("ask", actor=self.actor("a"), method="run", arg={"ms": 50, "crash": "exit"},
                             timeout_ms=PATIENCE * 1000)
-        workers = self.supervise_host()
         node.wait_until("the ask ends", lambda: ask.replies.qsize() or len(workers.runs) > 6, PATIENCE)
         self.assertLessEqual(len(workers.runs), 6)
         self.assertIn("worker", self.assert_fails(ask, "ABORTED")["message"])

@@ -1,5 +1,7 @@
 """Calls that wait for a locked key, and how an SDK tells their node from one that is frozen or cut off."""
 
+import signal
+import threading
 import time
 
 import grpc
@@ -14,6 +16,8 @@ from troupe.kv.v1 import kv_pb2
 OVERLOADED = grpc.StatusCode.RESOURCE_EXHAUSTED
 # Beyond the time after which any SDK leaves a silent node.
 LONG_WAIT = 3.5
+# Beyond the time for which any SDK waits for the answer to a probe before it leaves.
+STALL = 2.0
 
 
 def written(version: int) -> Message:
@@ -25,6 +29,25 @@ class ProbedNode(ScriptedNode):
         # The Go SDK sends this to see whether a node is frozen.
         if isinstance(request, kv_pb2.GetLimitsRequest):
             return [kv_pb2.GetLimitsResponse()]
+        return super()._steps(request, timeout)
+
+
+class StallingNode(ProbedNode):
+    """Stops its client for a while, just when that waits for the answer to its first probe during a call."""
+
+    def __init__(self, *calls: list[Step]) -> None:
+        super().__init__(*calls)
+        self.client: Driver | None = None
+        self._stalling = threading.Lock()
+
+    def _steps(self, request: Message, timeout: float | None = None) -> list[Step]:
+        with self._stalling:
+            if self.requests and (client := self.client):
+                self.client = None
+                client.send_signal(signal.SIGSTOP)
+                time.sleep(STALL)
+                client.send_signal(signal.SIGCONT)
+                time.sleep(0.1)  # Its overdue timers run before it sees the answer.
         return super()._steps(request, timeout)
 
 
@@ -42,6 +65,13 @@ class WaitingTest(Scenario):
         self.assertEqual(self.write(driver).result().int64("version"), 1)
         self.assertEqual((len(a.requests), len(b.requests)), (1, 0))
         self.assertGreater(a.timeouts[0], 15)
+
+    @slow
+    def test_a_client_does_not_blame_its_node_for_its_own_stall(self):
+        a = self.enterContext(StallingNode([STALL + LONG_WAIT, written(1)], [STAY_OPEN]))
+        b = self.enterContext(ProbedNode([STAY_OPEN]))
+        a.client = self.start_driver([a.address, b.address])
+        self.assertEqual(self.write(a.client).result().int64("version"), 1)
 
     def test_a_call_leaves_a_node_in_a_minority(self):
         a, b, driver = self.two_nodes([STAY_OPEN], [written(2)])

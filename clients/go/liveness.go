@@ -19,6 +19,7 @@ import (
 const (
 	probeInterval = 500 * time.Millisecond
 	probeTimeout  = time.Second
+	probeTick     = 100 * time.Millisecond
 	// A connection is closed after so many in a row, since a balancer may lead the next one to another node.
 	maxSilentProbes = 3
 	// Heartbeats, probes and their answers have far fewer.
@@ -169,9 +170,21 @@ func (n *node) shouldReconnect(undeliveredBytes uint64) bool {
 	return conn.GetState() == connectivity.Ready && !mayBeUploading
 }
 
+// withProbeTimeout counts the time in ticks, so that a paused or starved process does not blame the node.
+func withProbeTimeout(parent context.Context) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(parent)
+	go func() {
+		defer cancel()
+		for left := probeTimeout; left > 0 && ctx.Err() == nil; left -= probeTick {
+			sleep(ctx, probeTick)
+		}
+	}()
+	return ctx, cancel
+}
+
 // probe counts any answer, also an error. It is refused if it could not be sent.
 func (n *node) probe() progress {
-	ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
+	ctx, cancel := withProbeTimeout(n.lifetime)
 	defer cancel()
 	_, err := kvv1.NewKvServiceClient(n.conn).GetLimits(ctx, &kvv1.GetLimitsRequest{})
 	if err == nil || !expired(ctx) || n.lifetime.Err() != nil {

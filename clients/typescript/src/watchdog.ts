@@ -21,6 +21,20 @@ interface NodeHealth {
   probedAt: number;
 }
 
+/** Adds up a node's silence in ticks, so that a blocked or starved event loop does not blame the node. */
+class Silence {
+  private ms = 0;
+  private since = -Infinity;
+
+  /** Gives the length of the silence that began at `since`. However late the tick is, it adds at most `tickMs`. */
+  tick(tickMs: number, since: number): number {
+    const before = since === this.since ? this.ms : 0;
+    this.since = since;
+    this.ms = Math.max(0, Math.min(before + tickMs, performance.now() - since));
+    return this.ms;
+  }
+}
+
 /** Tells a slow call from one whose node is frozen or cut off. Slow calls share the probes. */
 export class Watchdog {
   private readonly health = new Map<Transport, NodeHealth>();
@@ -37,11 +51,18 @@ export class Watchdog {
   ): Promise<T> {
     const startedAt = performance.now();
     const attempt = new AbortController();
-    const check = () => {
-      if (this.shouldLeave(transport, startedAt, holdMs, patienceMs, signal)) attempt.abort();
-      else stop = after(Math.min(TICK_MS, patienceMs / 3), check);
+    const silence = new Silence();
+    const firstMs = Math.min(patienceMs / 3, FIRST_CHECK_MS);
+    const tickMs = Math.min(patienceMs / 3, TICK_MS);
+    const check = (waitedMs: number) => {
+      const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
+      // On a slow link, the probe is queued behind large values.
+      const heardAt = own.lacksCheck ? -Infinity : (transport.heardAt ?? -Infinity);
+      const silentMs = silence.tick(waitedMs, Math.max(startedAt + holdMs, own.answeredAt, heardAt));
+      if (silentMs >= patienceMs || this.isCutOff(transport, own, startedAt, signal)) attempt.abort();
+      else stop = after(tickMs, () => check(tickMs));
     };
-    let stop = after(holdMs + Math.min(patienceMs / 3, FIRST_CHECK_MS), check);
+    let stop = after(holdMs + firstMs, () => check(firstMs));
     const detach = onAbort(signal, () => attempt.abort(signal.reason));
     try {
       return await call(attempt.signal);
@@ -54,19 +75,14 @@ export class Watchdog {
     }
   }
 
-  private shouldLeave(transport: Transport, startedAt: number, holdMs: number, patienceMs: number, signal: AbortSignal) {
-    const now = performance.now();
-    const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
-    // On a slow link, the probe is queued behind large values.
-    const heardAt = own.lacksCheck ? -Infinity : (transport.heardAt ?? -Infinity);
-    if (now - Math.max(startedAt + holdMs, own.answeredAt, heardAt) >= patienceMs) return true;
+  private isCutOff(transport: Transport, own: NodeHealth, startedAt: number, signal: AbortSignal): boolean {
     if (own.answeredAt < startedAt) return false;
     // A cut-off node makes its clients reconnect. Behind a balancer, another node then answers the probes.
     const { connectedAt = -Infinity } = transport;
     if (own.serving) return startedAt < connectedAt && connectedAt < own.answeredAt;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     const all = this.transports.map((each) => this.latest(each, signal, PROBE_INTERVAL_MS));
-    return all.some(({ alternativeUntil }) => now < alternativeUntil);
+    return all.some(({ alternativeUntil }) => performance.now() < alternativeUntil);
   }
 
   /** Also starts a probe, unless one is running or has ended within `intervalMs`. */

@@ -20,6 +20,20 @@ final class _Health {
   Duration probed = -_fresh;
 }
 
+/// Adds up a node's silence in ticks, so that a blocked or starved isolate does not blame the node.
+final class _Silence {
+  final _sinceTick = Stopwatch()..start();
+  Duration _length = Duration.zero;
+
+  /// Gives the length of a silence that the clock has [measured]. However late the tick is, it adds at most [interval].
+  Duration tick(Duration interval, Duration measured) {
+    if (measured < _sinceTick.elapsed) _length = Duration.zero;
+    _sinceTick.reset();
+    if (!measured.isNegative) _length += measured < interval ? measured : interval;
+    return _length;
+  }
+}
+
 /// Tells a slow call from one whose node is frozen or cut off. Slow calls share the probes.
 final class Watchdog {
   Watchdog(List<Node> nodes, this._scope) : _health = {for (final node in nodes) node: _Health()};
@@ -32,25 +46,25 @@ final class Watchdog {
   Future<T> guard<T>(Attempt attempt, Duration hold, Future<T> Function(Scope) call) {
     final (started, patience, scope) = (_clock.elapsed + hold, attempt.patience, Scope());
     final tick = patience ~/ 6 < _maxTick ? patience ~/ 6 : _maxTick;
+    final silence = _Silence();
     late Timer timer;
-    void check() {
-      if (_shouldLeave(attempt, started, tick * 2)) return scope.cancel();
-      timer = Timer(tick, check);
+    void check(Duration waited) {
+      final own = _latest(attempt.node, tick * 2);
+      // Any byte counts, because on a slow link the probe is queued behind large values.
+      final measured = own.lacksCheck ? _clock.elapsed - started : attempt.connection.silence;
+      if (silence.tick(waited, measured) >= patience || _isCutOff(own, started, tick * 2)) return scope.cancel();
+      timer = Timer(tick, () => check(tick));
     }
 
-    timer = Timer(hold + patience ~/ 3, check);
+    timer = Timer(hold + patience ~/ 3, () => check(patience ~/ 3));
     return Future.sync(() => call(scope)).whenComplete(() => timer.cancel());
   }
 
-  bool _shouldLeave(Attempt attempt, Duration started, Duration interval) {
-    final (now, own) = (_clock.elapsed, _latest(attempt.node, interval));
-    // Any byte counts, because on a slow link the probe is queued behind large values.
-    final silent = own.lacksCheck || attempt.connection.silence >= attempt.patience;
-    if (silent && now - started >= attempt.patience) return true;
+  bool _isCutOff(_Health own, Duration started, Duration interval) {
     if (own.serving || own.answered < started) return false;
     // If no node serves, this one's refusal is worth waiting for: it says that nothing was done.
     final all = _health.keys.map((each) => _latest(each, interval));
-    return all.any((each) => now < each.alternativeUntil);
+    return all.any((each) => _clock.elapsed < each.alternativeUntil);
   }
 
   /// Also starts a probe, unless one is running or has ended within [interval].

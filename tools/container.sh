@@ -100,7 +100,7 @@ select_flags() {
     for name in SSL_CERT_FILE PIP_CERT NODE_EXTRA_CA_CERTS; do container_flags+=("--env=$name=/etc/host-ca.crt"); done
   fi
   # Only names are passed, because a command line would show tokens to other users.
-  for name in ${!TROUPE_*} "${proxy_variables[@]}" PIP_INDEX_URL NPM_CONFIG_REGISTRY GOPROXY NO_COLOR; do
+  for name in ${!TROUPE_*} ${!ETCDCTL_*} "${proxy_variables[@]}" PIP_INDEX_URL NPM_CONFIG_REGISTRY GOPROXY NO_COLOR; do
     [[ -z ${!name:-} || $name == TROUPE_CACHE_DIR ]] || container_flags+=("--env=$name")
   done
   [[ -n ${TROUPE_BAZEL:-} ]] || container_flags+=("--env=TROUPE_BAZEL=$container_checkout/tools/container_bazel.sh")

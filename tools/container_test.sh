@@ -84,13 +84,13 @@ call demo --kep
 expect 'a usage error starts no engine' test "$status/$(count 'nearest: --keep' err)/$(cat calls)" = 2/1/
 call 'FAILS=docker build' demo
 expect 'a failed build shows its cause' test "$status/$(count 'docker cannot build the image: it is broken' err)" = 2/1
-call EXIT=3 https_proxy=secret TROUPE_TOKEN=secret demo --keep <<<' input'
+call EXIT=3 https_proxy=secret TROUPE_TOKEN=secret ETCDCTL_USER=secret demo --keep <<<' input'
 expect 'the command gets all input, and decides output and exit code' test "$status/$(cat out)" = '3/container input'
 cache=$scratch/home/.cache/troupe
 expect 'Docker runs it as the caller' ran_with --user=501:501 --security-opt=label=disable "$mounted/run][demo][--keep"
 expect 'checkout and cache are mounted' ran_with "--volume=$clone:$mounted" "--volume=$cache:$cache" "--workdir=$mounted"
 expect 'it has the network and its own home' ran_with --network=host "--env=HOME=$cache/container"
-expect 'it gets the input and the settings' ran_with --interactive --env=https_proxy --env=TROUPE_TOKEN
+expect 'it gets the input and the settings' ran_with --interactive --env=https_proxy --env=TROUPE_TOKEN --env=ETCDCTL_USER
 expect 'the build gets the proxy' grep -q '^docker build .*--build-arg=https_proxy' calls
 expect 'there is no terminal, no secret, and no flag of Podman' test "$(count '--tty\|secret\|unmask')" = 0
 call build

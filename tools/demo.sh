@@ -36,7 +36,7 @@ demo() {
   say 'Try:  set user:1 "Ada Lovelace"    get user:1    members    kill n2    start n2    shards    status    help'
   say "      ask counter:a Add '{\"n\":1}'    actor describe counter:a"
   if [[ $demo_etcd == yes ]]; then
-    say "In another terminal:  etcdctl --endpoints=$etcd_endpoints put greeting hello"
+    say "In another terminal:  ${TROUPE_IN_CONTAINER:+./run shell }etcdctl --endpoints=$etcd_endpoints put greeting hello"
     say "etcd's keys are separate from those of get and set; here, try:  keyspace list"
   fi
   # Ctrl-C is for the CLI while it runs; this script goes on when it ends.

@@ -1,3 +1,4 @@
+import 'dart:async';
 import 'dart:convert';
 
 import 'package:troupe/src/cluster_binding.dart';
@@ -24,6 +25,25 @@ void callTests() {
     final client = TroupeClient([node.endpoint], timeout: deadline);
     cleanUp(client.close);
     await roundTrip(client, node);
+  });
+
+  test('a background tab, whose timers run once a second, leaves a silent node within four ticks', () async {
+    const second = Duration(seconds: 1);
+    final (client, a, b) = await startCluster();
+    await roundTrip(client, a);
+    var ticks = 0;
+    final throttled = ZoneSpecification(
+      createTimer: (_, parent, zone, delay, action) {
+        // dart:io sets a shorter timer when it connects.
+        final isTick = delay >= second ~/ 10 && delay < second && b.connectionCount == 0;
+        if (isTick) ticks++;
+        return parent.createTimer(zone, isTick ? second : delay, action);
+      },
+    );
+    final write = runZoned(() => client.kv.increment('k'), zoneSpecification: throttled);
+    (await b.nextCall()).reply({'value': '1'});
+    expect(await write, 1);
+    if (ticks > 4) throw StateError('it took $ticks ticks');
   });
 
   test('a write is retried on the next node under its ID, and the next write acknowledges it', () async {

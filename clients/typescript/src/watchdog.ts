@@ -7,6 +7,8 @@ import { encode } from "./wire.js";
 
 const FIRST_CHECK_MS = 1000;
 const TICK_MS = 100;
+// So many late ticks use up the patience. They must be few, because a background tab gets only one a second.
+const LATE_TICKS = 4;
 const PROBE_INTERVAL_MS = 250;
 const PROBE_TIMEOUT_MS = 3000;
 // Another node counts as an alternative for this long after it has said that it serves.
@@ -24,13 +26,16 @@ interface NodeHealth {
 /** Adds up a node's silence in ticks, so that a blocked or starved event loop does not blame the node. */
 class Silence {
   private ms = 0;
+  private tickedAt = -Infinity;
   private since = -Infinity;
 
-  /** Gives the length of the silence that began at `since`. However late the tick is, it adds at most `tickMs`. */
-  tick(tickMs: number, since: number): number {
-    const before = since === this.since ? this.ms : 0;
+  /** Gives the length of the silence that began at `since`. However late the tick is, it adds at most `maxMs`. */
+  tick(maxMs: number, since: number): number {
+    const now = performance.now();
+    if (since !== this.since) this.ms = 0;
+    this.ms += Math.max(0, Math.min(maxMs, now - Math.max(since, this.tickedAt)));
     this.since = since;
-    this.ms = Math.max(0, Math.min(before + tickMs, performance.now() - since));
+    this.tickedAt = now;
     return this.ms;
   }
 }
@@ -54,13 +59,13 @@ export class Watchdog {
     const silence = new Silence();
     const firstMs = Math.min(patienceMs / 3, FIRST_CHECK_MS);
     const tickMs = Math.min(patienceMs / 3, TICK_MS);
-    const check = (waitedMs: number) => {
+    const check = (maxMs: number) => {
       const own = this.latest(transport, signal, Math.min(PROBE_INTERVAL_MS, patienceMs / 4));
       // On a slow link, the probe is queued behind large values.
       const heardAt = own.lacksCheck ? -Infinity : (transport.heardAt ?? -Infinity);
-      const silentMs = silence.tick(waitedMs, Math.max(startedAt + holdMs, own.answeredAt, heardAt));
+      const silentMs = silence.tick(maxMs, Math.max(startedAt + holdMs, own.answeredAt, heardAt));
       if (silentMs >= patienceMs || this.isCutOff(transport, own, startedAt, signal)) attempt.abort();
-      else stop = after(tickMs, () => check(tickMs));
+      else stop = after(tickMs, () => check(Math.max(tickMs, patienceMs / LATE_TICKS)));
     };
     let stop = after(holdMs + firstMs, () => check(firstMs));
     const detach = onAbort(signal, () => attempt.abort(signal.reason));

@@ -7,6 +7,8 @@ import 'node.dart';
 import 'scope.dart';
 
 const _maxTick = Duration(milliseconds: 100);
+// So many late ticks use up the patience. They must be few, because a background tab gets only one a second.
+const _lateTicks = 4;
 const _probeTimeout = Duration(seconds: 3);
 // Another node counts as an alternative for this long after it has said that it serves.
 const _fresh = Duration(seconds: 1);
@@ -25,11 +27,12 @@ final class _Silence {
   final _sinceTick = Stopwatch()..start();
   Duration _length = Duration.zero;
 
-  /// Gives the length of a silence that the clock has [measured]. However late the tick is, it adds at most [interval].
-  Duration tick(Duration interval, Duration measured) {
-    if (measured < _sinceTick.elapsed) _length = Duration.zero;
+  /// Gives the length of a silence that the clock has [measured]. However late the tick is, it adds at most [limit].
+  Duration tick(Duration limit, Duration measured) {
+    final elapsed = _sinceTick.elapsed;
     _sinceTick.reset();
-    if (!measured.isNegative) _length += measured < interval ? measured : interval;
+    if (measured < elapsed) _length = Duration.zero;
+    if (!measured.isNegative) _length += shorter(limit, shorter(measured, elapsed));
     return _length;
   }
 }
@@ -48,12 +51,12 @@ final class Watchdog {
     final tick = patience ~/ 6 < _maxTick ? patience ~/ 6 : _maxTick;
     final silence = _Silence();
     late Timer timer;
-    void check(Duration waited) {
+    void check(Duration limit) {
       final own = _latest(attempt.node, tick * 2);
       // Any byte counts, because on a slow link the probe is queued behind large values.
       final measured = own.lacksCheck ? _clock.elapsed - started : attempt.connection.silence;
-      if (silence.tick(waited, measured) >= patience || _isCutOff(own, started, tick * 2)) return scope.cancel();
-      timer = Timer(tick, () => check(tick));
+      if (silence.tick(limit, measured) >= patience || _isCutOff(own, started, tick * 2)) return scope.cancel();
+      timer = Timer(tick, () => check(patience ~/ _lateTicks));
     }
 
     timer = Timer(hold + patience ~/ 3, () => check(patience ~/ 3));

@@ -113,7 +113,8 @@ TEST_F(QueueTest, ADiscardedDeadLetterNeverRuns) {
 }
 
 TEST_F(QueueTest, AMessageThatCrashesEveryOwnerBecomesADeadLetter) {
-  Tell(ActCall("probe:a", "append: 'poison'"));
+  // Waiting for the acknowledgement could let the first turn commit before its crash.
+  cluster_.BeginTell("n1", ActCall("probe:a", "append: 'poison'"), ActorCluster::kTimeout, [](const auto&) {});
   size_t crashes = 0;
   while (crashes < 10 && cluster_.simulator().RunUntil([&] { return Runs("poison") > crashes; }, Seconds(30))) {
     ++crashes;

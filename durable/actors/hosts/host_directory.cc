@@ -265,6 +265,8 @@ Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch&& batch, Target& target
     if (batch.has_place()) {
       MutexLock lock(mutex_);
       avoided_.erase(batch.place().node());
+      // A new host can reserve a place before the cached list has it. That place would be idle until it expires.
+      if (!Find(type).nodes.contains(batch.place().node())) types_[std::string(type)].expires = executor_.Now();
     }
     const bool built_in = FindLocal(type) != nullptr;
     const std::string& home = built_in && batch.durable() ? node_ : batch.last_host().node();

@@ -13,4 +13,4 @@ images:
   # There is no public image. Build deploy/Dockerfile, push it, and name it here.
   - name: troupe
     newName: registry.example.com/troupe
-    newTag: 0.6.0-dev
+    newTag: 0.7.0-dev

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs an SDK of a release from the Git history into CACHE, once, and prints its directory. That has the SDK in
 # installed/, and the release's scenarios in clients/. Exits with 3, and prints why, if it cannot.
-#   install_released_sdk.sh CACHE python|typescript|go|dart 0.3|0.4|0.5
+#   install_released_sdk.sh CACHE python|typescript|go|dart 0.3|0.4|0.5|0.6
 set -euo pipefail
 
-declare -rA commits=([0.3]=97409523 [0.4]=79449540 [0.5]=63d6b6c7)
+declare -rA commits=([0.3]=97409523 [0.4]=79449540 [0.5]=63d6b6c7 [0.6]=3418bbd5)
 commit=${commits[${3:-none}]:-}
 if (($# != 3)) || [[ -z $commit || ! $2 =~ ^(python|typescript|go|dart)$ ]]; then
   echo "usage: $0 CACHE python|typescript|go|dart RELEASE (one of: ${!commits[*]})" >&2

@@ -13,7 +13,7 @@ from checkout import base_commit, changed_since
 from job import Job
 
 LANGUAGES = ("python", "typescript", "go", "dart")
-RELEASES = ("0.3", "0.4", "0.5")
+RELEASES = ("0.3", "0.4", "0.5", "0.6")
 # What the check of each SDK reads outside its own folder, as Git's patterns. Python's tests are in ./run test --all.
 CHECKED_IN_CI = {
     "go": ["tests/compat/mocks/*.go", "bench/messaging"],

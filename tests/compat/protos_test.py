@@ -73,7 +73,7 @@ class ReleasedProtosTest(unittest.TestCase):
         current = schema_of(pathlib.Path("proto"))
         releases = sorted(pathlib.Path("tests/compat/releases").glob("*/proto"),
                           key=lambda protos: [int(part) for part in protos.parent.name.split(".")])
-        self.assertGreaterEqual(len(releases), 5)
+        self.assertGreaterEqual(len(releases), 6)
         # A release stores only the files that it changed.
         merged = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for release in releases:

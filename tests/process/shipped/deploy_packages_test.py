@@ -193,7 +193,7 @@ class PackagesTest(sandbox.SandboxTest):
     def test_the_dev_package_has_the_released_headers_and_no_internals(self):
         include = ROOTS["dev"] / "/usr/include/troupe"
         released = set()
-        for release in ("0.2", "0.3", "0.4", "0.5"):
+        for release in ("0.2", "0.3", "0.4", "0.5", "0.6"):
             listing = (CHECKOUT / f"tests/compat/releases/{release}/headers.bzl").read_text()
             released.update(re.findall(r'"([\w/]+\.h)"', listing))
         missing = {name for name in released if not (include / name).exists()}

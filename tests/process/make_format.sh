@@ -6,14 +6,16 @@
 #
 #   ./run build && bazel build --config=opt //tests/process:libhold_syncs.so
 #   tests/process/make_format.sh 14
-#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.5
+#   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.6
 #
+# HOLD_SYNCS names another build of that library.
 # The scripts in formats/ record further kinds of rows, such as those of etcd keyspaces.
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
 bin=${TROUPE_BIN:-$here/../../bazel-bin/apps}
+hold_syncs=${HOLD_SYNCS:-$here/../../bazel-bin/tests/process/libhold_syncs.so}
 format=$1
 work=$(mktemp -d)
 tellers=()
@@ -134,7 +136,7 @@ interrupt_split() {
   rm -rf "$work/splitting"
   mkdir "$work/splitting"
   cp -r "$work"/{n1,auth.jsonl,lock.json,watch.json} "$work/splitting"
-  LD_PRELOAD=$bin/../tests/process/libhold_syncs.so SYNC_MICROSECONDS=100000 start splitting/n1
+  LD_PRELOAD=$hold_syncs SYNC_MICROSECONDS=100000 start splitting/n1
   "$bin/troupe" rebalance --shards=12 >/dev/null
   sleep "$((RANDOM % 3000))e-3"
   kill_node

@@ -23,9 +23,9 @@ BIN = pathlib.Path(os.environ.get("TROUPE_BIN", HERE / "../../../bazel-bin/apps"
 
 
 @contextlib.contextmanager
-def running_node(directory: pathlib.Path, stop: signal.Signals, *flags: str) -> Iterator[str]:
+def running_node(directory: pathlib.Path, stop: signal.Signals, *flags: str, name: str = "n1") -> Iterator[str]:
     """Yields the node's endpoint."""
-    command = [str(BIN / "troupe-node"), "--name=n1", f"--data-dir={directory}", "--listen=127.0.0.1:0", *flags]
+    command = [str(BIN / "troupe-node"), f"--name={name}", f"--data-dir={directory}", "--listen=127.0.0.1:0", *flags]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:
             banner = ""

@@ -113,5 +113,9 @@ class Release05Test(scale_cluster.ScaleTest):
         ])
 
 
+class Release06Test(Release05Test):
+    ARCHIVE = "clients-release-0.6.tgz"
+
+
 if __name__ == "__main__":
     claims.main()

@@ -161,6 +161,20 @@ class FormatsTest(node.NodeTest):
     def test_a_backup_of_release_0_5_is_restored_with_users_and_actors(self):
         self.assert_restores_users_and_actors("release-0.5")
 
+    def test_a_directory_of_release_0_6_keeps_all_through_an_upgrade(self):
+        self.assert_upgrades("release-0.6")
+
+    def test_the_unfinished_transactions_of_release_0_6_are_resolved(self):
+        self.assert_resolves_transactions(*self.unpack("release-0.6"))
+
+    def test_the_unfinished_split_of_release_0_6_is_finished(self):
+        n1, root = self.unpack("splitting-release-0.6")
+        self.assert_splits_to(12, n1.start(), keys_of="release-0.6")
+        self.assert_keeps_coordination(n1, root)
+
+    def test_a_backup_of_release_0_6_is_restored_with_users_and_actors(self):
+        self.assert_restores_users_and_actors("release-0.6")
+
     def assert_upgrades(self, release):
         n1, root = self.unpack(release)
         self.assert_lists_keys_of(release, n1.start())
@@ -344,8 +358,14 @@ class FormatsTest(node.NodeTest):
     def test_an_export_of_release_0_5_is_imported(self):
         self.assert_loads("0.5", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
 
-    def assert_loads(self, release, command, name, ignored):
-        """Loads the file into a new node, which must then list what the release listed."""
+    def test_a_backup_of_release_0_6_is_restored_with_versions_and_ttls(self):
+        self.assert_loads("0.6", "restore", "backup", ignored={"revision", "ttl_ms"}, shards=3)
+
+    def test_an_export_of_release_0_6_is_imported(self):
+        self.assert_loads("0.6", "import", "export.jsonl", ignored={"version", "revision", "ttl_ms"}, shards=3)
+
+    def assert_loads(self, release, command, name, ignored, shards=64):
+        """Loads the file into a new node, which must then list what the release listed with that many shards."""
         def troupe(*arguments):
             done = subprocess.run([node.CLI, "--endpoint=" + n1.address, *arguments], capture_output=True,
                                   env=node.clean_environment(), timeout=node.DEADLINE, check=False)
@@ -360,7 +380,7 @@ class FormatsTest(node.NodeTest):
             files.extractall(self.directory)
             expected = entries(files.extractfile("list.jsonl"))
         self.assertEqual(len(expected), 33)
-        n1 = self.start_node("--shards=64")
+        n1 = self.start_node(f"--shards={shards}")
         troupe(command, os.path.join(self.directory, name))
         self.assertEqual(entries(troupe("-o", "json", "list", "--limit=0").splitlines()), expected)
         ttl_ms = n1.kv.Get(kv_pb2.GetRequest(key=b"expiring"), timeout=node.DEADLINE).ttl_ms

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Runs the mixed_*_test.py against the real releases 0.2 to 0.5, which it builds from the Git history the first time.
+# Runs the mixed_*_test.py against the real releases 0.2 to 0.6, which it builds from the Git history the first time.
 # OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another node of it, with its CLI in the same directory. The
 # arguments go to `bazel test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-declare -rA commits=([0.2]=a67f64d [0.3]=97409523 [0.4]=79449540 [0.5]=63d6b6c7)
+declare -rA commits=([0.2]=a67f64d [0.3]=97409523 [0.4]=79449540 [0.5]=63d6b6c7 [0.6]=3418bbd5)
 # Debian's Bazel. The first one in PATH may be Bazelisk.
 readonly bazel=/usr/bin/bazel
 
@@ -51,7 +51,7 @@ for release in "${releases[@]}"; do
   [[ -n ${OLD_TROUPE_NODE:-} || -x ${old%/*}/troupe ]] || build_release "${commits[$release]}" "$old"
   echo "Testing with release $release" >&2
   tests=(//tests/process:mixed_cluster_test //tests/process:mixed_backup_test)
-  if [[ $release == 0.5 ]]; then
+  if [[ $release != 0.[234] ]]; then
     sdk=$PWD/.troupe/release-$release/python
     mkdir -p "$sdk"
     git archive "${commits[$release]}:clients/python" troupe | tar -x -C "$sdk"

@@ -15,7 +15,10 @@ KNOWN_COUNTERS = [] if OLD_RELEASE == "0.2" else COUNTERS
 OUTCOMES = {
     "0.2": dict.fromkeys(("GetStatus", "HoldShard", "ReadBucket")),
     "0.3": dict.fromkeys(("GetStatus", "HoldShard", "PauseDelivery", "ResumeDelivery")),
-}.get(OLD_RELEASE, {"GetStatus": "does not have all shards", "OpenSnapshot": None, "ReadShard": None})
+    "0.4": {"GetStatus": "does not have all shards", "OpenSnapshot": None, "ReadShard": None},
+    "0.5": {"GetStatus": "does not have all shards", "OpenSnapshot": None, "ReadShard": None},
+    "0.6": dict.fromkeys(("GetStatus", "OpenSnapshot", "ReadShard")),
+}[OLD_RELEASE]
 
 
 class MixedBackupTest(SplitBackupCase):

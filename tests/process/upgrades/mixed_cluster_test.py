@@ -458,8 +458,8 @@ class Release04Test(SinceRelease03Test):
             self.assert_features_work(members, 2)
 
 
-class Release05Test(Release04Test):
-    OLD_VERSION = 12
+class SinceRelease05Test(Release04Test):
+    """The cases for release 0.5 and later."""
 
     def start(self, member, program, *flags):
         return super().start(member, program, etcd_api.LISTEN, *flags)
@@ -489,6 +489,41 @@ class Release05Test(Release04Test):
         self.assertEqual(client.Put(key=b"b").header.revision, 23)
         self.assertEqual(list(client.items()), [b"a", b"b"])
         self.assertNotIn("blue", self.troupe(n1, "keyspace", "list"))
+
+    def assert_keyspace_counts(self, member: node.Node, count: int) -> None:
+        """Overwrites a leased etcd key. Its history must have each earlier call's write."""
+        client = etcd_api.connect(self, member)
+        if count == 1:
+            client.LeaseGrant(ID=7, TTL=3600)
+        watch, events = client.watch(key=b"count", start_revision=2), []
+        self.assertEqual(client.Put(key=b"count", value=b"%d" % count, lease=7).header.revision, count + 1)
+        while len(events) < count:
+            events += next(watch).events
+        watch.call.cancel()
+        self.assertEqual([int(each.kv.value) for each in events], list(range(1, count + 1)))
+        self.assertEqual(client.Range(key=b"count", revision=2).kvs[0].value, b"1")
+        self.assertEqual(list(client.LeaseTimeToLive(ID=7, keys=True).keys), [b"count"])
+
+    def assert_appends_once(self, member: node.Node, count: int) -> None:
+        """Retries the previous call's append, and makes the next."""
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(member.channel)
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic="t"), timeout=node.DEADLINE)
+        for number in (max(count - 1, 1), count):
+            request = durable_topics_pb2.AppendRequest(topic="t", messages=[{}], idempotency_key=str(number))
+            self.assertEqual(topics.AppendOnce(request, timeout=node.DEADLINE).sequence, number)
+
+    def assert_actors_become_idle(self, member: node.Node, count: int) -> None:
+        actors = virtual_pb2_grpc.VirtualActorServiceStub(member.channel)
+        for actor in (f"counter:told{number}" for number in range(6)):
+            member.actors.Tell(actor_pb2.Call(actor=actor, message="Add", json='{"n": 1}'), timeout=node.DEADLINE)
+            request = virtual_pb2.GetActorStatusRequest(actor=actor, wait_ms=20_000)
+            status = actors.GetActorStatus(request, timeout=node.DEADLINE)
+            self.assertTrue(status.idle, status)
+            self.assertEqual(json.loads(status.state.json), {"value": str(count)})
+
+
+class Release05Test(SinceRelease05Test):
+    OLD_VERSION = 12
 
     def test_data_of_every_kind_is_upgraded_and_split_under_the_released_sdk(self) -> None:
         n1 = self.start(self.node("n1"), OLD, "--shards=3")
@@ -522,36 +557,48 @@ class Release05Test(Release04Test):
         self.troupe(n1, "verify", "--full")
         load.await_progress()
 
-    def assert_keyspace_counts(self, member: node.Node, count: int) -> None:
-        """Overwrites a leased etcd key. Its history must have each earlier call's write."""
-        client = etcd_api.connect(self, member)
-        if count == 1:
-            client.LeaseGrant(ID=7, TTL=3600)
-        watch, events = client.watch(key=b"count", start_revision=2), []
-        self.assertEqual(client.Put(key=b"count", value=b"%d" % count, lease=7).header.revision, count + 1)
-        while len(events) < count:
-            events += next(watch).events
-        watch.call.cancel()
-        self.assertEqual([int(each.kv.value) for each in events], list(range(1, count + 1)))
-        self.assertEqual(client.Range(key=b"count", revision=2).kvs[0].value, b"1")
-        self.assertEqual(list(client.LeaseTimeToLive(ID=7, keys=True).keys), [b"count"])
 
-    def assert_appends_once(self, member: node.Node, count: int) -> None:
-        """Retries the previous call's append, and makes the next."""
-        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(member.channel)
-        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic="t"), timeout=node.DEADLINE)
-        for number in (max(count - 1, 1), count):
-            request = durable_topics_pb2.AppendRequest(topic="t", messages=[{}], idempotency_key=str(number))
-            self.assertEqual(topics.AppendOnce(request, timeout=node.DEADLINE).sequence, number)
+class Release06Test(SinceRelease05Test):
+    OLD_VERSION = 14
 
-    def assert_actors_become_idle(self, member: node.Node, count: int) -> None:
-        actors = virtual_pb2_grpc.VirtualActorServiceStub(member.channel)
-        for actor in (f"counter:told{number}" for number in range(6)):
-            member.actors.Tell(actor_pb2.Call(actor=actor, message="Add", json='{"n": 1}'), timeout=node.DEADLINE)
-            request = virtual_pb2.GetActorStatusRequest(actor=actor, wait_ms=20_000)
-            status = actors.GetActorStatus(request, timeout=node.DEADLINE)
-            self.assertTrue(status.idle, status)
-            self.assertEqual(json.loads(status.state.json), {"value": str(count)})
+    def test_shards_split_at_each_step_of_an_upgrade_and_a_rollback_under_the_released_sdk(self) -> None:
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.await_copies(n1)
+        self.assert_features_work(members, 0)
+        self.troupe(n1, "auth", "user", "add", "system:etcd-client")
+        reads = UnfinishedReads(self, n1)
+        load = ReleasedSdkLoad(self, os.environ["OLD_PYTHON_SDK"], members)
+        rounds = itertools.count(1)
+
+        def restart(member: node.Node, program: str) -> None:
+            load.await_progress()
+            self.assertEqual(member.stop()[0], 0)
+            self.await_copies(self.start(member, program))
+
+        def split_one_shard(via: node.Node) -> None:
+            shards = via.api("status")["shards"] + 1
+            self.troupe(via, "rebalance", f"--shards={shards}")
+            self.assert_features_work(members, next(rounds))
+            self.troupe(via, "status", "--wait=balanced", "--timeout=50s")
+            self.assertEqual(via.api("status")["shards"], shards)
+            # Nodes of both releases must have made the same children from their replicas.
+            self.troupe(via, "verify", "--full")
+
+        split_one_shard(n1)
+        for program, member in itertools.product((NEW, OLD), members):
+            restart(member, program)
+            split_one_shard(member)
+            self.assertEqual(member.api("status")["cluster_version"], self.OLD_VERSION)
+
+        for member in members:
+            restart(member, NEW)
+        self.troupe(n1, "upgrade", "finalize")
+        split_one_shard(n1)
+        self.assertEqual(n1.api("status")["cluster_version"], node.NEWEST_VERSION)
+        reads.finish(n1)
+        self.assertIn("system:etcd-client", self.troupe(n1, "auth", "user", "list"))
+        load.await_progress()
 
 
 class TransfersOfRelease04Test(WorkloadTest):
@@ -605,6 +652,10 @@ class TransfersOfRelease05Test(TransfersOfRelease04Test):
     OLD_VERSION = Release05Test.OLD_VERSION
 
 
+class TransfersOfRelease06Test(TransfersOfRelease04Test):
+    OLD_VERSION = Release06Test.OLD_VERSION
+
+
 class TransitionalTlsTest(tls_peers.OpenSslTest):
     def test_a_transitional_node_works_with_old_nodes_also_while_they_start(self):
         n1, n2, n3 = members = [self.node(name) for name in ("n1", "n2", "n3")]
@@ -627,6 +678,7 @@ def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
         "0.3": [Release03Test],
         "0.4": [Release04Test, TransfersOfRelease04Test],
         "0.5": [Release05Test, TransfersOfRelease05Test],
+        "0.6": [Release06Test, TransfersOfRelease06Test],
     }
     return unittest.TestSuite(map(loader.loadTestsFromTestCase, (*tests[OLD_RELEASE], TransitionalTlsTest)))
 

@@ -8,7 +8,7 @@ import routed_network
 from coordination_history import Registers, key_groups, tagged_groups
 from porcupine_history import CLIENTS, LINEARIZABLE, HistoryTest
 
-OLD_VERSION = {"0.3": 10, "0.4": 11, "0.5": 12}[os.environ["OLD_RELEASE"]]
+OLD_VERSION = {"0.3": 10, "0.4": 11, "0.5": 12, "0.6": 14}[os.environ["OLD_RELEASE"]]
 
 
 class RegistersOfRelease03(Registers):

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup/backup_actor_restore.h"
 #include "apps/cli/backup/backup_archive.h"
@@ -436,9 +437,20 @@ static ExitCode RunBackup(CommandCall call) {
   return arguments[0].text == "-" ? BackUpToStandardOutput(call) : BackUpToDirectory(call, arguments[0].text);
 }
 
+// A directory holds one backup, and the earlier one may be the only place where deleted data still exists.
+static std::string BackupConsequence(CommandCall call) {
+  const std::string& path = call.invocation.arguments[0].text;
+  if (path == "-") return "";
+  const absl::StatusOr<BackupReader> earlier = BackupDirectory::OpenToRead(path);
+  if (!earlier.ok()) return "";
+  return absl::StrCat("This permanently replaces the backup in ", Escaped(path), ", which was made at ",
+                      Escaped(earlier->manifest().made()), ".");
+}
+
 Command DefineBackup() {
   return {.name = "backup",
           .run = RunBackup,
+          .consequence = BackupConsequence,
           .usage = "DIR [--allow-incomplete], or: backup verify DIR",
           .arguments = {{.name = "DIR"}},
           .flags = {{"--allow-incomplete", "", "back up during an unfinished restore or import, to a new DIR or -"}},
@@ -479,10 +491,30 @@ static ExitCode RunRestore(CommandCall call) {
   return RestoreBackup(call, *backup, *system_rows);
 }
 
+// Without --replace, --again and --mix, a restore refuses to touch a cluster's existing data.
+static std::string RestoreConsequence(CommandCall call) {
+  const std::vector<std::string> keyspaces = call.invocation.ValuesOf("--keyspace");
+  std::vector<std::string> sentences;
+  if (call.invocation.Has("--replace")) {
+    sentences.push_back(
+        keyspaces.empty()
+            ? "This permanently discards each etcd keyspace that the backup also has, and restores the backup's."
+            : absl::StrCat("This permanently discards the present contents of the etcd ",
+                           keyspaces.size() == 1 ? "keyspace " : "keyspaces ", Escaped(absl::StrJoin(keyspaces, ", ")),
+                           ", and restores the backup's."));
+  }
+  if (AddsToCluster(call)) {
+    sentences.emplace_back(
+        "This adds the backup's data to the cluster's for good, and brings back what was deleted since the backup.");
+  }
+  return absl::StrJoin(sentences, "\n");
+}
+
 Command DefineRestore() {
   return {
       .name = "restore",
       .run = RunRestore,
+      .consequence = RestoreConsequence,
       .usage = "DIR [--FLAG...]",
       .arguments = {{.name = "DIR"}},
       .flags = {{"--again", "", "resume a restore: write missing keys, even deleted ones, and keep the rest"},

@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <optional>
 #include <set>
+#include <system_error>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -344,10 +346,20 @@ static ExitCode RunImport(CommandCall call) {
   return call.print.Error(absl::StrCat("cannot read the file ", Quoted(name), ": ", cause), ExitCode::kUsage);
 }
 
+static std::string ImportConsequence(CommandCall call) {
+  const std::string& file = call.invocation.arguments[0].text;
+  // An import into a keyspace fails if that keyspace is in use, so it overwrites nothing.
+  if (std::error_code ignored; call.invocation.Has("--keyspace") || !std::filesystem::exists(file, ignored)) return "";
+  const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
+  if (page.ok() && page->entries.empty() && page->next_page_token.empty()) return "";
+  return absl::StrCat("This permanently overwrites every existing key that also occurs in ", Quoted(file), ".");
+}
+
 Command DefineImport() {
   return {
       .name = "import",
       .run = RunImport,
+      .consequence = ImportConsequence,
       .arguments = {{.name = "FILE"}},
       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
                 {"--format", "NAME", "jsonl for an export (default), etcd or consul"},

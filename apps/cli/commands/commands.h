@@ -23,6 +23,14 @@ struct Invocation;
 
 using CommandFunction = ExitCode (*)(CommandCall);
 
+// A command that cannot be undone has a function of this type in its entry. The function returns whole sentences that
+// say what the command will remove or change for good, and the interactive prompt shows them and asks before it runs
+// the command. An empty result means that this invocation needs no question, for example with --dry-run.
+//
+// The function changes nothing and prints nothing, but may read from the cluster. If such a read fails, it still
+// returns a text, because the command itself may succeed.
+using ConsequenceFunction = std::string (*)(CommandCall);
+
 // Whether there are commands that end and start nodes: only when --node-control names the program that does it.
 enum class NodeControl { kNone, kGiven };
 
@@ -92,6 +100,8 @@ struct Subcommand {
   // Which of its command's flags it takes.
   std::vector<std::string_view> flags = {};
   bool needs_cluster = true;
+  // Null unless the subcommand may do something that cannot be undone.
+  ConsequenceFunction consequence = nullptr;
 };
 
 struct Command {
@@ -100,6 +110,8 @@ struct Command {
   CommandFunction run = nullptr;
   // Checks what `arguments` and `flags` cannot express, and may rewrite the arguments. The parser calls it last.
   absl::Status (*check)(Invocation&) = nullptr;
+  // Null unless `run` may do something that cannot be undone. Subcommands have their own.
+  ConsequenceFunction consequence = nullptr;
   // What follows the name in the usage line; empty when that is made of the arguments and flags.
   std::string_view usage = {};
   // Another name of the command; empty when there is none.

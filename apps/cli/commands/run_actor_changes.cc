@@ -116,6 +116,32 @@ ExitCode RunActorReplay(CommandCall call) {
   return ActorApi::IsVirtual(name) ? ReplayActorDeadLetters(call, name) : ReplayTypeDeadLetters(call, name);
 }
 
+std::string ActorReplayConsequence(CommandCall call) {
+  if (!call.invocation.Has("--discard")) return "";
+  const std::vector<Word>& words = call.invocation.arguments;
+  const std::string name = Escaped(words[0].text);
+  if (words.size() > 1) return absl::StrCat("This permanently deletes dead letter ", words[1].text, " of ", name, ".");
+  return absl::StrCat("This permanently deletes all dead letters of ",
+                      ActorApi::IsVirtual(words[0].text) ? "" : "every actor of the type ", name, ".");
+}
+
+std::string ActorSkipConsequence(CommandCall call) {
+  const std::vector<Word>& words = call.invocation.arguments;
+  return absl::StrCat("This takes ", words.size() > 1 ? "message " + words[1].text : "the first message",
+                      " out of the inbox of ", Escaped(words[0].text), ", so later messages overtake it.\n",
+                      "A tell becomes a dead letter. An ask is dropped, and its sender gets ABORTED.");
+}
+
+std::string ActorDeleteConsequence(CommandCall call) {
+  return absl::StrCat("This permanently deletes the actor ", Escaped(call.invocation.arguments[0].text),
+                      " with its state, journal, reminders, queued messages and dead letters.");
+}
+
+std::string ActorForgetConsequence(CommandCall call) {
+  return absl::StrCat("This removes the actor type ", Escaped(TypePartOf(call.invocation.arguments[0].text)),
+                      ". The cluster rejects messages for it until a worker or a node hosts it again.");
+}
+
 // The request names the message, so that a retry cannot skip the next one.
 ExitCode RunActorSkip(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;

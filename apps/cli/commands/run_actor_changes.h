@@ -2,6 +2,8 @@
 #ifndef TROUPE_APPS_CLI_COMMANDS_RUN_ACTOR_CHANGES_H_
 #define TROUPE_APPS_CLI_COMMANDS_RUN_ACTOR_CHANGES_H_
 
+#include <string>
+
 #include "apps/cli/commands/command_call.h"
 
 namespace troupe {
@@ -11,6 +13,12 @@ ExitCode RunActorReplay(CommandCall call);
 ExitCode RunActorSkip(CommandCall call);
 ExitCode RunActorDelete(CommandCall call);
 ExitCode RunActorForget(CommandCall call);
+
+// What the prompt says before it runs these; see ConsequenceFunction.
+std::string ActorReplayConsequence(CommandCall call);
+std::string ActorSkipConsequence(CommandCall call);
+std::string ActorDeleteConsequence(CommandCall call);
+std::string ActorForgetConsequence(CommandCall call);
 
 }  // namespace troupe
 

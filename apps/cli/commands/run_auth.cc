@@ -218,6 +218,23 @@ ExitCode AuthRevokeToken(CommandCall call) {
   });
 }
 
+std::string RemoveRoleConsequence(CommandCall call) {
+  return absl::StrCat("This permanently deletes the role ", Escaped(AuthName(call.invocation)), " with its permissions.");
+}
+
+std::string RemoveUserConsequence(CommandCall call) {
+  return absl::StrCat("This permanently deletes the user ", Escaped(AuthName(call.invocation)),
+                      ", and revokes all its tokens.");
+}
+
+std::string RevokeTokenConsequence(CommandCall call) {
+  const std::string name = AuthName(call.invocation);
+  // The argument may be the whole token, whose secret must not be printed.
+  const std::string id(TokenIdOf(name).value_or(name));
+  if (!IsTokenId(id)) return "";
+  return absl::StrCat("This permanently revokes the token ", id, ". Clients that use it lose their access.");
+}
+
 absl::Status CheckAuthInvocation(Invocation& invocation) {
   const Subcommand& subcommand = *invocation.subcommand;
   if (subcommand.run == AuthRevokeToken) return absl::OkStatus();
@@ -239,15 +256,15 @@ Command DefineAuth() {
       {"role add", AuthUpdateRole, "create a role", {{"NAME"}}, permissions},
       {"role grant", AuthUpdateRole, "add permissions to a role", {{"NAME"}}, permissions},
       {"role revoke", AuthUpdateRole, "take permissions from a role", {{"NAME"}}, permissions},
-      {"role remove", AuthRemoveRole, "delete a role", {{"NAME"}}},
+      {.name = "role remove", .run = AuthRemoveRole, .summary = "delete a role", .arguments = {{"NAME"}}, .consequence = RemoveRoleConsequence},
       {"user list", AuthListUsers, "list the users"},
       {"user add", AuthUpdateUser, "create a user", {{"NAME"}}, {"--role", "--keyspace"}},
       {"user grant", AuthUpdateUser, "give roles or a keyspace to a user", {{"NAME"}}, {"--role", "--keyspace"}},
       {"user revoke", AuthUpdateUser, "take roles or the keyspace from a user", {{"NAME"}}, {"--role", "--keyspace"}},
-      {"user remove", AuthRemoveUser, "delete a user, and revoke its tokens", {{"NAME"}}},
+      {.name = "user remove", .run = AuthRemoveUser, .summary = "delete a user, and revoke its tokens", .arguments = {{"NAME"}}, .consequence = RemoveUserConsequence},
       {"token list", AuthListTokens, "list all tokens, or those of a user", {{.name = "USER", .optional = true}}},
       {"token create", AuthCreateToken, "print a new token; it is shown only once", {{"USER"}}, {"--ttl"}},
-      {"token revoke", AuthRevokeToken, "delete a token", {{"ID"}}},
+      {.name = "token revoke", .run = AuthRevokeToken, .summary = "delete a token", .arguments = {{"ID"}}, .consequence = RevokeTokenConsequence},
   };
   return {.name = "auth",
           .check = CheckAuthInvocation,

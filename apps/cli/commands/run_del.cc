@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/coordination_api.h"
@@ -30,6 +31,28 @@ absl::Status CheckDel(Invocation& del) {
   if (del.arguments.size() > 1) return wrong("--prefix takes one PREFIX and no KEY");
   if (del.Has("--all") || (!del.arguments.empty() && !del.arguments[0].text.empty())) return absl::OkStatus();
   return absl::InvalidArgumentError("an empty prefix matches every key; add --all if you mean that");
+}
+
+// Counting reads every key, so the question waits only this long for an exact number.
+constexpr absl::Duration kCountBeforeQuestion = absl::Seconds(2);
+
+std::string DelConsequence(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  // Keys that are named one by one hold no surprise.
+  if ((!invocation.Has("--prefix") && !invocation.Has("--all")) || invocation.Has("--dry-run")) return "";
+  const std::string prefix = invocation.arguments.empty() ? "" : invocation.arguments[0].text;
+  const absl::Time deadline = absl::Now() + kCountBeforeQuestion;
+  uint64_t so_far = 0;
+  const auto on_progress = [&](const DeleteRangeOptions::Progress& now) {
+    so_far = now.deleted;
+    return absl::Now() < deadline && !call.print.interrupted();
+  };
+  const absl::StatusOr<uint64_t> count = call.coordination->DeleteRange(
+      prefix, {.all_keys = prefix.empty(), .dry_run = true, .on_progress = on_progress}, kCountBeforeQuestion);
+  std::string text = "This permanently deletes every key";
+  if (!prefix.empty()) absl::StrAppend(&text, " that starts with ", Quoted(prefix, kMaxShownValueBytes));
+  if (count.ok()) return absl::StrCat(text, " (", Counted(*count, "key", "keys"), " now).");
+  return so_far == 0 ? text + "." : absl::StrCat(text, " (at least ", Counted(so_far, "key", "keys"), ").");
 }
 
 ExitCode RunDelPrefix(CommandCall call) {
@@ -110,6 +133,7 @@ Command DefineDel() {
   return {.name = "del",
           .run = RunDel,
           .check = CheckDel,
+          .consequence = DelConsequence,
           .usage = "KEY..., or: del --prefix PREFIX [--dry-run], or: del --all [--dry-run]",
           .alias = "delete",
           .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey, .optional = true, .repeated = true}},

@@ -224,9 +224,17 @@ static ExitCode RunDecommission(CommandCall call) {
   return AwaitRemoval(call, response->node_id());
 }
 
+static std::string DecommissionConsequence(CommandCall call) {
+  if (call.invocation.Has("--cancel")) return "";
+  return absl::StrCat("This moves all replicas off the node ", Escaped(call.invocation.arguments[0].text),
+                      ", and then removes it from the cluster permanently.\n"
+                      "The node cannot rejoin with its data directory.");
+}
+
 Command DefineDecommission() {
   return {.name = "decommission",
           .run = RunDecommission,
+          .consequence = DecommissionConsequence,
           .arguments = {kNodeArgument},
           .flags = {{"--cancel", "", "stop an unfinished decommission and keep the node"}, kNoWaitFlag},
           .summary = "move all replicas off a node and remove it permanently",

@@ -112,6 +112,23 @@ ExitCode RunKeyspaceSet(CommandCall call) {
   return PrintKeyspaceChange(call.print, "updated", call.keyspaces->Update(request, call.invocation.settings.timeout));
 }
 
+// A quota only rejects later writes, but a shorter history discards revisions.
+std::string KeyspaceSetConsequence(CommandCall call) {
+  keyspace::v1::KeyspaceSettings settings;
+  if (!ReadKeyspaceFlags(call.invocation, settings).ok() || settings.history_ms() == 0) return "";
+  return absl::StrCat("This permanently discards the revisions of the keyspace ",
+                      Escaped(call.invocation.arguments[0].text), " that are older than ",
+                      call.invocation.ValuesOf("--history").back(), ". The current values stay.");
+}
+
+std::string KeyspaceDeleteConsequence(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
+  const auto found = call.keyspaces->List(name, call.invocation.settings.timeout);
+  if (found.ok() && found->empty()) return "";
+  return absl::StrCat("This permanently deletes the keyspace ", Escaped(name), " with all its keys, history and leases",
+                      found.ok() ? " (" + SizeText(found->front().bytes()) + ")" : "", ".");
+}
+
 ExitCode RunKeyspaceDelete(CommandCall call) {
   keyspace::v1::DeleteKeyspaceRequest request;
   request.set_name(call.invocation.arguments[0].text);
@@ -150,12 +167,8 @@ Command DefineKeyspace() {
   const std::vector<Subcommand> subcommands = {
       {"list", PrintKeyspaces, "print all keyspaces, with their shards, revisions, leases and sizes"},
       {"create", RunKeyspaceCreate, "create a keyspace; if it exists, leave it and exit with 1", {{"NAME"}}, settings},
-      {"set", RunKeyspaceSet, "change the given settings", {{"NAME"}}, settings},
-      {"delete",
-       RunKeyspaceDelete,
-       "delete a keyspace with all its keys; exit with 1 if there is none",
-       {{"NAME"}},
-       {"--no-wait"}},
+      {.name = "set", .run = RunKeyspaceSet, .summary = "change a keyspace's quota or history", .arguments = {{"NAME"}}, .flags = settings, .consequence = KeyspaceSetConsequence},
+      {.name = "delete", .run = RunKeyspaceDelete, .summary = "delete a keyspace with all its keys; exit with 1 if there is none", .arguments = {{"NAME"}}, .flags = {"--no-wait"}, .consequence = KeyspaceDeleteConsequence},
   };
   return {.name = "keyspace",
           .usage = "SUBCOMMAND [NAME] [--FLAG...]",

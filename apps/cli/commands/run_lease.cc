@@ -99,6 +99,18 @@ ExitCode RevokeLease(CommandCall call, uint64_t id) {
   return *revoked ? ExitCode::kDone : ExitCode::kNo;
 }
 
+std::string RevokeLeaseConsequence(CommandCall call) {
+  const absl::StatusOr<uint64_t> id = ParseLeaseId(call.invocation.arguments[0].text);
+  if (!id.ok()) return "";
+  const auto lease = call.coordination->leases().Describe(*id, /*with_keys=*/true, call.invocation.settings.timeout);
+  if (absl::IsNotFound(lease.status())) return "";
+  const std::string count =
+      lease.ok() ? absl::StrCat(" (", lease->more_keys ? "at least " : "", Counted(lease->keys.size(), "key", "keys"), ")")
+                 : "";
+  return absl::StrCat("This ends the lease ", FormatLeaseId(*id),
+                      ", releases its locks, and permanently deletes its keys", count, ".");
+}
+
 ExitCode ShowLease(CommandCall call, uint64_t id) {
   const auto lease = call.coordination->leases().Describe(id, /*with_keys=*/true, call.invocation.settings.timeout);
   if (!lease.ok()) return LeaseCallFailed(call.print, lease.status());
@@ -153,7 +165,7 @@ Command DefineLease() {
        "renew it after each third of its TTL until Ctrl-C",
        {{"ID"}},
        {"--once"}},
-      {"revoke", WithLeaseId<RevokeLease>, "delete it, and return once its keys are deleted", {{"ID"}}},
+      {.name = "revoke", .run = WithLeaseId<RevokeLease>, .summary = "end a lease, and wait until its keys are deleted", .arguments = {{"ID"}}, .consequence = RevokeLeaseConsequence},
       {"show", WithLeaseId<ShowLease>, "print its remaining time and up to 1,000 keys", {{"ID"}}},
       {"list", ListLeases, "print all leases"},
   };

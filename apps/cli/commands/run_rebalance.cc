@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -94,6 +95,9 @@ ExitCode ShowPlacement(CommandCall call) {
 ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigurePlacementRequest& request) {
   const absl::Status status = call.placement.ConfigurePlacement(request, call.invocation.settings.timeout);
   if (!status.ok()) return ChangeFailed(call.print, status);
+  if (request.has_shards()) {
+    call.print.Note("note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto");
+  }
   if (call.print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true);
@@ -120,6 +124,23 @@ ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigureP
   return ExitCode::kDone;
 }
 
+bool IsAutoShards(const std::string& value) { return absl::EqualsIgnoreCase(value, "auto"); }
+
+// Pauses and the replication factor can be changed back, but splits cannot.
+std::string RebalanceConsequence(CommandCall call) {
+  if (!call.invocation.Has("--shards")) return "";
+  const std::string text = call.invocation.ValuesOf("--shards").back();
+  const auto placement = call.placement.GetPlacement(call.invocation.settings.timeout);
+  if (IsAutoShards(text)) {
+    if (placement.ok() && placement->auto_split()) return "";
+    return "This lets shards split automatically, which may begin at once. Shards can never be merged again.";
+  }
+  uint64_t wanted = 0;
+  if (!absl::SimpleAtoi(text, &wanted) || (placement.ok() && wanted <= placement->shards())) return "";
+  return absl::StrCat("This splits the cluster's ", placement.ok() ? Counted(placement->shards(), "shard", "shards") : "shards",
+                      " into ", wanted, ". Shards can never be merged again.");
+}
+
 absl::Status CheckRebalance(Invocation& invocation) {
   const bool replicas = invocation.Has("--replicas");
   const bool shards = invocation.Has("--shards");
@@ -143,7 +164,7 @@ static ExitCode RunRebalance(CommandCall call) {
   }
   if (call.invocation.Has("--shards")) {
     const std::string& text = call.invocation.flags.find("--shards")->second.text;
-    if (text == "auto") {
+    if (IsAutoShards(text)) {
       request.set_auto_split(true);
     } else if (uint64_t shards = 0; absl::SimpleAtoi(text, &shards)) {
       request.set_shards(static_cast<uint32_t>(std::min<uint64_t>(shards, UINT32_MAX)));
@@ -161,6 +182,7 @@ Command DefineRebalance() {
       .name = "rebalance",
       .run = RunRebalance,
       .check = CheckRebalance,
+      .consequence = RebalanceConsequence,
       .usage = "[pause|resume] [--replicas=N] [--shards=N|auto] [--watch[=2s]]",
       .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
                 {"--shards", "N", "split shards until there are N, or with auto as the cluster grows",

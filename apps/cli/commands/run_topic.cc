@@ -180,6 +180,27 @@ ExitCode SetTopicRetention(CommandCall call) {
   return ExitCode::kDone;
 }
 
+std::string TopicUpdateConsequence(CommandCall call) {
+  const absl::StatusOr<TopicLimits> limits = RetentionOfFlags(call.invocation);
+  if (!limits.ok()) return "";
+  // An age or size of zero removes that limit, which deletes nothing.
+  const bool sets_limit = limits->max_messages.has_value() || limits->max_bytes.value_or(0) != 0 ||
+                          limits->max_age.value_or(absl::ZeroDuration()) != absl::ZeroDuration();
+  if (!sets_limit) return "";
+  return absl::StrCat("This permanently deletes any messages of the topic ", Escaped(call.invocation.arguments[0].text),
+                      " that are beyond the new limits, even unread ones.");
+}
+
+std::string TopicDeleteConsequence(CommandCall call) {
+  const std::string& name = call.invocation.arguments[0].text;
+  const auto topic = call.messaging->topic(name).Describe(call.invocation.settings.timeout);
+  if (absl::IsNotFound(topic.status())) return "";
+  const std::string contents = topic.ok() ? absl::StrCat(Counted(MessagesFrom(*topic, 0), "message", "messages"), " and ",
+                                                         Counted(topic->consumers_size(), "consumer", "consumers"))
+                                          : "messages and consumers";
+  return absl::StrCat("This permanently deletes the topic ", Escaped(name), " with its ", contents, ".");
+}
+
 ExitCode DeleteDurableTopic(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
   const absl::StatusOr<bool> deleted = call.messaging->topic(name).Delete(call.invocation.settings.timeout);
@@ -206,8 +227,8 @@ Command DefineTopic() {
       {"list", ListDurableTopics, "print all topics, with the largest lag of their consumers"},
       {"describe", DescribeDurableTopic, "print a topic's size and limits, and its consumers' cursors", {topic}},
       {"create", SetTopicRetention, "create a topic; if it exists, leave it and exit with 1", {topic}, limits},
-      {"update", SetTopicRetention, "change the given limits, and delete the messages beyond them", {topic}, limits},
-      {"delete", DeleteDurableTopic, "delete a topic and its consumers; exit with 1 if there is none", {topic}},
+      {.name = "update", .run = SetTopicRetention, .summary = "change the given limits, and delete the messages beyond them", .arguments = {topic}, .flags = limits, .consequence = TopicUpdateConsequence},
+      {.name = "delete", .run = DeleteDurableTopic, .summary = "delete a topic and its consumers; exit with 1 if there is none", .arguments = {topic}, .consequence = TopicDeleteConsequence},
       {"append",
        RunTopicAppend,
        "append up to 100 messages, or else each line of stdin",

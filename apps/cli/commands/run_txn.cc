@@ -1,12 +1,15 @@
 // txn: runs a transaction from flags or from a JSON file.
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <string>
+#include <system_error>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/txn_input.h"
@@ -42,6 +45,30 @@ absl::StatusOr<Txn> ReadTxn(const Invocation& invocation, Console& console) {
   }
   if (invocation.flags.empty()) return ReadTxnFile(invocation.arguments[0].text, console);
   return absl::InvalidArgumentError("give either a FILE or flags, and quote the words of each flag: --then 'get KEY'");
+}
+
+// Only the deletion of a prefix is asked about, as with del.
+std::string TxnConsequence(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  const std::string file = invocation.arguments.empty() ? "" : invocation.arguments[0].text;
+  // A pipe can be read only once, so its content is left for the command. For the same reason, @FILE is not read.
+  if (std::error_code ignored; std::filesystem::is_other(file, ignored)) {
+    return absl::StrCat("This runs the transaction in ", Quoted(file), ", which may permanently delete many keys.");
+  }
+  const absl::StatusOr<Txn> txn =
+      file.empty() ? ParseTxnFlags(invocation, [](const Word& word) { return word.text; })
+                   : ReadTxn(invocation, call.print.console());
+  if (!txn.ok()) return "";
+  std::vector<std::string> prefixes;
+  for (const std::vector<Txn::Operation>* branch : {&txn->success(), &txn->failure()}) {
+    for (const Txn::Operation& operation : *branch) {
+      if (operation.kind != Txn::Operation::Kind::kDeletePrefix) continue;
+      prefixes.push_back(Quoted(operation.key, kMaxShownValueBytes));
+    }
+  }
+  if (prefixes.empty()) return "";
+  return absl::StrCat("This transaction may permanently delete every key that starts with ",
+                      absl::StrJoin(prefixes, " or "), ".");
 }
 
 const char* TxnOperationName(const Txn::Operation& operation) {
@@ -121,6 +148,7 @@ static ExitCode RunTxn(CommandCall call) {
 Command DefineTxn() {
   return {.name = "txn",
           .run = RunTxn,
+          .consequence = TxnConsequence,
           .arguments = {{.name = "FILE", .optional = true}},
           .flags = {{"--if", "TEST", "a comparison; all of them must hold", Argument::Kind::kBytes},
                     {"--then", "OP", "an operation to run if they hold", Argument::Kind::kBytes},

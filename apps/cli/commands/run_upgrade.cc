@@ -35,6 +35,15 @@ ExitCode ShowUpgrade(CommandCall call) {
   return ExitCode::kDone;
 }
 
+std::string FinalizeConsequence(CommandCall call) {
+  const auto upgrade = call.placement.GetUpgrade(call.invocation.settings.timeout);
+  if (upgrade.ok() && upgrade->cluster_version() >= upgrade->newest_version()) return "";
+  const std::string versions =
+      upgrade.ok() ? absl::StrCat(" from ", upgrade->cluster_version(), " to ", upgrade->newest_version()) : "";
+  return absl::StrCat("This permanently raises the cluster version", versions,
+                      ". No node can be rolled back to an older release afterwards.");
+}
+
 ExitCode FinalizeUpgrade(CommandCall call) {
   const auto upgrade = call.placement.FinalizeUpgrade(call.invocation.settings.timeout);
   if (!upgrade.ok()) return ChangeFailed(call.print, upgrade.status());
@@ -50,7 +59,7 @@ Command DefineUpgrade() {
   return {.name = "upgrade",
           .run = ShowUpgrade,
           .usage = "[finalize]",
-          .subcommands = {{"finalize", FinalizeUpgrade, "raise the cluster version, which rules out a rollback"}},
+          .subcommands = {{.name = "finalize", .run = FinalizeUpgrade, .summary = "raise the cluster version, which rules out a rollback", .consequence = FinalizeConsequence}},
           .summary = "show the cluster version, or finalize a rolling upgrade",
           .details =
               "SUPPORTS is the newest cluster version that a node can run, and FORMAT is that of its data\n"

@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <string>
+#include <utility>
 
 namespace troupe {
 
@@ -31,6 +32,8 @@ class KeyReader {
   // Waits for a key. Delete becomes ^Xd, and the arrows that move by words become ^Xb and ^Xf.
   Keystroke Next();
   void DiscardPaste() { pasted_.clear(); }
+  // Replaces the unread rest of a paste, and returns the previous one.
+  std::deque<char> ExchangePaste(std::deque<char> paste) { return std::exchange(pasted_, std::move(paste)); }
 
  private:
   bool HasInput(int timeout_ms) const;

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cwctype>
+#include <deque>
 #include <filesystem>
 #include <system_error>
 #include <utility>
@@ -110,6 +111,15 @@ class LibeditEditor final : public LineEditor {
     line.assign(text, static_cast<size_t>(size));
     if (!line.empty() && line.back() == '\n') line.pop_back();
     return Outcome::kLine;
+  }
+
+  Outcome ReadAnswer(const std::string& prompt, std::string& line) override {
+    std::deque<char> paste = reader_.ExchangePaste({});
+    Completer completer = std::exchange(completer_, nullptr);
+    const Outcome outcome = Read(prompt, line);
+    completer_ = std::move(completer);
+    reader_.ExchangePaste(std::move(paste));
+    return outcome;
   }
 
   void DiscardPaste() override { reader_.DiscardPaste(); }

@@ -39,6 +39,9 @@ class LineEditor {
   // Waits for a line, and gives it without its end. Returns kCleared after Ctrl-C or input that is not text, and kEnd
   // after Ctrl-D or when the terminal is gone.
   virtual Outcome Read(const std::string& prompt, std::string& line) = 0;
+  // Like Read, for the answer to a question. The rest of a paste was written before the question was asked, so it is
+  // not taken for the answer, and waits for the next Read.
+  virtual Outcome ReadAnswer(const std::string& prompt, std::string& line) { return Read(prompt, line); }
   // Drops the lines of a paste that have not been read yet.
   virtual void DiscardPaste() {}
   // Adds a line to the history that the user can go back through, and saves the history.

@@ -5,6 +5,7 @@
 #include <map>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -131,6 +132,14 @@ void CompleteCommand(Completion& completion, const std::string& word, NodeContro
   if (const Command* command = FindCommand(word, control)) completion.hint = absl::StrCat("usage: ", UsageOf(*command));
 }
 
+// Anything but a clear yes is a no, including Ctrl-C, Ctrl-D and a command that was typed ahead.
+bool UserAgrees(LineEditor& editor) {
+  std::string answer;
+  if (editor.ReadAnswer("Continue? [y/N] ", answer) != LineEditor::Outcome::kLine) return false;
+  answer = absl::AsciiStrToLower(absl::StripAsciiWhitespace(answer));
+  return answer == "y" || answer == "yes";
+}
+
 }  // namespace
 
 Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control, VirtualActorApi* virtual_actors) {
@@ -217,7 +226,8 @@ void RunRepl(Session& session, LineEditor& editor) {
     const bool has_token = RedactTokens(text) != text;
     if (!has_token && text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
     console.interrupted = false;
-    if (session.ExecuteTyped(text) == ExitCode::kInterrupted || console.interrupted) editor.DiscardPaste();
+    const ExitCode code = session.ExecuteTyped(text, [&editor] { return UserAgrees(editor); });
+    if (code == ExitCode::kInterrupted || console.interrupted) editor.DiscardPaste();
   }
 }
 

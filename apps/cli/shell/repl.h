@@ -13,7 +13,7 @@
 namespace troupe {
 
 // Reads and executes commands until `quit` or the end of input. A command that fails says so, and the prompt comes
-// back.
+// back. A command that cannot be undone asks first.
 void RunRepl(Session& session, LineEditor& editor);
 
 // Completes commands, flags, topics, and the cluster's nodes, keys, actors, types and messages: about 20 keys or

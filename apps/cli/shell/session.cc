@@ -47,9 +47,9 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
 
 ExitCode Session::ExecuteText(std::string_view text) { return ExecuteStatements(text, Semicolon::kSeparates, ""); }
 
-ExitCode Session::ExecuteTyped(std::string_view text) {
+ExitCode Session::ExecuteTyped(std::string_view text, const Confirm& confirm) {
   const absl::StatusOr<std::vector<Statement>> statements = Tokenize(text, Semicolon::kSeparates);
-  if (!statements.ok() || !HasRedirection(*statements)) return ExecuteText(text);
+  if (!statements.ok() || !HasRedirection(*statements)) return ExecuteStatements(text, Semicolon::kSeparates, "", confirm);
   return Printer(console_, settings_, "")
       .Error("the prompt has no redirection with > or |; run the command from your shell, or quote the word",
              ExitCode::kUsage);
@@ -76,7 +76,8 @@ ExitCode Session::ExecuteScript(std::istream& lines) {
   return first == ExitCode::kDone ? code : first;
 }
 
-ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, std::string_view place) {
+ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, std::string_view place,
+                                    const Confirm& confirm) {
   const absl::StatusOr<std::vector<Statement>> statements = Tokenize(text, semicolon);
   if (!statements.ok()) {
     return Printer(console_, settings_, place).Error(MessageOf(statements.status()), ExitCode::kUsage);
@@ -95,6 +96,7 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   ExitCode first = ExitCode::kDone;
   for (const Statement& words : *statements) {
     const absl::StatusOr<Invocation> invocation = ParseArguments(words, settings_, Source::kLine);
+    if (invocation.ok() && confirm && !MayRun(*invocation, confirm)) return ExitCode::kInterrupted;
     const ExitCode code =
         invocation.ok()
             ? Execute(*invocation, place)
@@ -103,6 +105,23 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
     if (quit_ || Stops(code)) break;
   }
   return first;
+}
+
+bool Session::MayRun(const Invocation& invocation, const Confirm& confirm) {
+  if (invocation.command == nullptr || invocation.settings.help) return true;
+  const ConsequenceFunction describe =
+      invocation.subcommand ? invocation.subcommand->consequence : invocation.command->consequence;
+  if (describe == nullptr) return true;
+  Printer print(console_, invocation.settings, "");
+  const std::string consequence = describe({clients_, invocation, print});
+  // Ctrl-C may have come while `describe` was reading from the cluster.
+  if (!print.interrupted()) {
+    if (consequence.empty()) return true;
+    print.Note(consequence);
+    if (confirm()) return true;
+  }
+  print.Note("cancelled; the command was not run");
+  return false;
 }
 
 bool Session::Stops(ExitCode code) const {

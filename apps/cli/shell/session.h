@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_CLI_SHELL_SESSION_H_
 #define TROUPE_APPS_CLI_SHELL_SESSION_H_
 
+#include <functional>
 #include <istream>
 #include <string_view>
 
@@ -15,6 +16,9 @@ namespace troupe {
 
 class Session {
  public:
+  // Asks the user whether to go on, and returns the answer.
+  using Confirm = std::function<bool()>;
+
   // `settings` hold where a command's own flags say nothing else.
   Session(const CommandClients& clients, Console& console, Settings settings);
 
@@ -25,7 +29,8 @@ class Session {
   // executed unless all can be parsed.
   ExitCode ExecuteText(std::string_view text);
   // The same for the prompt, where a redirection is an error. Scripts may rely on it being text, and get one note.
-  ExitCode ExecuteTyped(std::string_view text);
+  // Only here does a command that cannot be undone say so, and call `confirm`. A refusal ends the line like Ctrl-C.
+  ExitCode ExecuteTyped(std::string_view text, const Confirm& confirm);
 
   // Executes one command a line, to the end of the input, in the same way. Errors are told with the line's number.
   ExitCode ExecuteScript(std::istream& lines);
@@ -37,7 +42,11 @@ class Session {
   const Settings& settings() const { return settings_; }
 
  private:
-  ExitCode ExecuteStatements(std::string_view text, Semicolon semicolon, std::string_view place);
+  // Without `confirm`, nothing is asked.
+  ExitCode ExecuteStatements(std::string_view text, Semicolon semicolon, std::string_view place,
+                             const Confirm& confirm = nullptr);
+  // Returns false if the command cannot be undone, and the user does not want it to run.
+  bool MayRun(const Invocation& invocation, const Confirm& confirm);
   // Whether `code` keeps the next command from being run.
   bool Stops(ExitCode code) const;
 

@@ -223,6 +223,8 @@ class LockTest(CliJobsTest):
             screen.sendintr()
         screen.expect("troupe> ")
         screen.sendline("lease revoke " + lease)
+        screen.expect_exact("Continue? [y/N] ")
+        screen.sendline("y")
         screen.expect("OK  revoked")
         self.assert_released()
 

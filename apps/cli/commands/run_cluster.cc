@@ -426,6 +426,13 @@ ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
   return ExitCode::kDone;
 }
 
+// Whether the actor is part of the node itself. The type tells, also on nodes of older releases. Troupe's library
+// classes are the exception, because only applications spawn them: Supervisor, and templates such as Pool<Worker>.
+static bool IsSystemActor(const KvApi::ActorView& actor) {
+  const bool from_library = actor.type == "troupe::Supervisor" || actor.type.find('<') != std::string::npos;
+  return actor.type.starts_with("troupe::") && !from_library && actor.messages.empty();
+}
+
 static ExitCode RunActors(CommandCall call) {
   KvApi::ActorQuery query;
   if (!call.invocation.arguments.empty()) query.name_prefix = call.invocation.arguments[0].text;
@@ -438,18 +445,32 @@ static ExitCode RunActors(CommandCall call) {
                {"MAILBOX", true},
                {"HANDLED", true},
                {"RESTARTS", true}});
-  return ForEachActor(call, query, [&](const std::vector<KvApi::ActorView>& actors) {
-    for (const KvApi::ActorView& actor : actors) PrintActor(call, table, actor);
+  // Scripts read the other formats, and a prefix such as shard/ asks for system actors by name.
+  const bool hides = call.print.format() == Format::kTable && !call.invocation.Has("--all") && query.name_prefix.empty();
+  uint64_t shown = 0, hidden = 0;
+  const ExitCode code = ForEachActor(call, query, [&](const std::vector<KvApi::ActorView>& actors) {
+    for (const KvApi::ActorView& actor : actors) {
+      if (hides && IsSystemActor(actor)) {
+        ++hidden;
+        continue;
+      }
+      ++shown;
+      PrintActor(call, table, actor);
+    }
     table.Print(call.print);
   });
+  if (code != ExitCode::kDone || hidden == 0) return code;
+  if (shown == 0) call.print.Note("no application actors; for virtual actors, such as counter:a, use: actor list");
+  call.print.Note(Counted(hidden, "system actor is", "system actors are") + " hidden; to show them: actors --all");
+  return code;
 }
 
 Command DefineActors() {
   return {.name = "actors",
           .run = RunActors,
           .arguments = {{.name = "NAME-PREFIX", .kind = Argument::Kind::kText, .optional = true}},
-          .flags = {{"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
-          .summary = "list the actors on all nodes",
+          .flags = {{"--all", "", "also show the system actors in a table"}, {"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
+          .summary = "list the application's actors on all nodes",
           .details =
               "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
               "Actors that ask and tell can call are listed with their messages; -o json adds the fields.\n"

@@ -257,8 +257,11 @@ static ExitCode RunTtl(CommandCall call) {
       call.print.Line(json.ToString());
     } else if (entry->lease != 0) {
       call.print.Line("until lease " + FormatLeaseId(entry->lease) + " ends");
+    } else if (millis == 0) {
+      // Released scripts may compare the plain format with these words.
+      call.print.Line(call.print.format() == Format::kTable ? "no TTL; the key does not expire" : "it stays");
     } else {
-      call.print.Line(millis == 0 ? "it stays" : absl::FormatDuration(absl::Ceil(entry->ttl, absl::Seconds(1))));
+      call.print.Line(absl::FormatDuration(absl::Ceil(entry->ttl, absl::Seconds(1))));
     }
     return ExitCode::kDone;
   }

@@ -38,7 +38,8 @@ TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
   EXPECT_EQ(Do("ttl session:7 30d"), "OK  version 3   shard 11\n||0");
   EXPECT_EQ(Do("ttl session:7"), "720h\n||0");
   EXPECT_EQ(Do("ttl session:7 none"), "OK  version 4   shard 11\n||0");
-  EXPECT_EQ(Do("ttl session:7"), "it stays\n||0");
+  EXPECT_EQ(Do("ttl session:7"), "no TTL; the key does not expire\n||0");
+  EXPECT_EQ(Do("ttl session:7 -o plain"), "it stays\n||0");
 }
 
 TEST_F(KeyCommandsTest, AnEscapedValueComesWithANote) {

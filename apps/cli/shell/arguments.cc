@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
+#include "apps/cli/shell/shell_habits.h"
 #include "support/nearest.h"
 #include "support/text.h"
 
@@ -229,6 +230,10 @@ class Parser {
   }
 
   absl::Status NoSuchCommand() const {
+    // The advice comes first, because the nearest spelling can mislead: keys is near keyspace.
+    if (const std::string_view advice = AdviceForUnknownCommand(command_word_->text); !advice.empty()) {
+      return Wrong("no such command: ", Shown(command_word_->text), "; ", Absl(advice));
+    }
     std::vector<std::string> names;
     for (const Command& command : Commands(invocation_.settings.control())) names.emplace_back(command.name);
     const std::string nearest = OrNearest(command_word_->text, names);

@@ -77,6 +77,12 @@ TEST(ArgumentsTest, SaysWhatIsWrongAndWhatWasMeant) {
   const Row rows[] = {
       {"gte a", "no such command: gte; nearest: get"},
       {"banana", "no such command: banana; try: help"},
+      {"join n2", "no such command: join; a node joins when you start it with: troupe-node --join=HOST:PORT"},
+      {"leave", "no such command: leave; to remove a node from the cluster, use: decommission NODE"},
+      {"nodes", "no such command: nodes; to list the nodes, use: members"},
+      {"ls", "no such command: ls; to list keys, use: list [PREFIX]"},
+      {"KEYS *", "no such command: KEYS; to list keys, use: list [PREFIX] --keys-only"},
+      {"info", "no such command: info; for the state of the cluster, use: status"},
       {"\"\"", "no such command: \"\"; try: help"},
       {"\"\\x1b[0m\"", "no such command: \"\\x1b[0m\"; try: help"},
       {"--endpont=x get a", "--endpont: no such flag; nearest: --endpoint"},

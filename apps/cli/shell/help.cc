@@ -7,6 +7,7 @@
 #include "absl/strings/str_split.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/shell/man_page.h"
+#include "apps/cli/shell/shell_habits.h"
 #include "support/nearest.h"
 #include "support/text.h"
 
@@ -219,6 +220,9 @@ absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl contro
   if (const Command* command = FindCommand(topic, control)) return HelpFor(*command, subcommand);
   for (const Topic& other : kTopics) {
     if (other.name == topic) return std::string(other.text);
+  }
+  if (const std::string_view advice = AdviceForUnknownCommand(topic); !advice.empty()) {
+    return absl::InvalidArgumentError(absl::StrCat("no help on ", Quoted(topic, 64), "; ", Absl(advice)));
   }
   const std::string nearest = Nearest(topic, HelpTopics(control));
   return absl::InvalidArgumentError(

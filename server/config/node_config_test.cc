@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/strings/ascii.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
@@ -238,6 +239,22 @@ TEST(NodeConfigTest, ClusterSettingsTakeTomlNumbersAndBooleans) {
   EXPECT_EQ(config.zone, "eu-1");
   EXPECT_EQ(ParseReplaceAfter(config.replace_after), absl::InfiniteDuration());
   EXPECT_EQ(machine.FileError("shards = 1.5"), "a.toml:1:10: \"shards\" must be an integer, not a float");
+}
+
+TEST(NodeConfigTest, EveryKeywordIgnoresCase) {
+  const std::string others = "join = 'a:1'\ntls-cert = 'c'\ntls-key = 'k'\ntls-ca = 'a'\n";
+  const auto settings_with = [&](const std::string& key, const std::string& value) {
+    const auto parsed = Machine{{}, {{"a", absl::StrCat(others, key, " = '", value, "'")}}}.Parse({"--config=a"});
+    EXPECT_TRUE(parsed.ok()) << parsed.status();
+    return parsed.ok() ? PrintNodeConfig(*parsed) : "";
+  };
+  const std::pair<std::string, std::string> keywords[] = {
+      {"shards", "auto"},        {"http", "off"},          {"etcd-listen", "off"},       {"metrics-listen", "off"},
+      {"otlp-endpoint", "off"},  {"log-level", "debug"},   {"log-format", "json"},       {"storage", "off"},
+      {"replace-after", "off"},  {"pin-threads", "on"},    {"tls-mode", "transitional"}, {"peer-transport", "tcp"}};
+  for (const auto& [key, keyword] : keywords) {
+    EXPECT_EQ(settings_with(key, absl::AsciiStrToUpper(keyword)), settings_with(key, keyword)) << key;
+  }
 }
 
 TEST(NodeConfigTest, WrongClusterSettingsAreRejected) {

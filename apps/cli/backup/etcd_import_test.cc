@@ -13,6 +13,7 @@
 #include "apps/cli/fake_api.h"
 #include "apps/cli/fake_placement_api.h"
 #include "apps/cli/shell/session.h"
+#include "kvstore/etcd/snapshot/bolt_writer.h"
 
 namespace troupe {
 namespace {
@@ -50,6 +51,10 @@ class EtcdImportTest : public testing::Test {
   // Output, error output and exit code, with a | between them.
   std::string Import(const std::string& input, const std::string& flags = "--format=etcd") {
     std::istringstream in(input);
+    return Import(in, flags);
+  }
+
+  std::string Import(std::istream& in, const std::string& flags) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .values = &in};
     Session session({api_, actors_, placement_}, console, Settings());
@@ -81,6 +86,40 @@ TEST_F(EtcdImportTest, WritesAnyBytesAndNamesTheKeysWithALease) {
   EXPECT_EQ(Import(R"({"header":{"revision":1}})"), "OK  0 keys written\n||0");
   EXPECT_EQ(Import(ResponseOf(R"({"key":"aw==","value":"dg==","lease":"0"})")),
             "OK  1 key written\n|" + kNativeKeysNote);
+}
+
+// Stands in for /dev/zero: `start`, and then far more zeros than an import may read.
+class ZeroStream : public std::streambuf {
+ public:
+  explicit ZeroStream(std::string start) : piece_(std::move(start)) { piece_.resize(1 << 20); }
+  int mebibytes_read() const { return mebibytes_; }
+
+ private:
+  int_type underflow() override {
+    if (mebibytes_ == 100) return traits_type::eof();
+    if (mebibytes_++ == 1) piece_.assign(piece_.size(), '\0');
+    setg(piece_.data(), piece_.data(), piece_.data() + piece_.size());
+    return traits_type::to_int_type(piece_[0]);
+  }
+
+  std::string piece_;
+  int mebibytes_ = 0;
+};
+
+TEST_F(EtcdImportTest, AnEndlessStreamIsRefusedEarlyInEveryFormat) {
+  for (const auto& [format, most_mebibytes] : {std::pair{"etcd", 1}, {"consul", 1}, {"jsonl", 9}}) {
+    ZeroStream zeros("");
+    std::istream in(&zeros);
+    EXPECT_THAT(Import(in, "--format="s + format), HasSubstr("error: "));
+    EXPECT_LE(zeros.mebibytes_read(), most_mebibytes) << format;
+  }
+}
+
+TEST_F(EtcdImportTest, TheHeaderOfASnapshotBoundsWhatIsCopied) {
+  ZeroStream zeros(etcd::bolt::Writer({.pages = 4, .root = 3}).TakeOutput());
+  std::istream in(&zeros);
+  EXPECT_THAT(Import(in, "--format=etcd"), AllOf(HasSubstr("much longer than its header says"), EndsWith("|2")));
+  EXPECT_LE(zeros.mebibytes_read(), 33);
 }
 
 TEST_F(EtcdImportTest, EveryTruncationIsAnError) {

@@ -16,6 +16,21 @@
 namespace troupe {
 namespace {
 
+constexpr size_t kSnapshotPieceBytes = 1 << 20;
+// A member's own file is longer than its database, because etcd extends the file ahead of need: by 16 MiB, or to
+// twice the size.
+constexpr uint64_t kSnapshotSlackBytes = 32 << 20;
+
+bool ExceedsDeclaredSize(uint64_t bytes, uint64_t declared) {
+  return bytes > kSnapshotSlackBytes && (bytes - kSnapshotSlackBytes) / 2 > declared;
+}
+
+absl::Status WithDamageRemedy(const absl::Status& status) {
+  if (!absl::IsDataLoss(status)) return status;
+  return absl::DataLossError(
+      absl::StrCat(status.message(), "; nothing was imported; copy it again, or repeat `etcdctl snapshot save`"));
+}
+
 bool NamesRegularFile(const std::string& argument) {
   struct stat info = {};
   return argument != "-" && stat(argument.c_str(), &info) == 0 && S_ISREG(info.st_mode);
@@ -35,23 +50,19 @@ absl::Status EtcdSnapshotSource::Open(std::istream& in) {
   opening_->Count("MiB", "MiB");
   const std::string& name = call_.invocation.arguments[0].text;
   file_ = NamesRegularFile(name) ? LocalFile::Open(name, O_RDONLY) : CopyToTmpdir(in);
-  if (!file_.ok()) return file_.status();
+  if (!file_.ok()) return WithDamageRemedy(file_.status());
   // JSON in UTF-16 may begin with a zero too.
   const std::string start = Read(0, std::min<uint64_t>(file_->size(), 4)).value_or("");
   if (absl::Status encoding = CheckEncoding(start); !encoding.ok()) return encoding;
 
   reader_ = etcd::SnapshotReader::Open({file_->size(), std::bind_front(&EtcdSnapshotSource::Read, this)});
   opening_.reset();
-  if (absl::IsDataLoss(reader_.status())) {
-    return absl::DataLossError(absl::StrCat(
-        reader_.status().message(), "; nothing was imported; copy it again, or repeat `etcdctl snapshot save`"));
-  }
   if (reader_.ok() && !summary().has_checksum) {
     call_.print.Note(
         "warning: the file has no checksum, so damage may go unnoticed, and a member's own file may lack the last "
         "writes; prefer that of `etcdctl snapshot save`");
   }
-  return reader_.status();
+  return WithDamageRemedy(reader_.status());
 }
 
 absl::Status EtcdSnapshotSource::CheckAccessControl() const {
@@ -85,9 +96,19 @@ absl::Status EtcdSnapshotSource::ReadKeys(const std::function<absl::Status(Impor
 }
 
 absl::StatusOr<LocalFile> EtcdSnapshotSource::CopyToTmpdir(std::istream& in) {
+  std::string piece(kSnapshotPieceBytes, '\0');
+  const auto read_piece = [&] { piece.resize(static_cast<size_t>(in.read(piece.data(), std::ssize(piece)).gcount())); };
+  // A stream may have no end, so its header is checked first, and bounds what is copied.
+  read_piece();
+  if (absl::Status encoding = CheckEncoding(piece.substr(0, 4)); !encoding.ok()) return encoding;
+  const absl::StatusOr<uint64_t> declared = etcd::bolt::DeclaredBytes(piece);
+  if (!declared.ok()) return declared.status();
+
   absl::StatusOr<LocalFile> copy = LocalFile::CreateInTmpdir();
-  for (std::string piece(1 << 20, '\0'); copy.ok() && in.good();) {
-    piece.resize(static_cast<size_t>(in.read(piece.data(), std::ssize(piece)).gcount()));
+  for (; copy.ok() && !piece.empty(); read_piece()) {
+    if (ExceedsDeclaredSize(copy->size() + piece.size(), *declared)) {
+      return etcd::bolt::Damaged("it is much longer than its header says");
+    }
     if (absl::Status counted = CountBytes(piece.size()); !counted.ok()) return counted;
     if (absl::Status written = copy->Append(piece); !written.ok()) return written;
   }

@@ -26,7 +26,8 @@ class EtcdSnapshotSource {
  public:
   explicit EtcdSnapshotSource(CommandCall call) : call_(call) {}
 
-  // Checks all of the command's FILE, which `in` reads. A pipe is copied to a temporary file.
+  // Checks all of the command's FILE, which `in` reads. A pipe is copied to a temporary file, once its header
+  // has been checked.
   absl::Status Open(std::istream& in);
 
   const etcd::SnapshotSummary& summary() const { return reader_->summary(); }

@@ -35,6 +35,15 @@ absl::StatusOr<Meta> ReadMeta(const Input& input, uint64_t page_offset) {
   return meta;
 }
 
+absl::StatusOr<Meta> ReadLatestMeta(const Input& input) {
+  // bbolt would make do with one valid Meta, but the other may have had the last writes.
+  const absl::StatusOr<Meta> first = ReadMeta(input, 0);
+  if (!first.ok()) return first.status();
+  const absl::StatusOr<Meta> second = ReadMeta(input, first->page_bytes);
+  if (!second.ok()) return second.status();
+  return first->transaction > second->transaction ? *first : *second;
+}
+
 // One visit of one tree.
 class TreeWalk {
  public:
@@ -120,13 +129,18 @@ class TreeWalk {
 
 absl::Status Damaged(const std::string& detail) { return absl::DataLossError("the snapshot is damaged: " + detail); }
 
+absl::StatusOr<uint64_t> DeclaredBytes(std::string_view start) {
+  const auto read = [start](uint64_t offset, size_t bytes) { return std::string(start.substr(offset, bytes)); };
+  const absl::StatusOr<Meta> meta = ReadLatestMeta({start.size(), read});
+  if (!meta.ok()) return meta.status();
+  if (meta->pages > UINT64_MAX / meta->page_bytes) return Damaged("its header has an impossible size");
+  return meta->pages * meta->page_bytes;
+}
+
 absl::StatusOr<Reader> Reader::Open(Input input) {
-  // bbolt would make do with one valid Meta, but the other may have had the last writes.
-  const absl::StatusOr<Meta> first = ReadMeta(input, 0);
-  if (!first.ok()) return first.status();
-  const absl::StatusOr<Meta> second = ReadMeta(input, first->page_bytes);
-  if (!second.ok()) return second.status();
-  const Meta& meta = first->transaction > second->transaction ? *first : *second;
+  const absl::StatusOr<Meta> latest = ReadLatestMeta(input);
+  if (!latest.ok()) return latest.status();
+  const Meta& meta = *latest;
   if (const uint64_t pages = input.bytes / meta.page_bytes; pages < meta.pages) {
     return absl::DataLossError(absl::StrCat("the snapshot is truncated: it has ", pages, " of ", meta.pages, " pages"));
   }

@@ -26,6 +26,9 @@ struct Input {
 
 absl::Status Damaged(const std::string& detail);
 
+// The size of the database according to its header. `start` needs only the first two pages of the file.
+absl::StatusOr<uint64_t> DeclaredBytes(std::string_view start);
+
 class Reader {
  public:
   using Visitor = absl::FunctionRef<absl::Status(std::string_view key, std::string_view value)>;

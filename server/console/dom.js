@@ -99,12 +99,22 @@ export const alarming = (count, kind) => h('span', {class: Number(count) > 0 ? k
 export const millis = (ms) => (ms === 0 ? '–' : `${ms < 10 ? ms.toFixed(2) : Math.round(ms)} ms`);
 export const counted = (count, one, many) => `${number(count)} ${Number(count) === 1 ? one : many}`;
 
-export function bytes(count) {
-  const units = ['bytes', 'kB', 'MB', 'GB', 'TB'];
+function scaled(count, base, units) {
   let size = Number(count);
   let unit = 0;
-  for (; size >= 1000 && unit < units.length - 1; ++unit) size /= 1000;
+  for (; size >= base && unit < units.length - 1; ++unit) size /= base;
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`;
+}
+
+export const bytes = (count) => scaled(count, 1000, ['bytes', 'kB', 'MB', 'GB', 'TB']);
+const binaryBytes = (count) => scaled(count, 1024, ['bytes', 'KiB', 'MiB', 'GiB', 'TiB']);
+
+// Formats a configured limit, or an amount beside it, in the kind of unit in which the limit is a round number. So a
+// user who has set 512MiB reads 512 MiB, and one who has set 2GB reads 2 GB.
+export function bytesInUnitsOf(limit, count = limit) {
+  const size = Number(limit);
+  const binary = size > 0 && (size % 2 ** 20 === 0 || (size % 1024 === 0 && size % 1000 !== 0));
+  return binary ? binaryBytes(count) : bytes(count);
 }
 
 // Takes seconds, or the text that a protobuf Duration is in JSON: "12.5s".

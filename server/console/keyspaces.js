@@ -1,12 +1,12 @@
 // The keyspaces of etcd's API. It shows none of their keys.
-import {api, bytes, h, mono, number, period, quiet, table} from './dom.js';
+import {api, bytesInUnitsOf, h, mono, number, period, quiet, table} from './dom.js';
 import {STORED_PACE, listing, pageOf} from './listing.js';
 
 const warned = (warn, text) => h('span', {class: warn && 'warn'}, text);
 
 const row = ({name, state, shard, revision, leases, bytes: size, settings}) => [
   mono(name), warned(state !== 'OPEN', state.toLowerCase()), number(shard), number(revision), number(leases),
-  warned(size >= 0.8 * settings.quota_bytes, bytes(size)), bytes(settings.quota_bytes),
+  warned(size >= 0.8 * settings.quota_bytes, bytesInUnitsOf(settings.quota_bytes, size)), bytesInUnitsOf(settings.quota_bytes),
   settings.history_ms > 0 ? period(settings.history_ms) : 'all'];
 
 export const keyspaces = (place) => pageOf(place, listing('etcd-keyspaces', 'etcd keyspaces', STORED_PACE, async (limit) => {

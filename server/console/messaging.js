@@ -1,5 +1,5 @@
 // Subscriptions, durable topics with their consumers' lag, worker pools and state pools. It shows no stored data.
-import {alarming, api, bytes, counted, h, mono, number, period, quiet, table, unreachable} from './dom.js';
+import {alarming, api, bytes, bytesInUnitsOf, counted, h, mono, number, period, quiet, table, unreachable} from './dom.js';
 import {PACE, STORED_PACE, listing, pageOf, readPages} from './listing.js';
 
 const CONSUMERS = 10;
@@ -20,7 +20,7 @@ async function subscriptions(limit) {
 
 // Whichever limit is reached first deletes the oldest messages.
 const retention = (topic) => [counted(topic.max_messages, 'message', 'messages'), Number(topic.max_age_ms) > 0 && period(topic.max_age_ms),
-  Number(topic.max_bytes) > 0 && bytes(topic.max_bytes)].filter(Boolean).join(', ');
+  Number(topic.max_bytes) > 0 && bytesInUnitsOf(topic.max_bytes)].filter(Boolean).join(', ');
 
 // A row for each of the consumers that lag most. The first one also describes the topic.
 function topicRows(topic) {
@@ -33,7 +33,7 @@ function topicRows(topic) {
   const remark = (text) => cells.push([h('span', {class: 'quiet'}, text), '', '']);
   if (consumers.length === 0) remark('none');
   if (consumers.length > CONSUMERS) remark(`and ${counted(consumers.length - CONSUMERS, 'other', 'others')}`);
-  const own = [mono(topic.topic), number(storedFrom(0)), topic.bytes === undefined ? '–' : bytes(topic.bytes), retention(topic)];
+  const own = [mono(topic.topic), number(storedFrom(0)), topic.bytes === undefined ? '–' : bytesInUnitsOf(topic.max_bytes, topic.bytes), retention(topic)];
   return cells.map((consumer, i) => [...(i === 0 ? own : ['', '', '', '']), ...consumer]);
 }
 
@@ -58,7 +58,7 @@ async function workerPools(limit) {
 async function statePools(limit) {
   const {items, more} = await readPages('messaging/state_pools', 'pools', limit);
   const rows = items.sort(byName('pool')).map((each) =>
-    [mono(each.pool), number(each.version), bytes(each.bytes), bytes(each.quota_bytes)]);
+    [mono(each.pool), number(each.version), bytesInUnitsOf(each.quota_bytes, each.bytes), bytesInUnitsOf(each.quota_bytes)]);
   return {more, content: [rows.length > 0 ? table(['Pool', '#Version', '#Size', '#Quota'], rows) : quiet('No state pools.')]};
 }
 

@@ -1,6 +1,6 @@
 // The cluster's health, the application's actor types, the load of the last hour, and what each node uses.
 import {COLORS, chart} from './chart.js';
-import {bytes, figures, h, millis, number, show, span, table} from './dom.js';
+import {bytes, bytesInUnitsOf, figures, h, millis, number, show, span, table} from './dom.js';
 import {healthReport} from './health.js';
 import {PERIOD, curve, highest, mean, readHistory, sum} from './history.js';
 import {poll} from './listing.js';
@@ -10,7 +10,8 @@ import {typeListing} from './virtual.js';
 const CHART_GAP = 24;
 
 const percent = (cpu) => `${Math.round(cpu * 100)}%`;
-const roundBytes = (count) => (count === 0 ? '0' : bytes(count).replace(/(\d\d)\.\d|\.0/, '$1'));
+const roundSize = (text) => text.replace(/(\d\d)\.\d|\.0/, '$1');
+const roundBytes = (count) => (count === 0 ? '0' : roundSize(bytes(count)));
 const roundMillis = (ms) => `${ms >= 10 || Number.isInteger(ms) ? Math.round(ms) : ms.toFixed(1)} ms`;
 
 // The width of each of `count` charts in this grid.
@@ -43,8 +44,9 @@ const gauge = (name, used, total, text) => h('span', {class: 'gauge'},
 function resources({load, capacity}) {
   if (!load || !capacity) return ['–', '–', '–'];
   const {processors, memory_bytes: memory, disk_bytes: disk, disk_free_bytes: free} = capacity;
+  const ofMemory = (count) => roundSize(bytesInUnitsOf(memory, count));
   return [gauge('CPU', load.cpu, processors, `${percent(load.cpu)} of ${percent(processors)}`),
-    gauge('Memory', load.resident_bytes, memory, `${roundBytes(load.resident_bytes)} of ${roundBytes(memory)}`),
+    gauge('Memory', load.resident_bytes, memory, `${ofMemory(load.resident_bytes)} of ${ofMemory(memory)}`),
     Number(disk) > 0 ? gauge('Disk', disk - free, disk, `${roundBytes(free)} free`) : '–'];
 }
 

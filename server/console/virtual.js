@@ -19,9 +19,13 @@ export function troubles(type) {
   return [count(type.backlog, type.hosts.length === 0 ? 'bad' : ''), count(type.dead_letters, 'bad'), count(type.suspended, 'bad')];
 }
 
-// Resolves with undefined if the type is not listed, or the user may not list types.
+// Resolves with the type and the `unreachable_nodes`, whose hosts it lacks. Resolves with undefined if the type is not
+// listed, or the user may not list types.
 export async function readType(name, user) {
-  return canMonitor(user) ? (await api('virtual/types')).types.find((type) => type.name === name) : undefined;
+  if (!canMonitor(user)) return undefined;
+  const {types, unreachable_nodes} = await api('virtual/types');
+  const type = types.find((each) => each.name === name);
+  return type && {...type, unreachable_nodes};
 }
 
 export const typeListing = (title) => listing('types', title, PACE, async () => {

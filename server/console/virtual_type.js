@@ -10,15 +10,26 @@ const TYPING_PAUSE = 250;
 // Few enough to leave the actors in sight.
 const DEAD_LETTERS = 10;
 
+// A worker may be running although no node reports it: its node may be unreachable, or may have sent it away for lack of
+// a quorum. The counts are unknown then too, so the page must not suggest that the type is unused.
+function noHostNotice(type, admin) {
+  const notice = (id, title, text, action) => h('p', {class: 'notice', id}, h('span', null, h('strong', null, title), text), action);
+  if (type.unreachable_nodes.length > 0) {
+    return notice('workers-unknown', 'The workers of this type are unknown. ',
+      `No reachable node has one, but these nodes do not answer: ${type.unreachable_nodes.join(', ')}.`);
+  }
+  const unused = !type.incomplete && Number(type.backlog) + Number(type.dead_letters) === 0;
+  return notice('no-worker', 'No worker hosts this type. ', 'Its messages and reminders wait until one connects.',
+    admin && unused && button('Forget type…', {'data-forget': true}));
+}
+
 function summary(type, admin) {
   const [backlog, letters, suspended] = troubles(type);
   return [
     figures(['Workers', workerCount(type)], ['Active', number(type.active)],
       ['Memory', bytes(type.hosts.reduce((sum, host) => sum + Number(host.active_bytes), 0))],
       ...(type.durable ? [['Backlog', backlog], ['Dead letters', letters], ['Suspended', suspended]] : [])),
-    type.hosts.length === 0 && h('p', {class: 'notice', id: 'no-worker'},
-      h('span', null, h('strong', null, 'No worker hosts this type. '), 'Its messages and reminders wait until one connects.'),
-      admin && Number(type.backlog) + Number(type.dead_letters) === 0 && button('Forget type…', {'data-forget': true}))];
+    type.hosts.length === 0 && noHostNotice(type, admin)];
 }
 
 function hosts(type) {

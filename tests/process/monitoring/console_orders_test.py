@@ -203,6 +203,30 @@ class OperationTest(OrderServiceCase):
         self.await_texts("#types td:first-child", "order", "stock", "counter")
 
 
+class LostQuorumTest(OrderServiceCase):
+    def test_a_type_whose_worker_is_out_of_reach_is_not_called_unused(self) -> None:
+        self.n1, n2, n3 = self.start_cluster(3)
+        self.start_worker()
+        self.call("stock:book", "restock", 10)
+        self.start_browser()
+        self.page = f"http://{n3.http_address}/"
+        self.open("type/payment")
+        self.find("#workers", "n1")
+        self.n1.kill()
+        n2.kill()
+        self.find("#workers-unknown", "n1, n2")
+        self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#no-worker, [data-forget]"), [])
+
+
+class SizeTest(BrowserCase):
+    def test_memory_is_shown_in_the_units_in_which_it_was_set(self) -> None:
+        self.start_browser()
+        for name, setting, shown in ("a", "512MiB", "MiB of 512 MiB"), ("b", "2GB", "MB of 2 GB"):
+            self.page = f"http://{self.start_node('--memory=' + setting, name=name).http_address}/"
+            self.open("overview")
+            self.find("[data-label=Memory]", shown)
+
+
 class AppearanceTest(OrderServiceCase):
     def setUp(self):
         super().setUp()

@@ -83,7 +83,7 @@ void Cluster::OnFrame(const std::string& peer, Lane lane, std::string bytes) {
   internal::v1::ActorFrame& frame = bytes.size() > kMaxReusedFrameBytes ? large : reused;
   if (!frame.ParseFromString(bytes) || frame.more_size() > kMaxAppendedToFrame) {
     frame = {};  // frees the entries
-    return junk_.Count(peer, absl::StrCat(bytes.size(), " bytes that are no frame of ours"));
+    return junk_.Count(peer, absl::StrCat(bytes.size(), " bytes that are not a valid frame"));
   }
   if (frame.has_registry_digest() || frame.has_registry_deltas()) {
     actors_.NoteSender(peer, frame);

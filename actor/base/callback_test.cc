@@ -37,7 +37,7 @@ TEST(CallbackGuardTest, LogsTheFirstSecondFourthAndSoOnWithItsNumber) {
                                       "the hook failed (failure 2): std::runtime_error: not my day",
                                       "the hook failed (failure 4): std::runtime_error: not my day"));
   for (int i = 5; i < 8; ++i) guard.Run([] { throw 7; });
-  EXPECT_THAT(log.Take(), ElementsAre("the hook failed (failure 8): an exception that is no std::exception"));
+  EXPECT_THAT(log.Take(), ElementsAre("the hook failed (failure 8): an exception that is not a std::exception"));
 }
 
 // Tells another actor in its own turn, and counts how often.

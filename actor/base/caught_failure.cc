@@ -15,7 +15,7 @@ absl::Status CaughtFailure() {
     return absl::InternalError(
         absl::StrCat(TypeName(typeid(exception)), ": ", absl::Utf8SafeCEscape(exception.what())));
   } catch (...) {
-    return absl::InternalError("an exception that is no std::exception");
+    return absl::InternalError("an exception that is not a std::exception");
   }
 }
 

@@ -95,7 +95,7 @@ class HandlerEnvelope<A, M> final : public internal::EnvelopeFor<A, M> {
   bool Invoke(ActorBase& base, TurnCell& cell) override {
     using HandlerResult = decltype(static_cast<A&>(base).Handle(batch_, std::declval<typename A::Context&>()));
     static_assert(std::is_void_v<HandlerResult>,
-                  "a handler of a batch returns nothing and is no coroutine: it answers through the replies in it");
+                  "a batch handler must return void and not be a coroutine; it answers through the batch's replies");
     internal::turn_mark.Handling(&typeid(M));
     std::unique_ptr<Envelope> next;
     MoveTo(batch_);

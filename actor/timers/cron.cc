@@ -134,7 +134,7 @@ absl::StatusOr<uint64_t> ParseItem(const Field& field, absl::string_view text) {
     const absl::string_view count = text.substr(slash + 1);
     step = ParseNumber(count);
     if (step < 1) {
-      return Wrong(field, "\"", count, "\" is no step; it must be at least 1");
+      return Wrong(field, "\"", count, "\" is not a valid step; it must be at least 1");
     }
   }
   uint64_t bits = 0;
@@ -228,7 +228,7 @@ absl::StatusOr<CronSchedule> CronSchedule::Parse(std::string_view schedule_text)
   schedule.follows_real_time_ = texts[0].front() == '*' || texts[1].front() == '*';
   schedule.either_day_ = texts[2].front() != '*' && texts[kDayOfWeek].front() != '*';
   if (!schedule.either_day_ && !DateExists(schedule.days_of_month_, schedule.months_)) {
-    return absl::InvalidArgumentError("day of month: no month given has such a day");
+    return absl::InvalidArgumentError("day of month: none of the given months has that day");
   }
   return schedule;
 }

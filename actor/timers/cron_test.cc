@@ -106,12 +106,12 @@ TEST(CronTest, WhatIsWrongIsSaid) {
       {"1, * * * *", "minute: a value is missing"},
       {"30-10 * * * *", "the range \"30-10\" ends before it begins"},
       {"1-2-3 * * * *", "minute: \"2-3\""},
-      {"*/0 * * * *", "\"0\" is no step"},
-      {"*/ * * * *", "\"\" is no step"},
+      {"*/0 * * * *", "\"0\" is not a valid step"},
+      {"*/ * * * *", "\"\" is not a valid step"},
       {"/10 * * * *", "minute: a value is missing"},
       {"99999999999999999999 * * * *", "minute: "},
-      {"* * 30 2 *", "no month given has such a day"},
-      {"* * 31 4,6,9,11 *", "no month given has such a day"},
+      {"* * 30 2 *", "none of the given months has that day"},
+      {"* * 31 4,6,9,11 *", "none of the given months has that day"},
   };
   for (const auto& c : kCases) {
     absl::StatusOr<CronSchedule> schedule = CronSchedule::Parse(c.schedule);

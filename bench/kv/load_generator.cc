@@ -42,7 +42,7 @@ absl::StatusOr<int> LoadGenerator::Connect() {
                                                  "; see the TLS flags in troupe-bench --help"));
     }
     if (!status.ok()) {
-      return absl::UnavailableError(absl::StrCat("what answers at ", node.endpoint, " is no node of ours (",
+      return absl::UnavailableError(absl::StrCat("what answers at ", node.endpoint, " is not a Troupe node (",
                                                  ToAbsl(status).ToString(), "); give the address of a troupe-node"));
     }
     if (pid == 0) pid = static_cast<int>(response.pid());

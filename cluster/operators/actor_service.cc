@@ -47,7 +47,7 @@ void Fill(actor::v1::ActorInfo& out, const ActorInfo& actor, const std::string& 
   out.set_last_failure(actor.last_failure);
 }
 
-absl::Status NotOurToken() { return absl::InvalidArgumentError("page_token is not one of ours"); }
+absl::Status NotOurToken() { return absl::InvalidArgumentError("page_token was not issued by this cluster"); }
 
 std::string AgentName(const std::string& node) { return absl::StrCat("node/", node); }
 

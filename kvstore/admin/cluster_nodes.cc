@@ -44,7 +44,7 @@ absl::StatusOr<Places> ParsePlaces(const std::string& token) {
   for (absl::string_view part : absl::StrSplit(token, ',', absl::SkipEmpty())) {
     const std::vector<std::string> place = absl::StrSplit(part, absl::MaxSplits('=', 1));
     if (place.size() != 2 || place[0].empty() || place[1].empty()) {
-      return absl::InvalidArgumentError("page_token is not one of ours");
+      return absl::InvalidArgumentError("page_token was not issued by this cluster");
     }
     places[place[0]] = place[1];
   }

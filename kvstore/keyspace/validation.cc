@@ -27,7 +27,7 @@ absl::StatusOr<absl::Duration> ParseTtl(std::string_view text) {
   const std::optional<absl::Duration> ttl = ParseDurationWithDays(text);
   if (ttl.has_value() && *ttl >= kResolution) return absl::Ceil(*ttl, kResolution);
   return absl::InvalidArgumentError(
-      absl::StrCat(KeyForPeople(text), " is not a time from 1ms to 100 years, as in 90s, 24h or 30d"));
+      absl::StrCat(KeyForPeople(text), " is not a duration from 1ms to 100 years, such as 90s, 24h or 30d"));
 }
 
 absl::Status ValidateWrite(std::string_view key, std::string_view value, uint64_t ttl_ms, const Condition& condition) {
@@ -40,7 +40,7 @@ absl::Status ValidateWrite(std::string_view key, std::string_view value, uint64_
 
 absl::Status ValidateDelete(std::string_view key, const Condition& condition) {
   if (condition.kind == Condition::Kind::kAbsent) {
-    return absl::InvalidArgumentError("a delete of a key that must not exist can remove nothing");
+    return absl::InvalidArgumentError("a delete cannot have the condition that its key does not exist");
   }
   return ValidateWrite(key, /*value=*/"", /*ttl_ms=*/0, condition);
 }

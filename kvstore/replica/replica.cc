@@ -422,7 +422,7 @@ void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
   if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
   const raft::Proposed proposed = p.raft->Propose(EncodeContentMark(host_.shard_clock->Now(context.Now())));
   if (proposed.refusal != raft::Refusal::kNone) {
-    return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " takes no entry just now")));
+    return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " cannot accept a log entry right now")));
   }
   reply(proposed.index.value());
   Advance(context);

@@ -38,7 +38,7 @@ TEST_F(KvBatchesTest, AnIncrementGivesTheSumOrSaysWhyNot) {
   Set("color", "red").value();
   const absl::Status no_number = Increment("color", 1).status();
   EXPECT_TRUE(absl::IsFailedPrecondition(no_number));
-  EXPECT_THAT(std::string(no_number.message()), HasSubstr("no whole number"));
+  EXPECT_THAT(std::string(no_number.message()), HasSubstr("is not an integer"));
   EXPECT_EQ(StateIn(no_number)->value(), "red");
   Set("most", "9223372036854775807").value();
   EXPECT_THAT(std::string(Increment("most", 1).status().message()), HasSubstr("does not fit"));

@@ -61,7 +61,7 @@ absl::StatusOr<ReadConsistency> ConsistencyOf(const kv::v1::Consistency& consist
     wanted.max_age_ms = age == 0 ? std::numeric_limits<uint64_t>::max() : age;
   }
   for (const kv::v1::Consistency::Session::Seen& seen : consistency.session().seen()) {
-    if (seen.shard() >= kMapShard) return absl::InvalidArgumentError("consistency names a shard that there is not");
+    if (seen.shard() >= kMapShard) return absl::InvalidArgumentError("consistency names a shard that does not exist");
     uint64_t& revision = wanted.seen[static_cast<ShardId>(seen.shard())];
     revision = std::max(revision, seen.revision());
   }
@@ -91,7 +91,7 @@ absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id) {
         absl::StrCat("request_id.client has ", id->client().size(), " bytes, and must have ", kClientIdBytes));
   }
   if (id->first_unacked() == 0 || id->first_unacked() > id->sequence()) {
-    return absl::InvalidArgumentError("request_id counts from 1, and first_unacked is no later than sequence");
+    return absl::InvalidArgumentError("request_id's sequence must be at least 1, and not below first_unacked");
   }
   if (id->sequence() - id->first_unacked() >= RequestId::kWindow) {
     return absl::InvalidArgumentError(absl::StrCat(
@@ -129,7 +129,7 @@ absl::Status NotWritten(const WriteKey& write, const WriteOutcome& outcome) {
     const bool is_number = absl::SimpleAtoi(value, &number) && value == std::to_string(number);
     why = is_number ? absl::StrCat("cannot add ", add, " to ", KeyForPeople(write.key), ": it is ", value,
                                    ", and the sum does not fit in 64 bits")
-                    : absl::StrCat("cannot add to ", KeyForPeople(write.key), ": its value is no whole number");
+                    : absl::StrCat("cannot add to ", KeyForPeople(write.key), ": its value is not an integer");
   } else {
     why = absl::StrCat("the condition on ", KeyForPeople(write.key), " does not hold: ",
                        outcome.before.has_value() ? absl::StrCat("it has version ", outcome.before->version)

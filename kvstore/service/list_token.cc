@@ -19,7 +19,7 @@ absl::StatusOr<std::string> KeyOfPageToken(const std::string& text, const std::s
   std::string bytes;
   internal::v1::ListPageToken token;
   if (!absl::WebSafeBase64Unescape(text, &bytes) || !token.ParseFromString(bytes) || token.after().empty()) {
-    return absl::InvalidArgumentError("page_token is not one of ours; begin without one");
+    return absl::InvalidArgumentError("page_token was not issued by this cluster; start again without one");
   }
   if (token.prefix() != prefix || ScanRange{token.from_key(), token.to_key(), token.reverse()} != range) {
     return absl::InvalidArgumentError(

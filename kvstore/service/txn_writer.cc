@@ -48,7 +48,7 @@ absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& le
                                                 " bytes of keys; nothing was done; use DeleteRange"));
     case TxnRefusal::kCannotAdd:
       return absl::FailedPreconditionError(
-          "the transaction increments a value that is no whole number, or the sum exceeds 64 bits; nothing was done");
+          "the transaction increments a value that is not an integer, or the sum exceeds 64 bits; nothing was done");
   }
   return absl::InternalError("the shard refused the transaction for an unknown reason");
 }

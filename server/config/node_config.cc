@@ -92,7 +92,7 @@ absl::Status Invalid(std::string message) { return absl::InvalidArgumentError(me
 std::string NearestHint(const std::string& word, const std::vector<std::string>& candidates, const std::string& quote) {
   std::string nearest = Nearest(word, candidates);
   if (!nearest.empty()) return absl::StrCat("; nearest: ", quote, nearest, quote);
-  return absl::StrCat("; there are: ", absl::StrJoin(candidates, ", "));
+  return absl::StrCat("; expected one of: ", absl::StrJoin(candidates, ", "));
 }
 
 std::vector<std::string> SettingNames() {

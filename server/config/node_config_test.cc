@@ -373,7 +373,7 @@ TEST(NodeConfigTest, AWrongFlagIsNamedWithWhatWasMeant) {
   EXPECT_EQ(machine.Error({"--data-dri=/x"}), "--data-dri: no such flag; nearest: --data-dir");
   EXPECT_EQ(machine.Error({"--data_dir", "/x"}), "--data_dir: no such flag; nearest: --data-dir");
   EXPECT_EQ(machine.Error({"-name=n1"}), "-name: no such flag; nearest: --name");
-  EXPECT_THAT(machine.Error({"--zzzzzzzz"}), StartsWith("--zzzzzzzz: no such flag; there are: --name, --listen"));
+  EXPECT_THAT(machine.Error({"--zzzzzzzz"}), StartsWith("--zzzzzzzz: no such flag; expected one of: --name, --listen"));
   EXPECT_EQ(machine.Error({"--name"}), "--name: needs a value: --name=NAME");
   EXPECT_EQ(machine.Error({"--listen="}), "--listen: needs a value: --listen=HOST:PORT");
   EXPECT_EQ(machine.Error({"--name", "--listen=a:1"}), "--name: needs a value: --name=NAME");
@@ -399,7 +399,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   Machine machine;
   EXPECT_EQ(machine.FileError("\n  data_dri = \"x\"\n"), "a.toml:2:3: unknown key \"data_dri\"; nearest: \"data-dir\"");
   EXPECT_EQ(machine.FileError("name = \"n1\"\n[listen_on]\nport = 1\n"),
-            "a.toml:2:2: unknown key \"listen_on\"; there are: name, listen, advertise, join, data-dir, http, "
+            "a.toml:2:2: unknown key \"listen_on\"; expected one of: name, listen, advertise, join, data-dir, http, "
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
             "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
@@ -470,7 +470,7 @@ TEST(NodeConfigTest, AnAdvertisedAddressIsOneThatCanBeCalled) {
   for (const char* wildcard : {"0.0.0.0:7101", "[::]:7101", "[0:0::0]:0"}) {
     EXPECT_EQ(Machine().Error({std::string("--advertise=") + wildcard}),
               std::string("--advertise: \"") + wildcard +
-                  "\" is no address that another node could call; name one of this machine's");
+                  "\" is not an address that other nodes can connect to; give a name or IP address of this machine");
   }
 }
 
@@ -496,20 +496,20 @@ TEST(NodeConfigTest, ANameKeepsItsRule) {
   EXPECT_TRUE(Machine().Parse({"--name=" + std::string(63, 'a')}).ok());
   for (const std::string& bad : {std::string(64, 'a'), std::string("N1"), std::string("a/b"), std::string(".."),
                                  std::string("_a"), std::string("a b"), std::string("\xc3\xa4")}) {
-    EXPECT_THAT(Machine().Error({"--name=" + bad}), HasSubstr("is no name: 1 to 63 of a-z 0-9 - _ .")) << bad;
+    EXPECT_THAT(Machine().Error({"--name=" + bad}), HasSubstr("is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ .")) << bad;
   }
 }
 
 TEST(NodeConfigTest, ALogLevelIsOneOfTheList) {
   EXPECT_EQ(Machine().Error({"--log-level=warnin"}),
-            "--log-level: \"warnin\" is none of debug, info, warning, error; nearest: warning");
-  EXPECT_EQ(Machine().Error({"--log-level=7"}), "--log-level: \"7\" is none of debug, info, warning, error");
+            "--log-level: \"warnin\" must be one of debug, info, warning, error; nearest: warning");
+  EXPECT_EQ(Machine().Error({"--log-level=7"}), "--log-level: \"7\" must be one of debug, info, warning, error");
 }
 
 TEST(NodeConfigTest, AWrongValueIsNamedByWhereItCameFrom) {
   Machine machine;
   machine.variables["TROUPE_NAME"] = "N1";
-  EXPECT_THAT(machine.Error({}), StartsWith("TROUPE_NAME: \"N1\" is no name"));
+  EXPECT_THAT(machine.Error({}), StartsWith("TROUPE_NAME: \"N1\" is not a valid node name"));
   machine.variables.clear();
   machine.files["a.toml"] = "listen = \"x\"\n";
   EXPECT_THAT(machine.Error({"--config=a.toml"}), StartsWith("a.toml:1:10: listen: \"x\" is not HOST:PORT"));

@@ -118,7 +118,7 @@ std::optional<std::string> ClusterSettingError(const std::string& name, const st
     return "is not a duration from 200ms to 10m";
   }
   if (name == "zone" && !IsName(value)) {
-    return "is not a zone name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first";
+    return "is not a valid zone name: use 1 to 63 characters from a-z 0-9 - _ . and start with a letter or digit";
   }
   if (name == "replicas" && value != "1" && value != "3" && value != "5") return "is not 1, 3 or 5";
   if (name == "shards" && value != "auto" && !IsNumberUpTo(value, NodeConfig::kMaxShards)) {
@@ -249,7 +249,7 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
     return absl::InvalidArgumentError(absl::StrCat(setting.place, ": ", QuotedValue(setting.value), " ", why));
   };
   if (name == "name" && !IsName(setting.value)) {
-    return wrong("is no name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first");
+    return wrong("is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ . and start with a letter or digit");
   }
   if (const std::optional<std::string> error = ClusterSettingError(name, setting.value)) return wrong(*error);
   if (const std::optional<std::string> error = ProductionSettingError(name, setting.value)) return wrong(*error);
@@ -259,7 +259,7 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
     return wrong("is not HOST:PORT with a port from 0 to 65535, such as 127.0.0.1:7101 or [::1]:7101");
   }
   if (name == "advertise" && IsWildcard(HostOf(setting.value))) {
-    return wrong("is no address that another node could call; name one of this machine's");
+    return wrong("is not an address that other nodes can connect to; give a name or IP address of this machine");
   }
   if (name == "join") return CheckJoin(setting);
   if (name == "websocket-origins") return CheckOrigins(setting);
@@ -273,24 +273,24 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
   if (name == "log-format" && setting.value != "text" && setting.value != "json") {
     return wrong("is neither text nor json");
   }
-  if (name == "data-dir" && setting.value.empty()) return wrong("is no directory");
+  if (name == "data-dir" && setting.value.empty()) return wrong("is empty; give the path of a directory");
   if (name == "data-dir" && setting.value.find("://") != std::string::npos)
     return wrong("is a URL; give a local directory");
   if (setting.value.find('\0') != std::string::npos) return wrong("contains a NUL character");
   absl::Duration stop_timeout;
   if (name == "stop-timeout" && (!absl::ParseDuration(setting.value, &stop_timeout) ||
                                  stop_timeout < absl::Seconds(1) || stop_timeout > absl::Minutes(10))) {
-    return wrong("is no time from 1s to 10m");
+    return wrong("must be a duration from 1s to 10m");
   }
   if (name == "snapshot-rate" && !ParseSize(setting.value).has_value()) {
-    return wrong("is no size, as in 64MiB or 50MB, of at least 1kB");
+    return wrong("must be a size of at least 1kB, such as 64MiB or 50MB");
   }
   if (name == "disk-reserve" && !IsPercentage(setting.value) && !ParseSize(setting.value).has_value()) {
-    return wrong("is no size, as in 10GiB, and no whole percentage of the disk from 1% to 50%");
+    return wrong("must be a size such as 10GiB, or a whole percentage of the disk from 1% to 50%");
   }
   if (name == "log-level" && std::find(kLogLevels.begin(), kLogLevels.end(), setting.value) == kLogLevels.end()) {
     const std::string nearest = Nearest(setting.value, kLogLevels);
-    return wrong(absl::StrCat("is none of ", absl::StrJoin(kLogLevels, ", "),
+    return wrong(absl::StrCat("must be one of ", absl::StrJoin(kLogLevels, ", "),
                               nearest.empty() ? "" : absl::StrCat("; nearest: ", nearest)));
   }
   return absl::OkStatus();

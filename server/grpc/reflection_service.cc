@@ -58,7 +58,7 @@ void Tell(const FileDescriptor* file, ServerReflectionResponse& response) {
   std::set<const FileDescriptor*> added;
   if (file != nullptr) return AddFile(*file, added, response);
   response.mutable_error_response()->set_error_code(static_cast<int>(absl::StatusCode::kNotFound));
-  response.mutable_error_response()->set_error_message("there is nothing of this name");
+  response.mutable_error_response()->set_error_message("no file or symbol has this name");
 }
 
 void TellExtension(const ServerReflectionRequest& request, ServerReflectionResponse& response) {

@@ -131,7 +131,7 @@ HttpAnswer Door::AnswerWithoutRoute(const HttpRequest& request) {
                                        : "this can only be read");
   }
   return TextAnswer(
-      404, "there is nothing here; there are: / (the console), /livez, /readyz, /metrics, /api/v1/status, /v1/kv/KEY");
+      404, "no such path; the paths are: / (the console), /livez, /readyz, /metrics, /api/v1/status, /v1/kv/KEY");
 }
 
 std::optional<HttpAnswer> Door::ScreenBody(const HttpRequest& request) {

@@ -116,7 +116,7 @@ void ServeWatch(const RouteCall& call) {
 }
 
 HttpAnswer NoSuchPath(const std::string& name, const char* others) {
-  return JsonFailure(absl::NotFoundError(absl::StrCat("there is no ", name, "; there are: ", others)));
+  return JsonFailure(absl::NotFoundError(absl::StrCat("there is no ", name, "; the paths are: ", others)));
 }
 
 void ServeUnknownVirtual(const RouteCall& call) {

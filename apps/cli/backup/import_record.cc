@@ -92,7 +92,7 @@ absl::Status TakeTtl(const FieldsByRole& fields, uint64_t& ttl_ms) {
   double number = 0;
   if (!numeric || !absl::SimpleAtod(text, &number) || number < 0 || number != std::floor(number)) {
     const bool has_text = type == JsonType::kNumber || type == JsonType::kString;
-    return Malformed(Quoted(name), " must be a whole number of milliseconds from 0, not ",
+    return Malformed(Quoted(name), " must be a whole number of milliseconds, 0 or more, not ",
                      has_text ? Quoted(text, kMaxQuotedBytes) : JsonTypeName(type));
   }
   // A number that would overflow stays just too large, for ValidateWrite to refuse.

@@ -58,7 +58,7 @@ class Exporter {
       if (call_.print.interrupted()) return call_.print.Interrupted();
       if (page->next_page_token.empty()) return ExitCode::kDone;
       if (page->next_page_token == query.page_token) {
-        return call_.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+        return call_.print.Error("the server keeps returning the same page", ExitCode::kRefused);
       }
       query.page_token = page->next_page_token;
     }

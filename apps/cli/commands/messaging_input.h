@@ -21,7 +21,7 @@ inline absl::StatusOr<uint64_t> ParseMessagingSize(const std::string& text) {
   uint64_t bytes = 0;
   if (!absl::SimpleAtoi(text, &bytes)) bytes = ParseByteSize(text).value_or(0);
   if (bytes > 0) return bytes;
-  return absl::InvalidArgumentError(Quoted(text, kMaxShownValueBytes) + " is not a size, as in 4096, 512KiB or 1GB");
+  return absl::InvalidArgumentError(Quoted(text, kMaxShownValueBytes) + " is not a size, such as 4096, 512KiB or 1GB");
 }
 
 // A topic or pool that does not exist gives kNo. For a change, `check` is the command that shows whether it was made.

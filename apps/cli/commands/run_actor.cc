@@ -106,7 +106,7 @@ ExitCode PrintActorPages(CommandCall call,
       call.print.Note(absl::StrCat(Grouped(shown), " shown, more: ", next));
       return ExitCode::kDone;
     }
-    if (next == previous) return call.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+    if (next == previous) return call.print.Error("the server keeps returning the same page", ExitCode::kRefused);
     previous = next;
   }
 }

@@ -229,7 +229,7 @@ TEST_F(ActorCommandsTest, ListFollowsShortPagesUpToItsLimit) {
                                              R"(type: "counter" page_size: 2 page_token: "p1")",
                                              R"(type: "counter" page_size: 2 page_token: "p2")"));
   virtual_.answers.assign(2, std::string(R"(next_page_token: "p")"));
-  EXPECT_EQ(Do("actor list counter --limit=0"), "|error: the server gives the same page again and again\n|5");
+  EXPECT_EQ(Do("actor list counter --limit=0"), "|error: the server keeps returning the same page\n|5");
   EXPECT_EQ(Do("actor list counter"), "|no actor of this type has stored anything\n|0");
 }
 

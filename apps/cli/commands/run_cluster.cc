@@ -413,7 +413,7 @@ ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
     unreachable.insert(page->unreachable_nodes.begin(), page->unreachable_nodes.end());
     if (page->next_page_token.empty()) break;
     if (page->next_page_token == query.page_token) {
-      return call.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+      return call.print.Error("the server keeps returning the same page", ExitCode::kRefused);
     }
     query.page_token = page->next_page_token;
   }

@@ -54,7 +54,7 @@ ExitCode PrintConditionFailed(CommandCall call, const std::string& key, const Co
 
 ExitCode NoTime(CommandCall call, std::string_view what, const std::string& text) {
   return call.print.Error(absl::StrCat(Absl(what), ": ", Quoted(text, kMaxShownValueBytes),
-                                       " is no time up to 100 years, as in 90s, 24h or 30d"),
+                                       " must be a duration of at most 100 years, such as 90s, 24h or 30d"),
                           ExitCode::kUsage);
 }
 
@@ -397,7 +397,7 @@ static ExitCode RunList(CommandCall call) {
       return ExitCode::kDone;
     }
     if (page->next_page_token == query.page_token) {
-      return call.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+      return call.print.Error("the server keeps returning the same page", ExitCode::kRefused);
     }
     query.page_token = page->next_page_token;
   }

@@ -74,7 +74,7 @@ TEST_F(KeyCommandsTest, AMissingKeyHasNoEnd) {
 TEST_F(KeyCommandsTest, ATimeThatIsNoneIsRefused) {
   for (const std::string time : {"0", "-1s", "5", "soon", "1us", "36526d", "d", "1d-2h", "inf"}) {
     EXPECT_EQ(Do("set k v --ttl=" + time),
-              "|error: --ttl: \"" + time + "\" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n|2");
+              "|error: --ttl: \"" + time + "\" is not a duration from 1ms to 100 years, such as 90s, 24h or 30d\n|2");
   }
   EXPECT_TRUE(api_.entries.empty());
 }
@@ -84,7 +84,7 @@ TEST_F(KeyCommandsTest, IncrPrintsTheSumAndTakesNegativeNumbers) {
   EXPECT_EQ(Do("incr visits -3"), "-2\n||0");
   EXPECT_EQ(Do("incr visits 7 -o json"),
             "{\"key\":\"visits\",\"value\":\"5\",\"version\":\"3\",\"shard\":11,\"revision\":\"3\"}\n||0");
-  EXPECT_EQ(Do("incr visits 1.5"), "|error: incr: BY: \"1.5\" is not a whole number of 64 bits\n|2");
+  EXPECT_EQ(Do("incr visits 1.5"), "|error: incr: BY: \"1.5\" is not a whole number that fits in 64 bits\n|2");
 }
 
 TEST_F(KeyCommandsTest, IncrPassesItsTtlAndReportsALowClusterVersionAsAnError) {

@@ -29,7 +29,7 @@ absl::Status ReadKeyspaceFlags(const Invocation& invocation, keyspace::v1::Keysp
     const absl::Duration period = ParseTtl(text).value_or(absl::ZeroDuration());
     if (text != "all" && period < absl::Seconds(1)) {
       return absl::InvalidArgumentError(absl::StrCat("--history: ", Quoted(text, kMaxShownValueBytes),
-                                                     " is not all or a time from 1s to 100 years, as in 30m or 7d"));
+                                                     " must be a duration from 1s to 100 years, such as 30m or 7d, or all"));
     }
     settings.set_history_ms(absl::ToInt64Milliseconds(period));
   }

@@ -154,7 +154,7 @@ absl::StatusOr<absl::Duration> ParseLeaseTtl(std::string_view text) {
   absl::StatusOr<absl::Duration> ttl = ParseTtl(text);
   if (ttl.ok() && *ttl >= kMinLeaseTtl && *ttl <= kMaxLeaseTtl) return ttl;
   return absl::InvalidArgumentError(
-      absl::StrCat(Quoted(text, kMaxShownValueBytes), " is not a time from 1s to 30d, as in 10s or 5m"));
+      absl::StrCat(Quoted(text, kMaxShownValueBytes), " is not a duration from 1s to 30d, such as 10s or 5m"));
 }
 
 Command DefineLease() {

@@ -68,7 +68,7 @@ absl::StatusOr<LockClaim> ParseLockClaim(const Invocation& invocation, size_t fi
     const std::optional<absl::Duration> wait = ParseDurationWithDays(text);
     if (!wait.has_value()) {
       return absl::InvalidArgumentError(
-          absl::StrCat("--wait: ", Quoted(text, kMaxShownValueBytes), " is not a time, as in 0, 30s or 5m"));
+          absl::StrCat("--wait: ", Quoted(text, kMaxShownValueBytes), " is not a duration, such as 0, 30s or 5m"));
     }
     claim.wait = *wait;
   }

@@ -143,7 +143,7 @@ absl::StatusOr<TopicLimits> RetentionOfFlags(const Invocation& invocation) {
     const absl::Duration age = ParseTtl(text).value_or(absl::ZeroDuration());
     if (text != "none" && age < absl::Seconds(1)) {
       return absl::InvalidArgumentError(absl::StrCat("--max-age: ", Quoted(text, kMaxShownValueBytes),
-                                                     " is not none or a time from 1s to 100 years, as in 90s or 7d"));
+                                                     " must be a duration from 1s to 100 years, such as 90s or 7d, or none"));
     }
     limits.max_age = age;
   }

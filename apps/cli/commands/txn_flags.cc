@@ -40,7 +40,7 @@ absl::StatusOr<Txn::Compare> CompareFromWords(const Statement& words, const TxnV
     return Txn::Compare{words[1].text, *relation, *std::move(value)};
   }
   const std::optional<uint64_t> version = ParseTxnNumber<uint64_t>(words[3].text);
-  if (!version.has_value()) return absl::InvalidArgumentError("a version is a whole number from 0");
+  if (!version.has_value()) return absl::InvalidArgumentError("a version is a whole number of 0 or more");
   return Txn::Compare{words[1].text, *relation, *version};
 }
 

@@ -38,7 +38,7 @@ absl::Status CheckNumber(std::string_view name, std::string_view text) {
   uint64_t number = 0;
   const bool digits = !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
   if (digits && absl::SimpleAtoi(Absl(text), &number)) return absl::OkStatus();
-  return Wrong(Absl(name), ": ", Quoted(text, kMaxShownBytes), " is not a whole number from 0");
+  return Wrong(Absl(name), ": ", Quoted(text, kMaxShownBytes), " is not a whole number of 0 or more");
 }
 
 absl::Status CheckInteger(std::string_view name, std::string_view text) {
@@ -48,7 +48,7 @@ absl::Status CheckInteger(std::string_view name, std::string_view text) {
       absl::SimpleAtoi(Absl(text), &number)) {
     return absl::OkStatus();
   }
-  return Wrong(Absl(name), ": ", Quoted(text, kMaxShownBytes), " is not a whole number of 64 bits");
+  return Wrong(Absl(name), ": ", Quoted(text, kMaxShownBytes), " is not a whole number that fits in 64 bits");
 }
 
 absl::Status CheckKind(Argument::Kind kind, std::string_view name, std::string_view text) {
@@ -62,7 +62,7 @@ absl::Status CheckKind(Argument::Kind kind, std::string_view name, std::string_v
 absl::StatusOr<absl::Duration> ParseTimeout(std::string_view text) {
   absl::Duration timeout;
   if (!absl::ParseDuration(std::string(text), &timeout)) {
-    return Wrong(Quoted(text, kMaxShownBytes), " is not a time; write it as in 2s or 500ms");
+    return Wrong(Quoted(text, kMaxShownBytes), " is not a duration, such as 2s or 500ms");
   }
   if (timeout < absl::Milliseconds(1) || timeout > absl::Hours(1)) {
     return Wrong(Shown(text), " is not from 1ms to 1h");

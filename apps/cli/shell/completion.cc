@@ -215,7 +215,7 @@ static ExitCode RunCompletion(CommandCall call) {
   } else if (shell == "fish") {
     call.print.Bytes(ForFish());
   } else {
-    return call.print.Error(absl::StrCat("completion: there is bash, zsh and fish, and not ", Quoted(shell, 64)),
+    return call.print.Error(absl::StrCat("completion: the shell must be bash, zsh or fish, not ", Quoted(shell, 64)),
                             ExitCode::kUsage);
   }
   return ExitCode::kDone;

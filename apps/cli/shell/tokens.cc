@@ -233,7 +233,7 @@ class Scanner {
       position_ += 4;
       return absl::OkStatus();
     }
-    return Mistake(R"(no such escape; there are \n \t \r \0 \xHH \\ \" \')");
+    return Mistake(R"(no such escape; the escapes are \n \t \r \0 \xHH \\ \" \')");
   }
 
   const std::string_view text_;

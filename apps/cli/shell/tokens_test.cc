@@ -65,7 +65,7 @@ TEST(TokensTest, NamesTheColumnOfAMistake) {
     std::string text, message;
     bool can_go_on;
   };
-  const std::string escapes = ": no such escape; there are \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'";
+  const std::string escapes = ": no such escape; the escapes are \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'";
   const Row rows[] = {
       {"set a \"b", "column 7: the quote is never closed", true},
       {"set é 'b\"", "column 7: the quote is never closed", true},

@@ -85,7 +85,7 @@ class InspectionTest(node.NodeTest):
             (route("actors", type="counter:"), 400, "is not a type"),
             (route("actors", page_token="!"), 400, "token"),
             (route("actors", page_token="AAAA"), 400, "token"),
-            (route("nothing"), 404, "there are: types"),
+            (route("nothing"), 404, "the paths are: types"),
         ):
             with self.subTest(path):
                 answer = n1.http(path)

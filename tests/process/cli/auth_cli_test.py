@@ -83,7 +83,7 @@ class AuthCliTest(tls_cluster.TlsTest):
             ("user add", USAGE, "user add: NAME is missing"),
             ("user add eve --admin", USAGE, "--admin: not a flag of auth user add"),
             ("user grant bob", USAGE, "needs --role"),
-            ("token create bob --ttl=soon", USAGE, "is not a time"),
+            ("token create bob --ttl=soon", USAGE, "is not a duration"),
             ("token list eve", REFUSED, "no such user"),
             ("user add bob", REFUSED, "already exists"),
             ("role remove odd", REFUSED, "troupe auth user revoke bob --role=odd"),

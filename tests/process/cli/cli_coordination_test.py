@@ -295,7 +295,7 @@ class BadInputTest(CliJobsTest):
             ("lock '' -- true", "a lock's name"),
             ("lock 'a{' -- true", "{tag}"),
             ("lock l --ttl=10ms", "from 1s to 30d"),
-            ("lock l --wait=-1s", "is not a time"),
+            ("lock l --wait=-1s", "is not a duration"),
             (r"-c 'lock l -- echo \0'", "NUL"),
             ("elect e", "NAME and VALUE"),
             ("elect e -- true", "NAME and VALUE"),

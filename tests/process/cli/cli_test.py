@@ -316,7 +316,7 @@ class UsageTest(CliTest):
                             (["set", "a"], b"set: VALUE is missing"),
                             (["set", "a", "1", "2"], b'one argument too many: "2"'),
                             (["get", "a", "-o", "xml"], b'"xml" is not table, plain, json or raw'),
-                            (["get", "a", "--timeout=soon"], b'"soon" is not a time'),
+                            (["get", "a", "--timeout=soon"], b'"soon" is not a duration'),
                             (["list", "--limit=-1"], b"--limit"),
                             (["shards", "x"], b"is not a whole number"),
                             (["set", "a", "1", "--if-absent", "--if-present"], b"exclude each other"),

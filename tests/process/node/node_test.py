@@ -106,7 +106,7 @@ class FlagTest(ProcessTest):
                             (["--name=n1", "--name=n2"], "--name: given twice"),
                             (["--listen=7101"], 'is not HOST:PORT'),
                             (["--listen=127.0.0.1:70000"], 'is not HOST:PORT'),
-                            (["--name=UPPER"], "is no name"),
+                            (["--name=UPPER"], "is not a valid node name"),
                             (["--log-level=inf"], "nearest: info"),
                             (["start"], '"start": every argument of troupe-node is a flag'),
                             (["--help=yes"], "--help")):

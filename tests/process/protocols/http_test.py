@@ -83,8 +83,8 @@ class OneNodeTest(node.NodeTest):
         self.assertGreater(int(self.n1.http("/v1/kv/short")[1]["Troupe-Ttl-Ms"]), 23 * 3600 * 1000)
         code, _, text = self.n1.http("/v1/kv/short?ttl=soon", "PUT", b"v")
         self.assertEqual((code, text),
-                         (400, b'ttl: "soon" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n'))
-        self.assert_answer((400, b'"tll" is no parameter here; there are: key, lease, timeout, ttl\n'),
+                         (400, b'ttl: "soon" is not a duration from 1ms to 100 years, such as 90s, 24h or 30d\n'))
+        self.assert_answer((400, b'"tll" is not a parameter of this request; the parameters are: key, lease, timeout, ttl\n'),
                            "/v1/kv/a?tll=1d", "PUT", b"v")
 
     def test_a_key_is_rewritten_under_its_lease(self):
@@ -201,7 +201,7 @@ class OneNodeTest(node.NodeTest):
     def test_what_is_not_there_is_said_with_what_is(self):
         code, _, text = self.n1.http("/api/v1/nonsense")
         self.assertEqual(code, 404)
-        self.assertIn("there are: status", json.loads(text)["error"])
+        self.assertIn("the paths are: status", json.loads(text)["error"])
         self.assertEqual(self.n1.http("/api/v1/actors/nobody")[0], 404)
         self.assertEqual([each["type"] for each in self.n1.api("actors/store@n1")["actors"]], ["troupe::Store"])
         self.assertEqual(self.n1.http("/api/v1/events?page_token=x")[0], 400)

@@ -23,7 +23,7 @@ absl::StatusOr<PlanLine> ParseLine(const std::vector<std::string>& words) {
   PlanLine line;
   if (words.size() < 3) return absl::InvalidArgumentError("a line has a time, a node and a verb");
   if (!absl::ParseDuration(words[0], &line.at) || line.at < absl::ZeroDuration()) {
-    return absl::InvalidArgumentError(absl::StrCat(words[0], " is no time; write 100ms or 1.5s"));
+    return absl::InvalidArgumentError(absl::StrCat(words[0], " is not a duration; write 100ms or 1.5s"));
   }
   line.node = words[1];
   line.verb = words[2];
@@ -35,7 +35,7 @@ absl::StatusOr<PlanLine> ParseLine(const std::vector<std::string>& words) {
   }
   Duration time;
   if ((line.verb == "freeze" || line.verb == "set-ttl") && !absl::ParseDuration(line.arguments.back(), &time)) {
-    return absl::InvalidArgumentError(absl::StrCat(line.arguments.back(), " is no time; write 100ms or 1.5s"));
+    return absl::InvalidArgumentError(absl::StrCat(line.arguments.back(), " is not a duration; write 100ms or 1.5s"));
   }
   return line;
 }

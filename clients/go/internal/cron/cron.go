@@ -66,7 +66,7 @@ func Parse(text string) (*Schedule, error) {
 		}
 	}
 	if !s.eitherDay && !s.hasDate() {
-		return nil, errors.New("day of month: no month given has such a day")
+		return nil, errors.New("day of month: none of the given months has that day")
 	}
 	return s, nil
 }
@@ -80,7 +80,7 @@ func (s *Schedule) add(index int, item string) error {
 	step := 1
 	if hasStep {
 		if step = number(stepText); step < 1 {
-			return fmt.Errorf("%q is no step; it must be at least 1", stepText)
+			return fmt.Errorf("%q is not a valid step; it must be at least 1", stepText)
 		}
 	}
 	for value := begin; value <= end; value += min(step, 64) {

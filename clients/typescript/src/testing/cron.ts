@@ -37,7 +37,7 @@ function parseField(field: Field, text = ""): Set<number> {
   for (const item of text.split(",")) {
     const [, from, to, step] =
       /^(?:\*|(\w+)(?:-(\w+))?)(?:\/0*([1-9]\d{0,8}))?$/.exec(item) ??
-      invalid(`${field.label}: "${item}" is no value, range or step`);
+      invalid(`${field.label}: "${item}" is not a value, range or step`);
     let begin = from === undefined ? field.first : parseValue(field, from);
     let end: number = weekday ? 6 : field.last;
     if (to !== undefined) end = parseValue(field, to) || (weekday && begin > 0 ? 7 : 0);
@@ -103,7 +103,7 @@ export function parseCron(schedule: string, zoneName: string): (afterMs: number)
   const starred = (...indexes: number[]) => indexes.some((i) => texts[i]?.startsWith("*"));
   const eitherDay = !starred(2, 4);
   const longestMonth = Math.max(...[...months].map((month) => new Date(Date.UTC(2000, month, 0)).getUTCDate()));
-  if (!eitherDay && Math.min(...days) > longestMonth) invalid("day of month: no month given has such a day");
+  if (!eitherDay && Math.min(...days) > longestMonth) invalid("day of month: none of the given months has that day");
   const zone = new Zone(zoneName);
 
   /** The first matching local time from this one on. */

@@ -109,12 +109,12 @@ def cli_rows(programs: Path) -> list[Row]:
 def setting_rows(programs: Path) -> list[Row]:
     node = programs / "troupe-node"
     pages = {"general": output_of(node, "--help")}
-    pages |= {topic[1]: output_of(node, topic[0]) for topic in find(r"^--help=(\w+)", pages["general"])}
+    pages |= {topic[1]: output_of(node, topic[0]) for topic in find(r"^  --help=(\w+)", pages["general"])}
     rows = []
     for topic, page in pages.items():
-        # An entry is one or more flags, then a description that may continue on indented lines.
-        for entry in find(rf"^(?!--help)({FLAG}=\S+(?: --\S+)*|{FLAG}(?=  ))(.*(?:\n {{8}}.*)*)", page):
-            rows.append(Row(topic, "Flag", entry[1].split(), " ".join(entry[2].split())))
+        # An entry is a flag, then a description that may continue on lines that are indented further.
+        for entry in find(rf"^  (?!--help)({FLAG}(?:=\S+)?)(.*(?:\n {{8}}.*)*)", page):
+            rows.append(Row(topic, "Flag", [entry[1]], " ".join(entry[2].split())))
     settings = find(r"^(\S+) = ", output_of(node, "--print-config"))
     require((f"--{setting[1]}" for setting in settings), (term for row in rows for term in row.terms))
     return rows

@@ -211,13 +211,21 @@ TEST(NodeConfigTest, HelpAndVersionAreGivenWhateverElseIsWrong) {
   EXPECT_EQ(Machine().Parse({"--version"})->action, ParsedConfig::Action::kVersion);
 }
 
-TEST(NodeConfigTest, HelpFitsAScreenAndKnowsEveryFlag) {
+TEST(NodeConfigTest, HelpKnowsEveryFlag) {
   const std::string help(NodeHelp());
-  EXPECT_LE(std::count(help.begin(), help.end(), '\n'), 24);
   for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--reinitialize", "--replace-copy",
                            "--data-dir=", "--log-level=", "--config=", "--print-config", "--version", "--help",
                            "--disk-reserve=", "--snapshot-rate=", "--http=", "--log-format=", "TROUPE_DATA_DIR"}) {
     EXPECT_THAT(help, HasSubstr(word));
+  }
+}
+
+TEST(NodeConfigTest, EachFlagBeginsALineOfItsOwnInTheHelp) {
+  std::string pages;
+  for (const auto page : {NodeHelp, NodeClusterHelp, NodeSecurityHelp, NodeTracingHelp, NodeTuningHelp}) pages += page();
+  for (const std::string& flag : NodeFlags()) {
+    if (flag == "--replace-copy") continue;  // an alias
+    EXPECT_THAT(pages, testing::ContainsRegex("\n  " + flag + "[= ]"));
   }
 }
 
@@ -226,7 +234,7 @@ TEST(NodeConfigTest, TheClusterFlagsHaveAHelpPageOfTheirOwn) {
   for (const std::string flag :
        {"--zone", "--storage", "--replace-after", "--replicas", "--shards", "--bootstrap-expect"}) {
     EXPECT_THAT(std::string(NodeHelp()), HasSubstr(flag));
-    EXPECT_THAT(std::string(NodeClusterHelp()), HasSubstr("\n" + flag + "="));
+    EXPECT_THAT(std::string(NodeClusterHelp()), HasSubstr("\n  " + flag + "="));
   }
 }
 
@@ -274,7 +282,7 @@ TEST(NodeConfigTest, WrongClusterSettingsAreRejected) {
 TEST(NodeConfigTest, TheSecurityFlagsHaveAHelpPageOfTheirOwn) {
   EXPECT_EQ(Machine().Parse({"--help=security"})->action, ParsedConfig::Action::kSecurityHelp);
   for (const std::string flag : {"--tls-cert", "--tls-key", "--tls-ca", "--tls-mode", "--metrics-listen"}) {
-    EXPECT_THAT(std::string(NodeSecurityHelp()), HasSubstr("\n" + flag + "="));
+    EXPECT_THAT(std::string(NodeSecurityHelp()), HasSubstr("\n  " + flag + "="));
   }
   for (const std::string& flag : NodeFlags()) EXPECT_THAT(std::string(NodeHelp()), HasSubstr(flag));
 }

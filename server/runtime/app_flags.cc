@@ -76,10 +76,10 @@ std::string AppActorNames(const App& app) {
 
 std::string AppHelp(const App& app) {
   const std::string actors = AppActorNames(app);
-  std::string help = actors.empty() ? "" : absl::StrCat("Actors of this program: ", actors, "\n");
+  std::string help = actors.empty() ? "" : absl::StrCat("\nActors of this program: ", actors, "\n");
   if (!app.flags().empty()) help += "\nFlags of this program:\n";
   for (const App::FlagSpec& flag : app.flags()) {
-    absl::StrAppendFormat(&help, "%-22s %s%s\n", "--" + flag.name + "=VALUE", flag.help,
+    absl::StrAppendFormat(&help, "  %-26s  %s%s\n", "--" + flag.name + "=VALUE", flag.help,
                           flag.value->empty() ? "" : " (default " + *flag.value + ")");
   }
   return help;

@@ -455,17 +455,23 @@ Command DefineBackup() {
           .arguments = {{.name = "DIR"}},
           .flags = {{"--allow-incomplete", "", "back up during an unfinished restore or import, to a new DIR or -"}},
           .subcommands = {{"verify", VerifyBackup, "check a backup", {{"DIR"}}, {}, /*needs_cluster=*/false}},
-          .summary = "back up keys and actors; backup verify DIR checks a backup",
+          .summary = "back up the cluster's data, or verify a backup",
           .details =
-              "A backup keeps values, versions, TTLs, users, actors and etcd keyspaces, from one point in time.\n"
-              "Below cluster version 11, each shard's keys are from a time of their own; the summary says so.\n"
-              "Native leases and the keys that are attached to them, such as locks, are not backed up.\n"
-              "DIR is a directory on this machine. If it holds an earlier backup, only changed keys and keys\n"
-              "with TTLs are copied, and an interrupted backup leaves the previous one intact.\n"
-              "With - as DIR, backup writes a tar archive to standard output, and backup verify reads one.\n"
-              "The command fails after --timeout (default 30s) without progress; a pipe may stall for 10m.\n"
-              "backup exits with 6 if it would be incomplete, and backup verify if the backup is corrupt.",
-          .examples = "backup /srv/backup\nbackup verify /srv/backup"};
+              "A backup holds the keys with their values, versions and TTLs, and the users, durable actors and\n"
+              "etcd keyspaces, all from one point in time. It leaves out native leases and the keys that are\n"
+              "attached to them, such as locks. Below cluster version 11, each shard is read at a different\n"
+              "time, and the summary says so.\n\n"
+              "DIR is a directory on this machine. If it holds an earlier backup, the new one replaces it, and\n"
+              "only changed keys and keys with TTLs are copied. An interrupted backup leaves the earlier one\n"
+              "intact. With - as DIR, backup writes a tar archive to standard output.\n\n"
+              "\"backup verify DIR\" checks the files of a backup, and needs no cluster. With - as DIR, it reads\n"
+              "an archive from standard input.\n\n"
+              "The command fails after --timeout (default 30s) without progress, but waits up to 10 minutes for\n"
+              "a stalled pipe. The exit code is 6 if the backup would be incomplete, or verify finds damage.",
+          .examples =
+              "backup /srv/backup\n"
+              "backup - >backup.tar\n"
+              "backup verify /srv/backup"};
 }
 
 static ExitCode RunRestore(CommandCall call) {
@@ -528,16 +534,26 @@ Command DefineRestore() {
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
       .details =
-          "The whole backup is verified before anything is written. The cluster may have a different number\n"
-          "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.\n"
-          "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
-          "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
-          "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
-          "An existing etcd keyspace needs --replace. It opens when complete, and watchers must list again.\n"
-          "A key that exists keeps its value. To undo a write, delete the key and restore with --again.\n"
-          "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
-          "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
-      .examples = "restore /srv/backup"};
+              "DIR is a directory that backup has written. With - as DIR, restore reads the archive of \"backup\n"
+              "-\" from standard input, and needs room for it in TMPDIR.\n\n"
+              "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
+              "have a different number of nodes and shards than the one that was backed up.\n\n"
+              "What is restored:\n"
+              "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
+              "             Later writes get versions that are more than 2^32 above all those in the backup.\n"
+              "  users      Users, roles and tokens are restored first.\n"
+              "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
+              "             If the cluster has a keyspace of the same name, add --replace.\n"
+              "  actors     Durable actors come last. Keep their clients away until the restore has finished.\n\n"
+              "To resume an interrupted restore, repeat it with --again. That writes the missing keys, and a\n"
+              "key that exists keeps its value. So to undo a write, delete the key and restore with --again.\n\n"
+              "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
+              "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
+      .examples =
+              "restore /srv/backup\n"
+              "restore /srv/backup --again\n"
+              "restore /srv/backup --keyspace=blue --replace\n"
+              "restore - <backup.tar"};
 }
 
 }  // namespace troupe

@@ -116,11 +116,12 @@ Command DefineExport() {
           .flags = {{"--after", "TOKEN", "resume a failed export"}, kSnapshotFlag},
           .summary = "print keys and values as JSON Lines for import",
           .details =
-              "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
-              "not UTF-8 are written as key_base64 or value_base64.\n"
-              "Keys that are attached to a lease are skipped. So are etcd keyspaces, which backup includes.\n"
-              "Without --snapshot, an export may include some concurrent writes and miss others. With it, an\n"
-              "export needs cluster version 11, and cannot resume.",
+              "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are not\n"
+              "UTF-8 are written as key_base64 or value_base64.\n\n"
+              "An export leaves out keys that are attached to a lease. It also leaves out etcd keyspaces; use\n"
+              "backup for those.\n\n"
+              "Without --snapshot, an export may include some concurrent writes and miss others. With\n"
+              "--snapshot, it shows one point in time, but needs cluster version 11 and cannot be resumed.",
           .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"};
 }
 

@@ -235,7 +235,7 @@ Command DefineActor() {
   const std::vector<std::string_view> listing = {"--limit", "--after", "--attention", "--watch"};
   const std::vector<std::string_view> paging = {"--limit", "--after", "--from", "--watch"};
   const std::vector<Subcommand> subcommands = {
-      {"list", ListActorTypes, "print types, workers, backlog and dead letters; + means at least", {}, {"--watch"}},
+      {"list", ListActorTypes, "print each type with its workers, backlog and dead letters", {}, {"--watch"}},
       {"list", ListActorsOfType, "print the type's durable actors that have stored data", {type}, listing},
       {"describe",
        DescribeVirtualActor,
@@ -244,7 +244,7 @@ Command DefineActor() {
        {"--watch"}},
       {"status",
        ShowActorStatus,
-       "print its state and unfinished work, even during a turn",
+       "print an actor's state and unfinished work, even during a turn",
        {one},
        {"--wait", "--watch"}},
       {"events",
@@ -272,7 +272,25 @@ Command DefineActor() {
           .subcommands = subcommands,
           .summary_column = 33,
           .summary = "inspect and delete virtual actors, and replay dead letters",
-          .examples = "actor replay counter:a 3 --discard"};
+          .details =
+              "A virtual actor is named TYPE:ID, and is activated by its first message. To send one, use ask or\n"
+              "tell. For the other actors that run on the nodes, use the command actors.\n\n"
+              "A message to a durable actor that keeps failing becomes a dead letter. Look at it with\n"
+              "dead-letters, fix the cause, and then replay it, or delete it with replay --discard.\n\n"
+              "In the counts of list, + means \"at least\". The exit code is 1 if the type, actor or message does\n"
+              "not exist. delete and replay --discard cannot be undone.",
+          .examples =
+              "actor list\n"
+              "actor list order --attention\n"
+              "actor describe counter:a\n"
+              "actor status order:17 --wait=30s\n"
+              "actor events account:ada --from=100 --limit=20\n"
+              "actor dead-letters order\n"
+              "actor replay order:17\n"
+              "actor replay order:17 3 --discard\n"
+              "actor skip order:17\n"
+              "actor delete counter:a\n"
+              "actor forget order"};
 }
 
 }  // namespace troupe

@@ -153,13 +153,15 @@ Command DefineAsk() {
           .flags = {kCallNodeFlag, kIdempotencyKeyFlag},
           .summary = "send a message to an actor and print its reply as JSON",
           .details =
-              "ACTOR is a name from the command actors, or TYPE:ID with a type from actor list. Both also list\n"
-              "the messages. JSON holds the message's fields, or the argument of a method in an SDK's worker.\n"
-              "It may be @FILE, or - for stdin. Without it, {} is sent, so a method's own default does not apply.\n"
-              "A message takes effect at most once, and an error says whether it may have been delivered.\n"
-              "A call to a durable actor is retried until --timeout, for at most a minute. The actor remembers\n"
-              "an idempotency key for 24 hours, and answers a repeated command with the first result.\n"
-              "Exits with 1 if the actor does not exist or replies with an error.",
+              "ACTOR is a name that the command actors lists, or TYPE:ID with a type that actor list shows.\n"
+              "Both commands also list the messages that an actor accepts.\n\n"
+              "JSON holds the message's fields, or the argument of a method in an SDK's worker. It may be\n"
+              "@FILE, or - for standard input. Without JSON, {} is sent, so a method's own default does not\n"
+              "apply.\n\n"
+              "A message takes effect at most once, and an error says whether it may have been delivered. A\n"
+              "call to a durable actor is retried until --timeout, for at most a minute. A durable actor\n"
+              "remembers an idempotency key for 24 hours, and answers a repeated command with the first result.\n\n"
+              "The exit code is 1 if the actor does not exist, or replies with an error.",
           .examples =
               "ask calculator Add '{\"n\":5}'\nask calculator GetValue --node=n2\n"
               "ask counter:a Add '{\"n\":1}' --idempotency-key=order-17"};

@@ -283,13 +283,28 @@ Command DefineAuth() {
                     {"--keyspace", "NAME", "user: its keyspace in etcd's API; NAME:read allows only reads"},
                     {"--ttl", "TIME", "token: expire after this time, such as 24h or 30d (default: never)"}},
           .subcommands = subcommands,
+          .summary_column = 24,
           .summary = "manage users, roles and tokens, which apply only with TLS",
           .details =
-              "auth role|user add|grant|revoke NAME [--FLAG...]   create or change one; most flags can repeat\n"
-              "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
-              "auth role|user remove NAME, auth token revoke ID   delete one; a user's tokens are revoked too\n"
-              "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller",
-          .examples = "auth role add app --read=app/ --write=app/ --call=calculator"};
+              "A role holds permissions, and a user has roles. A client proves that it is a user with a\n"
+              "certificate (see help certs) or a token. Users and roles can be prepared at any time, but they\n"
+              "are enforced only when the nodes require TLS.\n\n"
+              "Most flags may be repeated. A PREFIX has no wildcards, and an empty one matches everything.",
+          .examples =
+              "auth whoami\n"
+              "auth role list\n"
+              "auth role add app --read=app/ --write=app/ --call=calculator\n"
+              "auth role grant app --publish=orders.\n"
+              "auth role revoke app --write=app/\n"
+              "auth role remove app\n"
+              "auth user list\n"
+              "auth user add alice --role=app\n"
+              "auth user grant alice --keyspace=blue:read\n"
+              "auth user revoke alice --role=app\n"
+              "auth user remove alice\n"
+              "auth token list alice\n"
+              "auth token create alice --ttl=30d\n"
+              "auth token revoke 3f2a9c0d5e7b1846"};
 }
 
 }  // namespace troupe

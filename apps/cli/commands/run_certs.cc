@@ -102,13 +102,14 @@ Command DefineCerts() {
                     {"--renew", "", "replace the named certificates; keys change only if the CA has"}},
           .summary = "create a CA, and certificates for nodes and users",
           .details =
-              "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
-              "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
-              "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
-              "It writes nothing if a named certificate, or admin's, has expired or lacks a --host. --renew\n"
-              "keeps a certificate's hosts and adds new ones. To drop a host or change a key, delete both files\n"
-              "and run the command again; the old certificate stays valid until it expires.\n"
-              "Renewing a node's certificate also renews admin's, if that has less than 30 days left.\n"
+              "The command writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and\n"
+              "admin.key. A node's certificate is valid for its name, for loopback, and for each --host, which\n"
+              "may be a wildcard such as *.example.com. --host and --user may be repeated.\n\n"
+              "A later run reuses the CA and keeps existing files. It writes nothing if a named certificate, or\n"
+              "that of admin, has expired or lacks a --host.\n\n"
+              "--renew keeps a certificate's hosts, and adds new ones. Renewing a node's certificate also\n"
+              "renews that of admin, if that has less than 30 days left. To drop a host or change a key, delete\n"
+              "both files and run the command again. The old certificate stays valid until it expires.\n\n"
               "The command needs no cluster, and can be repeated if it is interrupted. All errors exit with 2.",
           .examples =
               "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"

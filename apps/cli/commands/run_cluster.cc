@@ -306,9 +306,13 @@ Command DefineMembers() {
           .flags = {kWatchFlag},
           .summary = "list the nodes and their states",
           .details =
-              "STATE is alive, suspect (not responding, about to be declared dead), dead or left (no longer\n"
-              "a member), as seen by the node that answers. SINCE is the time in that state. GENERATION is\n"
-              "the number of times the node has started.",
+              "STATE is as seen by the node that answers, and SINCE is the time in that state:\n"
+              "  alive    the node responds\n"
+              "  suspect  the node has stopped responding, and is about to be declared dead\n"
+              "  dead     the node has not responded in time\n"
+              "  left     the node is no longer a member\n\n"
+              "GENERATION distinguishes a node's present run from its earlier ones. It grows at each start, and\n"
+              "can also grow when the node joins a cluster, so a new node may begin at 2.",
           .examples = "members\nmembers -o json"};
 }
 
@@ -472,11 +476,16 @@ Command DefineActors() {
           .flags = {{"--all", "", "also show the system actors in a table"}, {"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
           .summary = "list the application's actors on all nodes",
           .details =
-              "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
-              "Actors that ask and tell can call are listed with their messages; -o json adds the fields.\n"
-              "In the plain format, the messages are the tenth column, after the last failure.\n"
-              "For virtual actors (TYPE:ID), use actor list.",
-          .examples = "actors\nactors shard/ --node=n2"};
+              "The table hides the system actors, which are the parts of the node itself, unless you give --all\n"
+              "or a NAME-PREFIX. The plain and JSON formats always include them. Virtual actors (TYPE:ID) are\n"
+              "not listed here; use actor list for those.\n\n"
+              "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n\n"
+              "Actors that ask and tell can call are listed with their messages, and -o json adds the fields of\n"
+              "each message. In the plain format, the messages are the tenth column, after the last failure.",
+          .examples =
+              "actors\n"
+              "actors --all\n"
+              "actors shard/ --node=n2"};
 }
 
 static ExitCode RunStatus(CommandCall call) {
@@ -519,8 +528,8 @@ Command DefineStatus() {
                     kWatchFlag},
           .summary = "print the health and balance of the cluster",
           .details =
-              "Exits with 6 if the cluster is not healthy. With --wait=balanced it exits with 6 if the cluster\n"
-              "is not balanced instead, and --timeout defaults to 30s.\n"
+              "The exit code is 6 if the cluster is not healthy. With --wait=balanced, it is 6 if the cluster\n"
+              "is not balanced instead, and --timeout defaults to 30s.\n\n"
               "The key count is exact up to 2,048 keys per shard. Above that it is sampled, with a standard\n"
               "error of at most 5%, or more just after a restart or a mass deletion.",
           .examples = "status\nstatus --wait=healthy --timeout=60s\nstatus --wait=balanced --timeout=30m"};

@@ -146,10 +146,11 @@ Command DefineDel() {
                     {"--dry-run", "", "with --prefix or --all, only count the keys"}},
           .summary = "delete keys, or all keys with a prefix",
           .details =
-              "Exits with 1 if any KEY did not exist. The other keys are still deleted.\n"
-              "Deleting a prefix is not atomic, and spares keys that are written after it has started. If it\n"
-              "is interrupted, run it again. It fails after --timeout (default 30s) without progress.\n"
-              "It deletes up to 1,000 keys at a time, and exits with 0 even if no key matched.",
+              "With KEY arguments, the exit code is 1 if any of them did not exist. The others are still\n"
+              "deleted.\n\n"
+              "With --prefix or --all, keys are deleted in steps of up to 1,000. The deletion is not atomic,\n"
+              "and spares keys that are written after it has started. If it is interrupted, run it again. It\n"
+              "fails after --timeout (default 30s) without progress, and exits with 0 even if no key matched.",
           .examples = "del user:1\ndel user:1 user:2\ndel --prefix session: --dry-run",
           .words_per_key = 1};
 }

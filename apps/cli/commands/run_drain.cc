@@ -239,10 +239,11 @@ Command DefineDecommission() {
           .flags = {{"--cancel", "", "stop an unfinished decommission and keep the node"}, kNoWaitFlag},
           .summary = "move all replicas off a node and remove it permanently",
           .details =
-              "The node may be dead or alive; a live one exits at the end. The command is refused if the other\n"
-              "nodes cannot keep the replication factor. It waits however long the moves take. After Ctrl-C\n"
-              "the decommission continues, and the same command resumes the wait.\n"
-              "If the command is sent to the leaving node, later commands need another --endpoint.",
+              "The node may be dead or alive, and a live one exits at the end. The command is refused if the\n"
+              "other nodes cannot keep the replication factor.\n\n"
+              "The command waits however long the moves take. After Ctrl-C the decommission continues, and the\n"
+              "same command resumes the wait. If the command is sent to the leaving node, later commands need\n"
+              "another --endpoint.",
           .examples = "decommission n4\ndecommission n4 --cancel"};
 }
 

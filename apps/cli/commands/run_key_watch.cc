@@ -157,12 +157,14 @@ Command DefineWatch() {
                     {"--limit", "N", "exit after N events", Argument::Kind::kNumber}},
           .summary = "print each change of the keys that start with PREFIX",
           .details =
-              "An event is put, delete or expire. Events are in order within a shard, and so for one key or\n"
-              "{tag}. After a node fails, the watch resumes with no gap or duplicate. When it ends, it prints\n"
-              "its cursor on stderr. With -o json, the last event of each batch has the cursor too.\n"
-              "If --limit cuts a batch, the cursor lies before it, and a note says how many events will repeat.\n"
-              "A cursor overrides --initial, and may be empty with it, so that a script can always pass both.\n"
-              "To repeat a listing instead, use its flag --watch.",
+              "An event is put, delete or expire. Events are in order within a shard, and therefore for one key\n"
+              "or one {tag}. After a node fails, the watch resumes with no gap or duplicate.\n\n"
+              "When the watch ends, it prints a cursor on stderr, from which --cursor resumes. With -o json,\n"
+              "the last event of each batch has the cursor too. If --limit ends the watch within a batch, the\n"
+              "cursor lies before that batch, and a note says how many events will repeat.\n\n"
+              "A cursor overrides --initial. Together with --initial, the cursor may be empty, so that a script\n"
+              "can always pass both flags.\n\n"
+              "To repeat a command such as list or status at an interval, use that command's flag --watch.",
           .examples = "watch config/ --initial -o json\nwatch config/mode --exact --limit=1"};
 }
 

@@ -179,11 +179,16 @@ Command DefineKeyspace() {
           .summary_column = 22,
           .summary = "manage the keyspaces of etcd's API",
           .details =
-              "A keyspace looks like one etcd cluster, at the nodes' --etcd-listen addresses. Use etcdctl for its\n"
-              "keys: they are separate from the native keys of get, set, list and export.\n"
-              "Without TLS, clients use the keyspace default. With it, their user selects the keyspace:\n"
-              "auth user add USER --keyspace=NAME. Users keep that access when a keyspace is deleted.",
-          .examples = "keyspace create blue --quota=2GiB --history=1h\nkeyspace list -o json\nkeyspace delete blue"};
+              "To etcd's clients, a keyspace looks like one etcd cluster at the nodes' --etcd-listen addresses.\n"
+              "Use etcdctl for its keys, which are separate from the native keys of get, set, list and export.\n\n"
+              "Without TLS, all clients use the keyspace named default. With TLS, each user has a keyspace,\n"
+              "which you choose with: auth user add USER --keyspace=NAME. Users keep that access when the\n"
+              "keyspace is deleted.",
+          .examples =
+              "keyspace list -o json\n"
+              "keyspace create blue --quota=2GiB --history=1h\n"
+              "keyspace set blue --quota=4GiB\n"
+              "keyspace delete blue"};
 }
 
 }  // namespace troupe

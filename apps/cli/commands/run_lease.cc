@@ -162,11 +162,11 @@ Command DefineLease() {
       {"grant", GrantLease, "create a lease with a TTL from 1s to 30d, and print its ID", {{"TTL"}}},
       {"keepalive",
        WithLeaseId<KeepLeaseAlive>,
-       "renew it after each third of its TTL until Ctrl-C",
+       "renew a lease after each third of its TTL until Ctrl-C",
        {{"ID"}},
        {"--once"}},
       {.name = "revoke", .run = WithLeaseId<RevokeLease>, .summary = "end a lease, and wait until its keys are deleted", .arguments = {{"ID"}}, .consequence = RevokeLeaseConsequence},
-      {"show", WithLeaseId<ShowLease>, "print its remaining time and up to 1,000 keys", {{"ID"}}},
+      {"show", WithLeaseId<ShowLease>, "print a lease's remaining time and up to 1,000 keys", {{"ID"}}},
       {"list", ListLeases, "print all leases"},
   };
   return {.name = "lease",
@@ -176,10 +176,17 @@ Command DefineLease() {
           .summary_column = 22,
           .summary = "grant, renew, revoke and list leases",
           .details =
-              "set --lease=ID attaches a key, which is deleted when the lease expires or is revoked.\n"
-              "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it.\n"
-              "A later set without --lease detaches the key. In the plain format, times are in milliseconds.",
-          .examples = "lease grant 30s\nlease keepalive 3f2a9c0d5e7b1846"};
+              "A lease expires unless it is renewed within its TTL. set --lease=ID attaches a key to a lease,\n"
+              "and the key is deleted when the lease expires or is revoked. A later set without --lease\n"
+              "detaches the key.\n\n"
+              "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it. In the plain\n"
+              "format, times are in milliseconds.",
+          .examples =
+              "lease grant 30s\n"
+              "lease keepalive 3f2a9c0d5e7b1846\n"
+              "lease revoke 3f2a9c0d5e7b1846\n"
+              "lease show 3f2a9c0d5e7b1846\n"
+              "lease list"};
 }
 
 }  // namespace troupe

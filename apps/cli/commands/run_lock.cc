@@ -293,10 +293,11 @@ Command DefineLock() {
           .flags = {kLockTtlFlag, kLockWaitFlag},
           .summary = "run a command under a lock, or hold the lock until Ctrl-C",
           .details =
-              "Waiters get the lock in the order of their arrival. COMMAND runs without a shell. It finds the\n"
-              "fencing token in TROUPE_LOCK_TOKEN, and also gets TROUPE_LOCK_KEY, TROUPE_LOCK_LEASE and\n"
-              "TROUPE_LOCK_NAME. Signals and its exit code are passed on, and processes that it leaves\n"
-              "running are stopped before the lock is released.\n"
+              "Waiters get the lock in the order of their arrival.\n\n"
+              "COMMAND runs without a shell. It finds the fencing token in TROUPE_LOCK_TOKEN, and also gets\n"
+              "TROUPE_LOCK_KEY, TROUPE_LOCK_LEASE and TROUPE_LOCK_NAME. troupe passes signals on to the\n"
+              "command, and exits with the command's exit code. Processes that the command leaves running are\n"
+              "stopped before the lock is released.\n\n"
               "If the lock is lost, or its lease is not renewed in time, the command and its children get\n"
               "SIGTERM and then SIGKILL, and the exit code is 125.",
           .examples = "lock backup -- ./backup.sh --full\nlock cron/report --wait=0 -- make report",

@@ -154,8 +154,17 @@ Command DefinePool() {
       .subcommands = subcommands,
       .summary_column = 26,
       .summary = "list pools, read a state pool or set its quota",
-      .details = "get exits with 1 if there is no such pool or value. With -o json, it adds the version.",
-      .examples = "pool workers\npool states -o json\npool get game.lobby players ada\npool quota game.lobby 16MiB"};
+      .details =
+              "A worker pool hands tasks to the workers that are connected to it. A state pool is a shared JSON\n"
+              "document. Programs create both through the SDKs.\n\n"
+              "The KEY arguments form a path into the document. get exits with 1 if there is no such pool or\n"
+              "value. With -o json, it also prints the document's version.",
+      .examples =
+              "pool workers\n"
+              "pool states -o json\n"
+              "pool get game.lobby players ada\n"
+              "pool keys game.lobby players\n"
+              "pool quota game.lobby 16MiB"};
 }
 
 }  // namespace troupe

@@ -149,12 +149,13 @@ Command DefinePublish() {
                     {"--attempts", "N", "with --ack, try N times, up to 100 (default 5)", Argument::Kind::kNumber}},
           .summary = "send a message to the current subscribers of a topic",
           .details =
-              "TOPIC is words joined by dots. MESSAGE has at most 1 MiB, and may be @FILE, or - for stdin.\n"
-              "Nothing is stored. Without --ack, delivery is at most once, and OK does not mean that anybody\n"
-              "was subscribed. With --ack, the node retries with backoff, so a subscriber may get duplicates.\n"
-              "Exits with 1 if the attempts are used up.\n"
-              "The attempts end after --timeout, and after 30s at most. The command moves to the next endpoint\n"
-              "only if nothing was delivered; otherwise its error warns that a retry may deliver twice.",
+              "TOPIC is words joined by dots. MESSAGE has at most 1 MiB, and may be @FILE, or - for standard\n"
+              "input. The message is not stored; for that, see help topic.\n\n"
+              "Without --ack, delivery is at most once, and OK does not mean that anybody was subscribed.\n\n"
+              "With --ack, the node retries with backoff, so a subscriber may get duplicates. The attempts end\n"
+              "after --timeout, and after 30s at most. The exit code is 1 if they are used up.\n\n"
+              "The command moves to the next endpoint only if nothing was delivered. Otherwise, its error warns\n"
+              "that a retry may deliver the message twice.",
           .examples =
               "publish orders.eu.created '{\"id\":17}'\npublish jobs.resize @job.json --ack\n"
               "publish chat.private hello --to=alice"};
@@ -189,12 +190,12 @@ Command DefineSubscribe() {
                     {"--count", "N", "exit after N messages", Argument::Kind::kNumber}},
           .summary = "print the messages whose topics match PATTERN",
           .details =
-              "In PATTERN, * matches one word and # any number; put it in quotes. A message that was published\n"
-              "with --ack is acknowledged once it is printed. If the node fails, the command subscribes again\n"
-              "through the next endpoint. Lost messages are reported on stderr, in a line that starts with gap.\n"
-              "A node that is silent for 10s counts as failed. Only the nodes in --endpoint are tried.\n"
-              "Messages that were received but not printed are lost after --count or a closed pipe, even in\n"
-              "a group, unless they were published with --ack. On SIGTERM they are printed first.",
+              "In PATTERN, * matches one word, and # any number of words. Put the pattern in quotes.\n\n"
+              "If the node fails, or is silent for 10s, the command subscribes again through the next node in\n"
+              "--endpoint. Lost messages are reported on stderr, in a line that starts with gap.\n\n"
+              "A message that was published with --ack is acknowledged once it is printed. Other messages that\n"
+              "were received but not yet printed are lost after --count or a closed pipe, even in a group. On\n"
+              "SIGTERM, they are printed first.",
           .examples = "subscribe 'orders.#' -o json\nsubscribe 'jobs.*' --group=workers --count=1"};
 }
 

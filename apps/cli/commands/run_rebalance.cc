@@ -185,18 +185,28 @@ Command DefineRebalance() {
       .consequence = RebalanceConsequence,
       .usage = "[pause|resume] [--replicas=N] [--shards=N|auto] [--watch[=2s]]",
       .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
-                {"--shards", "N", "split shards until there are N, or with auto as the cluster grows",
+                {"--shards", "N", "split into N shards and stop automatic splits; auto turns them on",
                  Argument::Kind::kText},
                 kWatchFlag},
       .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
                       {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
       .summary = "show placement, pause or resume rebalancing, or split shards",
       .details =
-          "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
-          "all moves. Repairs and decommissions continue during a pause.\n"
-          "Shards split one at a time while the cluster serves. They are equal in size when N is the initial\n"
-          "number times a power of two. A pause also holds up splits. Shards cannot be merged.",
-      .examples = "rebalance\nrebalance pause\nrebalance --replicas=5\nrebalance --shards=24\nrebalance --shards=auto"};
+              "The cluster rebalances by itself. Without arguments, this command shows where the replicas are,\n"
+              "and which moves are planned. PLANNED is the number of replicas that a node will have after all\n"
+              "moves.\n\n"
+              "pause holds up moves and splits until resume. Repairs and decommissions continue during a pause.\n\n"
+              "--shards=N splits shards until there are N, one at a time, while the cluster serves. It also\n"
+              "turns automatic splits off, even if N is the present number, and --shards=auto turns them on.\n"
+              "The shards are equal in size when N is the initial number times a power of two. Shards cannot be\n"
+              "merged.",
+      .examples =
+              "rebalance\n"
+              "rebalance pause\n"
+              "rebalance resume\n"
+              "rebalance --replicas=5\n"
+              "rebalance --shards=24\n"
+              "rebalance --shards=auto"};
 }
 
 }  // namespace troupe

@@ -254,7 +254,21 @@ Command DefineTopic() {
       .subcommands = subcommands,
       .summary_column = 34,
       .summary = "manage durable topics, append messages and read them",
-      .examples = "topic read orders --consumer=billing --follow -o json"};
+      .details =
+              "A durable topic stores its messages in order, and numbers them. When it exceeds one of its\n"
+              "limits, the oldest messages are deleted. For messages that need not be stored, use publish and\n"
+              "subscribe.\n\n"
+              "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
+              "consumer has stopped.",
+          .examples =
+              "topic list\n"
+              "topic describe orders\n"
+              "topic create orders --max-age=7d --max-bytes=512MiB\n"
+              "topic update orders --max-messages=10000\n"
+              "topic delete orders\n"
+              "topic append orders '{\"id\":17}' --subject=eu.created\n"
+              "topic read orders --from=100 --limit=10\n"
+              "topic read orders --consumer=billing --follow -o json"};
 }
 
 }  // namespace troupe

@@ -155,13 +155,23 @@ Command DefineTxn() {
                     {"--else", "OP", "an operation to run otherwise", Argument::Kind::kBytes}},
           .summary = "compare, read and write keys atomically",
           .details =
-              "TEST  value KEY = VALUE, version KEY = N (also != < >), exists KEY, missing KEY\n"
-              "OP    get KEY, set KEY VALUE [--ttl=TIME|--lease=ID], del [--prefix] KEY, incr KEY [BY]\n"
-              "Each flag may be repeated, and its words are quoted as in help values. Values compare as bytes.\n"
-              "All keys need the same {tag} if an operation is del --prefix, or below cluster version 11.\n"
-              "Exits with 1 if a comparison does not hold. Instead of flags, FILE (- for stdin) may hold JSON:\n"
-              "  {\"if\": [{\"key\": \"k\", \"version\": 3}], \"else\": [{\"op\": \"get\", \"key\": \"k\"}],\n"
-              "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}]}",
+              "If every --if comparison holds, the --then operations run. Otherwise the --else operations run,\n"
+              "and the exit code is 1. Each flag may be repeated, and its words are quoted as in help values.\n\n"
+              "A TEST is one of these. Values compare as bytes, and != < > may stand in place of =.\n"
+              "  value KEY = VALUE\n"
+              "  version KEY = N\n"
+              "  exists KEY\n"
+              "  missing KEY\n\n"
+              "An OP is one of these:\n"
+              "  get KEY\n"
+              "  set KEY VALUE [--ttl=TIME|--lease=ID]\n"
+              "  del [--prefix] KEY\n"
+              "  incr KEY [BY]\n\n"
+              "All keys need the same {tag} if an operation is del --prefix, or below cluster version 11.\n\n"
+              "Instead of flags, FILE (- for standard input) may hold the transaction as JSON:\n"
+              "  {\"if\": [{\"key\": \"k\", \"version\": 3}],\n"
+              "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}],\n"
+              "   \"else\": [{\"op\": \"get\", \"key\": \"k\"}]}",
           .examples =
               "txn --if 'version a = 3' --then 'incr a -30' --then 'incr b 30'\n"
               "txn transfer.json -o json"};

@@ -173,11 +173,11 @@ Command DefineTop() {
           .run = RunTop,
           .summary = "show request rates and latencies, updated every second",
           .details =
-              "On a terminal, top fills the screen; press q to quit. Otherwise it prints every second.\n"
-              "Reads and writes are client requests, with their median (P50) and 99th percentile latency.\n"
-              "The row all has the latency of the slowest node. Lists and scans do not count as reads, and a\n"
-              "missing key, a false condition or an invalid request is not a failure.\n"
-              "With -o json, top prints one object per node and second.",
+              "On a terminal, top fills the screen; press q to quit. Otherwise it prints every second, and with\n"
+              "-o json, one object per node and second.\n\n"
+              "Reads and writes are client requests, with their median (P50) and 99th percentile (P99) latency.\n"
+              "The row \"all\" has the latency of the slowest node. Lists and scans do not count as reads. A\n"
+              "missing key, a false condition or an invalid request does not count as a failure.",
           .examples = "top\ntop -o json"};
 }
 

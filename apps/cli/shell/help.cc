@@ -18,9 +18,24 @@ struct Topic {
   std::string_view name, summary, text;
 };
 
+constexpr char kIntroduction[] =
+    "troupe reads and writes keys, calls actors and operates a cluster through any of its nodes.\n"
+    "To start a node, see: troupe-node --help\n";
+
+constexpr char kFirstExamples[] = R"(
+Examples
+  troupe set user:1 "Ada Lovelace"
+  troupe get user:1
+  troupe --endpoint=10.0.0.1:7101,10.0.0.2:7101 members
+  troupe ask counter:a Add '{"n":1}'
+
+For a command's flags and examples: troupe help COMMAND
+)";
+
 constexpr Topic kTopics[] = {
     {"values", "quoting, escapes, and values from files or stdin",
      R"(Quoting and values
+
 In the interactive shell, in scripts and with -c:
   "two words" or 'two words'    one argument
   {"a": [1, "x\n"]}             a JSON object or array: one argument, exactly as typed
@@ -28,14 +43,18 @@ In the interactive shell, in scripts and with -c:
   "it's", C:\\new               a quote inside a word is an error, and so is C:\new
   get a; get b                  two commands (a script has one command per line instead)
   get a  # why                  a comment: # at the start of a command, or as a separate word
+
 Command-line arguments are used as they are, without escapes.
+
 Where a VALUE, OLD, NEW, JSON or the MESSAGE of publish is expected:
   @FILE                         the contents of the file
   -                             the contents of stdin, unless commands are read from it
+
 A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
 Quotes may also enclose a flag's value or a file's name: @"my file"
-Unknown escapes are errors. So is del old #not used, because the extra words could be keys.
-Nothing redirects. The prompt rejects an unquoted >FILE or |, and scripts take it as an argument.
+
+An unknown escape is an error. So is "del old #not used", because the extra words could be keys.
+There is no redirection: the prompt rejects an unquoted >FILE or |, and a script takes it as text.
 If one command of a line cannot be parsed, none runs, except with --keep-going.
 )"},
     {"output", "the output formats",
@@ -46,6 +65,7 @@ If one command of a line cannot be parsed, none runs, except with --keep-going.
   json   one object per line, with 64-bit integers as strings. Bytes that are not UTF-8 are in
          "key_base64" and "value_base64" instead of "key" and "value". A missing key's value is null
   raw    for get, only the bytes of the value; for other commands, the same as plain
+
 Results go to stdout. Errors, warnings and progress go to stderr.
 )"},
     {"columns", "the columns of the plain format",
@@ -68,14 +88,20 @@ Results go to stdout. Errors, warnings and progress go to stderr.
   pool states         name, version, size and quota in bytes
 The lines of rebalance and upgrade start with a label, such as Node or Move.
 )"},
-    {"prompt", "line editing in the interactive shell",
+    {"prompt", "line editing and confirmations in the interactive shell",
      R"(The interactive shell
   Tab                     completes commands, flags, keys, nodes, actors and their messages
   Ctrl or Alt, and arrow  moves by words
   Ctrl-R                  searches the history, which leaves out lines that contain a token
+
 An open quote or a trailing backslash continues on the next line.
+
 Pasted text is taken as it is, including tabs, and runs line by line; Ctrl-C drops the rest.
 Other control characters need a terminal with bracketed paste. A line must be UTF-8.
+
+A command that cannot be undone, such as del --all or keyspace delete, first says what it will
+remove, and runs only if you answer y or yes. Commands that are given as arguments, with -c or
+on a pipe never ask.
 )"},
     {"exit-codes", "the exit codes",
      R"(Exit codes
@@ -92,6 +118,7 @@ Other control characters need a terminal with bracketed paste. A line must be UT
   125  lock, elect or lease keepalive lost its lock or lease
   126  the command of lock or elect cannot be run; 127 if it was not found
   130  interrupted by Ctrl-C; watch, subscribe, lock and elect add any other signal's number to 128
+
 Otherwise, lock and elect exit with the code of their command, or 128 plus its signal.
 -c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
 code of the first failure. The interactive shell exits with 0.
@@ -115,7 +142,9 @@ std::pair<std::string, std::string> FlagRow(const Flag& flag) {
 std::string Indented(std::string_view lines) {
   if (lines.empty()) return "";
   std::string text;
-  for (const absl::string_view line : absl::StrSplit(Absl(lines), '\n')) absl::StrAppend(&text, "  ", line, "\n");
+  for (const absl::string_view line : absl::StrSplit(Absl(lines), '\n')) {
+    absl::StrAppend(&text, line.empty() ? "" : "  ", line, "\n");
+  }
   return text;
 }
 
@@ -130,6 +159,18 @@ std::string FlagSection(const std::vector<Flag>& flags) {
   return rows.empty() ? "" : "\nFlags\n" + Columns(rows);
 }
 
+// Those of the command's examples that call one of `subcommands`.
+std::string ExampleSection(const Command& command, const std::vector<const Subcommand*>& subcommands) {
+  std::string text;
+  for (const absl::string_view line : absl::StrSplit(Absl(command.examples), '\n')) {
+    const auto is_called = [&](const Subcommand* each) {
+      return absl::StrCat(line, " ").starts_with(absl::StrCat(Absl(command.name), " ", Absl(each->name), " "));
+    };
+    if (std::ranges::any_of(subcommands, is_called)) absl::StrAppend(&text, "  ", line, "\n");
+  }
+  return text.empty() ? "" : "\nExamples\n" + text;
+}
+
 std::string SubcommandHelp(const Command& command, const std::vector<const Subcommand*>& subcommands) {
   std::string text;
   for (const Subcommand* each : subcommands) {
@@ -137,7 +178,7 @@ std::string SubcommandHelp(const Command& command, const std::vector<const Subco
                     Indented(each->summary));
   }
   return absl::StrCat(text, FlagSection(SubcommandFlags(command, subcommands)),
-                      "\nFor details and examples: troupe help ", Absl(command.name), "\n");
+ExampleSection(command, subcommands), "\nFor more: troupe help ", Absl(command.name), "\n");
 }
 
 // Every command under the heading of its group, then the help topics, with all summaries aligned.
@@ -189,8 +230,8 @@ HelpRows EnvironmentRows() {
 }
 
 std::string HelpOverview(NodeControl control) {
-  return absl::StrCat("Usage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control),
-                      "\nEnvironment\n", Columns(EnvironmentRows()));
+  return absl::StrCat(kIntroduction, "\nUsage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control),
+                      "\nEnvironment\n", Columns(EnvironmentRows()), kFirstExamples);
 }
 
 std::string HelpDetails(const Command& command) {
@@ -201,8 +242,8 @@ std::string HelpDetails(const Command& command) {
     synopsis.resize(std::max(synopsis.size() + 2, command.summary_column), ' ');
     absl::StrAppend(&text, synopsis, Absl(subcommand.summary), "\n");
   }
-  if (command.details.empty()) text.pop_back();
-  return absl::StrCat(text, Absl(command.details));
+  text.pop_back();
+  return command.details.empty() ? text : absl::StrCat(text, "\n\n", Absl(command.details));
 }
 
 std::string HelpFor(const Command& command, const std::vector<Word>& arguments) {

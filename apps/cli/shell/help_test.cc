@@ -4,9 +4,11 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <set>
 
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "apps/cli/shell/arguments.h"
 #include "apps/cli/shell/man_page.h"
 
 namespace troupe {
@@ -49,6 +51,27 @@ TEST(HelpTest, ManPageListsEveryCommandAndFlagAndEscapesRoff) {
   EXPECT_THAT(page, testing::HasSubstr(R"(\en \et \er)"));
   EXPECT_THAT(page, testing::HasSubstr(R"(\(aq{"n":5}\(aq)"));
   EXPECT_THAT(page, testing::Not(testing::HasSubstr("node\\-control")));
+}
+
+TEST(HelpTest, EveryExampleParsesAndEverySubcommandHasOne) {
+  for (const Command& command : Commands(NodeControl::kNone)) {
+    std::set<const Subcommand*> shown;
+    for (const std::string& line : LinesOf(std::string(command.examples))) {
+      // A redirection at the end is for the user's shell.
+      const std::string words = line.substr(0, std::min(line.find(" >"), line.find(" <")));
+      const auto invocation = ParseArguments(Tokenize(words, Semicolon::kIsText).value().at(0), {}, Source::kShell);
+      ASSERT_TRUE(invocation.ok()) << line << ": " << invocation.status();
+      shown.insert(invocation->subcommand);
+    }
+    for (const Subcommand& each : command.subcommands) {
+      EXPECT_TRUE(shown.contains(&each)) << command.name << " " << each.name;
+    }
+  }
+}
+
+TEST(HelpTest, ASubcommandShowsOnlyItsOwnExamples) {
+  EXPECT_THAT(*HelpTopic("actor", NodeControl::kNone, {{"delete"}}),
+              testing::HasSubstr("\nExamples\n  actor delete counter:a\n\n"));
 }
 
 TEST(HelpTest, LinesFitIn100Columns) {

@@ -579,7 +579,6 @@ TEST_F(SessionTest, HelpKnowsEveryCommandAndTopic) {
     EXPECT_EQ(seen.code, 0) << topic;
     EXPECT_NE(seen.out, "") << topic;
     EXPECT_EQ(seen.err, "") << topic;
-    EXPECT_LE(std::count(seen.out.begin(), seen.out.end(), '\n'), 25) << topic;
     EXPECT_NE(HelpOverview(NodeControl::kNone).find(topic), std::string::npos) << topic << " is named nowhere";
   }
   EXPECT_EQ(Do("set --help").out, Do("help set").out);

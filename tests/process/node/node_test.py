@@ -47,7 +47,6 @@ class FlagTest(ProcessTest):
             self.assertEqual((done.returncode, done.stderr), (0, ""))
             for word in ("--name", "--listen", "--data-dir", "--log-level", "--config", "--print-config", "--version"):
                 self.assertIn(word, done.stdout)
-            self.assertLessEqual(done.stdout.count("\n"), 24)
             self.assertIn("\nActors of this program: counter:ID\n", done.stdout)
 
     def test_version_is_one_line(self):

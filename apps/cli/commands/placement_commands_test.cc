@@ -140,6 +140,14 @@ TEST_F(PlacementCommandsTest, RebalanceSendsOnlyTheGivenSettings) {
               ElementsAre("configure paused: true", "configure paused: false", "configure replication_factor: 5"));
 }
 
+TEST_F(PlacementCommandsTest, AFixedNumberOfShardsSaysHowToTurnAutomaticSplitsBackOn) {
+  const std::string note = "|note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto\n|0";
+  EXPECT_THAT(Run("rebalance --shards=6"), EndsWith(note));
+  EXPECT_EQ(Run("rebalance --shards=6 -o json"), "{\"ok\":true,\"wanted_shards\":6}\n" + note);
+  EXPECT_EQ(Run("rebalance --shards=AUTO"), "OK  shards split by themselves as the cluster grows\n||0");
+  EXPECT_THAT(Run("help rebalance"), HasSubstr("--shards=auto turns them on"));
+}
+
 TEST_F(PlacementCommandsTest, UsageErrorsChangeNothing) {
   for (const char* command :
        {"rebalance stop", "rebalance --replicas=2", "rebalance pause --replicas=4294967299", "rebalance --shards=many",

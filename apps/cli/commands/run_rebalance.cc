@@ -95,9 +95,6 @@ ExitCode ShowPlacement(CommandCall call) {
 ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigurePlacementRequest& request) {
   const absl::Status status = call.placement.ConfigurePlacement(request, call.invocation.settings.timeout);
   if (!status.ok()) return ChangeFailed(call.print, status);
-  if (request.has_shards()) {
-    call.print.Note("note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto");
-  }
   if (call.print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true);
@@ -174,7 +171,11 @@ static ExitCode RunRebalance(CommandCall call) {
     }
   }
   if (request.ByteSizeLong() == 0) return ShowPlacement(call);
-  return ChangePlacementSettings(call, request);
+  const ExitCode code = ChangePlacementSettings(call, request);
+  if (code == ExitCode::kDone && request.has_shards()) {
+    call.print.Note("note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto");
+  }
+  return code;
 }
 
 Command DefineRebalance() {

@@ -95,6 +95,41 @@ TEST_F(ReplTest, ARedirectionIsAnErrorUnlessItIsQuoted) {
   EXPECT_EQ(api_.entries["c"].value, ">2");
 }
 
+TEST_F(ReplTest, OnlyAClearYesRunsACommandThatCannotBeUndone) {
+  const std::string line = "decommission n2 --no-wait; set after 1";
+  const std::pair<LineEditor::Outcome, std::string> refusals[] = {
+      {kLine, ""}, {kLine, "n"}, {kLine, "yes?"}, {kLine, "set a 1"}, {kCleared, "y"}, {LineEditor::Outcome::kEnd, "y"}};
+  for (const auto& refusal : refusals) {
+    FakeEditor editor({{kLine, line}, refusal});
+    Type(editor);
+    EXPECT_EQ(editor.prompts, (std::vector<std::string>{"troupe> ", "Continue? [y/N] ", "troupe> "}));
+    EXPECT_EQ(editor.remembered, std::vector<std::string>{line});
+    EXPECT_TRUE(err_.str().ends_with("cancelled; the command was not run\n")) << err_.str();
+  }
+  EXPECT_TRUE(placement_.changes.empty());
+  EXPECT_TRUE(api_.entries.empty());
+  FakeEditor editor({{kLine, line}, {kLine, "y"}, {kLine, line}, {kLine, " YES "}});
+  Type(editor);
+  EXPECT_EQ(placement_.changes.size(), 2);
+  EXPECT_TRUE(api_.entries.contains("after"));
+}
+
+TEST_F(ReplTest, AnUpgradeAsksUnlessItIsKnownToChangeNothing) {
+  const auto asks = [&] {
+    FakeEditor editor({{kLine, "upgrade finalize"}});
+    Type(editor);
+    return editor.prompts[1] == "Continue? [y/N] ";
+  };
+  placement_.upgrade.set_cluster_version(14);
+  placement_.upgrade.set_newest_version(14);
+  EXPECT_FALSE(asks());
+  placement_.upgrade.set_newest_version(15);
+  EXPECT_TRUE(asks());
+  EXPECT_NE(err_.str().find("permanently raises the cluster version from 14 to 15."), std::string::npos);
+  placement_.failure = absl::UnavailableError("no leader");
+  EXPECT_TRUE(asks());
+}
+
 TEST_F(ReplTest, AnOpenQuoteGoesOnWithTheLineEndInTheValue) {
   FakeEditor editor({{kLine, "set a \"one"}, {kLine, "two\""}});
   Type(editor);

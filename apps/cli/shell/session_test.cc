@@ -239,6 +239,29 @@ TEST_F(SessionTest, ShardsShowWhoServesWhat) {
   EXPECT_EQ(Do("shards 9"), (Seen{"", "no: there is no shard 9 among the 2\n", 1}));
 }
 
+TEST_F(SessionTest, OnlyTheTableHidesSystemActors) {
+  using testing::AllOf;
+  using testing::HasSubstr;
+  api_.actors = {{1, "shard/0", "troupe::Replica", "n1", "running"},
+                 {2, "", "troupe::(anonymous namespace)::Drainer", "n1", "running"}};
+  const std::string hidden = "2 system actors are hidden; to show them: actors --all\n";
+  EXPECT_EQ(Do("actors"),
+            (Seen{"", "no application actors; for virtual actors, such as counter:a, use: actor list\n" + hidden, 0}));
+  api_.actors.push_back({3, "", "shop::Cart", "n1", "running"});
+  api_.actors.push_back({4, "", "troupe::Pool<shop::Packer>", "n1", "running"});
+  api_.actors.push_back({5, "", "troupe::Supervisor", "n1", "running"});
+  api_.actors.push_back({.id = 6, .name = "probe", .type = "troupe::Probe", .messages = {{.name = "Get"}}});
+  const Seen table = Do("actors");
+  EXPECT_THAT(table.out, AllOf(HasSubstr("Cart"), HasSubstr("Pool"), HasSubstr("Supervisor"), HasSubstr("Probe"),
+                               testing::Not(HasSubstr("Replica")), testing::Not(HasSubstr("Drainer"))));
+  EXPECT_EQ(table.err, hidden);
+  for (const char* command : {"actors --all", "actors shard/", "actors -o plain", "actors -o json", "actors -o raw"}) {
+    const Seen seen = Do(command);
+    EXPECT_THAT(seen.out, HasSubstr("troupe::Replica")) << command;
+    EXPECT_EQ(seen.err, "") << command;
+  }
+}
+
 TEST_F(SessionTest, ActorsAreReadToTheLastPage) {
   api_.page_limit = 1;
   api_.actors = {{1, "shard/0", "ShardActor", "n1", "running", 0, 0, 1024, 12, 0, ""},

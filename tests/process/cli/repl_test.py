@@ -1,6 +1,7 @@
 """The CLI at a terminal, with a person who types."""
 
 import os
+import pathlib
 import re
 import shlex
 import stat
@@ -17,6 +18,7 @@ from troupe.kv.v1 import kv_pb2
 UP = "\x1b[A"
 PROMPT = "troupe> "
 GOES_ON = r"   \.\.\.> "
+QUESTION = re.escape("Continue? [y/N] ")
 
 
 class ReplTest(node.NodeTest):
@@ -228,6 +230,125 @@ class KeyboardTest(ReplTest):
                 self.assertEqual(self.value(b"k").decode(), value, (term, keys))
             self.enter("\x12oXn\x1b[FY", "OK")  # End also ends a search
             self.assertEqual(self.value(b"k"), b"oXneY")
+
+
+class ConfirmationTest(ReplTest):
+    def cli(self, *words: str, script: str = "") -> str:
+        done = subprocess.run([node.CLI, "--endpoint=" + self.n1.address, *words], input=script, capture_output=True,
+                              text=True, env=node.clean_environment(), timeout=node.DEADLINE, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        return done.stdout
+
+    def answer(self, line: str, says: str, keys: str, *expected: str) -> None:
+        self.screen.sendline(line)
+        self.screen.expect_exact(says)
+        self.screen.expect(QUESTION)
+        self.screen.send(keys)
+        for pattern in (*expected, PROMPT):
+            self.screen.expect(pattern)
+
+    def test_each_command_that_cannot_be_undone_says_so_and_can_be_refused(self) -> None:
+        backup, export, txn = (os.path.join(self.directory, name) for name in ("backup", "keys.jsonl", "txn.json"))
+        lease = self.cli("lease", "grant", "1h").strip()
+        self.cli(script=f"""mset {{a}}1 x {{a}}2 y
+            set leased z --lease={lease}
+            keyspace create blue
+            topic create orders
+            topic append orders one two
+            ask counter:a Add {{"n":1}}
+            auth role add app
+            auth user add alice
+            backup {backup}""")
+        token = self.cli("auth", "token", "create", "alice").strip()
+        pathlib.Path(export).write_text('{"key":"{a}1","value":"imported"}')
+        pathlib.Path(txn).write_text('{"else":[{"op":"del","key":"{a}","prefix":true}]}')
+        state = "scan; topic read orders; ask counter:a Get; auth role list; auth user list"
+        before = self.cli("-c", state)
+        self.start_repl()
+        for line, says in (
+            ("del --all", "deletes every key (3 keys now)"),
+            ("del --prefix '{a}'", 'every key that starts with "{a}" (2 keys now)'),
+            ("txn --then 'del --prefix \"{a}\"'", 'delete every key that starts with "{a}"'),
+            (f"txn {txn}", 'delete every key that starts with "{a}"'),
+            (f"lease revoke {lease}", "deletes its keys (1 key)"),
+            (f"import {export}", "overwrites every existing key"),
+            (f"backup {backup}", "replaces the backup in"),
+            (f"restore {backup} --again", "brings back what was deleted"),
+            (f"restore {backup} --mix", "brings back what was deleted"),
+            (f"restore {backup} --keyspace=blue --replace", "discards the present contents of the etcd keyspace blue"),
+            ("keyspace delete blue", "deletes the keyspace blue"),
+            ("keyspace set blue --history=1h", "older than 1h"),
+            ("actor delete counter:a", "deletes the actor counter:a"),
+            ("actor forget counter", "removes the actor type counter"),
+            ("actor skip counter:a", "out of the inbox of counter:a"),
+            ("actor replay counter --discard", "all dead letters of every actor of the type counter"),
+            ("topic delete orders", "with its 2 messages and 0 consumers"),
+            ("topic update orders --max-messages=1", "beyond the new limits"),
+            ("auth role remove app", "deletes the role app"),
+            ("auth user remove alice", "deletes the user alice"),
+            (f"auth token revoke {token}", f"revokes the token {token.split('_')[1]}."),
+            ("decommission n1", "removes it from the cluster permanently"),
+            ("rebalance --shards=100", "into 100. Shards can never be merged"),
+        ):
+            with self.subTest(line):
+                self.answer(line, says, "\r", "cancelled")
+        self.assertEqual(self.cli("-c", state), before)
+        self.assertIn("blue", self.cli("keyspace", "list"))
+
+    def test_harmless_forms_of_those_commands_do_not_ask(self) -> None:
+        self.cli(script="set a 1\nkeyspace create blue\ntopic create orders")
+        self.start_repl()
+        for line, answer in (
+            ("del --all --dry-run", "1 key would be removed"),
+            ("del --all --help", "Examples"),
+            ("del a", "OK"),
+            ("txn --then 'del a'", "OK"),
+            ("keyspace set blue --quota=1GiB --history=all", "OK"),
+            ("keyspace delete red", "error:"),
+            ("topic update orders --max-age=none", "OK"),
+            ("actor replay counter", "OK"),
+            ("rebalance pause", "OK"),
+            ("upgrade finalize", "OK"),
+            (f"backup {self.directory}/new", "OK"),
+        ):
+            self.enter(line, answer)
+
+    def test_yes_runs_the_command_and_ctrl_c_and_ctrl_d_only_refuse_it(self) -> None:
+        self.start_repl()
+        self.enter("set a 1", "OK")
+        for key in "\x03\x04":
+            self.answer("del --all; set b 1", "(1 key now)", key, "cancelled")
+        self.answer("del --all; set b 1", "(1 key now)", "y\r", "1 key removed", "OK")
+        self.assertEqual(self.cli("list", "--keys-only"), "b\n")
+        self.leave()
+
+    def test_the_rest_of_a_paste_waits_for_the_answer(self) -> None:
+        screen = self.start_repl()
+        screen.send("\x1b[200~set a 1\rdel --all\ry\rset b 1\r\x1b[201~")
+        screen.expect(QUESTION)
+        self.enter("no", "cancelled")
+        self.enter("count", "count\r\n.*1\r\n")
+        self.assertEqual(self.cli("list", "--keys-only"), "a\n")
+        screen.send("\x1b[200~del --all\rset c 1\r\x1b[201~")
+        screen.expect(QUESTION)
+        self.enter("y", "1 key removed", "OK  version")
+        self.assertEqual(self.cli("list", "--keys-only"), "c\n")
+
+    def test_arguments_and_scripts_never_ask_even_on_a_terminal(self) -> None:
+        command = f"{node.CLI} --endpoint={self.n1.address}"
+        for line in f"{command} del --all", f"{command} -c 'del --all'", f"echo del --all | {command}":
+            self.cli("set", "a", "1")
+            screen = Terminal("sh", ["-c", line], env=node.clean_environment(), timeout=node.DEADLINE, encoding="utf-8")
+            self.addCleanup(screen.close, force=True)
+            self.assertEqual(screen.read(), "OK  1 key removed\r\n")
+
+
+class ActorsTest(ReplTest):
+    def test_every_actor_of_a_plain_node_is_a_hidden_system_actor(self) -> None:
+        self.start_repl()
+        self.enter('ask counter:a Add {"n":1}', "value")
+        self.enter("actors", "no application actors", r"\d+ system actors are hidden")
+        self.enter("actors --all", "troupe::Replica")
 
 
 class NodeControlTest(ReplTest):

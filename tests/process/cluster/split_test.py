@@ -21,7 +21,9 @@ class SplitCommandTest(ScaleTest):
     def test_shards_split_under_load_without_an_alarm(self):
         self.create_cluster(3, shards=3)
         self.start_load()
-        self.assertEqual(self.json("rebalance", "--shards=12"), {"ok": True, "wanted_shards": 12})
+        result, note = self.troupe("rebalance", "--shards=12", "--output=json").splitlines()
+        self.assertEqual(json.loads(result), {"ok": True, "wanted_shards": 12})
+        self.assertIn("--shards=auto", note)
 
         def finished():
             status = self.status()

@@ -70,6 +70,17 @@ class BackupArchiveTest(node.NodeTest):
         for command in (["restore"], ["backup", "verify"]):
             self.assertIn(says, self.troupe(at, *command, "-", archive=archive, code=6)[1])
 
+    def test_an_endless_stream_is_refused_before_it_fills_the_temporary_directory(self) -> None:
+        # The limit on a file's size makes a regression fail quickly, instead of filling the disk.
+        limited = ["prlimit", "--fsize=1000000"]
+        for command, code, says in (
+            (["backup", "verify", "-"], 6, "other data follows"),
+            (["import", "--format=etcd", "-"], 2, "lacks the header"),
+            (["import", "--format=etcd", "/dev/zero"], 2, "lacks the header"),
+        ):
+            with self.subTest(command), open("/dev/zero", "rb") as zeros:
+                self.assertIn(says, self.troupe(self.source, *command, code=code, stdin=zeros, wrapper=limited)[1])
+
     def test_a_backup_goes_through_gzip_into_another_cluster(self):
         self.troupe(self.source, "auth", "user", "add", "alice")
         ask(self.source, "counter:a", "Add", n=5)

@@ -129,7 +129,8 @@ void CounterCalls::Receive(const ServerFrame& frame) {
   }
   counter::v1::Value value;
   if (!value.ParseFromString(frame.reply().protobuf())) {
-    return Fail(frame.id(), FailureOf(CallError::MALFORMED, CallError::DELIVERED, "the reply is not a counter's Value"));
+    return Fail(frame.id(),
+                FailureOf(CallError::MALFORMED, CallError::DELIVERED, "the reply is not a counter's Value"));
   }
   const std::string& owner = frame.has_reply() ? frame.reply().node() : frame.accepted().node();
   const auto known = std::ranges::find(nodes_, owner, &LoadNode::name);

@@ -222,7 +222,8 @@ TEST(NodeConfigTest, HelpKnowsEveryFlag) {
 
 TEST(NodeConfigTest, EachFlagBeginsALineOfItsOwnInTheHelp) {
   std::string pages;
-  for (const auto page : {NodeHelp, NodeClusterHelp, NodeSecurityHelp, NodeTracingHelp, NodeTuningHelp}) pages += page();
+  for (const auto page : {NodeHelp, NodeClusterHelp, NodeSecurityHelp, NodeTracingHelp, NodeTuningHelp})
+    pages += page();
   for (const std::string& flag : NodeFlags()) {
     if (flag == "--replace-copy") continue;  // an alias
     EXPECT_THAT(pages, testing::ContainsRegex("\n  " + flag + "[= ]"));
@@ -257,9 +258,9 @@ TEST(NodeConfigTest, EveryKeywordIgnoresCase) {
     return parsed.ok() ? PrintNodeConfig(*parsed) : "";
   };
   const std::pair<std::string, std::string> keywords[] = {
-      {"shards", "auto"},        {"http", "off"},          {"etcd-listen", "off"},       {"metrics-listen", "off"},
-      {"otlp-endpoint", "off"},  {"log-level", "debug"},   {"log-format", "json"},       {"storage", "off"},
-      {"replace-after", "off"},  {"pin-threads", "on"},    {"tls-mode", "transitional"}, {"peer-transport", "tcp"}};
+      {"shards", "auto"},       {"http", "off"},        {"etcd-listen", "off"},       {"metrics-listen", "off"},
+      {"otlp-endpoint", "off"}, {"log-level", "debug"}, {"log-format", "json"},       {"storage", "off"},
+      {"replace-after", "off"}, {"pin-threads", "on"},  {"tls-mode", "transitional"}, {"peer-transport", "tcp"}};
   for (const auto& [key, keyword] : keywords) {
     EXPECT_EQ(settings_with(key, absl::AsciiStrToUpper(keyword)), settings_with(key, keyword)) << key;
   }
@@ -504,7 +505,9 @@ TEST(NodeConfigTest, ANameKeepsItsRule) {
   EXPECT_TRUE(Machine().Parse({"--name=" + std::string(63, 'a')}).ok());
   for (const std::string& bad : {std::string(64, 'a'), std::string("N1"), std::string("a/b"), std::string(".."),
                                  std::string("_a"), std::string("a b"), std::string("\xc3\xa4")}) {
-    EXPECT_THAT(Machine().Error({"--name=" + bad}), HasSubstr("is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ .")) << bad;
+    EXPECT_THAT(Machine().Error({"--name=" + bad}),
+                HasSubstr("is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ ."))
+        << bad;
   }
 }
 

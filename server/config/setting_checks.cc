@@ -249,7 +249,8 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
     return absl::InvalidArgumentError(absl::StrCat(setting.place, ": ", QuotedValue(setting.value), " ", why));
   };
   if (name == "name" && !IsName(setting.value)) {
-    return wrong("is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ . and start with a letter or digit");
+    return wrong(
+        "is not a valid node name: use 1 to 63 characters from a-z 0-9 - _ . and start with a letter or digit");
   }
   if (const std::optional<std::string> error = ClusterSettingError(name, setting.value)) return wrong(*error);
   if (const std::optional<std::string> error = ProductionSettingError(name, setting.value)) return wrong(*error);

@@ -154,7 +154,8 @@ absl::Status CheckParameters(const HttpRequest& request) {
   if (request.method == "PUT") known.insert({"lease", "ttl"});
   for (const auto& [name, value] : request.query) {
     if (!known.contains(name))
-      return Wrong(Quoted(name, 64), absl::StrCat("not a parameter of this request; the parameters are: ", absl::StrJoin(known, ", ")));
+      return Wrong(Quoted(name, 64),
+                   absl::StrCat("not a parameter of this request; the parameters are: ", absl::StrJoin(known, ", ")));
   }
   if (request.Reads()) return absl::OkStatus();
   if (!request.repeated_parameters.empty()) {

@@ -17,7 +17,8 @@ absl::StatusOr<std::optional<Duration>> TimeIn(const HttpRequest& request, const
   if (text.empty()) return std::nullopt;
   const std::optional<Duration> time = ParseDurationWithDays(text);
   if (time.has_value()) return time;
-  return absl::InvalidArgumentError(absl::StrCat(name, " must be a duration of at most 100 years, such as 90s, 24h or 30d"));
+  return absl::InvalidArgumentError(
+      absl::StrCat(name, " must be a duration of at most 100 years, such as 90s, 24h or 30d"));
 }
 
 absl::StatusOr<Duration> TimeoutIn(const HttpRequest& request) {
@@ -31,8 +32,9 @@ absl::StatusOr<Duration> TimeoutIn(const HttpRequest& request) {
 absl::Status CheckParameterNames(const HttpRequest& request, const std::set<std::string>& known) {
   for (const auto& [name, value] : request.query) {
     if (!known.contains(name)) {
-      return absl::InvalidArgumentError(absl::StrCat("there is no parameter ", Quoted(name, kMaxQuotedParameterBytes),
-                                                     known.empty() ? "" : "; the parameters are: ", absl::StrJoin(known, ", ")));
+      return absl::InvalidArgumentError(
+          absl::StrCat("there is no parameter ", Quoted(name, kMaxQuotedParameterBytes),
+                       known.empty() ? "" : "; the parameters are: ", absl::StrJoin(known, ", ")));
     }
     if (request.repeated_parameters.contains(name)) {
       return absl::InvalidArgumentError(absl::StrCat("give ", name, " only once"));

@@ -534,26 +534,26 @@ Command DefineRestore() {
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
       .details =
-              "DIR is a directory that backup has written. With - as DIR, restore reads the archive of \"backup\n"
-              "-\" from standard input, and needs room for it in TMPDIR.\n\n"
-              "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
-              "have a different number of nodes and shards than the one that was backed up.\n\n"
-              "What is restored:\n"
-              "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
-              "             Later writes get versions that are more than 2^32 above all those in the backup.\n"
-              "  users      Users, roles and tokens are restored first.\n"
-              "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
-              "             If the cluster has a keyspace of the same name, add --replace.\n"
-              "  actors     Durable actors come last. Keep their clients away until the restore has finished.\n\n"
-              "To resume an interrupted restore, repeat it with --again. That writes the missing keys, and a\n"
-              "key that exists keeps its value. So to undo a write, delete the key and restore with --again.\n\n"
-              "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
-              "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
+          "DIR is a directory that backup has written. With - as DIR, restore reads the archive of \"backup\n"
+          "-\" from standard input, and needs room for it in TMPDIR.\n\n"
+          "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
+          "have a different number of nodes and shards than the one that was backed up.\n\n"
+          "What is restored:\n"
+          "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
+          "             Later writes get versions that are more than 2^32 above all those in the backup.\n"
+          "  users      Users, roles and tokens are restored first.\n"
+          "  keyspaces  An etcd keyspace opens once it is complete, and its watchers must list again.\n"
+          "             If the cluster has a keyspace of the same name, add --replace.\n"
+          "  actors     Durable actors come last. Keep their clients away until the restore has finished.\n\n"
+          "To resume an interrupted restore, repeat it with --again. That writes the missing keys, and a\n"
+          "key that exists keeps its value. So to undo a write, delete the key and restore with --again.\n\n"
+          "With -o json, the result includes written_keys, kept_keys, differing_keys, revisions_above,\n"
+          "actors, actor_bytes, queued_messages, keyspaces, keyspace_bytes and kept_keyspaces.",
       .examples =
-              "restore /srv/backup\n"
-              "restore /srv/backup --again\n"
-              "restore /srv/backup --keyspace=blue --replace\n"
-              "restore - <backup.tar"};
+          "restore /srv/backup\n"
+          "restore /srv/backup --again\n"
+          "restore /srv/backup --keyspace=blue --replace\n"
+          "restore - <backup.tar"};
 }
 
 }  // namespace troupe

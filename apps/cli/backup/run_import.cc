@@ -369,21 +369,21 @@ Command DefineImport() {
                  "etcd: accept a snapshot with authentication, although this cluster has none"}},
       .summary = "write the keys from an export, from etcd or from Consul",
       .details =
-              "FILE may be - for standard input. Existing keys are overwritten, so an import can be repeated.\n\n"
-              "Formats:\n"
-              "  jsonl   The output of export or of list -o json. Each line is a JSON object in UTF-8, with the\n"
-              "          strings key and value, and an optional ttl_ms. Versions are not preserved. Lines with\n"
-              "          a lease are skipped, and unknown fields are ignored with a warning. The import stops\n"
-              "          at the first invalid line.\n"
-              "  etcd    A snapshot of etcd, whose users are left out, or the output of:\n"
-              "          etcdctl get --prefix PREFIX -w json\n"
-              "  consul  The output of: consul kv export PREFIX\n"
-              "          Keys that Consul's sessions hold become permanent.\n\n"
-              "An import from etcd or Consul names and skips each key that exceeds a limit, and then exits with\n"
-              "5.\n\n"
-              "Without --keyspace, the keys become native keys, which etcd's clients do not see. With it, the\n"
-              "keyspace must not exist yet, and opens when the import is complete. Keys with a lease in etcd\n"
-              "are imported only from a snapshot, and only with --keyspace.",
+          "FILE may be - for standard input. Existing keys are overwritten, so an import can be repeated.\n\n"
+          "Formats:\n"
+          "  jsonl   The output of export or of list -o json. Each line is a JSON object in UTF-8, with the\n"
+          "          strings key and value, and an optional ttl_ms. Versions are not preserved. Lines with\n"
+          "          a lease are skipped, and unknown fields are ignored with a warning. The import stops\n"
+          "          at the first invalid line.\n"
+          "  etcd    A snapshot of etcd, whose users are left out, or the output of:\n"
+          "          etcdctl get --prefix PREFIX -w json\n"
+          "  consul  The output of: consul kv export PREFIX\n"
+          "          Keys that Consul's sessions hold become permanent.\n\n"
+          "An import from etcd or Consul names and skips each key that exceeds a limit, and then exits with\n"
+          "5.\n\n"
+          "Without --keyspace, the keys become native keys, which etcd's clients do not see. With it, the\n"
+          "keyspace must not exist yet, and opens when the import is complete. Keys with a lease in etcd\n"
+          "are imported only from a snapshot, and only with --keyspace.",
       .examples =
           "import keys.jsonl\nimport --format=etcd --keyspace=default etcd.db\nimport --format=consul consul.json"};
 }

@@ -141,7 +141,8 @@ TEST_F(PlacementCommandsTest, RebalanceSendsOnlyTheGivenSettings) {
 }
 
 TEST_F(PlacementCommandsTest, AFixedNumberOfShardsSaysHowToTurnAutomaticSplitsBackOn) {
-  const std::string note = "|note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto\n|0";
+  const std::string note =
+      "|note: a fixed number turns automatic splits off; to turn them on: troupe rebalance --shards=auto\n|0";
   EXPECT_THAT(Run("rebalance --shards=6"), EndsWith(note));
   EXPECT_EQ(Run("rebalance --shards=6 -o json"), "{\"ok\":true,\"wanted_shards\":6}\n" + note);
   EXPECT_EQ(Run("rebalance --shards=AUTO"), "OK  shards split by themselves as the cluster grows\n||0");

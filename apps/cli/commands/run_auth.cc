@@ -219,7 +219,8 @@ ExitCode AuthRevokeToken(CommandCall call) {
 }
 
 std::string RemoveRoleConsequence(CommandCall call) {
-  return absl::StrCat("This permanently deletes the role ", Escaped(AuthName(call.invocation)), " with its permissions.");
+  return absl::StrCat("This permanently deletes the role ", Escaped(AuthName(call.invocation)),
+                      " with its permissions.");
 }
 
 std::string RemoveUserConsequence(CommandCall call) {
@@ -256,15 +257,27 @@ Command DefineAuth() {
       {"role add", AuthUpdateRole, "create a role", {{"NAME"}}, permissions},
       {"role grant", AuthUpdateRole, "add permissions to a role", {{"NAME"}}, permissions},
       {"role revoke", AuthUpdateRole, "take permissions from a role", {{"NAME"}}, permissions},
-      {.name = "role remove", .run = AuthRemoveRole, .summary = "delete a role", .arguments = {{"NAME"}}, .consequence = RemoveRoleConsequence},
+      {.name = "role remove",
+       .run = AuthRemoveRole,
+       .summary = "delete a role",
+       .arguments = {{"NAME"}},
+       .consequence = RemoveRoleConsequence},
       {"user list", AuthListUsers, "list the users"},
       {"user add", AuthUpdateUser, "create a user", {{"NAME"}}, {"--role", "--keyspace"}},
       {"user grant", AuthUpdateUser, "give roles or a keyspace to a user", {{"NAME"}}, {"--role", "--keyspace"}},
       {"user revoke", AuthUpdateUser, "take roles or the keyspace from a user", {{"NAME"}}, {"--role", "--keyspace"}},
-      {.name = "user remove", .run = AuthRemoveUser, .summary = "delete a user, and revoke its tokens", .arguments = {{"NAME"}}, .consequence = RemoveUserConsequence},
+      {.name = "user remove",
+       .run = AuthRemoveUser,
+       .summary = "delete a user, and revoke its tokens",
+       .arguments = {{"NAME"}},
+       .consequence = RemoveUserConsequence},
       {"token list", AuthListTokens, "list all tokens, or those of a user", {{.name = "USER", .optional = true}}},
       {"token create", AuthCreateToken, "print a new token; it is shown only once", {{"USER"}}, {"--ttl"}},
-      {.name = "token revoke", .run = AuthRevokeToken, .summary = "delete a token", .arguments = {{"ID"}}, .consequence = RevokeTokenConsequence},
+      {.name = "token revoke",
+       .run = AuthRevokeToken,
+       .summary = "delete a token",
+       .arguments = {{"ID"}},
+       .consequence = RevokeTokenConsequence},
   };
   return {.name = "auth",
           .check = CheckAuthInvocation,

@@ -450,7 +450,8 @@ static ExitCode RunActors(CommandCall call) {
                {"HANDLED", true},
                {"RESTARTS", true}});
   // Scripts read the other formats, and a prefix such as shard/ asks for system actors by name.
-  const bool hides = call.print.format() == Format::kTable && !call.invocation.Has("--all") && query.name_prefix.empty();
+  const bool hides =
+      call.print.format() == Format::kTable && !call.invocation.Has("--all") && query.name_prefix.empty();
   uint64_t shown = 0, hidden = 0;
   const ExitCode code = ForEachActor(call, query, [&](const std::vector<KvApi::ActorView>& actors) {
     for (const KvApi::ActorView& actor : actors) {
@@ -473,7 +474,9 @@ Command DefineActors() {
   return {.name = "actors",
           .run = RunActors,
           .arguments = {{.name = "NAME-PREFIX", .kind = Argument::Kind::kText, .optional = true}},
-          .flags = {{"--all", "", "also show the system actors in a table"}, {"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
+          .flags = {{"--all", "", "also show the system actors in a table"},
+                    {"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode},
+                    kWatchFlag},
           .summary = "list the application's actors on all nodes",
           .details =
               "The table hides the system actors, which are the parts of the node itself, unless you give --all\n"

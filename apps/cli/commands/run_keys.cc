@@ -232,10 +232,10 @@ Command DefineSet() {
                 {"--lease", "ID", "delete the key when this lease expires or is revoked; see help lease"}},
       .summary = "write a key",
       .details =
-              "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
-              "written and the exit code is 1.\n\n"
-              "VALUE may be @FILE, or - for standard input; see help values.\n\n"
-              "The key loses its previous TTL or lease, unless you give --ttl or --lease again.",
+          "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
+          "written and the exit code is 1.\n\n"
+          "VALUE may be @FILE, or - for standard input; see help values.\n\n"
+          "The key loses its previous TTL or lease, unless you give --ttl or --lease again.",
       .examples = "set user:1 \"Ada Lovelace\"\nset lock:a me --if-absent\nset logo @logo.png"};
 }
 

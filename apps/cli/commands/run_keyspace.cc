@@ -28,8 +28,9 @@ absl::Status ReadKeyspaceFlags(const Invocation& invocation, keyspace::v1::Keysp
   for (const std::string& text : invocation.ValuesOf("--history")) {
     const absl::Duration period = ParseTtl(text).value_or(absl::ZeroDuration());
     if (text != "all" && period < absl::Seconds(1)) {
-      return absl::InvalidArgumentError(absl::StrCat("--history: ", Quoted(text, kMaxShownValueBytes),
-                                                     " must be a duration from 1s to 100 years, such as 30m or 7d, or all"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("--history: ", Quoted(text, kMaxShownValueBytes),
+                       " must be a duration from 1s to 100 years, such as 30m or 7d, or all"));
     }
     settings.set_history_ms(absl::ToInt64Milliseconds(period));
   }
@@ -167,8 +168,18 @@ Command DefineKeyspace() {
   const std::vector<Subcommand> subcommands = {
       {"list", PrintKeyspaces, "print all keyspaces, with their shards, revisions, leases and sizes"},
       {"create", RunKeyspaceCreate, "create a keyspace; if it exists, leave it and exit with 1", {{"NAME"}}, settings},
-      {.name = "set", .run = RunKeyspaceSet, .summary = "change a keyspace's quota or history", .arguments = {{"NAME"}}, .flags = settings, .consequence = KeyspaceSetConsequence},
-      {.name = "delete", .run = RunKeyspaceDelete, .summary = "delete a keyspace with all its keys; exit with 1 if there is none", .arguments = {{"NAME"}}, .flags = {"--no-wait"}, .consequence = KeyspaceDeleteConsequence},
+      {.name = "set",
+       .run = RunKeyspaceSet,
+       .summary = "change a keyspace's quota or history",
+       .arguments = {{"NAME"}},
+       .flags = settings,
+       .consequence = KeyspaceSetConsequence},
+      {.name = "delete",
+       .run = RunKeyspaceDelete,
+       .summary = "delete a keyspace with all its keys; exit with 1 if there is none",
+       .arguments = {{"NAME"}},
+       .flags = {"--no-wait"},
+       .consequence = KeyspaceDeleteConsequence},
   };
   return {.name = "keyspace",
           .usage = "SUBCOMMAND [NAME] [--FLAG...]",

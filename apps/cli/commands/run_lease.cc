@@ -104,9 +104,9 @@ std::string RevokeLeaseConsequence(CommandCall call) {
   if (!id.ok()) return "";
   const auto lease = call.coordination->leases().Describe(*id, /*with_keys=*/true, call.invocation.settings.timeout);
   if (absl::IsNotFound(lease.status())) return "";
-  const std::string count =
-      lease.ok() ? absl::StrCat(" (", lease->more_keys ? "at least " : "", Counted(lease->keys.size(), "key", "keys"), ")")
-                 : "";
+  const std::string count = lease.ok() ? absl::StrCat(" (", lease->more_keys ? "at least " : "",
+                                                      Counted(lease->keys.size(), "key", "keys"), ")")
+                                       : "";
   return absl::StrCat("This ends the lease ", FormatLeaseId(*id),
                       ", releases its locks, and permanently deletes its keys", count, ".");
 }
@@ -165,7 +165,11 @@ Command DefineLease() {
        "renew a lease after each third of its TTL until Ctrl-C",
        {{"ID"}},
        {"--once"}},
-      {.name = "revoke", .run = WithLeaseId<RevokeLease>, .summary = "end a lease, and wait until its keys are deleted", .arguments = {{"ID"}}, .consequence = RevokeLeaseConsequence},
+      {.name = "revoke",
+       .run = WithLeaseId<RevokeLease>,
+       .summary = "end a lease, and wait until its keys are deleted",
+       .arguments = {{"ID"}},
+       .consequence = RevokeLeaseConsequence},
       {"show", WithLeaseId<ShowLease>, "print a lease's remaining time and up to 1,000 keys", {{"ID"}}},
       {"list", ListLeases, "print all leases"},
   };

@@ -148,18 +148,17 @@ Command DefinePool() {
       {"keys", PrintPoolKeys, "print the keys of an object of any size, in no particular order", {{"POOL"}, keys}},
       {"quota", SetPoolQuota, "change the largest size of a state pool's document, up to 64MiB", {{"POOL"}, {"SIZE"}}},
   };
-  return {
-      .name = "pool",
-      .usage = "SUBCOMMAND [POOL [KEY...]]",
-      .subcommands = subcommands,
-      .summary_column = 26,
-      .summary = "list pools, read a state pool or set its quota",
-      .details =
+  return {.name = "pool",
+          .usage = "SUBCOMMAND [POOL [KEY...]]",
+          .subcommands = subcommands,
+          .summary_column = 26,
+          .summary = "list pools, read a state pool or set its quota",
+          .details =
               "A worker pool hands tasks to the workers that are connected to it. A state pool is a shared JSON\n"
               "document. Programs create both through the SDKs.\n\n"
               "The KEY arguments form a path into the document. get exits with 1 if there is no such pool or\n"
               "value. With -o json, it also prints the document's version.",
-      .examples =
+          .examples =
               "pool workers\n"
               "pool states -o json\n"
               "pool get game.lobby players ada\n"

@@ -134,8 +134,9 @@ std::string RebalanceConsequence(CommandCall call) {
   }
   uint64_t wanted = 0;
   if (!absl::SimpleAtoi(text, &wanted) || (placement.ok() && wanted <= placement->shards())) return "";
-  return absl::StrCat("This splits the cluster's ", placement.ok() ? Counted(placement->shards(), "shard", "shards") : "shards",
-                      " into ", wanted, ". Shards can never be merged again.");
+  return absl::StrCat("This splits the cluster's ",
+                      placement.ok() ? Counted(placement->shards(), "shard", "shards") : "shards", " into ", wanted,
+                      ". Shards can never be merged again.");
 }
 
 absl::Status CheckRebalance(Invocation& invocation) {
@@ -179,20 +180,19 @@ static ExitCode RunRebalance(CommandCall call) {
 }
 
 Command DefineRebalance() {
-  return {
-      .name = "rebalance",
-      .run = RunRebalance,
-      .check = CheckRebalance,
-      .consequence = RebalanceConsequence,
-      .usage = "[pause|resume] [--replicas=N] [--shards=N|auto] [--watch[=2s]]",
-      .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
-                {"--shards", "N", "split into N shards and stop automatic splits; auto turns them on",
-                 Argument::Kind::kText},
-                kWatchFlag},
-      .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
-                      {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
-      .summary = "show placement, pause or resume rebalancing, or split shards",
-      .details =
+  return {.name = "rebalance",
+          .run = RunRebalance,
+          .check = CheckRebalance,
+          .consequence = RebalanceConsequence,
+          .usage = "[pause|resume] [--replicas=N] [--shards=N|auto] [--watch[=2s]]",
+          .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Argument::Kind::kNumber},
+                    {"--shards", "N", "split into N shards and stop automatic splits; auto turns them on",
+                     Argument::Kind::kText},
+                    kWatchFlag},
+          .subcommands = {{"pause", RunRebalance, "pause rebalancing", {}, {"--replicas"}},
+                          {"resume", RunRebalance, "resume rebalancing", {}, {"--replicas"}}},
+          .summary = "show placement, pause or resume rebalancing, or split shards",
+          .details =
               "The cluster rebalances by itself. Without arguments, this command shows where the replicas are,\n"
               "and which moves are planned. PLANNED is the number of replicas that a node will have after all\n"
               "moves.\n\n"
@@ -201,7 +201,7 @@ Command DefineRebalance() {
               "turns automatic splits off, even if N is the present number, and --shards=auto turns them on.\n"
               "The shards are equal in size when N is the initial number times a power of two. Shards cannot be\n"
               "merged.",
-      .examples =
+          .examples =
               "rebalance\n"
               "rebalance pause\n"
               "rebalance resume\n"

@@ -142,8 +142,9 @@ absl::StatusOr<TopicLimits> RetentionOfFlags(const Invocation& invocation) {
   for (const std::string& text : invocation.ValuesOf("--max-age")) {
     const absl::Duration age = ParseTtl(text).value_or(absl::ZeroDuration());
     if (text != "none" && age < absl::Seconds(1)) {
-      return absl::InvalidArgumentError(absl::StrCat("--max-age: ", Quoted(text, kMaxShownValueBytes),
-                                                     " must be a duration from 1s to 100 years, such as 90s or 7d, or none"));
+      return absl::InvalidArgumentError(
+          absl::StrCat("--max-age: ", Quoted(text, kMaxShownValueBytes),
+                       " must be a duration from 1s to 100 years, such as 90s or 7d, or none"));
     }
     limits.max_age = age;
   }
@@ -195,9 +196,10 @@ std::string TopicDeleteConsequence(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
   const auto topic = call.messaging->topic(name).Describe(call.invocation.settings.timeout);
   if (absl::IsNotFound(topic.status())) return "";
-  const std::string contents = topic.ok() ? absl::StrCat(Counted(MessagesFrom(*topic, 0), "message", "messages"), " and ",
-                                                         Counted(topic->consumers_size(), "consumer", "consumers"))
-                                          : "messages and consumers";
+  const std::string contents = topic.ok()
+                                   ? absl::StrCat(Counted(MessagesFrom(*topic, 0), "message", "messages"), " and ",
+                                                  Counted(topic->consumers_size(), "consumer", "consumers"))
+                                   : "messages and consumers";
   return absl::StrCat("This permanently deletes the topic ", Escaped(name), " with its ", contents, ".");
 }
 
@@ -227,8 +229,17 @@ Command DefineTopic() {
       {"list", ListDurableTopics, "print all topics, with the largest lag of their consumers"},
       {"describe", DescribeDurableTopic, "print a topic's size and limits, and its consumers' cursors", {topic}},
       {"create", SetTopicRetention, "create a topic; if it exists, leave it and exit with 1", {topic}, limits},
-      {.name = "update", .run = SetTopicRetention, .summary = "change the given limits, and delete the messages beyond them", .arguments = {topic}, .flags = limits, .consequence = TopicUpdateConsequence},
-      {.name = "delete", .run = DeleteDurableTopic, .summary = "delete a topic and its consumers; exit with 1 if there is none", .arguments = {topic}, .consequence = TopicDeleteConsequence},
+      {.name = "update",
+       .run = SetTopicRetention,
+       .summary = "change the given limits, and delete the messages beyond them",
+       .arguments = {topic},
+       .flags = limits,
+       .consequence = TopicUpdateConsequence},
+      {.name = "delete",
+       .run = DeleteDurableTopic,
+       .summary = "delete a topic and its consumers; exit with 1 if there is none",
+       .arguments = {topic},
+       .consequence = TopicDeleteConsequence},
       {"append",
        RunTopicAppend,
        "append up to 100 messages, or else each line of stdin",
@@ -255,20 +266,20 @@ Command DefineTopic() {
       .summary_column = 34,
       .summary = "manage durable topics, append messages and read them",
       .details =
-              "A durable topic stores its messages in order, and numbers them. When it exceeds one of its\n"
-              "limits, the oldest messages are deleted. For messages that need not be stored, use publish and\n"
-              "subscribe.\n\n"
-              "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
-              "consumer has stopped.",
-          .examples =
-              "topic list\n"
-              "topic describe orders\n"
-              "topic create orders --max-age=7d --max-bytes=512MiB\n"
-              "topic update orders --max-messages=10000\n"
-              "topic delete orders\n"
-              "topic append orders '{\"id\":17}' --subject=eu.created\n"
-              "topic read orders --from=100 --limit=10\n"
-              "topic read orders --consumer=billing --follow -o json"};
+          "A durable topic stores its messages in order, and numbers them. When it exceeds one of its\n"
+          "limits, the oldest messages are deleted. For messages that need not be stored, use publish and\n"
+          "subscribe.\n\n"
+          "A consumer is a named cursor that the topic stores. With --consumer, read continues where that\n"
+          "consumer has stopped.",
+      .examples =
+          "topic list\n"
+          "topic describe orders\n"
+          "topic create orders --max-age=7d --max-bytes=512MiB\n"
+          "topic update orders --max-messages=10000\n"
+          "topic delete orders\n"
+          "topic append orders '{\"id\":17}' --subject=eu.created\n"
+          "topic read orders --from=100 --limit=10\n"
+          "topic read orders --consumer=billing --follow -o json"};
 }
 
 }  // namespace troupe

@@ -55,9 +55,8 @@ std::string TxnConsequence(CommandCall call) {
   if (std::error_code ignored; std::filesystem::is_other(file, ignored)) {
     return absl::StrCat("This runs the transaction in ", Quoted(file), ", which may permanently delete many keys.");
   }
-  const absl::StatusOr<Txn> txn =
-      file.empty() ? ParseTxnFlags(invocation, [](const Word& word) { return word.text; })
-                   : ReadTxn(invocation, call.print.console());
+  const absl::StatusOr<Txn> txn = file.empty() ? ParseTxnFlags(invocation, [](const Word& word) { return word.text; })
+                                               : ReadTxn(invocation, call.print.console());
   if (!txn.ok()) return "";
   std::vector<std::string> prefixes;
   for (const std::vector<Txn::Operation>* branch : {&txn->success(), &txn->failure()}) {

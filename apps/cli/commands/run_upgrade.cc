@@ -59,7 +59,10 @@ Command DefineUpgrade() {
   return {.name = "upgrade",
           .run = ShowUpgrade,
           .usage = "[finalize]",
-          .subcommands = {{.name = "finalize", .run = FinalizeUpgrade, .summary = "raise the cluster version, which rules out a rollback", .consequence = FinalizeConsequence}},
+          .subcommands = {{.name = "finalize",
+                           .run = FinalizeUpgrade,
+                           .summary = "raise the cluster version, which rules out a rollback",
+                           .consequence = FinalizeConsequence}},
           .summary = "show the cluster version, or finalize a rolling upgrade",
           .details =
               "SUPPORTS is the newest cluster version that a node can run, and FORMAT is that of its data\n"

@@ -139,8 +139,9 @@ ExitCode Watch(CommandCall call, CommandFunction run) {
   absl::Duration pace = kWatchPace;
   const std::string& given = call.invocation.flags.find("--watch")->second.text;
   if (!given.empty() && (!absl::ParseDuration(given, &pace) || pace < absl::Milliseconds(100))) {
-    return call.print.Error(absl::StrCat("--watch: ", Quoted(given, 64), " must be a duration of at least 100ms, such as 2s"),
-                            ExitCode::kUsage);
+    return call.print.Error(
+        absl::StrCat("--watch: ", Quoted(given, 64), " must be a duration of at least 100ms, such as 2s"),
+        ExitCode::kUsage);
   }
   return Repeat(call, pace, run);
 }

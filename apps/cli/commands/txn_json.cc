@@ -66,8 +66,9 @@ class TxnItemFields {
     if (!is_string && digits.ends_with(".0") && digits.size() <= kMaxExactDigits + 2) digits.remove_suffix(2);
     const std::optional<Integer> number = ParseTxnNumber<Integer>(digits);
     if (!number.has_value()) {
-      Fail(name, absl::StrCat("must be a whole number that fits in 64 bits", std::is_signed_v<Integer> ? "" : " and is not negative",
-                              ", written in digits, not ", Quoted(*text, kMaxShownJsonBytes)));
+      Fail(name, absl::StrCat("must be a whole number that fits in 64 bits",
+                              std::is_signed_v<Integer> ? "" : " and is not negative", ", written in digits, not ",
+                              Quoted(*text, kMaxShownJsonBytes)));
     }
     return number;
   }

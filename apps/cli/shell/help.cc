@@ -177,8 +177,8 @@ std::string SubcommandHelp(const Command& command, const std::vector<const Subco
     absl::StrAppend(&text, Synopsis(UsageOf(command, *each)), each->flags.empty() ? "\n" : " [--FLAG...]\n",
                     Indented(each->summary));
   }
-  return absl::StrCat(text, FlagSection(SubcommandFlags(command, subcommands)),
-ExampleSection(command, subcommands), "\nFor more: troupe help ", Absl(command.name), "\n");
+  return absl::StrCat(text, FlagSection(SubcommandFlags(command, subcommands)), ExampleSection(command, subcommands),
+                      "\nFor more: troupe help ", Absl(command.name), "\n");
 }
 
 // Every command under the heading of its group, then the help topics, with all summaries aligned.
@@ -230,8 +230,8 @@ HelpRows EnvironmentRows() {
 }
 
 std::string HelpOverview(NodeControl control) {
-  return absl::StrCat(kIntroduction, "\nUsage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control),
-                      "\nEnvironment\n", Columns(EnvironmentRows()), kFirstExamples);
+  return absl::StrCat(kIntroduction, "\nUsage\n", Columns(UsageRows()), CommandsAndTopics(control),
+                      GlobalFlags(control), "\nEnvironment\n", Columns(EnvironmentRows()), kFirstExamples);
 }
 
 std::string HelpDetails(const Command& command) {

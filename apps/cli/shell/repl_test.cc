@@ -97,8 +97,9 @@ TEST_F(ReplTest, ARedirectionIsAnErrorUnlessItIsQuoted) {
 
 TEST_F(ReplTest, OnlyAClearYesRunsACommandThatCannotBeUndone) {
   const std::string line = "decommission n2 --no-wait; set after 1";
-  const std::pair<LineEditor::Outcome, std::string> refusals[] = {
-      {kLine, ""}, {kLine, "n"}, {kLine, "yes?"}, {kLine, "set a 1"}, {kCleared, "y"}, {LineEditor::Outcome::kEnd, "y"}};
+  const std::pair<LineEditor::Outcome, std::string> refusals[] = {{kLine, ""},     {kLine, "n"},
+                                                                  {kLine, "yes?"}, {kLine, "set a 1"},
+                                                                  {kCleared, "y"}, {LineEditor::Outcome::kEnd, "y"}};
   for (const auto& refusal : refusals) {
     FakeEditor editor({{kLine, line}, refusal});
     Type(editor);

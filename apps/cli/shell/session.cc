@@ -49,7 +49,8 @@ ExitCode Session::ExecuteText(std::string_view text) { return ExecuteStatements(
 
 ExitCode Session::ExecuteTyped(std::string_view text, const Confirm& confirm) {
   const absl::StatusOr<std::vector<Statement>> statements = Tokenize(text, Semicolon::kSeparates);
-  if (!statements.ok() || !HasRedirection(*statements)) return ExecuteStatements(text, Semicolon::kSeparates, "", confirm);
+  if (!statements.ok() || !HasRedirection(*statements))
+    return ExecuteStatements(text, Semicolon::kSeparates, "", confirm);
   return Printer(console_, settings_, "")
       .Error("the prompt has no redirection with > or |; run the command from your shell, or quote the word",
              ExitCode::kUsage);

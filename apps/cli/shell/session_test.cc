@@ -321,8 +321,10 @@ TEST_F(SessionTest, ShellsCompleteEveryCommandAndFlag) {
       }
     }
   }
-  EXPECT_EQ(Do("completion tcsh"), (Seen{"", "error: completion: the shell must be bash, zsh or fish, not \"tcsh\"\n", 2}));
-  EXPECT_EQ(Do("members --watch=fast").err, "error: --watch: \"fast\" must be a duration of at least 100ms, such as 2s\n");
+  EXPECT_EQ(Do("completion tcsh"),
+            (Seen{"", "error: completion: the shell must be bash, zsh or fish, not \"tcsh\"\n", 2}));
+  EXPECT_EQ(Do("members --watch=fast").err,
+            "error: --watch: \"fast\" must be a duration of at least 100ms, such as 2s\n");
 }
 
 TEST_F(SessionTest, ActorsThatAreMissingAreToldAndOfTheOnlyNodeAnError) {

@@ -422,7 +422,8 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
 void TurnRunner::CheckInvariants() const {
   if (!has_batch()) return;
   CHECK_LE(batch_.turns.size(), batch_.crashes == 0 ? kMaxTurnsInBatch : 1) << "a suspect runs by itself";
-  CHECK(batch_.purpose != Batch::Purpose::kReservation || !inbox_.start_counted()) << "waiting for a reservation must not count as a start";
+  CHECK(batch_.purpose != Batch::Purpose::kReservation || !inbox_.start_counted())
+      << "waiting for a reservation must not count as a start";
   auto ask = calls_.asks().begin();
   uint64_t last_queued = 0;
   for (const Turn& turn : batch_.turns) {

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
 # Checks the arguments of ./run. Those of the verbs that run steps are left to plan.py.
 
-verb='' arguments=() assume_yes=no keep=no demo_etcd=no package_quick=no package_sdks=yes force_container=no
+verb='' arguments=() assume_yes=no package_quick=no package_sdks=yes force_container=no
 
 # Sets verb, its remaining arguments, and the variables of its flags.
 parse_arguments() {
@@ -30,8 +30,7 @@ parse_arguments() {
   [[ $verb != package ]] || flags+=(--quick --no-sdks)
   for argument in "${arguments[@]}"; do
     case $verb$argument in
-      demo--keep) keep=yes ;;
-      demo--etcd) demo_etcd=yes ;;
+      demo--keep | demo--etcd) ;;  # demo.sh reads these, but a mistake should not wait for the build
       package--quick) package_quick=yes ;;
       package--no-sdks) package_sdks=no ;;
       *--keep | *--etcd) fail "$argument: belongs to ./run demo" 2 ;;

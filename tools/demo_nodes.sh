@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Starts and ends the nodes of ./run demo, which reads this file for its functions and puts a link to it into its
+# Starts and ends the nodes of demo.sh, which reads this file for its functions and puts a link to it into its
 # directory. The CLI's commands `kill n2` and `start n2` run that link: DIR/nodes kill n2, DIR/nodes start n2.
 #
 #   DIR/cluster      a line for each node: name, address, and with --etcd the address of etcd's API

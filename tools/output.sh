@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
-# Messages, and the progress of steps.
+# Messages, and the progress of steps. The packages have this file too, for demo.sh.
 
 say() { printf '%s\n' "$*" >&2; }
 fail() { say "error: $1"; exit "${2:-1}"; }

@@ -20,8 +20,8 @@ export TROUPE_CONTAINER_ENGINE=none  # container_test.sh has the cases with an e
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB TROUPE_IN_CONTAINER
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
-for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 rm sed \
-  setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
+for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 realpath rm \
+  sed setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
   ln -s "$(PATH=/usr/bin:/bin command -v "$tool")" "bin/$tool"
 done
 export PATH=$house/bin
@@ -230,6 +230,8 @@ expect 'package --no-sdks builds no SDK, and packs none from an earlier run' tes
 call ./run demo --yes < <(printf 'set a 1\nget a\n')
 expect 'stdout carries what the CLI printed, and the CLI gets all of the input' test "$(cat out)" = $'set a 1\nget a'
 expect 'the demo exits as the CLI did' test "$status" = 0
+expect 'the demo continues the numbering of the steps' \
+  test "$(grep -o '^\[[0-9/]*\] [a-z]*' err | tr '\n' ' ')" = '[1/4] packages [2/4] build [3/4] nodes [4/4] ready '
 expect 'the demo is the quick build' says bazel.calls '--config=quick //apps:troupe-node //apps:troupe '
 expect 'three nodes are started' test "$(starts)" = 3
 expect 'the demo leaves nothing behind' nothing_is_left

@@ -16,9 +16,10 @@ from pathlib import Path
 
 import host
 import symbol_versions
+from demo import add_demo
 from headers import installed_headers
 from host import DebianPackage, output_of
-from node_manual import node_manual
+from manuals import demo_manual, node_manual
 from runtime import bundle_libraries
 from tree import Tree
 
@@ -76,10 +77,12 @@ class Packager:
         self.in_programs = statically_linked() + self.source_only
 
     def add_programs(self, tree: Tree, prefix: str, zsh_directory: str) -> list[Path]:
-        """Adds the programs with their man pages, completions and examples, and returns the programs."""
+        """Adds the programs with their man pages, completions and examples, and returns the compiled ones."""
         date = time.strftime("%Y-%m-%d", time.gmtime(self.timestamp))
         tree.write(f"{prefix}share/man/man1/troupe.1.gz", output_of(CLI, "help", "--man"))
         tree.write(f"{prefix}share/man/man1/troupe-node.1.gz", node_manual(self.node, self.version, date))
+        demo = add_demo(tree, prefix, CHECKOUT / "tools")
+        tree.write(f"{prefix}share/man/man1/troupe-demo.1.gz", demo_manual(demo, self.version, date))
         for example in (*CHECKOUT.glob("deploy/systemd/*"), *CHECKOUT.glob("deploy/proxies/*")):
             tree.copy(f"{prefix}share/doc/troupe/examples/{example.name}", example)
         completions = {
@@ -127,8 +130,8 @@ class Packager:
             + host.shared_library_depends(programs),
             "Description": "distributed key-value store and actor runtime\n"
             " Troupe shards keys over a cluster and replicates them with Raft. This package\n"
-            " contains the server troupe-node, its systemd service, and the command-line\n"
-            " client troupe.",
+            " contains the server troupe-node, its systemd service, the command-line\n"
+            " client troupe, and troupe-demo, which starts a cluster to try them.",
         })
 
     def library_deb(self) -> Path:
@@ -181,7 +184,8 @@ class Packager:
             symbol_versions.check_baseline(needed)
         else:
             print(f"note: this tarball {needs}; for glibc 2.34, build it on Debian 12", file=sys.stderr)
-        tree.write("README", f"Troupe {self.version} {needs}.\nKeep bin/ and lib/ together.\n")
+        tree.write("README", f"Troupe {self.version} {needs}.\nKeep bin/, lib/ and share/ together.\n"
+                   "To try it, run bin/troupe-demo, which starts three nodes and a prompt.\n")
         notices = copyright_file(self.in_programs + bundled)
         tree.write("share/doc/troupe/copyright", notices.replace("/usr/share/common-licenses", "common-licenses"))
         for licence in Path("/usr/share/common-licenses").iterdir():

@@ -32,7 +32,7 @@ class Tree:
         files = {
             str(path.relative_to(self.root)): path
             for path in sorted(self.root.rglob("*"))
-            if path.is_file() and path.parent != self.root / "DEBIAN"
+            if path.is_file() and not path.is_symlink() and path.parent != self.root / "DEBIAN"
         }
         conffiles = [name for name in files if name.startswith("etc/")]
         if conffiles:

@@ -96,6 +96,25 @@ class PackagesTest(sandbox.SandboxTest):
             process.terminate()
             self.assertEqual(process.wait(node.DEADLINE), 0)
 
+    def check_demo(self, root: sandbox.Root, program: str) -> None:
+        """Runs the demo as an ordinary user, with a node killed and started again."""
+        root.run("mkdir", "/tmp/my demo", user=NOBODY)
+        command = root.command(program, user=NOBODY, env={"TMPDIR": "/tmp/my demo"})
+        output = run(*command, stdin="set user:1 Ada\nkill n2\nstart n2\nget user:1 --timeout=60s\n")
+        self.assertRegex(output, r"(?s)^OK .*\nn2 killed .*\nn2 started\nAda\n$")
+        self.assertEqual(list((root / "/tmp/my demo").iterdir()), [])
+        self.assertNotIn("/tmp/my demo", root.run("sh", "-c", "cat /proc/[0-9]*/cmdline 2>/dev/null || true"))
+
+    def test_the_deb_runs_the_demo(self) -> None:
+        self.check_demo(ROOTS["deb"], "troupe-demo")
+        self.assertEqual(ROOTS["deb"].run("dpkg", "--verify", "troupe"), "")
+
+    def test_the_tarball_runs_the_demo_through_a_link_from_a_path_with_spaces(self) -> None:
+        root = ROOTS["tarball"]
+        root.run("sh", "-ec", "mkdir '/opt/my troupe'; cd '/opt/my troupe'; tar -xzf /dist/troupe-*.tar.gz; "
+                 'ln -s "$PWD"/troupe-*/bin/troupe-demo /usr/local/bin/try')
+        self.check_demo(root, "try")
+
     def test_the_checksums_cover_all_packages(self):
         self.assertEqual(run("sha256sum", "--check", "SHA256SUMS", cwd=DIST).count(": OK"), 5)
 
@@ -162,6 +181,7 @@ class PackagesTest(sandbox.SandboxTest):
     def test_the_deb_has_man_pages_completions_and_licences(self):
         root = ROOTS["deb"]
         self.assertIn("decommission", root.run("zcat", "/usr/share/man/man1/troupe.1.gz"))
+        self.assertIn(r"\-\-keep", root.run("zcat", "/usr/share/man/man1/troupe-demo.1.gz"))
         manual = root.run("zcat", "/usr/share/man/man1/troupe-node.1.gz").replace("\\-", "-")
         settings = tomllib.loads(re.sub(r"^#(?=\w)", "", (root / CONFIG).read_text(), flags=re.MULTILINE))
         for flag in [*settings, "zone", "allow-data-loss"]:

@@ -1,4 +1,4 @@
-"""Makes the man page troupe-node(1) from the program's help pages, so that the two cannot disagree."""
+"""Makes the man pages troupe-node(1) and troupe-demo(1) from the programs' help, so that they cannot disagree."""
 
 import re
 from pathlib import Path
@@ -7,7 +7,7 @@ from host import output_of
 
 OPTION = re.compile(r"(--\S+(?:, --?\S+)*)(?: {2,}(\S.*))?")
 
-SYNOPSIS = r""".SH NAME
+NODE_SYNOPSIS = r""".SH NAME
 troupe\-node \- run a node of a Troupe cluster
 .SH SYNOPSIS
 .B troupe\-node
@@ -17,7 +17,7 @@ troupe\-node \- run a node of a Troupe cluster
 .RI [ ARG ...]
 """
 
-FOOTER = r""".SH FILES
+NODE_FOOTER = r""".SH FILES
 .TP
 .I /etc/troupe/troupe.toml
 The settings of the systemd service.
@@ -26,6 +26,15 @@ The settings of the systemd service.
 Its data directory.
 .SH SEE ALSO
 .BR troupe (1)
+"""
+
+DEMO_NAME = r""".SH NAME
+troupe\-demo \- try a Troupe cluster of three nodes
+"""
+
+DEMO_FOOTER = r""".SH SEE ALSO
+.BR troupe (1),
+.BR troupe\-node (1)
 """
 
 
@@ -55,11 +64,25 @@ def to_roff(page: str) -> str:
     return "\n".join(lines).removeprefix(".PP\n") + "\n"
 
 
+def header(name: str, version: str, date: str) -> str:
+    title = name.upper().replace("-", r"\-")
+    return f'.TH {title} 1 {date} "Troupe {version}" "Troupe Manual"\n.nh\n.ad l\n'
+
+
+def to_sections(pages: dict[str, str]) -> str:
+    return "".join(f".SH {title}\n{to_roff(page)}" for title, page in pages.items())
+
+
 def node_manual(program: Path, version: str, date: str) -> str:
     main_page = output_of(program, "--help")
     sections = {"DESCRIPTION": main_page}
     for topic in re.findall(r"--help=([a-z]+)", main_page):
         sections[f"{topic.upper()} FLAGS"] = output_of(program, f"--help={topic}")
     sections["RECOVERY"] = output_of(program, "recover", "--help")
-    header = f'.TH TROUPE\\-NODE 1 {date} "Troupe {version}" "Troupe Manual"\n.nh\n.ad l\n'
-    return header + SYNOPSIS + "".join(f".SH {title}\n{to_roff(page)}" for title, page in sections.items()) + FOOTER
+    return header("troupe-node", version, date) + NODE_SYNOPSIS + to_sections(sections) + NODE_FOOTER
+
+
+def demo_manual(program: Path, version: str, date: str) -> str:
+    usage, _, description = output_of(program, "--help").partition("\n")
+    sections = {"SYNOPSIS": usage.removeprefix("Usage: "), "DESCRIPTION": description}
+    return header("troupe-demo", version, date) + DEMO_NAME + to_sections(sections) + DEMO_FOOTER

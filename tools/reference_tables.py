@@ -109,7 +109,7 @@ def cli_rows(programs: Path) -> list[Row]:
 def setting_rows(programs: Path) -> list[Row]:
     node = programs / "troupe-node"
     pages = {"general": output_of(node, "--help")}
-    pages |= {topic[1]: output_of(node, topic[0]) for topic in find(r"^  --help=(\w+)", pages["general"])}
+    pages |= {topic[1]: output_of(node, topic[0]) for topic in find(r"(?<=^  )--help=(\w+)", pages["general"])}
     rows = []
     for topic, page in pages.items():
         # An entry is a flag, then a description that may continue on lines that are indented further.

@@ -215,7 +215,7 @@ TEST(NodeConfigTest, HelpKnowsEveryFlag) {
   const std::string help(NodeHelp());
   for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--reinitialize", "--replace-copy",
                            "--data-dir=", "--log-level=", "--config=", "--print-config", "--version", "--help",
-                           "--disk-reserve=", "--snapshot-rate=", "--http=", "--log-format=", "TROUPE_DATA_DIR"}) {
+                           "--disk-reserve=", "--http=", "--log-format=", "TROUPE_DATA_DIR"}) {
     EXPECT_THAT(help, HasSubstr(word));
   }
 }
@@ -233,7 +233,7 @@ TEST(NodeConfigTest, EachFlagBeginsALineOfItsOwnInTheHelp) {
 TEST(NodeConfigTest, TheClusterFlagsHaveAHelpPageOfTheirOwn) {
   EXPECT_EQ(Machine().Parse({"--help=cluster"})->action, ParsedConfig::Action::kClusterHelp);
   for (const std::string flag :
-       {"--zone", "--storage", "--replace-after", "--replicas", "--shards", "--bootstrap-expect"}) {
+       {"--zone", "--storage", "--replace-after", "--snapshot-rate", "--replicas", "--shards", "--bootstrap-expect"}) {
     EXPECT_THAT(std::string(NodeHelp()), HasSubstr(flag));
     EXPECT_THAT(std::string(NodeClusterHelp()), HasSubstr("\n  " + flag + "="));
   }

@@ -129,7 +129,7 @@ std::string ActorSkipConsequence(CommandCall call) {
   const std::vector<Word>& words = call.invocation.arguments;
   return absl::StrCat("This takes ", words.size() > 1 ? "message " + words[1].text : "the first message",
                       " out of the inbox of ", Escaped(words[0].text), ", so later messages overtake it.\n",
-                      "A tell becomes a dead letter. An ask is dropped, and its sender gets ABORTED.");
+                      "A tell becomes a dead letter. A request is dropped, and its sender gets ABORTED.");
 }
 
 std::string ActorDeleteConsequence(CommandCall call) {

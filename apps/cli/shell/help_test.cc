@@ -54,7 +54,7 @@ TEST(HelpTest, ManPageListsEveryCommandAndFlagAndEscapesRoff) {
 }
 
 TEST(HelpTest, EveryExampleParsesAndEverySubcommandHasOne) {
-  for (const Command& command : Commands(NodeControl::kNone)) {
+  for (const Command& command : Commands(NodeControl::kGiven)) {
     std::set<const Subcommand*> shown;
     for (const std::string& line : LinesOf(std::string(command.examples))) {
       // A redirection at the end is for the user's shell.

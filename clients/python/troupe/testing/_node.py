@@ -21,7 +21,7 @@ def _find_program() -> str:
     named = os.environ.get("TROUPE_NODE")
     if program := shutil.which(named or "troupe-node"):
         return os.path.abspath(program)
-    problem = f"TROUPE_NODE is {named!r}, which is not an executable file" if named else "troupe-node is not on the PATH"
+    problem = f"TROUPE_NODE is {named!r}, which is not executable" if named else "troupe-node is not on the PATH"
     raise FileNotFoundError(f"{problem}; install Troupe, or set TROUPE_NODE to the path of troupe-node")
 
 

@@ -20,8 +20,8 @@ export TROUPE_CONTAINER_ENGINE=none  # container_test.sh has the cases with an e
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB TROUPE_IN_CONTAINER
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
-for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 realpath rm \
-  sed setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
+for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 realpath \
+  rm sed setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
   ln -s "$(PATH=/usr/bin:/bin command -v "$tool")" "bin/$tool"
 done
 export PATH=$house/bin
@@ -95,7 +95,12 @@ nothing_is_left() { nodes_are_gone && [[ $(echo tmp/*) == 'tmp/*' ]]; }
 starts() { grep -c '' nodes/all; }
 
 call ./run help
-expect 'help fits a screen' test "$status/$(grep -c '' out)" '<' 0/25
+listed=$(sed -n 's/^  \([a-z][a-z-]*\) .*/\1/p' out | awk '!seen[$0]++' | tr '\n' ' ')
+expect 'help begins with demo, test and build' test "$status/${listed%%build *}" = '0/demo test '
+read -ra verbs < <(sed -n 's/^verbs=(\(.*\) help)$/\1/p' run)
+for verb in "${verbs[@]}"; do
+  expect "help has a line for $verb" grep -q "^  $verb " out
+done
 call ./run tset
 expect 'a verb that is not is told the nearest' says err 'tset: no such verb; nearest: test'
 expect 'a verb that is not is a usage error' test "$status" = 2

@@ -27,14 +27,14 @@ jobs:
     steps:
       # Without Git, the checkout would be an archive. The cache is compressed with zstd.
       - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git zstd
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
           # Lint compares with a base commit, and reads all files without one.
           fetch-depth: 0
       # The checkout belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         id: cache
         with:
           path: ~/.cache/troupe
@@ -42,7 +42,7 @@ jobs:
           restore-keys: troupe-${{ runner.arch }}-
       - run: .ci/run
       # What a failed run has compiled is worth keeping too.
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v6
         if: ${{ !cancelled() && steps.cache.outcome == 'success' && steps.cache.outputs.cache-hit != 'true' }}
         with:
           path: ~/.cache/troupe

@@ -3,7 +3,8 @@
 #   docker build -f deploy/Dockerfile --target=packages --output=dist .     all packages
 # Nothing here names an architecture, so the result is for the builder's own, or for --platform.
 
-FROM debian:12 AS source
+# The packages are built on the oldest Debian that they support. The image uses the current one, for security fixes.
+FROM docker.io/library/debian:12 AS source
 WORKDIR /src
 COPY . .
 
@@ -20,7 +21,7 @@ FROM source AS build
 ARG PACKAGE_FLAGS=
 RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes --no-sdks $PACKAGE_FLAGS
 
-FROM debian:12-slim
+FROM docker.io/library/debian:13-slim
 # A fixed ID, because volumes outlive images. A new named volume takes the owner of the directory that it covers.
 RUN groupadd --gid=10001 troupe && \
     useradd --uid=10001 --gid=troupe --home-dir=/var/lib/troupe --shell=/usr/sbin/nologin troupe && \

@@ -1,11 +1,16 @@
 # Three nodes with TLS. From the top of the checkout:
 #   docker compose -f deploy/compose.yaml up --build --wait
 #   docker compose -f deploy/compose.yaml run --rm cli status
+# To run a released image instead of building one:
+#   export TROUPE_IMAGE=ghcr.io/OWNER/REPOSITORY:VERSION
+#   docker pull "$TROUPE_IMAGE"
+#   docker compose -f deploy/compose.yaml up --wait
 name: troupe
 
 x-container: &container
-  image: troupe:latest
-  # The image is built here. One of this name in a registry would be somebody else's.
+  image: ${TROUPE_IMAGE:-troupe:latest}
+  # A short name, such as the default or the troupe:VERSION of a release's archive, could be a stranger's in a registry.
+  # Compose cannot tell a short name from a full one, so it pulls neither.
   pull_policy: never
   read_only: true
   cap_drop: [ALL]
@@ -40,7 +45,9 @@ services:
   certs:
     <<: *container
     build:
-      context: ..
+      # With TROUPE_IMAGE, this path does not exist, and the error names it. Otherwise Compose would compile the
+      # checkout when that image is missing, and give the result the name of the release.
+      context: ..${TROUPE_IMAGE:+/pull-TROUPE_IMAGE-first-and-omit--build}
       dockerfile: deploy/Dockerfile
       args: {PACKAGE_FLAGS: --quick}
     entrypoint: [bash, -ec]

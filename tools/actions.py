@@ -127,13 +127,13 @@ def deploy_tool(job: Job, name: str) -> str | None:
 
 def deploy(job: Job, package: str) -> None:
     """Makes the packages with the command `package`. Installs and runs them, the image and the manifests."""
-    if not (root := deploy_tool(job, "root")):
+    if not (root := deploy_tool(job, "root")) or not (image_root := deploy_tool(job, "image_root")):
         return
     with job.line("package", package):
         if not job.check("package", *package.split(), progress=RUN_PROGRESS, cases=0):
             return
         job.check("imports", "tests/sdk_packages_test.sh")
-    process_tests("deploy_packages", "deploy_containers")(job, "deploy", DEBIAN_ROOT=root)
+    process_tests("deploy_packages", "deploy_containers")(job, "deploy", DEBIAN_ROOT=root, IMAGE_ROOT=image_root)
     if glibc := deploy_tool(job, "glibc"):
         process_tests("deploy_glibc")(job, "tarball", OLD_GLIBC=glibc)
     if actionlint := deploy_tool(job, "actionlint"):
@@ -145,7 +145,8 @@ def deploy(job: Job, package: str) -> None:
 
 def image(job: Job) -> None:
     with job.line(summary="deploy/Dockerfile; the log is .troupe/image.log"):
-        job.check("image", "tools/image_test.sh", job.cache, progress=RUN_PROGRESS)
+        flags = ["--prebuilt"] if "prebuilt" in job.flags else []
+        job.check("image", "tools/image_test.sh", job.cache, *flags, progress=RUN_PROGRESS)
 
 
 def fuzz(job: Job, minutes: int = 2) -> None:

@@ -2,6 +2,7 @@
 # Prints the absolute path of something that the deployment tests need, and fetches it into the directory $1 the first
 # time. Exits with 3, and prints why, if this machine cannot have it.
 #   deploy_tools.sh DIR root         a minimal Debian 12 root file system
+#   deploy_tools.sh DIR image_root   a minimal Debian 13 root file system, which stands for the base of the image
 #   deploy_tools.sh DIR debian13     a Debian 13 root file system with Git, in which ./run long debian13 builds
 #   deploy_tools.sh DIR podman       a Debian 12 root file system with Git and Podman, but no compiler and no sudo
 #   deploy_tools.sh DIR compose      the program docker-compose
@@ -21,14 +22,15 @@ require_namespaces() {
   unshare --mount --net --pid --fork true || unavailable 'it needs mount, network and PID namespaces'
 }
 
-# Prints the path of a minimal root file system of the Debian release $1. "$2"... are flags of debootstrap.
+# Prints the path of the directory $1 in the cache, which has a minimal root file system of the Debian release $2.
+# "$3"... are flags of debootstrap.
 debian_root() {
   require_namespaces
   local path=$cache/$1
   if [[ ! -e $path.complete ]]; then
     rm -rf --one-file-system "$path"
     # In its own namespace, an interrupted debootstrap leaves nothing mounted.
-    unshare --mount debootstrap --variant=minbase "${@:2}" "$1" "$path" >&2
+    unshare --mount debootstrap --variant=minbase "${@:3}" "$2" "$path" >&2
     rm -f "$path"/var/cache/apt/archives/*.deb
     touch "$path.complete"
   fi
@@ -48,11 +50,12 @@ from_conda() {
 }
 
 case $2 in
-  root) debian_root bookworm ;;
-  debian13) debian_root trixie --include=ca-certificates,git ;;
+  root) debian_root bookworm bookworm ;;
+  image_root) debian_root trixie-minimal trixie ;;
+  debian13) debian_root trixie trixie --include=ca-certificates,git ;;
   podman)
     require_namespaces
-    debian_root bookworm >/dev/null
+    debian_root bookworm bookworm >/dev/null
     path=$cache/podman
     if [[ ! -e $path.complete ]]; then
       rm -rf --one-file-system "$path"

@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # Builds deploy/Dockerfile with Podman, and runs deploy/compose.yaml with Docker Compose on Podman's socket.
-#   image_test.sh CACHE_ROOT    Use it as: ./run long image
+#   image_test.sh CACHE_ROOT [--prebuilt]    Use it as: ./run long image [--prebuilt]
 # The base images come from debootstrap, so it needs no image registry. The build reuses the objects in CACHE_ROOT if
-# this machine is an up-to-date Debian 12, and otherwise compiles everything once.
+# this machine is an up-to-date Debian 12, and otherwise compiles everything once. With --prebuilt it compiles nothing,
+# and installs the .deb in dist/, as the release workflow does.
 # Needs root, micromamba, the packages for_image, and 5 GB in TMPDIR. Exits with 3, and prints why, without the first two.
 set -euo pipefail
 
-readonly image=docker.io/library/troupe:latest
+readonly image=docker.io/library/troupe:latest released_image=registry.example.com/owner/troupe:1.2.3
 script=$(realpath "${BASH_SOURCE[0]}")
 checkout=${script%/tools/*}
 
@@ -23,16 +24,23 @@ import_base() {
     --change=ENV=PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin - "docker.io/library/debian:$2"
 }
 
-# Builds the image on the root file system $1, with the cache $2.
+# Builds the packages on the root file system $1 and the image on $2, with the cache $3. $4 is empty or --prebuilt.
 build_image() {
-  import_base "$1" 12-slim
+  local contexts=()
+  import_base "$2" 13-slim
   # The build fails if it uses PyPI or npm's registry.
   import_base "$1" 12 --change=ENV={PIP_NO_INDEX=1,npm_config_offline=true,TROUPE_CACHE_DIR=/mnt} \
     ${TROUPE_CACHE_MIB:+"--change=ENV=TROUPE_CACHE_MIB=$TROUPE_CACHE_MIB"}
-  mkdir -p "$2/build"
+  if [[ -n $4 ]]; then
+    # This directory replaces the Dockerfile's stage "build".
+    mkdir -p "$TMPDIR/prebuilt/src/dist"
+    cp "$checkout"/dist/troupe_*.deb "$TMPDIR/prebuilt/src/dist"
+    contexts=("--build-context=build=$TMPDIR/prebuilt")
+  fi
+  mkdir -p "$3/build"
   # Podman may default to 1024 open files, which is few for Bazel.
-  podman build --network=host --pull-never --layers=false --volume="$2/build:/mnt/build" \
-    --ulimit="nofile=$(ulimit -Hn):$(ulimit -Hn)" \
+  podman build --network=host --pull-never --layers=false --volume="$3/build:/mnt/build" \
+    --ulimit="nofile=$(ulimit -Hn):$(ulimit -Hn)" "${contexts[@]}" \
     --build-arg=PACKAGE_FLAGS=--quick --file="$checkout/deploy/Dockerfile" --tag="$image" "$checkout"
 }
 
@@ -82,6 +90,13 @@ serves_host() {
     "https://127.0.0.1:$1/v1/kv/user:1") == Ada ]]
 }
 
+# Fails unless Compose refuses to start with the missing image $1, which it must neither pull nor build.
+expect_refusal() {
+  local output
+  ! output=$(TROUPE_IMAGE=$1 compose up --detach 2>&1) || fail "Compose has started without the image $1"
+  [[ $output == *pull-TROUPE_IMAGE-first* ]] || fail "Compose does not say that $1 must be pulled first: $output"
+}
+
 was_restarted() { [[ $(podman inspect --format='{{.RestartCount}} {{.State.Running}}' "troupe-$1-1") == '1 true' ]]; }
 
 # $1 is the program docker-compose.
@@ -91,11 +106,16 @@ check_compose() {
   start_engine
   trap '(($? == 0)) || compose logs --tail=15 >&2 || true; compose --profile=cli down --remove-orphans --volumes' EXIT
 
+  echo 'naming images that are missing'
+  expect_refusal troupe:1.2.3
+  expect_refusal "$released_image"
+
   echo 'starting three nodes'
   compose up --no-build --detach n1
   ! podman healthcheck run troupe-n1-1 || fail 'n1 passes its health check before there is a cluster'
   up
   [[ $(compose exec n1 id -u) == 10001 ]] || fail 'the image does not run as user 10001'
+  [[ $(compose exec n1 grep ^VERSION_ID= /etc/os-release) == 'VERSION_ID="13"' ]] || fail 'the image is not Debian 13'
   ! cli get user:1 || fail 'reading a missing key succeeded, so exit codes are lost'
   cli set user:1 Ada
   expect_everywhere Ada
@@ -117,11 +137,18 @@ check_compose() {
   await 'n3 was not restarted' was_restarted n3
   expect_everywhere Grace
 
-  echo 'replacing all containers'
+  echo 'replacing all containers, with those of the image that TROUPE_IMAGE names'
   compose --profile=cli down --remove-orphans
-  up
+  podman tag "$image" "$released_image"
+  podman untag "$image" "$image"
+  export TROUPE_IMAGE=$released_image
+  compose up --wait
   expect_everywhere Grace
   cli verify
+
+  echo 'running the demo in the image'
+  [[ $(printf 'set a Ada\nget a\n' | compose run --no-TTY --entrypoint=troupe-demo cli) == *$'\n'Ada ]] ||
+    fail 'the demo does not work in the image'
 }
 
 # Sets the variable $1 to the path that deploy_tools.sh prints for that name, with the cache $2.
@@ -133,17 +160,20 @@ get_tool() {
 }
 
 main() {
-  (($# == 1)) || fail 'usage: image_test.sh CACHE_ROOT' 2
-  local cache root='' compose='' isolated=(unshare --mount-proc --pid --kill-child)
+  [[ $# == 1 || ($# == 2 && $2 == --prebuilt) ]] || fail 'usage: image_test.sh CACHE_ROOT [--prebuilt]' 2
+  [[ $# == 1 ]] || compgen -G "$checkout/dist/troupe_*.deb" >/dev/null || fail 'dist/ has no .deb; use ./run package' 2
+  unset TROUPE_IMAGE
+  local cache root='' image_root='' compose='' isolated=(unshare --mount-proc --pid --kill-child)
   cache=$(realpath -m "$1")
   get_tool root "$cache"
+  get_tool image_root "$cache"
   get_tool compose "$cache"
   # Podman keeps its cache mounts in TMPDIR too. /tmp may be in memory.
   TMPDIR=$(mktemp -d "$(realpath "${TMPDIR:-/var/tmp}")/troupe-image.XXXXXX")
   trap 'rm -rf --one-file-system "$TMPDIR"' EXIT
   export TMPDIR CONTAINERS_CONF=$checkout/tools/podman_test.conf
   # Each part has its own namespaces, so no mount, process or firewall rule outlives it, and the nodes' ports are free.
-  "${isolated[@]}" "$script" --part build_image "$root" "$cache" </dev/null
+  "${isolated[@]}" "$script" --part build_image "$root" "$image_root" "$cache" "${2:-}" </dev/null
   "${isolated[@]}" --net "$script" --part check_compose "$compose" </dev/null
   echo 'three nodes from the image keep their data through a kill, a crash and a restart of all'
 }

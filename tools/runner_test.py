@@ -350,6 +350,11 @@ class GateStepsTest(RunnerCase):
         self.replies["deploy_tools.sh"] = (1, "")
         self.call("gate --only=deploy", 1, ends="0 passed, 1 failed")
 
+    def test_the_image_is_compiled_unless_it_is_prebuilt(self) -> None:
+        for flag in "", " --prebuilt":
+            self.call(f"long image{flag}")
+            self.assertIn(f"tools/image_test.sh /cache{flag}", self.calls)
+
     def test_the_pages_that_unsandboxed_tests_open_are_declared(self):
         reads = {step.name: step.reads.split() for step in steps.GATE}
         for file in (*ROOT.glob("tests/process/*/*.py"), *ROOT.glob("deploy/packaging/*.py")):

@@ -186,7 +186,8 @@ LONG = [
          about="builds and tests in a Debian 13 root, and resumes"),  # stands for the steps of DEBIAN13
     Step("arm64", platforms.arm64, "test arm64",
          about="cross-compiles, and runs the actor, Raft and storage tests and clusters under QEMU"),
-    Step("image", actions.image, "test image", about="builds deploy/Dockerfile and runs compose.yaml, as root"),
+    Step("image", actions.image, "test image", flags="--prebuilt to install the .deb in dist/ instead of compiling",
+         about="builds deploy/Dockerfile and runs compose.yaml, as root"),
     Step("container", platforms.container, "test container", flags="--cold for a new image and an empty cache",
          about="as root, lets a user without sudo run the demo and the tests through Podman"),
     Step("release", partial(actions.deploy, package="./run package"), "test package deploy",

@@ -37,6 +37,7 @@ spec:
               type: RuntimeDefault
           containers:
             - name: backup
+              # kustomization.yaml replaces this with the full name, so never apply this file alone.
               image: troupe
               workingDir: /backups
               # Without pipefail, a failed backup would count as a success. Add encryption or an upload to the pipe.

@@ -10,7 +10,7 @@ resources:
   # For daily backups; see docs/operating/backup.md.
   # - backup-cronjob.yaml
 images:
-  # There is no public image. Build deploy/Dockerfile, push it, and name it here.
+  # Name a release's image here, or your build of deploy/Dockerfile. Without a registry, a name could be a stranger's.
   - name: troupe
     newName: registry.example.com/troupe
     newTag: 0.7.0-dev

@@ -54,6 +54,7 @@ spec:
               app.kubernetes.io/name: troupe
       containers:
         - name: troupe
+          # kustomization.yaml replaces this with the full name, so apply the directory with -k, never this file alone.
           image: troupe
           args:
             - --name=$(POD_NAME)

@@ -1,6 +1,6 @@
 """Runs the command lines of the Kubernetes manifests and the Compose file without a container engine.
 
-The image is a bare Debian root after the last stage of the Dockerfile. A container is a read-only view of it, with a
+The image is a bare Debian 13 root after the last stage of the Dockerfile. A container is a read-only view of it, with a
 network namespace and a new address at each start. dnsmasq is the cluster's DNS.
 """
 
@@ -28,9 +28,10 @@ IMAGE = None
 
 class Image:
     def __init__(self):
-        self.root = sandbox.bare_root()
+        self.root = sandbox.bare_root("IMAGE_ROOT")
         self.env = {}
         stage = (DEPLOY / "Dockerfile").read_text().replace("\\\n", "").rpartition("\nFROM ")[2]
+        self.base = stage.split()[0]
         for instruction, value in re.findall(r"^([A-Z]+) (.*)$", stage, re.MULTILINE):
             if instruction == "RUN":
                 if mount := re.match(r"--mount=type=bind,from=build,source=/src/(\S+),target=(\S+)", value):
@@ -120,6 +121,9 @@ def manifests(name):
 
 
 class ImageTest(sandbox.SandboxTest):
+    def test_the_image_is_on_debian_13(self) -> None:
+        self.assertEqual((IMAGE.base, IMAGE.root.os_release("VERSION_ID")), ("docker.io/library/debian:13-slim", "13"))
+
     def test_the_image_has_the_system_cas_and_the_time_zones(self):
         self.assertIn("BEGIN CERTIFICATE", (IMAGE.root / "/etc/ssl/certs/ca-certificates.crt").read_text())
         self.assertTrue((IMAGE.root / "/usr/share/zoneinfo/Europe/Berlin").is_file())

@@ -5,6 +5,7 @@ import os
 import re
 import secrets
 import shlex
+import shutil
 import threading
 from pathlib import Path
 
@@ -173,6 +174,29 @@ class ManifestsTest(sandbox.SandboxTest):
         self.assertTrue(Path(build["context"], build["dockerfile"]).is_file())
         self.assertIn("healthchek", sandbox.attempt(*config, stdin=text.replace("healthcheck", "healthchek")).stderr)
 
+    def test_compose_never_pulls_and_builds_only_its_own_image(self) -> None:
+        for name in (None, "", "ghcr.io/owner/troupe:1.2.3", "troupe:1.2.3", "owner/troupe"):
+            with self.subTest(TROUPE_IMAGE=name):
+                services = json.loads(run(
+                    TOOLS / "docker-compose", f"--file={CHECKOUT}/deploy/compose.yaml", "--profile=cli", "config",
+                    "--format=json", env={} if name is None else {"TROUPE_IMAGE": name}))["services"]
+                self.assertEqual({(service["image"], service["pull_policy"]) for service in services.values()},
+                                 {(name or "troupe:latest", "never")})
+                [build] = (service["build"] for service in services.values() if "build" in service)
+                self.assertEqual(Path(build["context"]).exists(), not name)
+
+    def test_kustomize_and_the_dockerfile_give_each_image_its_registry(self) -> None:
+        copy = shutil.copytree(MANIFESTS, sandbox.new_directory() / "manifests")
+        kustomization = copy / "kustomization.yaml"
+        kustomization.write_text(kustomization.read_text().replace("# - backup-cronjob", "- backup-cronjob"))
+        images = re.findall(r"(?m)^[ -]*image: ([^:\s]+)", run(TOOLS / "kubectl", "kustomize", copy))
+        self.assertEqual(images, ["registry.example.com/troupe"] * 2)
+
+        dockerfile = (CHECKOUT / "deploy/Dockerfile").read_text()
+        stages = {"scratch", *re.findall(r"(?m)^FROM \S+ AS (\S+)", dockerfile)}
+        self.assertEqual(set(re.findall(r"(?m)^FROM (\S+)", dockerfile)) - stages,
+                         {"docker.io/library/debian:12", "docker.io/library/debian:13-slim"})
+
 
 class CheckoutTest(sandbox.SandboxTest):
     def test_a_windows_checkout_has_the_committed_bytes(self):
@@ -187,6 +211,13 @@ class CheckoutTest(sandbox.SandboxTest):
     def test_the_ci_job_has_the_privileges_for_all_cases(self):
         job = yaml.safe_load((CHECKOUT / ".github/workflows/ci.yml").read_text())["jobs"]["test"]
         self.assertIn("--privileged", job["container"]["options"].split())
+
+    def test_only_a_published_release_can_write_to_the_registry(self) -> None:
+        workflow = yaml.load((CHECKOUT / ".github/workflows/release.yml").read_text(), yaml.BaseLoader)
+        self.assertEqual(workflow["on"]["release"], {"types": ["published"]})
+        self.assertEqual(workflow["permissions"], {"contents": "read"})
+        [job] = (job for job in workflow["jobs"].values() if "packages" in job.get("permissions", {}))
+        self.assertRegex(job["if"], r"^github.event_name == 'release' && [^|]*$")
 
     def test_the_manual_rebuilds_the_image_to_upgrade_compose(self):
         manual = (CHECKOUT / "docs/operating/deployment.md").read_text()

@@ -80,20 +80,24 @@ class Root:
     def run(self, *arguments, **options):
         return run(*self.command(*arguments, **options))
 
+    def os_release(self, field: str) -> str:
+        return self.run("sh", "-c", f'. /etc/os-release && printf %s "${field}"')
 
-def bare_root():
-    """A private, writable view of the minimal Debian in DEBIAN_ROOT. Its apt keeps downloads for the next run."""
-    lower = Path(os.environ["DEBIAN_ROOT"])
+
+def bare_root(variable="DEBIAN_ROOT"):
+    """A private, writable view of the minimal Debian that the variable names. Its apt keeps downloads for later."""
+    lower = Path(os.environ[variable])
     upper, work, merged = new_directory(), new_directory(), new_directory()
     run("mount", "-t", "overlay", "-o", f"lowerdir={lower},upperdir={upper},workdir={work}", "overlay", merged)
     root = Root(merged)
     downloads = lower.with_name("archives")
     (downloads / "partial").mkdir(parents=True, exist_ok=True)
     root.bind(downloads, "/var/cache/apt/archives")
+    release = root.os_release("VERSION_CODENAME")
     # The packages were built against this machine's libraries, which may come from the update suites.
     (root / "/etc/apt/sources.list").write_text(
-        "deb http://deb.debian.org/debian bookworm main\n"
-        "deb http://deb.debian.org/debian-security bookworm-security main\n")
+        f"deb http://deb.debian.org/debian {release} main\n"
+        f"deb http://deb.debian.org/debian-security {release}-security main\n")
     (root / "/etc/resolv.conf").unlink(missing_ok=True)
     (root / "/etc/resolv.conf").write_text(RESOLVER)
     shutil.copy("/etc/hosts", root / "/etc/hosts")

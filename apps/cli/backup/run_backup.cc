@@ -534,8 +534,8 @@ Command DefineRestore() {
                  Argument::Kind::kNumber}},
       .summary = "restore a backup into an empty cluster",
       .details =
-          "DIR is a directory that backup has written. With - as DIR, restore reads the archive of \"backup\n"
-          "-\" from standard input, and needs room for it in TMPDIR.\n\n"
+          "DIR is a directory that backup has written. With - as DIR, restore reads a backup's tar\n"
+          "archive from standard input, and needs room for it in TMPDIR.\n\n"
           "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
           "have a different number of nodes and shards than the one that was backed up.\n\n"
           "What is restored:\n"

@@ -54,12 +54,15 @@ TEST(HelpTest, ManPageListsEveryCommandAndFlagAndEscapesRoff) {
 }
 
 TEST(HelpTest, EveryExampleParsesAndEverySubcommandHasOne) {
-  for (const Command& command : Commands(NodeControl::kGiven)) {
+  Settings settings;
+  settings.node_control = "program";
+  for (const Command& command : Commands(settings.control())) {
     std::set<const Subcommand*> shown;
     for (const std::string& line : LinesOf(std::string(command.examples))) {
       // A redirection at the end is for the user's shell.
       const std::string words = line.substr(0, std::min(line.find(" >"), line.find(" <")));
-      const auto invocation = ParseArguments(Tokenize(words, Semicolon::kIsText).value().at(0), {}, Source::kShell);
+      const auto invocation =
+          ParseArguments(Tokenize(words, Semicolon::kIsText).value().at(0), settings, Source::kShell);
       ASSERT_TRUE(invocation.ok()) << line << ": " << invocation.status();
       shown.insert(invocation->subcommand);
     }

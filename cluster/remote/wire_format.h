@@ -48,7 +48,8 @@ template <typename T>
 absl::StatusOr<T> DecodeFromWire(const std::string& bytes) {
   typename WireFormat<T>::Proto proto;
   if (!proto.ParseFromString(bytes)) {
-    return absl::InvalidArgumentError(absl::StrCat("these ", bytes.size(), " bytes are not a valid ", proto.GetTypeName()));
+    return absl::InvalidArgumentError(
+        absl::StrCat("these ", bytes.size(), " bytes are not a valid ", proto.GetTypeName()));
   }
   return WireFormat<T>::FromProto(std::move(proto));
 }

@@ -84,7 +84,8 @@ class OneNodeTest(node.NodeTest):
         code, _, text = self.n1.http("/v1/kv/short?ttl=soon", "PUT", b"v")
         self.assertEqual((code, text),
                          (400, b'ttl: "soon" is not a duration from 1ms to 100 years, such as 90s, 24h or 30d\n'))
-        self.assert_answer((400, b'"tll" is not a parameter of this request; the parameters are: key, lease, timeout, ttl\n'),
+        self.assert_answer((400, b'"tll" is not a parameter of this request; '
+                                 b'the parameters are: key, lease, timeout, ttl\n'),
                            "/v1/kv/a?tll=1d", "PUT", b"v")
 
     def test_a_key_is_rewritten_under_its_lease(self):

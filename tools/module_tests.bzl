@@ -93,7 +93,7 @@ def module_tests(
         copts = ["-Wno-subobject-linkage"],
         data = data + ["//actor:tsan_suppressions.txt"],
         visibility = ["//visibility:private"],
-        deps = deps + ["//tools:test_main", "//tools:test_seeds"] + precompiled_for_package(tests = True),
+        deps = deps + ["//tools:test_main", "//tools:test_seeds", "//tools:test_wait"] + precompiled_for_package(tests = True),
     )
     for test in tests:
         own_tags = tags.get("*", []) + tags.get(test, [])

@@ -11,6 +11,7 @@
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -88,9 +89,9 @@ TEST(CallbackTest, AHookForStallsThatThrowsIsCalledForTheNextStallToo) {
     std::promise<void> entered, release;
     system.Spawn<Busy>(&entered, release.get_future().share()).Tell(BeBusy{});
     entered.get_future().wait();
-    while (called[false] < i) std::this_thread::yield();
+    YieldUntil("the stall is reported", [&] { return called[false] >= i; });
     release.set_value();
-    while (called[true] < i) std::this_thread::yield();
+    YieldUntil("the end of the stall is reported", [&] { return called[true] >= i; });
   }
 }
 

@@ -13,6 +13,7 @@
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -275,9 +276,7 @@ TEST(FollowNameThreadsTest, AllAreToldTheSameHistoryHoweverManyGiveAndTakeTheNam
   }
   for (std::thread& pretender : pretenders) pretender.join();
   Address<Notebook> last = system.Spawn<Notebook>();
-  while (!system.Register("crown", last).ok()) {
-    std::this_thread::yield();  // the last pretender is still ending
-  }
+  YieldUntil("the last pretender has ended", [&] { return system.Register("crown", last).ok(); });
   std::vector<std::vector<uint64_t>> told;
   for (const Address<Chronicler>& chronicler : chroniclers) {
     // Another thread may still be telling the news.

@@ -11,6 +11,7 @@
 #include "actor/executor/thread_executor.h"
 #include "actor/testing/test_actors.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -28,7 +29,7 @@ class LongWorker : public Actor<LongWorker> {
     context.RunBlocking(
         [begun = begun_, ended = ended_](std::stop_token token) {
           begun->set_value();
-          while (!token.stop_requested()) std::this_thread::yield();
+          YieldUntil("the stop is requested", [&] { return token.stop_requested(); });
           ended->set_value();
           return absl::OkStatus();
         },

@@ -10,6 +10,7 @@
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 // The namespace has a name, because the tests compare the names of types.
 namespace troupe::stall_test {
@@ -223,7 +224,7 @@ TEST(ActivityTest, BeginsWithTheFirstTurnAfterASleepAndEndsWhenAllSleep) {
     EXPECT_FALSE(workers.asleep());
     EXPECT_FALSE(workers.EndActive()) << "a turn runs";
     turn.release.set_value();
-    while (!workers.asleep()) std::this_thread::yield();
+    YieldUntil("the workers sleep", [&] { return workers.asleep(); });
     EXPECT_TRUE(workers.EndActive());
   }
   workers.Stop();

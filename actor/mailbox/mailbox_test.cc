@@ -6,6 +6,7 @@
 #include <thread>
 
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -74,16 +75,13 @@ TEST(MailboxBoundTest, ASenderThatStaysWithinTheCapacityIsNeverRefused) {
   std::atomic<int> popped{0};
   std::thread turns([&] {
     while (popped < kItems) {
-      if (mailbox.Pop(/*user_queue=*/true) != nullptr) {
-        ++popped;
-      } else {
-        std::this_thread::yield();
-      }
+      YieldUntil("the next item arrives", [&] { return mailbox.Pop(/*user_queue=*/true) != nullptr; });
+      ++popped;
     }
   });
   int refused = 0;
   for (int pushed = 0; pushed < kItems; ++pushed) {
-    while (pushed - popped == kCapacity) std::this_thread::yield();
+    YieldUntil("the mailbox has space", [&] { return pushed - popped != kCapacity; });
     while (!PushToStack(mailbox)) ++refused;
   }
   turns.join();

@@ -13,6 +13,7 @@
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -517,7 +518,7 @@ TEST_F(StreamThreadsTest, SourcesOfAnActorThatCrashesAgainAndAgainAreAllToldAndB
   }
   for (int crash = 0; crash < 200; ++crash) {
     adder.Ask(Crash{}).Wait().IgnoreError();
-    while (adder.Ask(Sums{}).Wait().value().first == 0) std::this_thread::yield();
+    YieldUntil("an element has arrived", [&] { return adder.Ask(Sums{}).Wait().value().first != 0; });
   }
   enough = true;
   for (std::thread& source : sources) source.join();

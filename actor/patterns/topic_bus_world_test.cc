@@ -12,6 +12,7 @@
 #include "actor/patterns/topic_bus.h"
 #include "actor/testing/test_actors.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -141,17 +142,19 @@ TEST(TopicBusOnThreadsTest, WhoStaysGetsEachMessageOnceAndInOrderWhileOthersCome
   for (int i = 0; i < kPresses; ++i) system.Spawn<Press>(bus, i).Tell(Begin{kMessages, &left});
   int came = 0;
   for (; left > 0 || came < 100; ++came) {
-    Address<Reader> passer_by = system.Spawn<Reader>(nullptr);
+    // With so small a mailbox, the presses often fill it.
+    Address<Reader> passer_by = system.Spawn<Reader>(SpawnOptions{.mailbox_capacity = 4}, nullptr);
     ASSERT_TRUE(bus.Subscribe("news.eu", passer_by).ok());
     if (came % 2 == 0) {
       ASSERT_TRUE(bus.Unsubscribe("news.eu", passer_by).ok());
     }
-    passer_by.Tell(Leave{});
+    // A full mailbox would drop a Leave, and the passer-by would stay for ever. A stop always gets through.
+    passer_by.Stop();
     // Otherwise more come than the workers have time for.
-    while (bus.Stats().subscribers > kReaders + 20) std::this_thread::yield();
+    YieldUntil("most passers-by have left", [&] { return bus.Stats().subscribers <= kReaders + 20; });
   }
   for (const Address<Reader>& reader : stay) EXPECT_EQ(*reader.Ask(HowMany{}).Wait(), kPresses * kMessages);
-  while (bus.Stats().subscribers > kReaders) std::this_thread::yield();
+  YieldUntil("all passers-by have left", [&] { return bus.Stats().subscribers <= kReaders; });
   EXPECT_EQ(bus.Stats().subscriptions, size_t{kReaders});
   EXPECT_EQ(bus.Stats().published, uint64_t{kPresses} * kMessages);
 }

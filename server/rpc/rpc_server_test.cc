@@ -18,6 +18,7 @@
 #include "google/protobuf/wrappers.pb.h"
 #include "proto/rpc_status.h"
 #include "server/rpc/test_caller.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -355,7 +356,7 @@ TEST(RpcServerTest, ACallerThatReadsNothingIsCutOff) {
   for (int i = 0; i < 60; ++i) still.Begin("/big", TestCaller::Message("1000000"));
   TestCaller other(served.port(), "127.0.0.2");
   EXPECT_EQ(CodeOf(other, other.Begin("/big", TestCaller::Message("1000000"))), Code::kOk);
-  while (!served.unanswered()->gone()) std::this_thread::yield();
+  YieldUntil("the caller is gone", [&] { return served.unanswered()->gone(); });
   EXPECT_TRUE(still.AwaitEnd());
 }
 
@@ -393,7 +394,7 @@ TEST(RpcServerTest, WaitingCallsHaveTheirOwnLimitsAndStreams) {
   EXPECT_EQ(CodeOf(*caller, caller->Begin("/echo", TestCaller::Message(""))), Code::kOk);
   EXPECT_EQ(served.subscriptions(), 300);
   caller = nullptr;
-  while (served.subscriptions() > 0) std::this_thread::yield();
+  YieldUntil("all subscriptions have ended", [&] { return served.subscriptions() == 0; });
 }
 
 void ExpectAnAbandonedPollToCount(const std::string& path, const RpcLimits& limits) {
@@ -402,7 +403,7 @@ void ExpectAnAbandonedPollToCount(const std::string& path, const RpcLimits& limi
   first->Begin(path, TestCaller::Message(""));
   ASSERT_EQ(CodeOf(*first, first->Begin("/echo", TestCaller::Message(""))), Code::kOk);
   first = nullptr;
-  while (!served.unanswered()->gone()) std::this_thread::yield();
+  YieldUntil("the caller is gone", [&] { return served.unanswered()->gone(); });
   TestCaller second(served.port());
   const auto poll = [&] {
     return CodeOf(second, second.Begin(path, TestCaller::Message(""), /*whole=*/true, {{"grpc-timeout", "1m"}}));
@@ -467,7 +468,7 @@ TEST(RpcServerTest, AHandlerIsToldThatItsCallerHasGone) {
   ASSERT_NE(call, nullptr);
   EXPECT_FALSE(call->gone());
   caller = nullptr;
-  while (!call->gone()) std::this_thread::yield();
+  YieldUntil("the caller is gone", [&] { return call->gone(); });
   EXPECT_FALSE(served.server().AwaitNone(absl::Milliseconds(10))) << "the handler has not come back yet";
   call->Finish(absl::OkStatus());
   EXPECT_TRUE(served.server().AwaitNone(absl::Seconds(20)));

@@ -10,6 +10,7 @@
 #include "actor/actor.h"
 #include "actor/executor/thread_executor.h"
 #include "gtest/gtest.h"
+#include "tools/test_wait.h"
 
 namespace troupe {
 namespace {
@@ -29,9 +30,9 @@ void SpawnSleepers(ActorSystem& system, int count, std::vector<Address<Sleeper>>
     sleepers.push_back(system.Spawn<Sleeper>());
     sleepers.back().Tell(Wake{&woken});
     // Waits for most of the messages, so that actors are measured and not waiting messages.
-    while (i - woken > 1000) std::this_thread::yield();
+    YieldUntil("most actors have woken", [&] { return i - woken <= 1000; });
   }
-  while (woken < count) std::this_thread::yield();
+  YieldUntil("all actors have woken", [&] { return woken >= count; });
 }
 
 double ResidentBytes() {

@@ -19,6 +19,7 @@
 #include "actor/base/mutex.h"
 #include "kvstore/keyspace/slots.h"
 #include "proto/rpc_status.h"
+#include "tools/test_wait.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
@@ -572,7 +573,7 @@ TEST(ClientTest, CancelEndsAQuestionThatWaitsForABusyNode) {
   Client client({busy.endpoint()});
   absl::Status end;
   std::thread asks([&] { end = client.ListMembers(absl::Hours(1)).status(); });
-  while (busy.members_asked < 2) std::this_thread::yield();
+  YieldUntil("the members were asked for again", [&] { return busy.members_asked >= 2; });
   client.CancelCalls();
   asks.join();
   EXPECT_TRUE(absl::IsCancelled(end)) << end;

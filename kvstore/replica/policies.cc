@@ -131,7 +131,7 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
   absl::Status full = absl::ResourceExhaustedError(
       absl::StrCat("the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
-                   " replicas are out of disk space for ",
+                   " replicas are out of disk space (below --disk-reserve; see troupe status) for ",
                    needs_space ? "this write; reads and deletes still work" : "any write", "; nothing was done"));
   if (request.adds_data.has_value()) full.SetPayload(kDiskFullPayload, absl::Cord());
   return full;

@@ -19,6 +19,7 @@ struct Disk {
   const LogWriter::Exit& exit;                            // ends the process when the disk cannot be trusted
   const std::atomic<uint64_t>* usable_reserve = nullptr;  // the least UsableReserve of its volumes, if it has any
   const std::atomic<uint64_t>* spare_bytes = nullptr;     // SpareBytes of the volume of the states, if it has one
+  const std::atomic<bool>* filled_by_others = nullptr;    // whether each volume that is full HoldsLittleData
 };
 
 }  // namespace troupe

@@ -6,6 +6,11 @@
 #include <limits>
 
 namespace troupe {
+namespace {
+
+uint64_t ShareOfDisk(const DiskUse& use, const DiskReserve& reserve) { return use.total / 100 * reserve.percent; }
+
+}  // namespace
 
 DiskUse DiskReport::FullestUse() const {
   const auto free_share = [](const DiskUse& use) {
@@ -20,7 +25,8 @@ DiskUse DiskReport::FullestUse() const {
 }
 
 uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve) {
-  return std::max(reserve.bytes, use.total / 100 * reserve.percent);
+  const uint64_t share = ShareOfDisk(use, reserve);
+  return std::max(reserve.bytes, reserve.follows_data ? std::min(share, use.stored) : share);
 }
 
 uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve) {
@@ -29,8 +35,15 @@ uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve) {
 }
 
 uint64_t SpareBytes(const DiskUse& use, const DiskReserve& reserve) {
-  return use.free - std::min(use.free, use.pending + ReservedBytes(use, reserve));
+  const auto free_beyond = [&](uint64_t bytes) { return use.free - std::min(use.free, use.pending + bytes); };
+  if (!reserve.follows_data) return free_beyond(ReservedBytes(use, reserve));
+  // Each byte that is written adds another to the reserve, until the reserve has reached its share of the disk.
+  const uint64_t while_reserve_grows = free_beyond(use.stored) / 2;
+  const uint64_t at_largest_reserve = free_beyond(ShareOfDisk(use, reserve));
+  return std::min(free_beyond(reserve.bytes), std::max(while_reserve_grows, at_largest_reserve));
 }
+
+bool HoldsLittleData(const DiskUse& use) { return use.stored + use.pending < use.total / 10; }
 
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before) {
   const uint64_t left = use.free - std::min(use.free, use.pending);

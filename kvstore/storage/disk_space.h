@@ -19,18 +19,22 @@ enum class DiskRoom : uint8_t {
 struct DiskReserve {
   uint64_t bytes = 256 << 20;
   uint64_t percent = 5;  // a part of the disk, if that is more
+  // Limits that part to DiskUse::stored. A compaction never needs more space than the data that it rewrites.
+  bool follows_data = false;
 };
 
 struct DiskUse {
   uint64_t free = 0;
   uint64_t total = 0;
   uint64_t pending = 0;  // what is in memory, and will be written
+  uint64_t stored = 0;   // the node's own tables on this disk
 };
 
 struct Volume {
   std::string directory;  // the first of the node's directories on it
   DiskUse use;
   uint64_t reserved_bytes = 0;
+  bool holds_states = false;
 };
 
 struct DiskReport {
@@ -45,8 +49,11 @@ uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
 
 // How much of the reserve deletions may still use before DiskRoom::kNone.
 uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve);
-// How much may be written before DiskRoom::kLow.
+// How much may be written before DiskRoom::kLow, given that the reserve may grow with what is written.
 uint64_t SpareBytes(const DiskUse& use, const DiskReserve& reserve);
+
+// Whether the node's data is so small a part of the disk that deleting keys would hardly free it.
+bool HoldsLittleData(const DiskUse& use);
 
 // A disk that was low is so until it has a quarter more than the reserve: otherwise a file that comes and goes would
 // change the leaders all the time.

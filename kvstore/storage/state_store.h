@@ -78,7 +78,8 @@ struct StateStats {
   // than 2,048 of either. Above that the number of keys comes from a sample, and bytes may be those on disk.
   uint64_t approximate_keys = 0;
   uint64_t approximate_bytes = 0;
-  uint64_t actor_bytes = 0;  // an estimate of the rows of actors and etcd keyspaces alone, before compression
+  uint64_t actor_bytes = 0;    // an estimate of the rows of actors and etcd keyspaces alone, before compression
+  uint64_t keyspace_keys = 0;  // the keys in etcd keyspaces; a StateStore cannot read their rows, and leaves this 0
 };
 
 // A state as it was at one moment. Holds disk space while it lives, and must not outlive its store. One thread at a

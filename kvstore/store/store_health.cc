@@ -31,6 +31,16 @@ constexpr size_t kMaxNamedShards = 8;
 constexpr char kStalledSubject[] = "stalled shards";
 constexpr char kMissingSubject[] = "missing node ";
 
+const char* FullDiskRemedy(DiskRoom room, const Disk& disk) {
+  if (disk.filled_by_others != nullptr && *disk.filled_by_others) {
+    return "this node's data is a small part of the disk, so remove other files to free space on it, and the node "
+           "resumes by itself; or restart the node with a smaller --disk-reserve";
+  }
+  // Without any space, deletes are rejected too.
+  if (room == DiskRoom::kNone) return "enlarge it, or remove other files from it; the node resumes by itself";
+  return "free space on it, or remove keys and compact any etcd keyspaces; the node resumes by itself";
+}
+
 }  // namespace
 
 StalledShards StalledAmong(std::map<ShardId, Beats::Leadership> leaders) {
@@ -205,16 +215,13 @@ void StoreHealth::LookAtWorkers() {
 void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
   const std::string node = cluster_.self().name;
   if (disk.room == DiskRoom::kLow || disk.room == DiskRoom::kNone) {
-    cluster_.health().Report(
-        Now(), "disk room",
-        {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
-         .remedy = disk.room == DiskRoom::kNone
-                       ? "enlarge it, or remove other files from it; the node resumes by itself"
-                       : "free space on it, or remove keys and compact any etcd keyspaces; the node resumes by itself",
-         .details =
-             disk.room == DiskRoom::kNone ? "it takes no writes at all" : "it takes no writes that need more space",
-         .own = true},
-        kLasts);
+    cluster_.health().Report(Now(), "disk room",
+                             {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
+                              .remedy = FullDiskRemedy(disk.room, disk_),
+                              .details = disk.room == DiskRoom::kNone ? "it takes no writes at all"
+                                                                      : "it takes no writes that need more space",
+                              .own = true},
+                             kLasts);
   }
   looks_at_slow_disk_ = disk.slow ? std::min(looks_at_slow_disk_ + 1, kLooksUntilDisksCompare) : 0;
   if (looks_at_slow_disk_ == kLooksUntilDisksCompare) {

@@ -55,7 +55,7 @@ const std::vector<SettingInfo>& Settings() {
       {"log-level", "TROUPE_LOG_LEVEL", "LEVEL", &NodeConfig::log_level},
       {"log-format", "TROUPE_LOG_FORMAT", "json", &NodeConfig::log_format},
       {"stop-timeout", "TROUPE_STOP_TIMEOUT", "5s", &NodeConfig::stop_timeout},
-      {"disk-reserve", "TROUPE_DISK_RESERVE", "5%", &NodeConfig::disk_reserve},
+      {"disk-reserve", "TROUPE_DISK_RESERVE", "auto", &NodeConfig::disk_reserve},
       {"snapshot-rate", "TROUPE_SNAPSHOT_RATE", "64MiB", &NodeConfig::snapshot_rate},
       {"zone", "TROUPE_ZONE", "NAME", &NodeConfig::zone},
       {"storage", "TROUPE_STORAGE", "off", &NodeConfig::storage},

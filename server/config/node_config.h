@@ -50,8 +50,8 @@ struct NodeConfig {
   // How long the node may take to stop, such as 5s or 1m30s.
   std::string stop_timeout = "5s";
   // What the node leaves free on its disk, as in 10GiB or 512MiB; or a part of the disk, as in 5%, but not less than
-  // 256 MiB.
-  std::string disk_reserve = "5%";
+  // 256 MiB. "auto" is the size of the node's data, between 256 MiB and 5% of the disk.
+  std::string disk_reserve = "auto";
   // The most that a node sends of its shards' data in a second, to nodes that need a copy, as in 64MiB.
   std::string snapshot_rate = "64MiB";
   // A flag only: what it asks for is done once, at most.

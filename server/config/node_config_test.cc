@@ -144,7 +144,7 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "log-level = \"info\"          # default\n"
             "log-format = \"text\"         # default\n"
             "stop-timeout = \"5s\"         # default\n"
-            "disk-reserve = \"5%\"         # default\n"
+            "disk-reserve = \"auto\"       # default\n"
             "snapshot-rate = \"64MiB\"     # default\n"
             "zone = \"\"                   # default\n"
             "storage = \"on\"              # default\n"
@@ -260,7 +260,8 @@ TEST(NodeConfigTest, EveryKeywordIgnoresCase) {
   const std::pair<std::string, std::string> keywords[] = {
       {"shards", "auto"},       {"http", "off"},        {"etcd-listen", "off"},       {"metrics-listen", "off"},
       {"otlp-endpoint", "off"}, {"log-level", "debug"}, {"log-format", "json"},       {"storage", "off"},
-      {"replace-after", "off"}, {"pin-threads", "on"},  {"tls-mode", "transitional"}, {"peer-transport", "tcp"}};
+      {"replace-after", "off"}, {"pin-threads", "on"},  {"tls-mode", "transitional"}, {"peer-transport", "tcp"},
+      {"disk-reserve", "auto"}};
   for (const auto& [key, keyword] : keywords) {
     EXPECT_EQ(settings_with(key, absl::AsciiStrToUpper(keyword)), settings_with(key, keyword)) << key;
   }

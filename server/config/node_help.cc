@@ -27,8 +27,8 @@ Identity and membership
 Data
   --data-dir=DIR              data directory, created if missing (default ./troupe-data/NAME)
   --disk-reserve=SIZE         reject writes that add data when less space is free; a size such as
-                              10GiB, or a percentage of the volume (default: the size of the node's
-                              data on that volume, at most 5% of the volume and at least 256MiB)
+                              10GiB, a percentage of the volume, or auto (default: the size of the
+                              node's data, but at most 5% of the volume and at least 256MiB)
   --reinitialize              rebuild this node's corrupt or lost data from other replicas
                               (alias: --replace-copy)
 

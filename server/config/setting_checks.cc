@@ -286,8 +286,9 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
   if (name == "snapshot-rate" && !ParseSize(setting.value).has_value()) {
     return wrong("must be a size of at least 1kB, such as 64MiB or 50MB");
   }
-  if (name == "disk-reserve" && !IsPercentage(setting.value) && !ParseSize(setting.value).has_value()) {
-    return wrong("must be a size such as 10GiB, or a whole percentage of the disk from 1% to 50%");
+  if (name == "disk-reserve" && setting.value != "auto" && !IsPercentage(setting.value) &&
+      !ParseSize(setting.value).has_value()) {
+    return wrong("must be auto, a size such as 10GiB, or a whole percentage of the disk from 1% to 50%");
   }
   if (name == "log-level" && std::find(kLogLevels.begin(), kLogLevels.end(), setting.value) == kLogLevels.end()) {
     const std::string nearest = Nearest(setting.value, kLogLevels);

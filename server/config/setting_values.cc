@@ -62,6 +62,7 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   if ((setting.ends_with("-listen") || setting == "otlp-endpoint") && lower == "off") return "";
   if (setting == "otlp-endpoint") return lower.size() > 1 ? std::string(absl::StripSuffix(lower, "/")) : lower;
   if (setting == "websocket-origins" || setting == "peer-transport" || setting == "shards") return lower;
+  if (setting == "disk-reserve" && lower == "auto") return lower;
   if (setting == "log-format" || setting == "tls-mode" || (setting == "http" && lower == "off")) return lower;
   if (setting == "storage" || setting == "pin-threads")
     return lower == "true" ? "on" : lower == "false" ? "off" : lower;

@@ -20,6 +20,7 @@ bool SplitsAutomatically(const NodeOptions& options) {
 }  // namespace
 
 DiskReserve ReserveOf(const NodeConfig& config) {
+  if (config.disk_reserve == "auto") return {.follows_data = true};
   if (const std::optional<uint64_t> bytes = ParseSize(config.disk_reserve)) return {.bytes = *bytes, .percent = 0};
   return {.percent = std::stoull(config.disk_reserve)};
 }

@@ -11,6 +11,15 @@
 #include "kvstore/storage/rocksdb/volumes.h"
 
 namespace troupe {
+namespace {
+
+// Leaves out the tables that a compaction is still writing, or that only an open view keeps.
+uint64_t LiveTableBytes(rocksdb::DB& db) {
+  uint64_t bytes = 0;
+  return db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) ? bytes : 0;
+}
+
+}  // namespace
 
 void WorkThread::Run(absl::AnyInvocable<void()> work) {
   MutexLock lock(mutex_);
@@ -60,20 +69,23 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
 
 DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   std::vector<Volume> volumes =
-      MeasureVolumes(directory_, stores_.logs->pending_bytes(), stores_.states->pending_bytes());
+      MeasureVolumes(directory_, {.pending = stores_.logs->pending_bytes(), .stored = LiveTableBytes(*stores_.log_db)},
+                     {.pending = stores_.states->pending_bytes(), .stored = LiveTableBytes(*stores_.state_db)});
   DiskRoom room = DiskRoom::kEnough;
   uint64_t usable_reserve = UINT64_MAX;
+  bool filled_by_others = true;
   rooms_.resize(volumes.size(), DiskRoom::kEnough);
   for (size_t i = 0; i < volumes.size(); ++i) {
-    volumes[i].reserved_bytes = ReservedBytes(volumes[i].use, reserve);
-    rooms_[i] = RoomOf(volumes[i].use, reserve, rooms_[i]);
+    const DiskUse& use = volumes[i].use;
+    volumes[i].reserved_bytes = ReservedBytes(use, reserve);
+    rooms_[i] = RoomOf(use, reserve, rooms_[i]);
     room = std::max(room, rooms_[i]);
-    usable_reserve = std::min(usable_reserve, UsableReserve(volumes[i].use, reserve));
+    usable_reserve = std::min(usable_reserve, UsableReserve(use, reserve));
+    if (rooms_[i] != DiskRoom::kEnough) filled_by_others &= HoldsLittleData(use);
+    if (volumes[i].holds_states) spare_bytes_ = SpareBytes(use, reserve);
   }
   usable_reserve_ = usable_reserve;
-  DiskUse of_states = UseOfDisk(directory_ + "/state");
-  of_states.pending = stores_.states->pending_bytes();
-  spare_bytes_ = SpareBytes(of_states, reserve);
+  filled_by_others_ = filled_by_others;
   {
     MutexLock lock(mutex_);
     report_.volumes = std::move(volumes);

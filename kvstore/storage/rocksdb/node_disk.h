@@ -60,7 +60,15 @@ class NodeDisk {
   DiskReport last_report() const;
 
   const std::shared_ptr<FileGuard>& guard() const { return guard_; }
-  Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit(), &usable_reserve_, &spare_bytes_}; }
+  Disk disk() {
+    return {.logs = *stores_.logs,
+            .writer = *writer_,
+            .states = *stores_.states,
+            .exit = writer_->exit(),
+            .usable_reserve = &usable_reserve_,
+            .spare_bytes = &spare_bytes_,
+            .filled_by_others = &filled_by_others_};
+  }
 
  private:
   NodeDisk(std::string directory, std::shared_ptr<FileGuard> guard, std::unique_ptr<rocksdb::Env> env, Stores stores,
@@ -73,6 +81,7 @@ class NodeDisk {
   std::vector<DiskRoom> rooms_;  // by volume
   std::atomic<uint64_t> usable_reserve_ = 0;
   std::atomic<uint64_t> spare_bytes_ = 0;
+  std::atomic<bool> filled_by_others_ = false;
   mutable Mutex mutex_;
   DiskReport report_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;

@@ -39,7 +39,9 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
       }) {}
 
 absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
-  const DiskUse log_use = measure_logs_(), state_use = measure_states_();
+  DiskUse log_use = measure_logs_(), state_use = measure_states_();
+  // The stores usually share a volume. If they do not, this overstates a reserve that follows the data.
+  log_use.stored = state_use.stored = logs_.table_bytes() + states_.table_bytes();
   if (!policy_.has_value()) policy_.emplace(log_use.free < state_use.free ? log_use : state_use, reserve);
   bool reclaim = policy_->Tick(room);
   // The states' volume may hold the logs too.

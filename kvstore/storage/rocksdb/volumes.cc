@@ -8,12 +8,11 @@
 
 namespace troupe {
 
-std::vector<Volume> MeasureVolumes(const std::string& directory, uint64_t pending_log_bytes,
-                                   uint64_t pending_state_bytes) {
+std::vector<Volume> MeasureVolumes(const std::string& directory, StoreBytes logs, StoreBytes states) {
   std::vector<Volume> volumes;
   // Directories with a quota share a device, but have sizes of their own.
   std::map<std::pair<dev_t, uint64_t>, size_t> positions;
-  const auto add = [&](const std::string& path, uint64_t pending) {
+  const auto add = [&](const std::string& path, StoreBytes bytes, bool holds_states) {
     struct stat found {};
     const DiskUse use = UseOfDisk(path);
     if (stat(path.c_str(), &found) != 0) return;
@@ -21,11 +20,13 @@ std::vector<Volume> MeasureVolumes(const std::string& directory, uint64_t pendin
     if (is_new) volumes.push_back({.directory = path, .use = use});
     DiskUse& shared = volumes[position->second].use;
     shared.free = std::min(shared.free, use.free);
-    shared.pending += pending;
+    shared.pending += bytes.pending;
+    shared.stored += bytes.stored;
+    volumes[position->second].holds_states |= holds_states;
   };
-  add(directory, 0);
-  add(directory + "/log", pending_log_bytes);
-  add(directory + "/state", pending_state_bytes);
+  add(directory, {}, /*holds_states=*/false);
+  add(directory + "/log", logs, /*holds_states=*/false);
+  add(directory + "/state", states, /*holds_states=*/true);
   return volumes;
 }
 

@@ -10,9 +10,14 @@
 
 namespace troupe {
 
-// Measures each volume once. What a store has yet to write is pending on its own volume only. May block.
-std::vector<Volume> MeasureVolumes(const std::string& directory, uint64_t pending_log_bytes = 0,
-                                   uint64_t pending_state_bytes = 0);
+// One store's part of the DiskUse fields with these names.
+struct StoreBytes {
+  uint64_t pending = 0;
+  uint64_t stored = 0;
+};
+
+// Measures each volume once. A store's bytes count on its own volume only. May block.
+std::vector<Volume> MeasureVolumes(const std::string& directory, StoreBytes logs = {}, StoreBytes states = {});
 
 }  // namespace troupe
 

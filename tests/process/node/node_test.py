@@ -70,7 +70,7 @@ class FlagTest(ProcessTest):
             ("log-level", "warning", "file %s:2" % file),
             ("log-format", "text", "default"),
             ("stop-timeout", "5s", "default"),
-            ("disk-reserve", "5%", "default"),
+            ("disk-reserve", "auto", "default"),
             ("snapshot-rate", "64MiB", "default"),
             ("zone", "", "default"),
             ("storage", "on", "default"),

@@ -309,7 +309,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
                                                       ", or give ", options.node_name, " another --data-dir"));
   }
 
-  ++node.generation;
+  if (!options.reopen) ++node.generation;
   node.pid = static_cast<uint64_t>(getpid());
   node.started = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", options.now, absl::UTCTimeZone());
   dir->opened_peers_ = peers;

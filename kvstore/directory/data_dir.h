@@ -62,6 +62,8 @@ struct DataDirOptions {
   // Whether a directory whose NODE is lost or damaged becomes that of a new node, as by BeginAnew. It needs other nodes
   // that may have copies: those of PEERS, or with `join` those that are named.
   bool replace_damaged = false;
+  // Whether this process has opened the directory before, so that its start is already counted in the generation.
+  bool reopen = false;
 };
 
 // DataDir is thread-safe.

@@ -5,6 +5,7 @@
 #ifndef TROUPE_KVSTORE_DIRECTORY_HELD_DIRECTORIES_H_
 #define TROUPE_KVSTORE_DIRECTORY_HELD_DIRECTORIES_H_
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -30,7 +31,14 @@ class HeldDirectories {
   std::string Resolve(const std::string& path);
   absl::Status Sync(const std::string& path);
 
+  // While `condition` holds, Restore creates nothing, and fails if a directory is deleted. It is called on any thread.
+  void SuspendCreationWhile(std::function<bool()> condition);
+  bool RootWasDeleted();
+  // Removes those that are empty, subdirectories first.
+  void RemoveEmpty();
+
  private:
+  bool MayCreate() const TROUPE_REQUIRES(mutex_) { return !creation_suspended_ || !creation_suspended_(); }
   absl::Status RestoreLock() TROUPE_REQUIRES(mutex_);
 
   const std::string root_;
@@ -38,6 +46,7 @@ class HeldDirectories {
   Mutex mutex_;
   std::map<std::string, file::Descriptor> directories_ TROUPE_GUARDED_BY(mutex_);  // parents come first
   file::Descriptor new_lock_ TROUPE_GUARDED_BY(mutex_);
+  std::function<bool()> creation_suspended_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

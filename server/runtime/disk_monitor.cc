@@ -58,12 +58,57 @@ Problem RewriteWarning(const std::string& damage, size_t others) {
 
 }  // namespace
 
+DiskMonitor::DiskMonitor(NodeDisk& disk, const DiskReserve& reserve, std::function<StopProgress()> stop_progress,
+                         Duration removal_patience)
+    : disk_(disk),
+      guard_(disk.guard()),
+      reserve_(reserve),
+      stop_progress_(std::move(stop_progress)),
+      removal_patience_(removal_patience) {
+  // Otherwise the first file that a store creates would bring back its directory.
+  guard_->directories().SuspendCreationWhile([this] { return repairs_during_stop_ == 0 && DeletedAfterSignal(); });
+}
+
+DiskMonitor::~DiskMonitor() { guard_->directories().SuspendCreationWhile(nullptr); }
+
 DiskRoom DiskMonitor::Check() {
   TroupeNode* const node = node_;
-  if (node != nullptr && !CheckFiles(*node).ok()) return DiskRoom::kLost;
+  if (node != nullptr && (!CheckFiles(*node).ok() || removed_)) return DiskRoom::kLost;
   const DiskRoom room = disk_.Look(reserve_);
   if (node != nullptr) WarnOfLowSpace(*node);
   return room;
+}
+
+const DirectoryRemoval& DiskMonitor::removal() {
+  std::call_once(stop_began_, [this] { removal_.emplace(guard_, removal_patience_); });
+  return *removal_;
+}
+
+void DiskMonitor::BeginStop() {
+  if (stop_progress_() != StopProgress::kRunning) removal();
+}
+
+absl::Status DiskMonitor::RepairUnlessRemoved(FileGuard::OnDamage on_damage) {
+  if (stop_progress_() == StopProgress::kRunning) return disk_.RepairFiles(on_damage);
+  const DirectoryRemoval::Outcome outcome = removal().Await();
+  if (outcome == DirectoryRemoval::Outcome::kRemoved && DeletedAfterSignal()) removed_ = true;
+  if (removed_) return absl::OkStatus();
+  // RepairFiles would check the files once more, and rewrite those that a removal has reached by then.
+  if (outcome == DirectoryRemoval::Outcome::kIntact) return guard_->directories().Restore();
+  ++repairs_during_stop_;
+  absl::Status status = disk_.RepairFiles(on_damage);
+  --repairs_during_stop_;
+  return status;
+}
+
+bool DiskMonitor::FinishStop() {
+  if (stop_progress_() == StopProgress::kRunning) return false;
+  // A removal may have begun since the last check, while the stores were writing their last files.
+  if (!removed_) {
+    removed_ = removal().Await() == DirectoryRemoval::Outcome::kRemoved && DeletedAfterSignal();
+  }
+  if (removed_) removal().DeleteLeftovers();
+  return removed_;
 }
 
 absl::Status DiskMonitor::CheckAtStop() {
@@ -74,12 +119,15 @@ absl::Status DiskMonitor::CheckAtStop() {
 }
 
 // The caller may be a thread that the repair would wait for, and the disk may hang.
-void DiskMonitor::RepairBeforeExit() {
-  if (!repairing_) return;
-  std::packaged_task<void()> repair([this] { disk_.RepairFiles([](const std::string&) {}).IgnoreError(); });
+bool DiskMonitor::RepairBeforeExit() {
+  std::packaged_task<void()> repair([this] {
+    if (repairing_) RepairUnlessRemoved([](const std::string&) {}).IgnoreError();
+    if (removed_) removal().DeleteLeftovers();
+  });
   const std::future<void> done = repair.get_future();
   std::thread(std::move(repair)).detach();
-  done.wait_for(kLastRepairTimeout);
+  done.wait_for(absl::ToChronoNanoseconds(removal_patience_) + kLastRepairTimeout);
+  return removed_;
 }
 
 // The time of a report matters only for problems that end by themselves.
@@ -87,10 +135,11 @@ absl::Status DiskMonitor::CheckFiles(TroupeNode& node) {
   if (!repairing_) return absl::OkStatus();
   Health& health = node.health();
   std::set<std::string> found;
-  absl::Status status = disk_.RepairFiles([&](const std::string& damage) {
+  absl::Status status = RepairUnlessRemoved([&](const std::string& damage) {
     found.insert(damage);
     if (!files_lost_) health.Report(Instant(), kFilesSubject, RewritingProblem(node, damage));
   });
+  if (removed_) return absl::OkStatus();
   files_lost_ = !status.ok();
   if (files_lost_) {
     health.Report(Instant(), kFilesSubject, LostFilesProblem(node, status));
@@ -109,8 +158,10 @@ absl::Status DiskMonitor::CheckFiles(TroupeNode& node) {
 
 void DiskMonitor::WarnOfLowSpace(TroupeNode& node) {
   std::vector<std::string> low;
+  bool filled_by_others = true;
   for (const Volume& volume : disk_.last_report().volumes) {
     if (volume.use.free / 2 >= volume.reserved_bytes) continue;
+    filled_by_others &= HoldsLittleData(volume.use);
     low.push_back(absl::StrCat(FirstLineShown(volume.directory), " has ", volume.use.free >> 20,
                                " MiB free, and a reserve of ", volume.reserved_bytes >> 20, " MiB"));
   }
@@ -118,8 +169,10 @@ void DiskMonitor::WarnOfLowSpace(TroupeNode& node) {
     node.health().EndWarning(kSpaceSubject, "all volumes have enough free space again");
     return;
   }
+  const char* const advice = filled_by_others ? "enlarge it, remove other programs' files, or lower --disk-reserve"
+                                              : "enlarge it, or delete data";
   node.health().Warn(kSpaceSubject, {.summary = "a volume is running out of space",
-                                     .remedy = "enlarge it, or delete data; below its reserve, it takes no more data",
+                                     .remedy = absl::StrCat(advice, "; below its reserve, it takes no more data"),
                                      .details = absl::StrJoin(low, "; ")});
 }
 

@@ -65,6 +65,7 @@ absl::Status ElectIfNew(NodeFilesOptions options, std::unique_ptr<DataDir>& dire
   if (!elected.ok() || !*elected) return elected.status();
   directory.reset();
   options.directory.join = false;
+  options.directory.reopen = true;
   absl::StatusOr<std::unique_ptr<DataDir>> reopened = DataDir::Open(options.directory);
   if (!reopened.ok()) return reopened.status();
   directory = *std::move(reopened);

@@ -132,7 +132,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   options.config = config;
   options.join_timeout = absl::InfiniteDuration();
   options.on_fatal = ExitOnFatal;
-  NodeRuntime runtime(std::move(options), app);
+  NodeRuntime runtime(std::move(options), app, [&stop] { return stop.Progress(); });
   if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
   PrintStartupNotes(config, runtime);
   Log().NameActors([&system = runtime.node().system()](uint64_t id) {
@@ -141,13 +141,16 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   });
   absl::Status started = runtime.AwaitReady();
   if (started.ok()) started = runtime.StartApp();
+  const std::string& data_directory = runtime.files().directory->path();
+  stop.WatchDeletionsIn(data_directory);
   stop.Defer();
   if (started.ok()) started = runtime.Serve();
   if (!started.ok()) ExitOnFatal(started);
   PrintBanner(config, runtime, app);
   notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
 
-  const char* signal = stop.Await([&runtime, &notifier] {
+  const char* signal = stop.Await([&] {
+    stop.WatchDeletionsIn(data_directory);
     notifier.Retry();
     ReportLostLines(runtime.node());
     return !runtime.decommissioned();

@@ -36,6 +36,12 @@ constexpr double kHandOverShare = 0.3;
 constexpr double kCallsShare = 0.5;
 constexpr double kActorsShare = 0.1;
 constexpr double kLeaveShare = 0.1;
+// A stopping node that misses some of its files waits to see whether all will go. The wait is short, because until the
+// rewrite only this process has their content.
+constexpr double kRemovalShare = 0.1;
+constexpr Duration kMaxRemovalPatience = absl::Milliseconds(500);
+constexpr char kRemovedWhileStopping[] =
+    "the data directory was removed while the node was stopping, and stays removed";
 constexpr Duration kRestartReadyTimeout = absl::Seconds(60);
 // A restarted node waits this long to learn the cluster's names before it claims its own. Its peers may all be down.
 constexpr Duration kNamesTimeout = absl::Seconds(2);
@@ -185,7 +191,8 @@ absl::Status NodeRuntime::OpenFiles() {
       OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
-  disk_monitor_ = std::make_unique<DiskMonitor>(*files_.disk, ReserveOf(config));
+  const Duration removal_patience = std::min(kRemovalShare * stop_timeout(), kMaxRemovalPatience);
+  disk_monitor_ = std::make_unique<DiskMonitor>(*files_.disk, ReserveOf(config), stop_progress_, removal_patience);
   // Until the disk is measured, a split would report that it lacks space.
   disk_monitor_->Check();
   first_join_ = files_.directory->cluster_id().empty();
@@ -351,6 +358,7 @@ absl::Status NodeRuntime::Serve() {
 absl::Status NodeRuntime::StopServing(const char* cause) {
   stop_began_ = executor_.Now();
   if (stopped_serving_.has_value()) return *stopped_serving_;
+  disk_monitor_->BeginStop();
   const Duration timeout = stop_timeout();
   {
     MutexLock lock(mutex_);
@@ -450,6 +458,7 @@ absl::Status NodeRuntime::StopActors() {
   executor_.Stop();
   if (absl::Status whole = disk_monitor_->CheckAtStop(); !whole.ok()) stopped = whole;
   files_.disk.reset();
+  LOG_IF(WARNING, disk_monitor_->FinishStop()) << kRemovedWhileStopping;
   files_.directory.reset();
   // The last spans get only time that is left over, with a margin for the exit.
   tracing_.StopExport(std::min(0.2 * timeout, stop_began_ + 0.9 * timeout - executor_.Now()));
@@ -481,11 +490,12 @@ void NodeRuntime::OnRejected(const absl::Status& reason) {
 }
 
 void NodeRuntime::OnDiskFailure(const absl::Status& reason) const {
-  const absl::Status failure = absl::DataLossError(absl::StrCat(
+  absl::Status failure = absl::DataLossError(absl::StrCat(
       "the store failed: ", reason.message(),
       "\n  the node stops, so that it serves no unreliable data; writes that were not acknowledged may or may "
       "not be there\n  check the disk, then start it again"));
-  if (disk_monitor_ != nullptr) disk_monitor_->RepairBeforeExit();
+  const bool removed = disk_monitor_ != nullptr && disk_monitor_->RepairBeforeExit();
+  if (removed) failure = absl::DataLossError(kRemovedWhileStopping);
   if (options_.on_fatal) options_.on_fatal(failure);
   PrintAndExit(failure);
 }

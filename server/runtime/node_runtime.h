@@ -29,6 +29,7 @@
 #include "server/runtime/node_tracing.h"
 #include "server/runtime/pinning.h"
 #include "server/runtime/resources.h"
+#include "server/runtime/stop_progress.h"
 #include "server/runtime/tls_monitor.h"
 #include "server/websocket/websocket_server.h"
 
@@ -36,9 +37,12 @@ namespace troupe {
 
 class NodeRuntime {
  public:
-  // `options.config` must have been checked.
-  NodeRuntime(NodeOptions options, const App& app)
+  // `options.config` must have been checked. Only a process that is stopped by signals has a `stop_progress`.
+  NodeRuntime(
+      NodeOptions options, const App& app,
+      std::function<StopProgress()> stop_progress = [] { return StopProgress::kRunning; })
       : options_(std::move(options)),
+        stop_progress_(std::move(stop_progress)),
         thread_placement_(PlaceNodeThreads(ExecutorOptionsFor(app), options_.config)),
         executor_(ExecutorOptionsFor(app), thread_placement_.value_or(ThreadPlacement())) {}
   // Allowed after Open has failed or both steps of the stop have succeeded.
@@ -98,6 +102,7 @@ class NodeRuntime {
   absl::Status rejection() const;
 
   const NodeOptions options_;
+  const std::function<StopProgress()> stop_progress_;
   const Resources detected_ = DetectResources();
   const Resources resources_ = WithOverrides(detected_, options_.config);
   const ThreadCounts threads_ = ThreadCountsFor(resources_.processors);

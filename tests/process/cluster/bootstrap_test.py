@@ -6,6 +6,7 @@ import subprocess
 
 import claims
 import node
+from troupe.cluster.v1 import cluster_pb2
 
 EXIT_UNAVAILABLE = 4
 EXIT_UNHEALTHY = 6
@@ -61,6 +62,8 @@ class BootstrapTest(node.NodeTest):
         cluster_id = self.one_cluster(members)
         self.assertEqual(self.troupe(extra, "incr", "a").stdout, "1\n")
         self.assertEqual(sum("was elected" in member.log() for member in (n1, n2, n3)), 1)
+        listed = n1.cluster.ListMembers(cluster_pb2.ListMembersRequest(), timeout=node.DEADLINE).members
+        self.assertEqual({each.name: each.generation for each in listed}, {"n1": 1, "n2": 1, "n3": 2, "n4": 1})
 
         for member in members:
             member.kill()

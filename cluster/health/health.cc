@@ -16,7 +16,8 @@ std::string LineOf(const Problem& problem) {
 
 }  // namespace
 
-void Health::Report(Instant now, const std::string& subject, Problem problem, Duration lasts) {
+void Health::Report(Instant now, const std::string& subject, Problem problem, Duration lasts,
+                    std::optional<LaterWarning> afterwards) {
   std::string line;
   {
     MutexLock lock(mutex_);
@@ -27,6 +28,8 @@ void Health::Report(Instant now, const std::string& subject, Problem problem, Du
     }
     known->second.problem = std::move(problem);
     known->second.until = now + lasts;
+    known->second.afterwards = std::move(afterwards);
+    if (later_warnings_until_.erase(subject) > 0) warnings_.erase(subject);
   }
   if (line.empty()) return;
   LOG(WARNING) << line;
@@ -47,14 +50,25 @@ void Health::Look(Instant now) {
   std::map<std::string, std::string> over;
   {
     MutexLock lock(mutex_);
-    std::erase_if(problems_, [&](const auto& entry) {
-      const auto& [subject, known] = entry;
-      if (now < known.until) return false;
+    for (auto entry = problems_.begin(); entry != problems_.end();) {
+      const auto& [subject, known] = *entry;
+      if (now < known.until) {
+        ++entry;
+        continue;
+      }
       over[subject] =
           absl::StrCat("over after ", absl::FormatDuration(absl::Trunc(now - known.began, absl::Seconds(1))), ": ",
                        known.problem.summary);
-      return true;
-    });
+      if (known.afterwards.has_value()) {
+        warnings_[subject] = known.afterwards->warning;
+        later_warnings_until_[subject] = known.until + known.afterwards->lasts;
+      }
+      entry = problems_.erase(entry);
+    }
+    for (const auto& [subject, until] : later_warnings_until_) {
+      if (now >= until) warnings_.erase(subject);
+    }
+    std::erase_if(later_warnings_until_, [now](const auto& entry) { return now >= entry.second; });
   }
   for (auto& [subject, words] : over) {
     LOG(INFO) << words;

@@ -10,6 +10,7 @@
 
 #include <atomic>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,12 +30,20 @@ struct Problem {
   bool own = false;
 };
 
+// What a problem leaves behind if its cause deserves a look even after the cluster has recovered.
+struct LaterWarning {
+  Problem warning;
+  Duration lasts;
+};
+
 // Thread-safe. The time comes from the caller; all callers use the same clock.
 class Health {
  public:
   // There is at most one problem for each subject, such as "node n2" or "disk". Another summary makes it another
-  // problem. A problem ends by End, or when nobody has reported it for as long as it `lasts`.
-  void Report(Instant now, const std::string& subject, Problem problem, Duration lasts = absl::InfiniteDuration());
+  // problem. A problem ends by End, or when nobody has reported it for as long as it `lasts`. In the second case,
+  // `afterwards` takes its place among the warnings, until that expires or the problem returns.
+  void Report(Instant now, const std::string& subject, Problem problem, Duration lasts = absl::InfiniteDuration(),
+              std::optional<LaterWarning> afterwards = std::nullopt);
   // Ends the problem of this subject, with these words in the log. Returns false if there is none.
   bool End(const std::string& subject, std::string_view words);
   // Ends what nobody reports any more. To be called about once a second.
@@ -67,6 +76,7 @@ class Health {
     Problem problem;
     Instant began;
     Instant until;
+    std::optional<LaterWarning> afterwards;
   };
 
   EventLog events_;
@@ -75,6 +85,7 @@ class Health {
   mutable Mutex mutex_;
   std::map<std::string, Known> problems_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Problem> warnings_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, Instant> later_warnings_until_ TROUPE_GUARDED_BY(mutex_);  // for some subjects of warnings_
 };
 
 }  // namespace troupe

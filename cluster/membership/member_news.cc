@@ -78,12 +78,15 @@ void MemberNews::CountReturn(Instant now, const swim::Node& node) {
   returns.push_back(now);
   while (now - returns.front() > kFlapsWithin) returns.pop_front();
   if (returns.size() < kFlaps) return;
-  health_.Report(
-      now, absl::StrCat("connection of ", node.name),
-      {.summary = absl::StrCat("node ", node.name, " at ", node.address, " is lost and found again and again"),
-       .remedy = "look at its load, its disk, and the network on the way to it",
-       .details = absl::StrCat(returns.size(), " times in ", absl::FormatDuration(kFlapsWithin))},
-      kFlapsWithin);
+  const std::string member = absl::StrCat("node ", node.name, " at ", node.address);
+  const Problem problem{.summary = member + " is lost and found again and again",
+                        .remedy = "look at its load, its disk, and the network on the way to it",
+                        .details = absl::StrCat(returns.size(), " times in ", absl::FormatDuration(kFlapsWithin))};
+  // Without the count, in which nodes differ, `status` can merge the warnings of all nodes.
+  const Problem warning{.summary = member + " was unreachable several times in the last minutes",
+                        .remedy = problem.remedy};
+  health_.Report(now, absl::StrCat("connection of ", node.name), problem, kSteadyAfter,
+                 LaterWarning{.warning = warning, .lasts = kFlapsWithin - kSteadyAfter});
 }
 
 }  // namespace troupe

@@ -20,6 +20,8 @@ class MemberNews {
   // A member that is lost and found so often within this time flaps. To start it again is no return.
   static constexpr size_t kFlaps = 3;
   static constexpr Duration kFlapsWithin = absl::Minutes(10);
+  // Flapping is a problem until the member has been steady for this long, and only a warning after that.
+  static constexpr Duration kSteadyAfter = absl::Minutes(1);
 
   explicit MemberNews(Health& health) : health_(health) {}
 

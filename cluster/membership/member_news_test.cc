@@ -25,5 +25,28 @@ TEST(MemberNewsTest, AMemberThatIsLostAndFoundAgainAndAgainIsAProblem) { EXPECT_
 
 TEST(MemberNewsTest, AMemberThatIsStartedAgainAndAgainIsNone) { EXPECT_EQ(ProblemsAfterThreeLosses(1), 0u); }
 
+TEST(MemberNewsTest, AMemberThatIsSteadyForAMinuteIsOnlyAWarningUntilItFlapsAgain) {
+  Health health;
+  MemberNews news(health);
+  const swim::Member n2{.node = {{"n2", "two", 7}, "host:1"}};
+  Instant now = Instant::FromNanos(1);
+  const auto flap = [&] {
+    news.Tell(now, {.kind = Kind::kSuspected, .member = n2}, "c1");
+    news.Tell(now, {.kind = Kind::kRefuted, .member = n2}, "c1");
+  };
+  const auto findings_after = [&](Duration time) {
+    health.Look(now = now + time);
+    return std::to_string(health.Problems().size()) + " problems, " + std::to_string(health.Warnings().size()) +
+           " warnings";
+  };
+  for (int i = 0; i < 3; ++i) flap();
+  EXPECT_EQ(findings_after(absl::Seconds(59)), "1 problems, 0 warnings");
+  EXPECT_EQ(findings_after(absl::Seconds(1)), "0 problems, 1 warnings");
+  flap();
+  EXPECT_EQ(findings_after(absl::Seconds(1)), "1 problems, 0 warnings");
+  EXPECT_EQ(findings_after(absl::Minutes(9)), "0 problems, 1 warnings");
+  EXPECT_EQ(findings_after(absl::Minutes(1)), "0 problems, 0 warnings");
+}
+
 }  // namespace
 }  // namespace troupe

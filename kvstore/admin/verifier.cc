@@ -13,6 +13,8 @@ namespace {
 
 constexpr Duration kVerifyTimeout = absl::Seconds(30);
 constexpr Duration kLasts = absl::Hours(1);
+// A replacement that takes longer is reported as under-replication.
+constexpr Duration kReplacementTime = absl::Minutes(1);
 // Comparisons should take no more than a hundredth of the time.
 constexpr int kIntervalPerComparisonTime = 100;
 
@@ -25,6 +27,20 @@ std::optional<uint64_t> SettledEpoch(const Routes& routes, ShardId shard) {
 }
 
 bool MayStillBeHashing(const VerifiedCopy& replica) { return absl::IsDeadlineExceeded(replica.status); }
+
+Problem DifferenceProblem(const std::string& replica, bool can_heal) {
+  return {.summary = absl::StrCat("the replica ", replica, " differs from the others"),
+          .remedy = can_heal ? "it is being replaced; look at the disk of that node"
+                             : "run `troupe verify` to compare them, and restore a backup into a "
+                               "new cluster, since no majority of the replicas agrees",
+          .own = true};
+}
+
+LaterWarning ReplacedReplicaWarning(const std::string& replica) {
+  return {.warning = {.summary = absl::StrCat("the replica ", replica, " differed from the others in the last hour"),
+                      .remedy = "it was told to fetch the others' data; look at the disk of that node"},
+          .lasts = kLasts};
+}
 
 }  // namespace
 
@@ -78,15 +94,15 @@ void Verifier::Judge(ShardId shard, const VerifiedShard& verified, Instant now) 
   for (const VerifiedCopy& copy : verified.copies) {
     if (!differs(copy)) continue;
     const std::string name = ReplicaName(shard, copy.node);
-    cluster_.health().Report(now, absl::StrCat("copy ", name),
-                             {.summary = absl::StrCat("the replica ", name, " differs from the others"),
-                              .remedy = can_heal ? "it is being replaced; look at the disk of that node"
-                                                 : "run `troupe verify` to compare them, and restore a backup into a "
-                                                   "new cluster, since no majority of the replicas agrees",
-                              .own = true},
-                             kLasts);
+    const std::string subject = absl::StrCat("copy ", name);
     const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(name);
-    if (can_heal && replica.ok()) replica->Tell(Distrust{});
+    if (!can_heal || !replica.ok()) {
+      cluster_.health().Report(now, subject, DifferenceProblem(name, can_heal), kLasts);
+      continue;
+    }
+    cluster_.health().Report(now, subject, DifferenceProblem(name, can_heal), kReplacementTime,
+                             ReplacedReplicaWarning(name));
+    replica->Tell(Distrust{});
   }
 }
 

@@ -120,7 +120,7 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     if (status.ok() && (request.has_shards() || request.has_auto_split()))
       status = SetAutoSplit(map, request.auto_split());
     if (!status.ok()) return status;
-    if (request.has_expected_bytes()) PlanForBytes(map, request.expected_bytes());
+    if (request.has_expected_bytes()) PlanForBytes(map, request.expected_bytes(), request.expected_max_shards());
     Response response;
     response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
     return response;

@@ -148,9 +148,10 @@ absl::Status SetAutoSplit(ClusterMap& map, bool on) {
   return absl::OkStatus();
 }
 
-void PlanForBytes(ClusterMap& map, uint64_t bytes) {
+void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards) {
   if (!map.auto_split || map.paused) return;
-  const int needed = ShardsForBytes(ShardMap::Founding(map.shard_map().founding()), bytes);
+  int needed = ShardsForBytes(ShardMap::Founding(map.shard_map().founding()), bytes);
+  while (max_shards != 0 && static_cast<uint32_t>(needed) > max_shards) needed /= 2;
   if (needed > map.ShardsPlanned()) map.planned_shards = needed;
 }
 

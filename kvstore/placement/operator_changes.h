@@ -25,8 +25,9 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
 // Turning it off drops the splits that are only planned.
 absl::Status SetAutoSplit(ClusterMap& map, bool on);
-// Plans the splits that the policy wants for so much data, if it is on and not paused.
-void PlanForBytes(ClusterMap& map, uint64_t bytes);
+// Plans the splits that the policy wants for so much data, if it is on and not paused. Unless `max_shards` is
+// 0, the plan stops at the last complete doubling within it.
+void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards = 0);
 // Orders the next planned split, unless one is running.
 absl::Status OrderPlannedSplit(ClusterMap& map);
 

@@ -163,6 +163,15 @@ TEST_F(PlannerTest, ThePolicyGivesEachOf200NodesAShardToLead) {
   EXPECT_EQ(map_.shards(), 768);
 }
 
+TEST_F(PlannerTest, ARestorePlansNoMoreShardsThanItsSourceHad) {
+  Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  map_.auto_split = true;
+  for (const auto& [source, planned] : {std::pair{1, 3}, {3, 3}, {5, 3}, {6, 6}, {13, 12}, {64, 48}}) {
+    PlanForBytes(map_, uint64_t{100} << 30, source);
+    EXPECT_EQ(map_.ShardsPlanned(), planned) << "from " << source << " shards";
+  }
+}
+
 TEST_F(PlannerTest, ARestorePlansTheSplitsThatItsDataNeedsAndTheyAreOrderedOneByOne) {
   Create(1, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
   PublishSplit(map_);

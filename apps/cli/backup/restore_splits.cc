@@ -12,9 +12,10 @@ namespace {
 constexpr uint64_t kMaxUnsplitRestoreBytes = 256 << 20;
 
 // Each request orders at most one split, so that none begins after a node has failed.
-absl::Status RunPlannedSplits(CommandCall call, uint64_t bytes, Patience& patience) {
+absl::Status RunPlannedSplits(CommandCall call, uint64_t bytes, uint32_t source_shards, Patience& patience) {
   cluster::v1::ConfigurePlacementRequest request;
   request.set_expected_bytes(bytes);
+  request.set_expected_max_shards(source_shards);
   uint32_t shards = 0;
   bool finished = false;
   const auto advance = [&]() -> absl::Status {
@@ -35,9 +36,9 @@ absl::Status RunPlannedSplits(CommandCall call, uint64_t bytes, Patience& patien
 
 }  // namespace
 
-void SplitBeforeRestore(CommandCall call, uint64_t bytes, Patience& patience) {
+void SplitBeforeRestore(CommandCall call, uint64_t bytes, uint32_t source_shards, Patience& patience) {
   if (bytes <= kMaxUnsplitRestoreBytes) return;
-  const absl::Status status = RunPlannedSplits(call, bytes, patience);
+  const absl::Status status = RunPlannedSplits(call, bytes, source_shards, patience);
   if (status.ok() || patience.stopped()) return;
   call.print.Note("note: restoring without waiting for more shards: " + Harmless(std::string(status.message())));
 }

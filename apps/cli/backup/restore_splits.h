@@ -11,7 +11,10 @@ namespace troupe {
 
 // Orders the splits that the cluster's policy wants for `bytes`, and waits while they make progress. A restore works
 // without them, so a failure only prints a note.
-void SplitBeforeRestore(CommandCall call, uint64_t bytes, Patience& patience);
+//
+// `bytes` is uncompressed, whereas the policy later measures sizes on disk. Since shards never merge, the splits stop
+// at `source_shards`, the number that the backed-up cluster had.
+void SplitBeforeRestore(CommandCall call, uint64_t bytes, uint32_t source_shards, Patience& patience);
 
 }  // namespace troupe
 

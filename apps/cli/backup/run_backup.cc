@@ -375,7 +375,8 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (users != ExitCode::kDone) return users;
   if (!*has_keys && status->cluster_version >= kSplitVersion) {
     // No split divides a keyspace.
-    SplitBeforeRestore(call, BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files()), patience);
+    const uint64_t bytes = BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files());
+    SplitBeforeRestore(call, bytes, static_cast<uint32_t>(backup.manifest().shards_size()), patience);
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.

@@ -198,6 +198,8 @@ class KvApi {
     // The number of shards when all splits are done, and until then the state of the current split. Since release 0.6.
     uint32_t wanted_shards = 0;
     std::string split = {};
+    // The keys in etcd keyspaces, which approximate_keys leaves out. Since release 0.7.
+    uint64_t keyspace_keys = 0;
   };
 
   struct MemberView {
@@ -210,6 +212,8 @@ class KvApi {
     uint64_t incarnation = 0;
     // The time that the member has been in this state, as seen by the node that answered.
     absl::Duration since;
+    // Whether the node is drained, so that it leads no shards. Since release 0.7.
+    bool drained = false;
   };
 
   struct MemberList {

@@ -135,6 +135,14 @@ groups:
         annotations:
           summary: "{{ $value }} shards have too few in-sync replicas."
           description: "Run troupe rebalance. Start the nodes that are down, or add a node that can take their replicas."
+      - alert: TroupePlacementAtRisk
+        expr: max by (job, kind) (troupe_placement_warnings{kind=~"replication_factor|zone_quorum|decommission"}) > 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The cluster lacks the nodes or zones to place its replicas safely ({{ $labels.kind }})."
+          description: "Run troupe status for the cause. Add storage nodes, in three zones or more if you use zones."
       - alert: TroupeMovesStuck
         expr: >
           max by (job) (troupe_replica_moves{state="active"}) > 0

@@ -11,6 +11,7 @@
 #include "kvstore/admin/backup_limit.h"
 #include "kvstore/admin/placement_remedies.h"
 #include "kvstore/admin/placement_report.h"
+#include "kvstore/admin/placement_warnings.h"
 #include "kvstore/admin/restore_mark.h"
 #include "kvstore/store/store.h"
 
@@ -49,6 +50,12 @@ void AddProblem(const Problem& problem, cluster::v1::GetStatusResponse& status) 
                                           : absl::StrCat(problem.summary, " (", problem.details, ")"));
   out.set_remedy(problem.remedy);
   status.set_health(cluster::v1::HEALTH_DEGRADED);
+}
+
+void AppendWarning(const Problem& warning, cluster::v1::GetStatusResponse& status) {
+  cluster::v1::Problem& out = *status.add_warnings();
+  out.set_summary(warning.summary);
+  out.set_remedy(warning.remedy);
 }
 
 Problem SilentNodeWarning(const std::string& name, const std::string& address) {
@@ -149,9 +156,7 @@ void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::Ge
   status.set_wanted_shards(std::max(placement.wanted_shards(), status.shards()));
   status.set_split(placement.split().description());
   if (placement.split().remedy().empty()) return;
-  cluster::v1::Problem& warning = *status.add_warnings();
-  warning.set_summary(placement.split().description());
-  warning.set_remedy(placement.split().remedy());
+  AppendWarning({.summary = placement.split().description(), .remedy = placement.split().remedy()}, status);
 }
 
 }  // namespace
@@ -181,14 +186,13 @@ class ClusterService::Gathering {
   }
   void AddWarning(const Problem& warning) {
     MutexLock lock(mutex_);
-    cluster::v1::Problem& out = *status_.add_warnings();
-    out.set_summary(warning.summary);
-    out.set_remedy(warning.remedy);
+    AppendWarning(warning, status_);
   }
   void AddStats(const StateStats& stats) {
     MutexLock lock(mutex_);
     status_.set_approximate_keys(status_.approximate_keys() + stats.approximate_keys);
     status_.set_approximate_bytes(status_.approximate_bytes() + stats.approximate_bytes);
+    status_.set_keyspace_keys(status_.keyspace_keys() + stats.keyspace_keys);
     actor_bytes_ += stats.actor_bytes;
   }
 
@@ -281,6 +285,9 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   AddTransactionLocks(router_.map(), snapshot.shards, status);
   status.set_shards(static_cast<uint32_t>(snapshot.shards.size()));
   SetPlacementFields(ReportPlacement(snapshot, replication), status);
+  for (const PlacementWarning& warning : PlacementWarnings(snapshot, replication)) {
+    if (!warning.expected) AppendWarning(warning.text, status);
+  }
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state == swim::State::kLeft) continue;
@@ -332,6 +339,7 @@ void ClusterService::ListMembers(const cluster::v1::ListMembersRequest&, Duratio
   const Duration uptime = now - facts_.started;
   cluster::v1::ListMembersResponse response;
   response.set_asked(cluster_.self().name);
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
   for (const swim::Member& member : MembersWithMissingNodes(cluster_, router_.routes(), facts_.started)) {
     cluster::v1::MemberInfo& out = *response.add_members();
     out.set_name(member.node.name);
@@ -341,6 +349,8 @@ void ClusterService::ListMembers(const cluster::v1::ListMembersRequest&, Duratio
     out.set_generation(member.node.generation);
     out.set_incarnation(member.incarnation);
     *out.mutable_since() = ToProto(std::min(now - member.since, uptime));
+    const ClusterMap::Node* placed = map->Find(member.node.id);
+    out.set_drained(placed != nullptr && placed->state == ClusterMap::NodeState::kDraining);
   }
   done(std::move(response));
 }

@@ -2,33 +2,17 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
+#include "kvstore/admin/placement_warnings.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
 
 namespace troupe {
 namespace {
-
-// The nodes that each group is on when all moves are done.
-using FinalLayout = std::map<ShardId, std::vector<uint32_t>>;
-
-FinalLayout LayoutAfter(const ClusterMap& map, const std::vector<ReplicaMove>& planned) {
-  FinalLayout layout;
-  for (const auto& [shard, group] : map.groups) {
-    for (const raft::ReplicaId replica : group.target) layout[shard].push_back(NodeOf(replica));
-  }
-  for (const ReplicaMove& move : planned) {
-    std::erase(layout[move.shard], move.from);
-    if (move.to != 0) layout[move.shard].push_back(move.to);
-  }
-  return layout;
-}
 
 // Empty for 0, and for a node that only a newer map has.
 std::string NameInMap(const ClusterMap& map, uint32_t number) {
@@ -117,56 +101,6 @@ bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& re
   return report.leader_moves() == 0 && is_settled(kMapShard, snapshot.map_group);
 }
 
-void WarnOfZones(const ClusterMap& map, const FinalLayout& layout, cluster::v1::Placement& report) {
-  if (std::ranges::none_of(map.nodes, [](const auto& node) { return node.Stores() && !node.zone.empty(); })) return;
-  std::map<std::string, size_t> quorums;
-  for (const auto& [shard, nodes] : layout) {
-    if (shard == kMapShard || nodes.size() == 1) continue;
-    std::map<std::string, size_t> replicas;
-    for (const uint32_t node : nodes) {
-      const std::string& zone = map.Find(node)->zone;
-      if (++replicas[zone] == nodes.size() / 2 + 1) ++quorums[zone];
-    }
-  }
-  for (const auto& [zone, shards] : quorums) {
-    report.add_warnings(absl::StrCat(zone.empty() ? "the nodes without a zone hold" : "zone " + zone + " holds",
-                                     " a quorum of ", shards, " of ", map.shards(),
-                                     " shards, which would stop serving in an outage there; use three zones or more"));
-  }
-}
-
-void WarnOfStuckDecommissions(const PlacementSnapshot& snapshot, const FinalLayout& layout,
-                              cluster::v1::Placement& report) {
-  for (const ClusterMap::Node& node : snapshot.map.nodes) {
-    if (node.state != ClusterMap::NodeState::kDecommissioning) continue;
-    const bool lacks_quorum = std::ranges::any_of(snapshot.map.groups, [&](const auto& entry) {
-      return entry.second.ReplicaOn(node.number) != raft::kNobody && !snapshot.conditions.HasQuorum(entry.second);
-    });
-    const bool keeps_replicas = std::ranges::any_of(
-        layout, [&](const auto& entry) { return std::ranges::count(entry.second, node.number) > 0; });
-    if (!lacks_quorum && !keeps_replicas) continue;
-    report.add_warnings(absl::StrCat(
-        "the decommission of ", node.name, " cannot proceed: ",
-        lacks_quorum ? "some of its shards have no quorum; start the missing nodes"
-                     : "no live node with free disk space can take its replicas; start or add a storage node",
-        ", or run `troupe decommission ", node.name, " --cancel`"));
-  }
-}
-
-// The nodes without replicas that would get some if the cluster version allowed moves.
-std::set<std::string> NodesAwaitingUpgrade(const PlacementSnapshot& snapshot) {
-  if (snapshot.map.version >= kScaleOutVersion) return {};
-  ClusterMap upgraded = snapshot.map;
-  upgraded.version = kScaleOutVersion;
-  std::set<uint32_t> destinations;
-  for (const ReplicaMove& move : PlanMoves(upgraded, snapshot.conditions)) destinations.insert(move.to);
-  std::set<std::string> names;
-  for (const ClusterMap::Node& node : upgraded.nodes) {
-    if (destinations.contains(node.number) && !upgraded.HasReplicas(node)) names.insert(node.name);
-  }
-  return names;
-}
-
 // Whether the controller has yet to admit or remove a node. At cluster version 5 it admits only storage nodes.
 bool MembershipIsChanging(const PlacementSnapshot& snapshot) {
   const auto will_be_admitted = [&](const PlacementSnapshot::Joining& node) {
@@ -205,23 +139,15 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   ReportNodes(snapshot, layout, report);
   const bool leaders_settled = ReportLeaders(snapshot, report);
 
-  if (health.storage_nodes < map.replication_factor) {
-    report.add_warnings(absl::StrCat("the replication factor is ", map.replication_factor, ", but the cluster has ",
-                                     health.storage_nodes,
-                                     health.storage_nodes == 1 ? " storage node" : " storage nodes", "; add ",
-                                     map.replication_factor - health.storage_nodes, " with --join"));
-  }
-  WarnOfZones(map, layout, report);
-  WarnOfStuckDecommissions(snapshot, layout, report);
-  const std::set<std::string> unused = NodesAwaitingUpgrade(snapshot);
-  if (!unused.empty()) {
-    report.add_warnings(absl::StrCat("replicas cannot move to ", absl::StrJoin(unused, ", "), " at cluster version ",
-                                     map.version, "; upgrade every node, then run `troupe upgrade finalize`"));
+  bool awaits_upgrade = false;
+  for (const PlacementWarning& warning : PlacementWarnings(snapshot, health, layout)) {
+    report.add_warnings(absl::StrCat(warning.text.summary, "; ", warning.text.remedy));
+    awaits_upgrade |= warning.kind == PlacementWarning::kAwaitingUpgrade;
   }
 
   const bool moving = std::ranges::any_of(map.groups, [](const auto& entry) { return entry.second.Moving(); });
   const bool replicated = health.under_replicated.empty() && !health.map_group_under_replicated;
-  report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && unused.empty() &&
+  report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && !awaits_upgrade &&
                       !report.has_split() && !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
   return report;
 }

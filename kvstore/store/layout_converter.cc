@@ -42,7 +42,8 @@ void LayoutConverter::OnStep(const absl::StatusOr<ConversionProgress>& progress,
   keys_ += moved;
   // A replica that cannot take a step now is tried again in the next pass. It reports damage by itself.
   if (!progress.ok() || progress->complete) {
-    LOG_IF(INFO, progress.ok() && keys_ > 0)
+    // Even a new cluster converts its map, which holds none of the user's data.
+    LOG_IF(INFO, progress.ok() && keys_ > 0 && queue_.front() != kMapShard)
         << "converted " << ShardName(queue_.front()) << " to the ordered row layout; " << queue_.size() - 1
         << " replicas follow";
     queue_.pop_front();

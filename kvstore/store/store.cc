@@ -508,12 +508,16 @@ void Store::Handle(const GetStorageStats& request, Reply<StateStats> reply, Cont
     const bool live = shard != kMapShard && !around_.routes.HasSplit(shard);
     if (request.shards.empty() ? live : request.shards.contains(shard)) counted.push_back(copy.state);
   }
-  context.RunBlocking([&states = around_.disk.states, counted] { return states.Stats(counted); },
-                      [this, shards = request.shards](absl::StatusOr<StateStats> stats) {
-                        if (absl::IsDataLoss(stats.status())) health_.Failed(stats.status());
-                        const auto waiting = waiting_for_stats_.extract(shards);
-                        for (Reply<StateStats>& caller : waiting.mapped()) caller(stats);
-                      });
+  auto count = [&states = around_.disk.states, count_keyspace_keys = around_.count_keyspace_keys, counted] {
+    absl::StatusOr<StateStats> stats = states.Stats(counted);
+    if (stats.ok() && count_keyspace_keys) stats->keyspace_keys = count_keyspace_keys(states, counted);
+    return stats;
+  };
+  context.RunBlocking(std::move(count), [this, shards = request.shards](absl::StatusOr<StateStats> stats) {
+    if (absl::IsDataLoss(stats.status())) health_.Failed(stats.status());
+    const auto waiting = waiting_for_stats_.extract(shards);
+    for (Reply<StateStats>& caller : waiting.mapped()) caller(stats);
+  });
 }
 
 void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {

@@ -96,6 +96,8 @@ struct StoreSurroundings {
   // Gets the names of the live nodes that this one is cut off from, at each tick while there are any and once after.
   std::function<void(std::set<std::string>)> cut_off = [](const std::set<std::string>&) {};
   uint64_t copy_rate = 64 << 20;  // the bytes that a split copies in a second
+  // Gives StateStats::keyspace_keys, from rows that only a higher module can read. May block.
+  std::function<uint64_t(StateStore&, const std::vector<StateId>&)> count_keyspace_keys = nullptr;
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of

@@ -50,10 +50,11 @@ struct WireFormat<StateStats> {
     out.set_approximate_keys(stats.approximate_keys);
     out.set_approximate_bytes(stats.approximate_bytes);
     out.set_actor_bytes(stats.actor_bytes);
+    out.set_keyspace_keys(stats.keyspace_keys);
     return out;
   }
   static absl::StatusOr<StateStats> FromProto(const Proto& proto) {
-    return StateStats{proto.approximate_keys(), proto.approximate_bytes(), proto.actor_bytes()};
+    return StateStats{proto.approximate_keys(), proto.approximate_bytes(), proto.actor_bytes(), proto.keyspace_keys()};
   }
 };
 

@@ -58,7 +58,7 @@ function nodeRow(node) {
 }
 
 const storeFigures = (status) => figures(
-  ['Keys (estimated)', number(status.approximate_keys)],
+  ['Keys (estimated)', number(Number(status.approximate_keys) + Number(status.keyspace_keys ?? 0))],
   ['Data size', bytes(status.approximate_bytes)],
   ['Shards serving', `${status.shards_serving} of ${status.shards}`],
   status.split && ['Splitting', h('a', {href: '#placement'}, `${status.shards} of ${status.wanted_shards} shards`)],

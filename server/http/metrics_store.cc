@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "kvstore/admin/placement_health.h"
+#include "kvstore/admin/placement_warnings.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
@@ -178,9 +179,17 @@ void AddPlacement(TroupeNode& node, const States& led, MetricsText& page) {
   constexpr char kMoves[] = "troupe_replica_moves";
   constexpr char kMovesHelp[] = "Replica moves in the cluster, active or planned.";
   gauge(kMoves, kMovesHelp, RunningMoves(map, snapshot.conditions).size(), {{"state", "active"}});
-  gauge(kMoves, kMovesHelp, PlanMoves(map, snapshot.conditions).size(), {{"state", "planned"}});
+  const std::vector<ReplicaMove> planned = PlanMoves(map, snapshot.conditions);
+  gauge(kMoves, kMovesHelp, planned.size(), {{"state", "planned"}});
+  const ReplicationHealth replication = AssessReplication(snapshot);
   gauge("troupe_under_replicated_shards", "Shards with too few in-sync replicas, as seen by this node.",
-        AssessReplication(snapshot).under_replicated.size());
+        replication.under_replicated.size());
+  const std::vector<PlacementWarning> warnings = PlacementWarnings(snapshot, replication, LayoutAfter(map, planned));
+  for (const std::string_view kind : PlacementWarning::kKinds) {
+    const auto counts = [kind](const PlacementWarning& warning) { return warning.kind == kind && !warning.expected; };
+    gauge("troupe_placement_warnings", "Risks in the cluster's layout that no replica move can remove.",
+          std::ranges::count_if(warnings, counts), {{"kind", std::string(kind)}});
+  }
   gauge("troupe_stalled_shards", "Shards whose leader cannot commit or apply its entries.", snapshot.stalled.size());
   for (const ShardId shard : snapshot.stalled) {
     gauge("troupe_shard_stalled", "1 for each shard whose leader cannot commit or apply its entries.", 1,

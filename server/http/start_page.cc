@@ -44,8 +44,8 @@ std::string StatusHtml(const cluster::v1::GetStatusResponse& status) {
                                      Counted(status.moves_active() + status.moves_planned(), "move", "moves"), ", ",
                                      status.under_replicated_shards(), " under-replicated")},
           "td"),
-      Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys(), "key", "keys"), ", ",
-                                SizeText(status.approximate_bytes()))},
+      Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys() + status.keyspace_keys(), "key", "keys"),
+                                ", ", SizeText(status.approximate_bytes()))},
           "td"));
   for (const cluster::v1::Problem& problem : status.problems()) {
     absl::StrAppend(&rows, Row({"Problem", absl::StrCat(problem.summary(), "; ", problem.remedy())}, "td"));

@@ -22,6 +22,7 @@
 #include "kvstore/admin/auto_splitter.h"
 #include "kvstore/admin/range_keeper.h"
 #include "kvstore/admin/verifier.h"
+#include "kvstore/etcd/admin/keyspace_count.h"
 #include "kvstore/etcd/admin/keyspace_warnings.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/leases/lease_service.h"
@@ -227,7 +228,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .budget = env.budget,
                                         .listener = listener,
                                         .cut_off = cut_off,
-                                        .copy_rate = env.snapshot_rate});
+                                        .copy_rate = env.snapshot_rate,
+                                        .count_keyspace_keys = etcd::CountKeyspaceKeys});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);

@@ -43,9 +43,9 @@ void PrintMemberJson(CommandCall call, const KvApi::MemberView& member) {
   JsonObject json;
   json.Text("name", member.name).Text("state", member.state).Text("address", member.address);
   json.Text("node_id", member.node_id).Id("generation", member.generation).Id("incarnation", member.incarnation);
-  call.print.Line(
-      json.Number("since_seconds", static_cast<uint64_t>(std::max<int64_t>(0, absl::ToInt64Seconds(member.since))))
-          .ToString());
+  json.Number("since_seconds", static_cast<uint64_t>(std::max<int64_t>(0, absl::ToInt64Seconds(member.since))));
+  if (member.drained) json.Bool("drained", true);
+  call.print.Line(json.ToString());
 }
 
 }  // namespace
@@ -203,6 +203,7 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
   json.Id("approximate_keys", status.approximate_keys).Id("approximate_bytes", status.approximate_bytes);
+  json.Id("keyspace_keys", status.keyspace_keys);
   json.Id("actors", status.actors).Id("actor_restarts", status.actor_restarts);
   json.Id("dead_letters", status.dead_letters).Id("transaction_locks", status.transaction_locks);
   json.Id("requests_waiting_for_locks", status.requests_waiting_for_locks);
@@ -228,7 +229,8 @@ std::string Data(const KvApi::ClusterStatus& status) {
       status.shards_serving == status.shards ? "all serving" : absl::StrCat(status.shards_serving, " of them serving");
   return absl::StrCat(Counted(status.shards, "shard", "shards"), " x ",
                       Counted(status.copies_per_shard, "replica", "replicas"), ", ", serving, ", ",
-                      SizeText(status.approximate_bytes), ", about ", Counted(status.approximate_keys, "key", "keys"));
+                      SizeText(status.approximate_bytes), ", about ",
+                      Counted(status.approximate_keys + status.keyspace_keys, "key", "keys"));
 }
 
 std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::ClusterStatus& status,
@@ -248,6 +250,9 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       {"Tolerance", Tolerance(status.nodes_may_fail, status.copies_per_shard, "each shard")},
       {"Data", Data(status)},
   };
+  if (status.keyspace_keys != 0) {
+    lines.emplace_back("Keyspaces", absl::StrCat("hold ", Grouped(status.keyspace_keys), " of these keys"));
+  }
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
   if (!status.split.empty()) lines.emplace_back("Split", Harmless(status.split));
   if (status.transaction_locks != 0 || status.requests_waiting_for_locks != 0) {
@@ -293,7 +298,10 @@ static ExitCode RunMembers(CommandCall call) {
     }
     std::vector<std::string> row = {OrDash(member.name), member.state, OrDash(member.address),
                                     absl::StrCat(member.generation), DurationText(member.since)};
-    if (call.print.format() == Format::kTable && member.name == list->asked) row.push_back("asked");
+    std::vector<std::string> remarks;
+    if (member.name == list->asked) remarks.emplace_back("asked");
+    if (member.drained) remarks.emplace_back("drained");
+    if (call.print.format() == Format::kTable && !remarks.empty()) row.push_back(absl::StrJoin(remarks, ", "));
     AddRow(call, table, std::move(row), ToneOf(member.state));
   }
   table.Print(call.print);
@@ -311,8 +319,8 @@ Command DefineMembers() {
               "  suspect  the node has stopped responding, and is about to be declared dead\n"
               "  dead     the node has not responded in time\n"
               "  left     the node is no longer a member\n\n"
-              "GENERATION distinguishes a node's present run from its earlier ones. It grows at each start, and\n"
-              "can also grow when the node joins a cluster, so a new node may begin at 2.",
+              "GENERATION distinguishes a node's present run from its earlier ones. It begins at 1, and grows\n"
+              "at each start. A node that is marked drained leads no shards until `drain NODE --undo`.",
           .examples = "members\nmembers -o json"};
 }
 

@@ -205,11 +205,15 @@ static ExitCode RunVerify(CommandCall call) {
     well &= *whole;
   }
   if (call.print.format() == Format::kJson) {
-    call.print.Line(
-        JsonObject().Bool("ok", well).Number("keys", progress.keys()).Number("bytes", comparison.bytes()).ToString());
+    JsonObject json;
+    json.Bool("ok", well).Number("keys", progress.keys()).Number("bytes", comparison.bytes());
+    call.print.Line(json.Number("keyspace_keys", status->keyspace_keys).ToString());
   } else if (well) {
+    // The hashes cover the rows of keyspaces too, but the replicas count only native keys.
+    const std::string keyspaces =
+        status->keyspace_keys == 0 ? "" : ", and " + Counted(status->keyspace_keys, "key", "keys") + " in keyspaces";
     call.print.Ok(absl::StrCat("all replicas are equal: ", Counted(progress.keys(), "key", "keys"), ", ",
-                               SizeText(comparison.bytes())));
+                               SizeText(comparison.bytes()), keyspaces));
   }
   return well ? ExitCode::kDone : ExitCode::kUnhealthy;
 }

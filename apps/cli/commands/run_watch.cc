@@ -101,7 +101,8 @@ ExitCode PrintTop(CommandCall call) {
     call.print.Line(absl::StrCat(status->healthy ? "healthy" : call.print.Alarm("degraded"), "   ",
                                  Counted(status->nodes, "node", "nodes"), ", ", status->nodes_alive, " alive, ",
                                  status->nodes_may_fail, " may fail   ", status->shards_serving, " of ", status->shards,
-                                 " shards serve   about ", Counted(status->approximate_keys, "key", "keys")));
+                                 " shards serve   about ",
+                                 Counted(status->approximate_keys + status->keyspace_keys, "key", "keys")));
     for (const KvApi::Problem& problem : status->problems) {
       call.print.Line(call.print.Warning(absl::StrCat(Harmless(problem.summary), "; ", Harmless(problem.remedy))));
     }

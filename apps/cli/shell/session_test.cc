@@ -452,7 +452,8 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
             "\"address\":\"127.0.0.1:7101\",\"version\":\"0.1.0\",\"uptime_seconds\":8040,\"data_dir\":\"d/n1\","
             "\"format\":1},\"nodes\":3,\"nodes_alive\":2,\"nodes_may_fail\":0,\"shards\":64,\"shards_serving\":64,"
             "\"copies_per_shard\":1,"
-            "\"approximate_keys\":\"1204311\",\"approximate_bytes\":\"48200000\",\"actors\":\"214\","
+            "\"approximate_keys\":\"1204311\",\"approximate_bytes\":\"48200000\","
+            "\"keyspace_keys\":\"0\",\"actors\":\"214\","
             "\"actor_restarts\":\"1\",\"dead_letters\":\"0\",\"transaction_locks\":\"0\","
             "\"requests_waiting_for_locks\":\"0\",\"oldest_transaction_lock_ms\":\"0\"}\n");
 }

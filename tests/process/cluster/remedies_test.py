@@ -451,6 +451,24 @@ class KeyspaceTest(remedies.RemedyTest):
             self.follow()
 
 
+class PlacementWarningTest(remedies.RemedyTest):
+    def test_a_forgotten_drain(self):
+        self.create_cluster(3, shards=1)
+        self.troupe("drain", "n2")
+        with self.remedy("after its maintenance"):
+            self.follow()
+
+    def test_a_decommission_whose_only_destination_has_died(self):
+        self.create_cluster(3, shards=2)
+        self.troupe("rebalance", "pause")
+        n4 = self.add_node()
+        self.await_placement("n4 is admitted", lambda now: "n4" in [each.name for each in now.nodes if each.alive])
+        n4.pause()
+        self.troupe("decommission", "n3", "--no-wait", via=self.nodes[0])
+        with self.remedy("--cancel"):
+            self.follow()
+
+
 class WaitingSplitTest(remedies.RemedyTest):
     def test_a_paused_split(self):
         self.create_cluster(1, shards=1)

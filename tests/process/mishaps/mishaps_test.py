@@ -115,6 +115,13 @@ TABLE = [
     Row("two_wrong_addresses_advertised", [restart(n, "--advertise=" + node.lasting_address()) for n in ("n1", "n3")],
         cause="advertise|cannot reach each other", remedy=[told("advertise|network"), restart("n1 n3")]),
 
+    Row("two_nodes_in_one_zone", [restart("n1 n2", "--zone=a"), restart("n3", "--zone=b")],
+        cause="zone a holds a quorum", alert="TroupePlacementAtRisk",
+        remedy=[told("three zones"), restart("n2", "--zone=c")]),
+    Row("more_replicas_than_nodes", [run("troupe rebalance --replicas=5")],
+        cause="replication factor is 5", alert="TroupePlacementAtRisk",
+        remedy=[told("add 2"), run("troupe rebalance --replicas=3")]),
+
     # Nodes fail.
     # https://github.com/hashicorp/consul/issues/1958
     Row("shut_down_for_the_night", [stop(ALL), start("n3 n2 n1")]),

@@ -95,6 +95,7 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.copies_per_shard = response.copies_per_shard();
   result.approximate_keys = response.approximate_keys();
   result.approximate_bytes = response.approximate_bytes();
+  result.keyspace_keys = response.keyspace_keys();
   result.actors = response.actors();
   result.actor_restarts = response.actor_restarts();
   result.dead_letters = response.dead_letters();
@@ -115,8 +116,8 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
 }
 
 KvApi::MemberView FromWire(const cluster::v1::MemberInfo& wire) {
-  return {wire.name(),       StateName(wire.state()), wire.address(),        wire.node_id(),
-          wire.generation(), wire.incarnation(),      FromWire(wire.since())};
+  return {wire.name(),       StateName(wire.state()), wire.address(),         wire.node_id(),
+          wire.generation(), wire.incarnation(),      FromWire(wire.since()), wire.drained()};
 }
 
 KvApi::ShardView FromWire(const cluster::v1::Shard& wire) {

@@ -1,0 +1,77 @@
+"""`status`, `members`, `verify` and the metrics tell of risks in the layout and count all keys, but a new node is quiet."""
+
+import json
+import re
+
+import claims
+import etcd_api
+import node
+import scale_cluster
+
+
+class StatusTest(scale_cluster.ScaleTest):
+    def warnings(self):
+        return "\n".join(f"{each.summary}; {each.remedy}" for each in self.status().warnings)
+
+    def metric(self, kind):
+        return self.nodes[0].metric(re.escape(f'troupe_placement_warnings{{kind="{kind}"}}'))
+
+    def test_a_development_node_has_no_warning_and_reports_no_conversion(self):
+        [n1] = self.create_cluster(1, shards=3, zones="a")
+        self.assertEqual(self.warnings(), "")
+        self.assertEqual((self.metric("replication_factor"), self.metric("zone_quorum")), (0, 0))
+        node.wait_until("all replicas are converted", lambda: n1.metric("troupe_replicas_unconverted") == 0)
+        n1.stop()
+        self.assertNotIn("converted map", n1.log())
+
+    def test_a_zone_that_holds_a_quorum_is_a_warning_until_there_is_a_third_zone(self):
+        self.create_cluster(3, shards=2, zones="aab")
+        self.assertIn("zone a holds a quorum of 2 of 2 shards", self.troupe("status", "--wait=healthy"))
+        self.assertEqual(self.metric("zone_quorum"), 1)
+        self.add_node("--zone=c")
+        self.await_balance()
+        self.assertEqual((self.warnings(), self.metric("zone_quorum")), ("", 0))
+
+    def test_a_replication_factor_that_cannot_be_met_is_a_warning(self):
+        self.create_cluster(2, shards=1)
+        self.assertIn("the replication factor is 3, but the cluster has 2 storage nodes; add 1", self.warnings())
+        self.add_node()
+        self.await_balance()
+        self.assertEqual(self.warnings(), "")
+        self.troupe("rebalance", "--replicas=5")
+        node.wait_until("status warns", lambda: "factor is 5, but the cluster has 3 storage nodes" in self.warnings())
+        self.assertEqual(self.metric("replication_factor"), 1)
+
+    def test_a_drained_node_is_shown_until_the_undo(self):
+        def drained():
+            members = map(json.loads, self.troupe("members", "-o", "json").splitlines())
+            return [member["name"] for member in members if member.get("drained")]
+
+        self.create_cluster(3, shards=1)
+        self.troupe("drain", "n2")
+        node.wait_until("status warns", lambda: "node n2 is drained" in self.warnings())
+        node.wait_until("members shows it", lambda: drained() == ["n2"])
+        self.assertRegex(self.troupe("members", "-o", "table"), r"(?m)^n2 .* drained$")
+        self.assertNotIn("drained", self.troupe("members", "-o", "plain"))
+        self.troupe("drain", "n2", "--undo")
+        node.wait_until("neither shows it", lambda: not self.warnings() and not drained())
+
+    def test_the_keys_of_keyspaces_are_counted_once_and_apart_from_native_keys(self):
+        self.common_flags = [etcd_api.LISTEN]
+        n1, _, _ = self.create_cluster(3, shards=2)
+        client = etcd_api.connect(self, n1)
+        for i in [*range(38), 0, 1]:
+            client.Put(key=b"%d" % i, value=b"v")
+        client.DeleteRange(key=b"37")
+        node.wait_until("status counts them", lambda: self.status().keyspace_keys == 37)
+        self.assertIn("about 87 keys\nKeyspaces\thold 37 of these keys", self.troupe("status"))
+        self.assertRegex(self.troupe("verify"), r"50 keys, .*, and 37 keys in keyspaces")
+        status, verified = (json.loads(self.troupe(command, "-o", "json")) for command in ("status", "verify"))
+        self.assertEqual((status["approximate_keys"], status["keyspace_keys"]), ("50", "37"))
+        self.assertEqual((verified["keys"], verified["keyspace_keys"]), (50, 37))
+        self.troupe("keyspace", "delete", "default")
+        node.wait_until("they no longer count", lambda: self.status().keyspace_keys == 0)
+
+
+if __name__ == "__main__":
+    claims.main()

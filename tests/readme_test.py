@@ -8,7 +8,8 @@
 Commands: the `console` blocks of a tutorial run in order, in one shell and one scratch directory. A line that starts
 with "$ " is a command, and the lines below it are its standard output on a terminal. There, "..." stands for any text
 within a line, or for any number of lines if it is alone. A command without output lines may print anything. Every
-command must exit with 0. `sh` blocks are not run.
+command must exit with 0. It continues after a backslash, and while a quote is open. A line that starts with
+"troupe> " is typed into the command above it. `sh` blocks are not run.
 Excerpts: each `cpp` or `proto` block of a tutorial is a verbatim part of a file in apps/examples. An #include may omit
 that directory, as it would in the reader's own workspace.
 Links: every relative link and anchor in a tracked Markdown file resolves.
@@ -48,6 +49,7 @@ TUTORIALS = [
 ]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")
+PROMPT = "troupe> "
 DEFAULT_PORT = 7101
 COMMAND_TIMEOUT_SECONDS = 120
 # Without --built, ./run may have to build.
@@ -64,6 +66,7 @@ class Command:
     line: int
     text: str
     expected: list[str]
+    typed: list[str] = dataclasses.field(default_factory=list)
 
 
 def line_number(text: str, offset: int) -> int:
@@ -78,13 +81,23 @@ def blocks(text: str, language: str) -> Iterator[tuple[int, str]]:
             yield line_number(text, block.start("body")), body
 
 
+def is_unfinished(command: str) -> bool:
+    try:
+        shlex.split(command, comments=True)
+    except ValueError:  # an open quote, or a final backslash
+        return True
+    return False
+
+
 def parse_commands(first_line: int, block: str) -> list[Command]:
     commands: list[Command] = []
     for number, line in enumerate(block.splitlines(), first_line):
         if line.startswith("$ "):
             commands.append(Command(number, line[2:], []))
-        elif commands[-1].text.endswith("\\"):
+        elif is_unfinished(commands[-1].text):
             commands[-1].text += "\n" + line
+        elif line.startswith(PROMPT):
+            commands[-1].typed.append(line.removeprefix(PROMPT))
         else:
             commands[-1].expected.append(line)
     return commands
@@ -119,6 +132,7 @@ class Shell:
         environment.update(TMPDIR=str(directory), NO_COLOR="1", no_proxy="localhost,127.0.0.1")
         # There is no bazel-bin, because a page may use only the demo's programs.
         (directory / "bazel-quick-bin").symlink_to(built or ROOT / "bazel-quick-bin")
+        (directory / "proto").symlink_to(ROOT / "proto")
         if built:
             # ./run works in the directory that contains it. It finds nothing to build, and no optional package.
             for name in ("run", "tools"):
@@ -185,7 +199,8 @@ def with_wait(command: str) -> str:
 def run_command(shell: Shell, command: Command) -> str | None:
     """Returns a description of what went wrong, if anything did."""
     timeout = BUILD_TIMEOUT_SECONDS if "./run " in command.text else COMMAND_TIMEOUT_SECONDS
-    status, output, errors = shell.run(with_wait(command.text), timeout)
+    pipe = f"printf '%s\\n' {shlex.join(command.typed)} | " if command.typed else ""
+    status, output, errors = shell.run(pipe + with_wait(command.text), timeout)
     if status is None:
         problem = "did not finish"
     elif status != 0:

@@ -17,7 +17,8 @@ void WarnOfUnmetFactor(const ClusterMap& map, size_t storage_nodes, std::vector<
       {.kind = PlacementWarning::kUnmetFactor,
        .text = {.summary = absl::StrCat("the replication factor is ", map.replication_factor, ", but the cluster has ",
                                         Counted(storage_nodes, "storage node", "storage nodes")),
-                .remedy = absl::StrCat("add ", map.replication_factor - storage_nodes, " with --join")},
+                .remedy = absl::StrCat("add ", Counted(map.replication_factor - storage_nodes, "node", "nodes"),
+                                       " with --join")},
        .expected = storage_nodes == 1 && map.replication_factor == kDefaultReplicationFactor});
 }
 

@@ -129,10 +129,11 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
                      " have lost data files, so it takes no writes (see troupe status); nothing was done"));
   }
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
+  const bool deletes_work = space.with_reserve >= raft::Majority(space.voters);
   absl::Status full = absl::ResourceExhaustedError(
       absl::StrCat("the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
-                   " replicas are out of disk space (below --disk-reserve; see troupe status) for ",
-                   needs_space ? "this write; reads and deletes still work" : "any write", "; nothing was done"));
+                   " replicas have reached their --disk-reserve (see troupe status); ",
+                   deletes_work ? "reads and deletes still work" : "only reads still work", "; nothing was done"));
   if (request.adds_data.has_value()) full.SetPayload(kDiskFullPayload, absl::Cord());
   return full;
 }

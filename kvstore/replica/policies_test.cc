@@ -145,6 +145,14 @@ TEST(DiskSpaceTest, OnlyDeletesAndTheMapMayUseTheReserve) {
   EXPECT_TRUE(absl::IsResourceExhausted(CheckDiskSpace(kMapShard, set, {3, 0, 1})));
 }
 
+TEST(DiskSpaceTest, TheErrorPromisesDeletesOnlyWhileAQuorumTakesThem) {
+  const auto promises_deletes = [](const VoterSpace& space) {
+    return std::string(CheckDiskSpace(0, OneWrite({"k", "v"}), space).message()).find("deletes") != std::string::npos;
+  };
+  EXPECT_TRUE(promises_deletes({3, 0, 2}));
+  EXPECT_FALSE(promises_deletes({3, 0, 1}));
+}
+
 TEST(DiskSpaceTest, AccessCanBeRevokedOnAFullDisk) {
   EXPECT_TRUE(CheckDiskSpace(0, OneWrite({.key = "k", .value = "v", .kind = SystemKind::kAuth}), {3, 0, 2}).ok());
 }

@@ -33,8 +33,8 @@ constexpr char kMissingSubject[] = "missing node ";
 
 const char* FullDiskRemedy(DiskRoom room, const Disk& disk) {
   if (disk.filled_by_others != nullptr && *disk.filled_by_others) {
-    return "this node's data is a small part of the disk, so remove other files to free space on it, and the node "
-           "resumes by itself; or restart the node with a smaller --disk-reserve";
+    return "this node's data is a small part of the disk: remove other files to free space, or enlarge the disk, and "
+           "the node resumes by itself; or restart the node with a smaller size as --disk-reserve";
   }
   // Without any space, deletes are rejected too.
   if (room == DiskRoom::kNone) return "enlarge it, or remove other files from it; the node resumes by itself";

@@ -171,9 +171,11 @@ void DiskMonitor::WarnOfLowSpace(TroupeNode& node) {
   }
   const char* const advice = filled_by_others ? "enlarge it, remove other programs' files, or lower --disk-reserve"
                                               : "enlarge it, or delete data";
-  node.health().Warn(kSpaceSubject, {.summary = "a volume is running out of space",
-                                     .remedy = absl::StrCat(advice, "; below its reserve, it takes no more data"),
-                                     .details = absl::StrJoin(low, "; ")});
+  node.health().Warn(kSpaceSubject,
+                     {.summary = "a volume is running out of space",
+                      .remedy = absl::StrCat(
+                          advice, "; below its reserve, it takes no more data until 1.25 times the reserve is free"),
+                      .details = absl::StrJoin(low, "; ")});
 }
 
 }  // namespace troupe

@@ -251,7 +251,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       {"Data", Data(status)},
   };
   if (status.keyspace_keys != 0) {
-    lines.emplace_back("Keyspaces", absl::StrCat("hold ", Grouped(status.keyspace_keys), " of these keys"));
+    lines.emplace_back("Keyspaces", Counted(status.keyspace_keys, "key", "keys") + " of that total");
   }
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
   if (!status.split.empty()) lines.emplace_back("Split", Harmless(status.split));

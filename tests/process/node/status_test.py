@@ -64,7 +64,7 @@ class StatusTest(scale_cluster.ScaleTest):
             client.Put(key=b"%d" % i, value=b"v")
         client.DeleteRange(key=b"37")
         node.wait_until("status counts them", lambda: self.status().keyspace_keys == 37)
-        self.assertIn("about 87 keys\nKeyspaces\thold 37 of these keys", self.troupe("status"))
+        self.assertIn("about 87 keys\nKeyspaces\t37 keys of that total", self.troupe("status"))
         self.assertRegex(self.troupe("verify"), r"50 keys, .*, and 37 keys in keyspaces")
         status, verified = (json.loads(self.troupe(command, "-o", "json")) for command in ("status", "verify"))
         self.assertEqual((status["approximate_keys"], status["keyspace_keys"]), ("50", "37"))

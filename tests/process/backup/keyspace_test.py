@@ -26,7 +26,7 @@ class CommandTest(KeyspaceCase):
             ("delete red", NO, "troupe keyspace list"),
             ("create a}b", REFUSED, "letters, digits"),
             ("set blue", USAGE, "--quota or --history"),
-            ("set blue --history=24", USAGE, "as in 30m"),
+            ("set blue --history=24", USAGE, "such as 30m"),
         ):
             self.assertIn(cause, self.troupe(n1, "keyspace", *words.split(), code=code))
 

@@ -93,7 +93,7 @@ class TlsReportsTest(tls_cluster.TlsTest):
             self.assertNotIn("a-secret-token", text)
 
     def test_status_has_the_warnings_of_all_nodes_until_their_cause_is_gone(self):
-        n1 = self.start_node(*self.tls_flags("n1"), "--tls-mode=transitional", "--shards=1")
+        n1 = self.start_node(*self.tls_flags("n1"), "--tls-mode=transitional", "--shards=1", "--replicas=1")
         n2 = self.start_node(*self.tls_flags("n2"), "--tls-mode=transitional", "--join=" + n1.address, name="n2")
         self.assertIn("\n  warning  TLS is transitional", n1.output())
         self.assertEqual(status(n1).node.tls_mode, "transitional")

@@ -1,4 +1,4 @@
-"""`status`, `members`, `verify` and the metrics tell of risks in the layout and count all keys, but a new node is quiet."""
+"""`status`, `members`, `verify` and the metrics show risks in the layout and count all keys. A new node is quiet."""
 
 import json
 import re

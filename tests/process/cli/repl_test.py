@@ -399,11 +399,11 @@ class HistoryTest(ReplTest):
 
 
 class CompletionTest(ReplTest):
-    def press_tab_after(self, typed, *shown):
+    def press_tab_after(self, typed, *shown, too_slow="\x07"):
         """Tab rings the bell if the node does not answer in time, which on a busy machine is not a fault."""
         def press():
             self.screen.send("\t")
-            return self.screen.expect([shown[0], "\x07"]) == 0
+            return self.screen.expect([shown[0], too_slow]) == 0
 
         self.screen.send(typed)
         node.wait_until("Tab shows " + shown[0], press)
@@ -427,7 +427,8 @@ class CompletionTest(ReplTest):
         self.start_repl()
         self.enter("ask counter:ada Add '{\"n\":7}'", '"value":"7"')
         self.press_tab_after("ask cou", "nter:")
-        self.press_tab_after("a", "da ")
+        # A node that runs out of time returns part of the list, which Tab shows instead of completing the name.
+        self.press_tab_after("a", "da ", too_slow="\x07|\r\ncounter:ada")
         self.press_tab_after("G", "et ")
         self.enter("", '"value":"7"')
 

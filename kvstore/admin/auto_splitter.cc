@@ -41,6 +41,7 @@ void SurveyNodes(Cluster& cluster, const ClusterMap& map, const NodeConditions& 
         survey.size.fewest_cores = std::min(survey.size.fewest_cores, cores);
         if (!answer.ok()) return;
         ++survey.size.storage_nodes;
+        survey.size.busy_cores = std::max<double>(survey.size.busy_cores, answer->load().cpu());
         survey.releases.insert(answer->info().version());
       });
     };
@@ -95,9 +96,10 @@ void AutoSplitter::Started(Context& context) { context.After(kSurveyInterval, Au
 void AutoSplitter::Handle(AutoSplitTick, Context& context) {
   const std::shared_ptr<const ClusterMap> map = host_.routes.shared_map();
   const bool active = *host_.leads_map && map->auto_split && !map->paused;
-  if (active && map->ShardsPlanned() == map->shards()) return Plan(*map, context);
+  const bool ordered = map->ShardsWanted() > map->shards() || map->SplittingShard().has_value();
+  if (active && !ordered && map->ShardsPlanned() == map->shards()) return Plan(*map, context);
   need_ = {};
-  if (active && !map->SplittingShard().has_value()) return OrderNextSplit(context);
+  if (active && !ordered) return OrderNextSplit(context);
   context.After(active ? kSplitPollInterval : kSurveyInterval, AutoSplitTick{});
 }
 

@@ -1,7 +1,7 @@
 // Splits shards as the cluster grows. Every node has this actor, but only the one beside the map group's leader acts.
 //
 // It measures the cluster, and writes the number that placement/split_policy.h chooses into the map as a plan. It then
-// orders that plan's splits one by one, because an order cannot be cancelled when a node fails or a backup begins.
+// orders that plan's splits one by one, so that none begins after a node has failed or a backup has begun.
 #ifndef TROUPE_KVSTORE_ADMIN_AUTO_SPLITTER_H_
 #define TROUPE_KVSTORE_ADMIN_AUTO_SPLITTER_H_
 

@@ -13,6 +13,7 @@
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_warnings.h"
 #include "kvstore/admin/restore_mark.h"
+#include "kvstore/admin/space_report.h"
 #include "kvstore/store/store.h"
 
 namespace troupe {
@@ -288,6 +289,10 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   for (const PlacementWarning& warning : PlacementWarnings(snapshot, replication)) {
     if (!warning.expected) AppendWarning(warning.text, status);
   }
+  for (const Problem& warning : SpaceWarnings(snapshot)) AppendWarning(warning, status);
+  for (const auto& [shard, state] : snapshot.shards) {
+    status.set_history_bytes(status.history_bytes() + snapshot.conditions.SizeOf(shard).history_bytes);
+  }
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {
     if (member.state == swim::State::kLeft) continue;
@@ -372,6 +377,7 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
         const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
         response.set_epoch(map->epoch);
         const StalledShards stalled = observer_.Stalled();
+        const NodeConditions conditions = observer_.Conditions(*map);
         const ShardMap known = router_.map();
         const StatesByShard shards = IndexByShard(known, *states);
         for (const ShardId shard : known.WithSize(static_cast<int>(shards.size())).shards()) {
@@ -380,6 +386,8 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
           out.set_id(shard);
           out.set_first_slot(range.first);
           out.set_last_slot(range.last);
+          out.set_size_bytes(conditions.SizeOf(shard).bytes);
+          out.set_history_bytes(conditions.SizeOf(shard).history_bytes);
           const std::optional<ShardState>& state = shards.at(shard);
           out.set_serving(state.has_value() && !stalled.contains(shard));
           if (state.has_value()) {
@@ -393,6 +401,8 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
               of_copy.set_node(NameOf(copy.node));
               of_copy.set_ready(copy.ready);
               of_copy.set_entries_behind(copy.entries_behind);
+              if (conditions.space.contains(copy.node))
+                of_copy.set_size_bytes(conditions.space.at(copy.node)->SizeOf(shard).bytes);
               out.set_entries_behind(std::max(out.entries_behind(), copy.entries_behind));
             }
           } else if (const ClusterMap::Group* group = map->GroupFor(shard)) {

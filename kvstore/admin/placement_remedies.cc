@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "kvstore/admin/space_report.h"
 #include "kvstore/placement/operator_changes.h"
 
 namespace troupe {
@@ -96,7 +97,7 @@ std::string LostNodeRemedy(const PlacementSnapshot& snapshot, const std::string&
 std::string UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
   std::set<std::string> down = DownHolders(snapshot);
   std::erase_if(down, [&](const std::string& name) { return RemovalOf(snapshot, name) == Removal::kUnderWay; });
-  if (down.empty()) return AwaitReplicas(snapshot);
+  if (down.empty()) return SpaceRemedy(snapshot).value_or(AwaitReplicas(snapshot));
   if (snapshot.conditions.mass_failure || RemovalOf(snapshot, *down.begin()) != Removal::kPossible)
     return StartAgain(down);
   return absl::StrCat(

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/placement_warnings.h"
+#include "kvstore/admin/space_report.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
@@ -37,22 +38,31 @@ cluster::v1::MoveReason MoveReasonOf(const ReplicaMove& move) {
       return cluster::v1::MOVE_REASON_DECOMMISSION;
     case ReplicaMove::Reason::kZoneSpread:
       return cluster::v1::MOVE_REASON_ZONE_SPREAD;
+    case ReplicaMove::Reason::kDiskSpace:
+      return cluster::v1::MOVE_REASON_DISK_SPACE;
     case ReplicaMove::Reason::kBalance:
       return cluster::v1::MOVE_REASON_BALANCE;
   }
   return cluster::v1::MOVE_REASON_UNSPECIFIED;
 }
 
-void ReportMoves(const ClusterMap& map, const std::vector<ReplicaMove>& moves, bool active,
+void ReportMoves(const PlacementSnapshot& snapshot, const std::vector<ReplicaMove>& moves, bool active,
                  cluster::v1::Placement& report) {
   for (const ReplicaMove& move : moves) {
     cluster::v1::ReplicaMove& out = *report.add_moves();
     out.set_shard(move.shard);
-    out.set_from(NameInMap(map, move.from));
-    out.set_to(NameInMap(map, move.to));
+    out.set_from(NameInMap(snapshot.map, move.from));
+    out.set_to(NameInMap(snapshot.map, move.to));
     out.set_reason(MoveReasonOf(move));
     out.set_active(active);
+    out.set_size_bytes(snapshot.conditions.SizeOf(move.shard).bytes);
   }
+}
+
+void ReportSpace(const NodeSpace& space, cluster::v1::NodePlacement& out) {
+  for (const auto& [shard, size] : space.replicas) out.set_data_bytes(out.data_bytes() + size.bytes);
+  if (space.spare_bytes.has_value()) out.set_spare_bytes(*space.spare_bytes);
+  out.set_reserved_bytes(space.reserved_bytes);
 }
 
 void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, cluster::v1::Placement& report) {
@@ -80,6 +90,7 @@ void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, c
     out.set_replicas(replicas[node->number]);
     out.set_planned_replicas(planned[node->number]);
     out.set_leaders(leaders[node->number]);
+    if (snapshot.conditions.space.contains(node->number)) ReportSpace(*snapshot.conditions.space.at(node->number), out);
   }
 }
 
@@ -125,6 +136,8 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
   report.set_auto_split(map.auto_split);
   report.set_max_shards(static_cast<uint32_t>(map.shard_map().max_size()));
   if (const auto split = ReportSplit(snapshot)) *report.mutable_split() = *split;
+  for (cluster::v1::SpaceWait& wait : SpaceWaits(snapshot)) *report.add_space_waits() = std::move(wait);
+  report.set_unpaced_catch_up(map.unpaced_catch_up);
   report.set_mass_failure(snapshot.conditions.mass_failure);
   for (const ShardId shard : health.under_replicated) report.add_under_replicated_shards(shard);
   for (const raft::ReplicaId member : KnownMembers(map.groups.at(kMapShard))) {
@@ -134,8 +147,8 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
 
   const std::vector<ReplicaMove> planned = PlanMoves(map, snapshot.conditions);
   const FinalLayout layout = LayoutAfter(map, planned);
-  ReportMoves(map, RunningMoves(map, snapshot.conditions), /*active=*/true, report);
-  ReportMoves(map, planned, /*active=*/false, report);
+  ReportMoves(snapshot, RunningMoves(map, snapshot.conditions), /*active=*/true, report);
+  ReportMoves(snapshot, planned, /*active=*/false, report);
   ReportNodes(snapshot, layout, report);
   const bool leaders_settled = ReportLeaders(snapshot, report);
 

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/admin/placement_report.h"
 #include "kvstore/admin/placement_upgrade.h"
+#include "kvstore/admin/restore_space.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
@@ -116,6 +117,7 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     absl::Status status;
     if (request.has_replication_factor()) status = SetReplicationFactor(map, request.replication_factor());
     if (status.ok() && request.has_paused()) status = SetPaused(map, request.paused());
+    if (status.ok() && request.has_pace_catch_up()) status = SetCatchUpPacing(map, request.pace_catch_up());
     if (status.ok() && request.has_shards()) status = SetWantedShards(map, request.shards());
     if (status.ok() && (request.has_shards() || request.has_auto_split()))
       status = SetAutoSplit(map, request.auto_split());
@@ -123,6 +125,7 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
     if (request.has_expected_bytes()) PlanForBytes(map, request.expected_bytes(), request.expected_max_shards());
     Response response;
     response.set_wanted_shards(static_cast<uint32_t>(map.ShardsPlanned()));
+    response.set_unpaced_catch_up(map.unpaced_catch_up);
     return response;
   };
   const Instant deadline = router_.executor().Now() + timeout;
@@ -134,6 +137,13 @@ void PlacementService::ConfigurePlacement(const cluster::v1::ConfigurePlacementR
                       ordered.ok() ? done(std::move(planned)) : done(ordered);
                     });
   });
+}
+
+void PlacementService::ReserveSpace(const cluster::v1::ReserveSpaceRequest& request, Duration timeout,
+                                    Done<cluster::v1::ReserveSpaceResponse> done) {
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+  if (map->epoch == 0) return done(NoMapYet());
+  ReserveRestoreSpace(cluster_, map, request.bytes(), std::min(timeout / 2, kMaxStepTimeout), std::move(done));
 }
 
 Future<void> PlacementService::ChangeMap(std::function<absl::Status(ClusterMap&)> change, Duration timeout) {

@@ -30,6 +30,8 @@ class PlacementService {
                         Done<cluster::v1::DecommissionNodeResponse> done);
   void ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request, Duration timeout,
                           Done<cluster::v1::ConfigurePlacementResponse> done);
+  void ReserveSpace(const cluster::v1::ReserveSpaceRequest& request, Duration timeout,
+                    Done<cluster::v1::ReserveSpaceResponse> done);
   void GetUpgrade(const cluster::v1::GetUpgradeRequest& request, Duration timeout, Done<cluster::v1::Upgrade> done);
   void FinalizeUpgrade(const cluster::v1::FinalizeUpgradeRequest& request, Duration timeout,
                        Done<cluster::v1::Upgrade> done);

@@ -9,6 +9,8 @@
 #include "absl/strings/str_join.h"
 #include "kvstore/admin/placement_health.h"
 #include "kvstore/admin/placement_remedies.h"
+#include "kvstore/admin/space_report.h"
+#include "kvstore/placement/split_orders.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -48,6 +50,53 @@ std::set<std::string> NeededUnwritableNodes(const PlacementSnapshot& snapshot, c
   return writable.HasQuorum(group) ? std::set<std::string>() : names;
 }
 
+// The space of the previous split's parent returns a few seconds after that split, which needs no operator.
+bool SpaceWillReturn(const PlacementSnapshot& snapshot, const SpaceShortage& shortage) {
+  const auto found = snapshot.conditions.space.find(shortage.node);
+  if (found == snapshot.conditions.space.end() || shortage.missing_bytes == 0) return false;
+  const NodeSpace& space = *found->second;
+  const auto is_split = [](const SpaceClaim& claim) { return claim.use == SpaceUse::kSplit; };
+  return space.spare_bytes >= 0 && std::ranges::none_of(space.waiting, is_split);
+}
+
+SplitFinding AwaitedSpace(const PlacementSnapshot& snapshot, const std::vector<SpaceShortage>& shortages) {
+  std::set<std::string> nodes;
+  std::vector<std::string> sizes;
+  for (const SpaceShortage& shortage : shortages) {
+    nodes.insert(snapshot.map.Find(shortage.node)->name);
+    if (shortage.missing_bytes > 0) sizes.push_back(ShortageText(snapshot.map, shortage));
+  }
+  SplitFinding finding = AwaitedSpace(nodes);
+  if (!sizes.empty()) absl::StrAppend(&finding.text, " (", absl::StrJoin(sizes, "; "), ")");
+  const auto will_return = [&](const SpaceShortage& shortage) { return SpaceWillReturn(snapshot, shortage); };
+  if (std::ranges::all_of(shortages, will_return)) finding.remedy.clear();
+  return finding;
+}
+
+// All reasons except for disk space.
+std::optional<std::string> WhyClusterDefersSplits(const PlacementSnapshot& snapshot) {
+  const ClusterMap& map = snapshot.map;
+  if (map.paused) return "rebalancing is paused";
+  if (map.version < kSplitVersion || snapshot.mixed_releases) return "an upgrade is unfinished";
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (!snapshot.conditions.IsUp(node.number) && map.HasReplicas(node)) return node.name + " is down";
+  }
+  if (snapshot.backup_or_restore) return "a backup or restore runs";
+  const ReplicationHealth health = AssessReplication(snapshot);
+  if (health.serving_shards < snapshot.shards.size()) return "shards do not serve";
+  if (!health.under_replicated.empty()) return "shards are under-replicated";
+  return std::nullopt;
+}
+
+SplitFinding WhyNotOrdered(const PlacementSnapshot& snapshot) {
+  const bool automatic = snapshot.map.ShardsWanted() == snapshot.map.shards();
+  if (const std::optional<std::string> cause = WhyClusterDefersSplits(snapshot); automatic && cause.has_value()) {
+    return {ShardSplit::PLANNED, "is deferred while " + *cause};
+  }
+  const std::vector<SpaceShortage> shortages = SplitShortages(snapshot.map, snapshot.conditions);
+  return shortages.empty() ? SplitFinding{ShardSplit::PLANNED, "is planned"} : AwaitedSpace(snapshot, shortages);
+}
+
 SplitFinding ProgressOfCopies(const PlacementSnapshot& snapshot, const ShardState& state) {
   std::set<std::string> full;
   for (const CopyState& replica : state.copies) {
@@ -72,11 +121,9 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
   if (const auto [left, right] = map.shard_map().ChildrenOf(shard); snapshot.shards.contains(left)) {
     return {ShardSplit::DIVIDING, absl::StrCat("is handing over to shards ", left, " and ", right)};
   }
+  if (map.split_phase == ClusterMap::SplitPhase::kWithdrawing) return {ShardSplit::WITHDRAWING, "is being withdrawn"};
   if (map.paused) return {ShardSplit::PAUSED, "is paused", "run `troupe rebalance resume`"};
-  if (!map.SplittingShard().has_value()) {
-    const std::optional<std::string> cause = WhySplitsAreDeferred(snapshot);
-    return {ShardSplit::PLANNED, cause.has_value() ? "is deferred while " + *cause : "is planned"};
-  }
+  if (!map.SplittingShard().has_value()) return WhyNotOrdered(snapshot);
   if (map.groups.at(shard).Moving()) return AwaitedMove(snapshot, map.groups.at(shard));
   const auto reported = snapshot.shards.find(shard);
   if (reported == snapshot.shards.end() || !reported->second.has_value()) return {ShardSplit::COPYING, "has begun"};
@@ -86,21 +133,13 @@ SplitFinding ExamineSplit(const PlacementSnapshot& snapshot, ShardId shard) {
 }  // namespace
 
 std::optional<std::string> WhySplitsAreDeferred(const PlacementSnapshot& snapshot) {
-  const ClusterMap& map = snapshot.map;
-  if (map.paused) return "rebalancing is paused";
-  if (map.version < kNewestClusterVersion || snapshot.mixed_releases) return "an upgrade is unfinished";
-  for (const ClusterMap::Node& node : map.nodes) {
-    if (!snapshot.conditions.IsUp(node.number) && map.HasReplicas(node)) return node.name + " is down";
-  }
-  if (snapshot.backup_or_restore) return "a backup or restore runs";
-  const ReplicationHealth health = AssessReplication(snapshot);
-  if (health.serving_shards < snapshot.shards.size()) return "shards do not serve";
-  if (!health.under_replicated.empty()) return "shards are under-replicated";
+  if (std::optional<std::string> cause = WhyClusterDefersSplits(snapshot)) return cause;
+  if (!SplitShortages(snapshot.map, snapshot.conditions).empty()) return "a node lacks the disk space";
   return std::nullopt;
 }
 
 std::optional<ShardSplit> ReportSplit(const PlacementSnapshot& snapshot) {
-  if (snapshot.map.ShardsPlanned() == snapshot.map.shards()) return std::nullopt;
+  if (snapshot.map.ShardsPlanned() == snapshot.map.shards() && !snapshot.map.SplittingShard()) return std::nullopt;
   const ShardId shard = snapshot.map.shard_map().next_to_split();
   SplitFinding finding = ExamineSplit(snapshot, shard);
   ShardSplit report;

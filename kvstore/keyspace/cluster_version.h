@@ -38,8 +38,16 @@ inline constexpr uint32_t kKeyspacesVersion = 12;
 inline constexpr uint32_t kMigrationVersion = 13;
 // Shards split, and their limits follow their share of the slots.
 inline constexpr uint32_t kSplitVersion = 14;
+// Release 0.7. A split is ordered only when it fits the disks, and can be withdrawn.
+inline constexpr uint32_t kSplitWithdrawalVersion = 15;
+// A leader trims the history of watches early when a disk needs the space.
+inline constexpr uint32_t kHistoryTrimVersion = 15;
+// The children of a split drop the history and the leases that belong to other keys.
+inline constexpr uint32_t kInheritanceCleanupVersion = 15;
+// An operator can stop leaders from slowing writes for a follower that is catching up.
+inline constexpr uint32_t kPacingSwitchVersion = 15;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kSplitVersion;
+inline constexpr uint32_t kNewestClusterVersion = 15;
 
 // FAILED_PRECONDITION unless `what` is possible at the version `current`.
 inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {

@@ -33,6 +33,7 @@ bool IsWellFormed(const ClusterMap& map) {
   if (map.nodes.empty() || std::ranges::adjacent_find(map.nodes, out_of_order) != map.nodes.end()) return false;
   if (!map.groups.contains(kMapShard) || !HasValidCounts(map)) return false;
   const ShardMap shards = map.shard_map();
+  if (map.split_phase == ClusterMap::SplitPhase::kWithdrawing && shards.size() == shards.max_size()) return false;
   if (map.planned_shards > (map.auto_split ? shards.max_size() : 0)) return false;
   return std::ranges::all_of(map.groups, [&](const auto& entry) {
     const auto& [shard, group] = entry;
@@ -65,7 +66,8 @@ ShardMap ClusterMap::shard_map() const {
 }
 
 std::optional<ShardId> ClusterMap::SplittingShard() const {
-  if (wanted_shards <= shards()) return std::nullopt;
+  const bool ordered = split_phase == SplitPhase::kOrdered && wanted_shards > shards();
+  if (!ordered && split_phase != SplitPhase::kWithdrawing) return std::nullopt;
   return shard_map().next_to_split();
 }
 
@@ -142,6 +144,9 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     row.set_wanted_shards(map.wanted_shards);
     row.set_auto_split(map.auto_split);
     row.set_planned_shards(map.planned_shards);
+    row.set_split_phase(static_cast<uint32_t>(map.split_phase));
+    row.set_split_attempt(map.split_attempt);
+    row.set_unpaced_catch_up(map.unpaced_catch_up);
   }
   std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
   row.AppendToString(&bytes);
@@ -169,6 +174,10 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     map.wanted_shards = row.wanted_shards();
     map.auto_split = row.auto_split();
     map.planned_shards = row.planned_shards();
+    if (row.split_phase() > static_cast<uint32_t>(ClusterMap::SplitPhase::kNotOrdered)) return damaged;
+    map.split_phase = static_cast<ClusterMap::SplitPhase>(row.split_phase());
+    map.split_attempt = row.split_attempt();
+    map.unpaced_catch_up = row.unpaced_catch_up();
   }
   for (const auto& node : row.nodes()) {
     if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;

@@ -9,8 +9,9 @@
 //   3. When the leader reports that its committed members are the target, the controller confirms that in the map.
 //   4. The source no longer finds its replica in the map, and erases it.
 //
-// While more shards are wanted, the lowest one splits by itself (kvstore/split). The map follows: when both children
-// serve, the controller publishes them in place of their parent, which lets the next shard split.
+// While more shards are wanted, the controller orders the lowest one to split once that fits the disks
+// (split_orders.h). The shard then splits by itself (kvstore/split). When both children serve, the controller publishes
+// them in place of their parent, which lets the next shard split.
 //
 // The row is the key "map" of shard 65535: `0x02 ClusterMapRow`, or in format 5 `0x01` and only identities and targets.
 // A replica ID has the node's number in its top 24 bits. The other 40 come from the epoch, so it is never reused.
@@ -45,6 +46,13 @@ struct ClusterMap {
     kDraining,         // keeps its replicas, but should not lead
     kDecommissioning,  // gives up its replicas, and is then removed
     kRemoved,          // its data directory is refused
+  };
+
+  // How far the split of the lowest shard is. Below cluster version 15 it is always kOrdered.
+  enum class SplitPhase : uint8_t {
+    kOrdered,      // it splits if more shards are wanted
+    kWithdrawing,  // its log decides whether it splits
+    kNotOrdered,   // it waits for the controller's check of the disks
   };
 
   struct Node {
@@ -98,6 +106,9 @@ struct ClusterMap {
   // Whether split_policy.h chooses the number of shards, and its last choice. That becomes wanted one split at a time.
   bool auto_split = false;
   int planned_shards = 0;
+  SplitPhase split_phase = SplitPhase::kOrdered;
+  uint32_t split_attempt = 0;     // as AppliedPoint::split_attempt of the lowest shard, when it last reported
+  bool unpaced_catch_up = false;  // whether writes never wait for a follower that is catching up
 
   // 0 for the empty map.
   int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }
@@ -105,7 +116,7 @@ struct ClusterMap {
   ShardMap shard_map() const;
   int ShardsWanted() const { return std::max(wanted_shards, shards()); }
   int ShardsPlanned() const { return std::max(planned_shards, ShardsWanted()); }
-  // The shard that should split now, or has split and is not published yet. It does not depend on `paused`.
+  // The shard that is ordered to split, or may have split and is not published yet. It does not depend on `paused`.
   std::optional<ShardId> SplittingShard() const;
   // The group of a shard or, until the shard is published, that of its ancestor. Null for a retired or invalid shard.
   const Group* GroupFor(ShardId shard) const;

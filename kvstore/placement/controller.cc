@@ -6,6 +6,7 @@
 
 #include "kvstore/placement/legacy_planner.h"
 #include "kvstore/placement/map_events.h"
+#include "kvstore/placement/split_orders.h"
 
 namespace troupe {
 namespace {
@@ -34,6 +35,14 @@ NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Bea
     const Beats::DiskNews disk = node.id == self ? beats.own_disk() : beats.DiskOf(node.number, observed.now);
     if (disk.room != DiskRoom::kEnough) observed.full_disks.insert(node.number);
     if (!disk.fit()) observed.unfit.insert(node.number);
+    if (auto space = node.id == self ? beats.own_space() : beats.SpaceOf(node.number, observed.now)) {
+      observed.space[node.number] = std::move(space);
+    }
+    if (map.ShardsPlanned() == map.shards()) continue;
+    const ShardId splitting = map.shard_map().next_to_split();
+    const split::CopyStatus copy =
+        node.id == self ? beats.own_copy_status(splitting) : beats.CopyStatusOf(node.number, splitting, observed.now);
+    if (copy == split::CopyStatus::kNeedsSpace) observed.split_lacks_space.insert(node.number);
   }
   return observed;
 }
@@ -67,6 +76,7 @@ void PlacementController::Step(Context& context) {
   ContactPeers(context);
   if (map_.version < kScaleOutVersion) return PlanLegacyMap(context);
   AskMovingShards(context);
+  AskSplittingShard(context);
   AskNewChildren(context);
   PlanNextMap(context);
 }
@@ -175,6 +185,20 @@ void PlacementController::AskMovingShards(Context& context) {
   }
 }
 
+void PlacementController::AskSplittingShard(Context& context) {
+  const std::optional<ShardId> shard = map_.SplittingShard();
+  if (!shard.has_value() || map_.version < kSplitWithdrawalVersion || host_.known_shards().IsRetired(*shard)) return;
+  if (std::exchange(asking_splitting_shard_, true)) return;
+  context.Then(host_.ask_shard(*shard, kAskTimeout), [this](const absl::StatusOr<ShardState>& state) {
+    asking_splitting_shard_ = false;
+    if (!state.ok()) return;
+    const std::pair reported(state->shard, state->split_attempt);
+    if (reported <= split_attempt_) return;
+    split_attempt_ = reported;
+    ++reports_;
+  });
+}
+
 // A child's leader answers only after it has committed an entry.
 void PlacementController::AskNewChildren(Context& context) {
   const ShardMap published = map_.shard_map();
@@ -201,7 +225,13 @@ bool PlacementController::SplitIsDone(Instant now) const {
 }
 
 NodeObservations PlacementController::Observe(const ClusterMap& map) const {
-  return ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
+  NodeObservations observed = ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
+  for (const auto& [id, peer] : peers_) {
+    const ClusterMap::Node* const node = map.Find(id);
+    const bool has_report = node != nullptr && peer.profile.has_value() && peer.profile->space != nullptr;
+    if (has_report) observed.space.try_emplace(node->number, peer.profile->space);  // unless a heartbeat had one
+  }
+  return observed;
 }
 
 void PlacementController::PlanNextMap(Context& context) {
@@ -219,7 +249,10 @@ void PlacementController::PlanNextMap(Context& context) {
   NodeObservations observed = Observe(next);
   auto& versions = observed.supported_versions.emplace();
   for (const NodeProfile& profile : live) versions[profile.id] = profile.supported_version;
-  Reconcile(next, ConditionsOf(next, observed), settled_);
+  const NodeConditions conditions = ConditionsOf(next, observed);
+  const auto [reporter, attempt] = split_attempt_;
+  AdvanceSplitOrder(next, conditions, reporter == next.shard_map().next_to_split() ? attempt : 0);
+  Reconcile(next, conditions, settled_);
   if (next != map_) WriteMap(std::move(next), context);
 }
 

@@ -85,6 +85,7 @@ class PlacementController : public Actor<PlacementController> {
   void ContactPeers(Context& context);
   void Contact(const swim::Node& node, Peer& peer, Context& context);
   void AskMovingShards(Context& context);
+  void AskSplittingShard(Context& context);
   void AskNewChildren(Context& context);
   bool SplitIsDone(Instant now) const;
   NodeObservations Observe(const ClusterMap& map) const;
@@ -104,8 +105,10 @@ class PlacementController : public Actor<PlacementController> {
   std::map<std::string, Peer> peers_;  // by node ID
   std::set<ShardId> asked_;            // the shards whose answers are outstanding
   std::map<ShardId, uint64_t> settled_;
-  std::map<ShardId, Instant> publish_at_;  // for the unpublished children that serve
-  uint64_t reports_ = 0;                   // counts the changes of the profiles and of `settled_`
+  bool asking_splitting_shard_ = false;
+  std::pair<ShardId, uint32_t> split_attempt_;  // the last shard that reported one; shards split in ascending order
+  std::map<ShardId, Instant> publish_at_;       // for the unpublished children that serve
+  uint64_t reports_ = 0;                        // counts the changes of the profiles, `settled_` and `split_attempt_`
   Inputs planned_for_;
 };
 

@@ -31,6 +31,7 @@ split::SplitOrder SplitOrderOf(const ClusterMap& map, ShardId shard) {
   if (map.groups.empty()) return split::SplitOrder::kNone;
   if (map.shard_map().IsRetired(shard)) return split::SplitOrder::kPublished;
   if (map.SplittingShard() != shard) return split::SplitOrder::kNone;
+  if (map.split_phase == ClusterMap::SplitPhase::kWithdrawing) return split::SplitOrder::kWithdrawing;
   return map.paused ? split::SplitOrder::kPaused : split::SplitOrder::kWanted;
 }
 

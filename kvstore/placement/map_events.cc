@@ -49,8 +49,15 @@ std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const Cluster
   if (after.auto_split != before.auto_split) {
     add("cluster", after.auto_split ? "splits shards automatically" : "no longer splits shards automatically");
   }
-  if (after.ShardsPlanned() != before.ShardsPlanned()) {
+  if (after.unpaced_catch_up != before.unpaced_catch_up) {
+    add("cluster", after.unpaced_catch_up ? "no longer slows writes for replicas that are catching up"
+                                          : "slows writes for replicas that are catching up");
+  }
+  if (after.ShardsPlanned() != before.ShardsPlanned() && after.ShardsPlanned() > before.shards()) {
     add("cluster", absl::StrCat("will split until it has ", after.ShardsPlanned(), " shards"));
+  }
+  if (after.split_attempt > before.split_attempt) {
+    add(ShardName(after.shard_map().next_to_split()), "has withdrawn its split, and its replicas discard their copies");
   }
   if (after.shards() > before.shards()) {
     const ShardId parent = before.shard_map().next_to_split();

@@ -52,7 +52,8 @@ NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& obser
   for (const auto& [shard, group] : map.groups) {
     for (const raft::ReplicaId replica : group.target) holders.insert(NodeOf(replica));
   }
-  NodeConditions conditions{.full_disks = observed.full_disks, .unfit = observed.unfit};
+  NodeConditions conditions{
+      .full_disks = observed.full_disks, .unfit = observed.unfit, .split_lacks_space = observed.split_lacks_space};
   size_t counted = 0;
   std::vector<uint32_t> down;
   for (const ClusterMap::Node& node : map.nodes) {
@@ -63,11 +64,13 @@ NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& obser
     if (liveness == Liveness::kUp) {
       conditions.liveness[node.number] = LivenessByProfile(node, map, observed);
       counted += node.Stores() || holders.contains(node.number);
+      if (observed.space.contains(node.number)) conditions.space[node.number] = observed.space.at(node.number);
     } else if (!superseded && holders.contains(node.number)) {
       ++counted;
       down.push_back(node.number);
     }
   }
+  conditions.shard_sizes = TypicalSizes(conditions.space);
   conditions.mass_failure = down.size() > (counted + 2) / 3;
   if (!conditions.mass_failure) return conditions;
   for (const uint32_t node : down) conditions.liveness[node] = std::min(conditions.liveness[node], Liveness::kStalled);

@@ -12,6 +12,7 @@
 #include "actor/base/time.h"
 #include "cluster/swim/message.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/storage/node_space.h"
 
 namespace troupe {
 
@@ -28,6 +29,10 @@ struct NodeConditions {
   std::map<uint32_t, Liveness> liveness;  // by node number; a node that is missing here is kDown
   std::set<uint32_t> full_disks;
   std::set<uint32_t> unfit;  // the nodes that decline to lead for now, for a slow or full disk or a broken link
+  // The reports of the nodes that are up, and what they say of each shard. Releases up to 0.6 make none.
+  SpaceByNode space = {};
+  std::map<ShardId, StateSize> shard_sizes = {};
+  std::set<uint32_t> split_lacks_space = {};  // the nodes whose replica has failed to get space for the current split
   // So many nodes are down that the cause is probably a shared one, which passes. None of them counts as failed.
   bool mass_failure = false;
 
@@ -36,9 +41,25 @@ struct NodeConditions {
     return found == liveness.end() ? Liveness::kDown : found->second;
   }
   bool IsUp(uint32_t node) const { return Of(node) == Liveness::kUp; }
+  // Zeros if no node has reported it.
+  StateSize SizeOf(ShardId shard) const {
+    const auto found = shard_sizes.find(shard);
+    return found == shard_sizes.end() ? StateSize() : found->second;
+  }
   // Whether a quorum is up, of the confirmed members or of the target.
   bool HasQuorum(const ClusterMap::Group& group) const;
   bool operator==(const NodeConditions&) const = default;
+};
+
+// A node that lacks the disk space for some work on a shard.
+struct SpaceShortage {
+  ShardId shard = 0;
+  uint32_t node = 0;
+  // Both are 0 if all that is known is that the disk is too full.
+  uint64_t needed_bytes = 0;
+  uint64_t missing_bytes = 0;
+
+  bool operator==(const SpaceShortage&) const = default;
 };
 
 struct NodeObservations {
@@ -46,6 +67,8 @@ struct NodeObservations {
   std::set<uint32_t> heard;  // the nodes whose heartbeats arrive
   std::set<uint32_t> full_disks;
   std::set<uint32_t> unfit;
+  SpaceByNode space = {};
+  std::set<uint32_t> split_lacks_space = {};
   Instant now;
   Instant watching_since;  // no node counts as down from before this time
   Duration replace_after = kDefaultReplaceAfter;

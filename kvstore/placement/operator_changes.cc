@@ -122,10 +122,11 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
   const ShardMap present = map.shard_map();
   const bool splitting = map.SplittingShard().has_value();
-  const int least = present.size() + (splitting ? 1 : 0);
+  const bool must_finish = splitting && map.version < kSplitWithdrawalVersion;
+  const int least = present.size() + (must_finish ? 1 : 0);
   if (std::cmp_less(shards, least)) {
     return absl::InvalidArgumentError(absl::StrCat("shards cannot be merged, and the cluster has ", least,
-                                                   splitting ? " after the current split" : "", "; choose ", least,
+                                                   must_finish ? " after the current split" : "", "; choose ", least,
                                                    " or more, or restore a backup into a new cluster"));
   }
   if (std::cmp_greater(shards, present.max_size())) {
@@ -133,10 +134,24 @@ absl::Status SetWantedShards(ClusterMap& map, uint32_t shards) {
                                                    " shards, the last doubling of its initial ", present.founding(),
                                                    " within ", kBuckets, "; choose a lower number"));
   }
-  if (std::cmp_equal(shards, present.size())) return absl::OkStatus();
+  if (std::cmp_equal(shards, present.size())) {
+    map.wanted_shards = std::min(map.wanted_shards, present.size());
+    if (splitting) map.split_phase = ClusterMap::SplitPhase::kWithdrawing;
+    return absl::OkStatus();
+  }
   if (absl::Status ready = RequireVersion(map.version, kSplitVersion, "splitting shards"); !ready.ok()) return ready;
   map.founding_shards = present.founding();
   map.wanted_shards = static_cast<int>(shards);
+  if (!splitting && map.version >= kSplitWithdrawalVersion) map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
+  return absl::OkStatus();
+}
+
+absl::Status SetCatchUpPacing(ClusterMap& map, bool on) {
+  if (!on) {
+    absl::Status ready = RequireVersion(map.version, kPacingSwitchVersion, "turning pacing off");
+    if (!ready.ok()) return ready;
+  }
+  map.unpaced_catch_up = !on;
   return absl::OkStatus();
 }
 
@@ -156,7 +171,7 @@ void PlanForBytes(ClusterMap& map, uint64_t bytes, uint32_t max_shards) {
 }
 
 absl::Status OrderPlannedSplit(ClusterMap& map) {
-  const bool due = map.planned_shards > map.shards() && !map.SplittingShard().has_value();
+  const bool due = map.planned_shards > map.shards() && map.ShardsWanted() == map.shards() && !map.SplittingShard();
   return due ? SetWantedShards(map, map.shards() + 1) : absl::OkStatus();
 }
 

@@ -21,8 +21,10 @@ absl::Status CancelDecommission(ClusterMap& map, const std::string& name);
 
 absl::Status SetPaused(ClusterMap& map, bool paused);
 absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
-// May lower an earlier order, but never cancels the current split, whose shard may be sealed already.
+// May lower an earlier order. The present number asks the shard to withdraw the current split (split_orders.h), which
+// is refused below cluster version 15.
 absl::Status SetWantedShards(ClusterMap& map, uint32_t shards);
+absl::Status SetCatchUpPacing(ClusterMap& map, bool on);
 // Turning it off drops the splits that are only planned.
 absl::Status SetAutoSplit(ClusterMap& map, bool on);
 // Plans the splits that the policy wants for so much data, if it is on and not paused. Unless `max_shards` is

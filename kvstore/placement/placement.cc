@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/placement/replacement.h"
 #include "kvstore/replica/links/raft_links.h"
+#include "kvstore/storage/node_space_wire.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe {
@@ -74,6 +75,7 @@ struct WireFormat<NodeProfile> {
     out.set_storage_off(!profile.storage);
     out.set_supported_version(profile.supported_version);
     out.set_directory_format(profile.directory_format);
+    if (profile.space != nullptr) out.set_space(EncodeNodeSpace(*profile.space));
     return out;
   }
   static absl::StatusOr<NodeProfile> FromProto(const Proto& proto) {
@@ -81,7 +83,8 @@ struct WireFormat<NodeProfile> {
                        .zone = proto.zone(),
                        .storage = !proto.storage_off(),
                        .supported_version = proto.supported_version(),
-                       .directory_format = proto.directory_format()};
+                       .directory_format = proto.directory_format(),
+                       .space = DecodeNodeSpace(proto.space())};
   }
 };
 
@@ -100,7 +103,32 @@ struct WireFormat<RaiseFormat> {
   }
 };
 
-void ExposePlacement(Cluster& cluster) { cluster.Expose<Placement, TakeMap, GetMap, GetNodeProfile, RaiseFormat>(); }
+template <>
+struct WireFormat<ReserveForRestore> {
+  using Proto = internal::v1::PlacementReserveForRestore;
+  static constexpr std::string_view kName = "kv.ReserveForRestore";
+  static Proto ToProto(ReserveForRestore reserve) {
+    Proto out;
+    out.set_bytes(reserve.bytes);
+    return out;
+  }
+  static absl::StatusOr<ReserveForRestore> FromProto(const Proto& proto) { return ReserveForRestore{proto.bytes()}; }
+};
+
+template <>
+struct WireFormat<RestoreClaim> {
+  using Proto = internal::v1::PlacementRestoreClaim;
+  static Proto ToProto(RestoreClaim claim) {
+    Proto out;
+    out.set_missing_bytes(claim.missing_bytes);
+    return out;
+  }
+  static absl::StatusOr<RestoreClaim> FromProto(const Proto& proto) { return RestoreClaim{proto.missing_bytes()}; }
+};
+
+void ExposePlacement(Cluster& cluster) {
+  cluster.Expose<Placement, TakeMap, GetMap, GetNodeProfile, RaiseFormat, ReserveForRestore>();
+}
 
 std::string PlacementName(std::string_view node) { return std::string("placement@").append(node); }
 
@@ -118,6 +146,12 @@ void Placement::Handle(LookAtMap, Context& context) {
 void Placement::Handle(GetMap, Reply<TakeMap> reply, Context&) {
   if (map_.epoch == 0) return reply(absl::UnavailableError("this node has no cluster map yet"));
   reply(TakeMap{map_});
+}
+
+void Placement::Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&) {
+  NodeProfile profile = host_.self;
+  profile.space = std::make_shared<const NodeSpace>(host_.space->Report());
+  reply(std::move(profile));
 }
 
 void Placement::Handle(AwaitMap, Reply<void> reply, Context&) {

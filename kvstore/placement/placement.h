@@ -16,6 +16,7 @@
 #include "kvstore/placement/reconcile.h"
 #include "kvstore/replica/host/beats.h"
 #include "kvstore/storage/log_writer.h"
+#include "kvstore/storage/space_account.h"
 
 namespace troupe {
 
@@ -42,9 +43,19 @@ struct RaiseFormat {
   uint32_t format = 0;
 };
 
+// As SpaceAccount::ReserveForRestore. Release 0.6 answers kUnimplemented.
+struct RestoreClaim {
+  uint64_t missing_bytes = 0;
+};
+struct ReserveForRestore {
+  using Result = RestoreClaim;
+  uint64_t bytes = 0;
+};
+
 struct PlacementHost {
   Cluster& cluster;
   LogWriter& writer;
+  std::shared_ptr<SpaceAccount> space;
   std::shared_ptr<Beats> beats;
   NodeProfile self;
   // Records a higher directory format. It may block.
@@ -63,7 +74,10 @@ class Placement : public Actor<Placement> {
   void Handle(TakeMap taken, Context& context) { Take(std::move(taken.map), context); }
   void Handle(GetMap, Reply<TakeMap> reply, Context&);
   void Handle(AwaitMap, Reply<void> reply, Context&);
-  void Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&) { reply(host_.self); }
+  void Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&);
+  void Handle(ReserveForRestore reserve, Reply<RestoreClaim> reply, Context&) {
+    reply(RestoreClaim{host_.space->ReserveForRestore(reserve.bytes)});
+  }
   void Handle(const RaiseFormat& raise, Reply<void> reply, Context& context);
 
  private:

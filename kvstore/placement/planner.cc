@@ -7,6 +7,8 @@
 #include <tuple>
 #include <utility>
 
+#include "kvstore/placement/disk_model.h"
+
 namespace troupe {
 namespace {
 
@@ -39,12 +41,19 @@ std::set<std::string_view> AwaitedNames(const ClusterMap& map, const NodeConditi
   return awaited;
 }
 
+bool HasTransfer(const std::vector<SpaceClaim>& claims, ShardId shard) {
+  return std::ranges::any_of(
+      claims, [shard](const SpaceClaim& claim) { return claim.use == SpaceUse::kTransfer && claim.shard == shard; });
+}
+
 // Works on a model of the targets, in which each planned move takes effect at once.
 class MovePlanner {
  public:
   MovePlanner(const ClusterMap& map, const NodeConditions& conditions);
 
-  std::vector<ReplicaMove> Plan() &&;
+  void Plan();
+  std::vector<ReplicaMove>& moves() { return moves_; }
+  const std::map<ShardId, SpaceShortage>& shortages() const { return shortages_; }
 
  private:
   struct Shard;
@@ -57,9 +66,11 @@ class MovePlanner {
     bool draining = false;
     bool provisional = false;    // another directory of its name is awaited
     std::vector<Shard*> shards;  // without the map group
+    const NodeSpace* report = nullptr;
+    DiskModel disk = DiskModel();
 
     bool up() const { return liveness == Liveness::kUp; }
-    bool accepts() const { return up() && stores && !full && !provisional; }
+    bool is_candidate() const { return up() && stores && !provisional; }
     bool balances() const { return up() && stores && !draining; }
   };
   struct Shard {
@@ -68,6 +79,7 @@ class MovePlanner {
     size_t wanted = 0;
     bool has_quorum = false;
     bool busy = false;  // a move is running or planned, or the shard is splitting
+    uint64_t bytes = 0;
     bool rebalances = false;
     std::vector<Host*> hosts;
 
@@ -80,9 +92,17 @@ class MovePlanner {
   void Grow(Shard& shard);
   void Evacuate(Shard& shard);
   void SpreadOverZones(Shard& shard);
+  void EvenOutDisks();
+  bool GiveLargestReplica(Host& source);
   void Balance();
   bool GiveOneReplica(Host& source, const std::vector<Host*>& by_load);
   bool MayRebalance(const Shard& shard) const;
+  static bool Fits(const Shard& shard, const Host& host);
+  static bool KeepsZoneSpread(const Shard& shard, const Host& from, const Host& to);
+  // Records that the shard would move to the host if that had the space.
+  void NoteShortage(const Shard& shard, const Host& host);
+  // For a replica that has to move or be added, and has no Destination.
+  void NoteShortages(const Shard& shard);
   // The best node for a replica that replaces the one on `from`, or is added if that is null. Null if there is none.
   Host* Destination(const Shard& shard, const Host* from);
   void Move(Shard& shard, Host* from, Host* to, MoveReason reason);
@@ -91,6 +111,7 @@ class MovePlanner {
   std::vector<Host> hosts_;
   std::vector<Shard> shards_;  // the map group first
   std::vector<ReplicaMove> moves_;
+  std::map<ShardId, SpaceShortage> shortages_;
 };
 
 MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions)
@@ -105,23 +126,31 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
                       .full = conditions.full_disks.contains(node.number),
                       .draining = node.state == ClusterMap::NodeState::kDraining,
                       .provisional = awaited.contains(node.name)});
+    if (const auto space = conditions.space.find(node.number); space != conditions.space.end()) {
+      hosts_.back().report = space->second.get();
+      hosts_.back().disk = DiskModel(space->second.get());
+    }
   }
   const std::optional<ShardId> splitting = map.SplittingShard();
   for (const auto& [id, group] : map.groups) {
     const size_t wanted = id == kMapShard ? MapGroupSize(map, conditions) : replication_factor_;
     shards_.insert(id == kMapShard ? shards_.begin() : shards_.end(),
-                   {id, &group, wanted, conditions.HasQuorum(group), group.Moving() || id == splitting});
+                   {id, &group, wanted, conditions.HasQuorum(group), group.Moving() || id == splitting,
+                    conditions.SizeOf(id).bytes});
   }
   for (Shard& shard : shards_) {
     for (const raft::ReplicaId replica : shard.group->target) {
       Host& host = *std::ranges::lower_bound(hosts_, NodeOf(replica), {}, &Host::number);
       shard.hosts.push_back(&host);
       if (shard.id != kMapShard) host.shards.push_back(&shard);
+      const bool has_space = host.report == nullptr || host.report->replicas.contains(shard.id) ||
+                             HasTransfer(host.report->running, shard.id);
+      has_space ? host.disk.Keep(shard.bytes) : host.disk.Receive(shard.bytes);
     }
   }
 }
 
-std::vector<ReplicaMove> MovePlanner::Plan() && {
+void MovePlanner::Plan() {
   for (Shard& shard : shards_) {
     if (!shard.has_quorum) continue;
     DropSurplus(shard);
@@ -135,8 +164,8 @@ std::vector<ReplicaMove> MovePlanner::Plan() && {
     shard.rebalances = MayRebalance(shard);
     if (shard.rebalances) SpreadOverZones(shard);
   }
+  EvenOutDisks();
   Balance();
-  return std::move(moves_);
 }
 
 void MovePlanner::DropSurplus(Shard& shard) {
@@ -153,25 +182,32 @@ void MovePlanner::Repair(Shard& shard) {
     const std::vector<raft::ReplicaId>& members = shard.group->members;  // none just after an upgrade
     const bool confirmed = members.empty() || std::ranges::count(members, host->number, NodeOf) > 0;
     const bool lost = host->liveness == Liveness::kFailed || (!host->up() && !host->stores);
-    const bool stalled = !confirmed && (host->liveness == Liveness::kStalled || host->full);
+    const bool lacks_space = host->full || (host->report != nullptr && HasTransfer(host->report->waiting, shard.id));
+    const bool stalled = !confirmed && (host->liveness == Liveness::kStalled || lacks_space);
     if (!lost && !stalled) continue;
-    if (Host* to = Destination(shard, host)) Move(shard, host, to, MoveReason::kRepair);
+    Host* to = Destination(shard, host);
+    to != nullptr ? Move(shard, host, to, MoveReason::kRepair) : NoteShortages(shard);
   }
 }
 
 // An even number of voters tolerates no more failures than one fewer, so a group grows by two.
 void MovePlanner::Grow(Shard& shard) {
   if (shard.hosts.size() >= shard.wanted) return;
-  const auto is_free = [&](const Host& host) { return host.accepts() && !shard.IsOn(host); };
+  const auto is_free = [&](const Host& host) { return host.is_candidate() && !shard.IsOn(host) && Fits(shard, host); };
   const size_t possible = std::min(shard.wanted, shard.hosts.size() + std::ranges::count_if(hosts_, is_free));
   const size_t size = possible % 2 == 1 ? possible : possible - 1;
   while (shard.hosts.size() < size) Move(shard, nullptr, Destination(shard, nullptr), MoveReason::kRepair);
+  const auto is_candidate = [&](const Host& host) { return host.is_candidate() && !shard.IsOn(host); };
+  const ptrdiff_t next_step = shard.hosts.size() % 2 == 1 ? 2 : 1;
+  if (shard.hosts.size() < shard.wanted && std::ranges::count_if(hosts_, is_candidate) >= next_step)
+    NoteShortages(shard);
 }
 
 void MovePlanner::Evacuate(Shard& shard) {
   for (Host* host : std::vector(shard.hosts)) {
     if (host->stores) continue;
-    if (Host* to = Destination(shard, host)) Move(shard, host, to, MoveReason::kDecommission);
+    Host* to = Destination(shard, host);
+    to != nullptr ? Move(shard, host, to, MoveReason::kDecommission) : NoteShortages(shard);
   }
 }
 
@@ -191,6 +227,66 @@ void MovePlanner::SpreadOverZones(Shard& shard) {
     if (to == nullptr || shard.InZone(from->zone) < shard.InZone(to->zone) + 2) return;
     Move(shard, from, to, MoveReason::kZoneSpread);
   }
+}
+
+// A replica that was leaving the host is still there, so it needs no space. The map is small, and a full cluster needs
+// it to add nodes, but it does not go to a disk that is full already.
+bool MovePlanner::Fits(const Shard& shard, const Host& host) {
+  if (std::ranges::count(shard.group->members, host.number, NodeOf) > 0) return true;
+  return !host.full && (shard.id == kMapShard || host.disk.MissingFor(shard.bytes) == 0);
+}
+
+bool MovePlanner::KeepsZoneSpread(const Shard& shard, const Host& from, const Host& to) {
+  return to.zone == from.zone || shard.InZone(to.zone) < shard.InZone(from.zone);
+}
+
+void MovePlanner::NoteShortage(const Shard& shard, const Host& host) {
+  const SpaceShortage shortage{shard.id, host.number, PeakBytes(shard.bytes), host.disk.MissingFor(shard.bytes)};
+  if (shard.id == kMapShard || shortage.missing_bytes == 0) return;
+  const auto [known, is_new] = shortages_.try_emplace(shard.id, shortage);
+  if (shortage.missing_bytes < known->second.missing_bytes) known->second = shortage;
+}
+
+void MovePlanner::NoteShortages(const Shard& shard) {
+  for (const Host& host : hosts_) {
+    if (host.is_candidate() && !shard.IsOn(host) && !Fits(shard, host)) NoteShortage(shard, host);
+  }
+}
+
+// Each move lowers the fill of the fuller of two disks, so this ends.
+void MovePlanner::EvenOutDisks() {
+  std::vector<Host*> crowded;
+  for (Host& host : hosts_) {
+    if (host.up() && host.stores && host.disk.Fill() > DiskModel::kCrowdedFill) crowded.push_back(&host);
+  }
+  while (!crowded.empty()) {
+    const auto fullest = std::ranges::max_element(crowded, {}, [](const Host* host) { return host->disk.Fill(); });
+    if (!GiveLargestReplica(**fullest) || (*fullest)->disk.Fill() <= DiskModel::kCrowdedFill) crowded.erase(fullest);
+  }
+}
+
+bool MovePlanner::GiveLargestReplica(Host& source) {
+  const bool urgent = source.full || source.disk.Fill() > DiskModel::kNearlyFullFill;
+  const double max_fill = source.disk.Fill() - (urgent ? DiskModel::kMinUrgentGain : DiskModel::kMinGain);
+  // Smaller replicas would free nothing worth a move, unless other programs have filled the disk.
+  const double min_share = source.disk.Fill() > 1 ? 0 : 0.001;
+  std::vector<Shard*> by_size = source.shards;
+  std::ranges::stable_sort(by_size, std::greater(), &Shard::bytes);
+  for (Shard* shard : by_size) {
+    if (source.disk.Fill(shard->bytes) - source.disk.Fill() <= min_share) break;
+    if (!shard->rebalances) continue;
+    Host* best = nullptr;
+    for (Host& to : hosts_) {
+      if (!to.is_candidate() || !to.disk.measured() || shard->IsOn(to) || !KeepsZoneSpread(*shard, source, to))
+        continue;
+      if (!Fits(*shard, to) || to.disk.Fill(shard->bytes) > max_fill) continue;
+      if (best == nullptr || to.disk.Fill(shard->bytes) < best->disk.Fill(shard->bytes)) best = &to;
+    }
+    if (best == nullptr) continue;
+    Move(*shard, &source, best, MoveReason::kDiskSpace);
+    return true;
+  }
+  return false;
 }
 
 // Each move goes from the fullest node that can give to the emptiest that can take, so few replicas move twice.
@@ -223,18 +319,27 @@ bool MovePlanner::GiveOneReplica(Host& source, const std::vector<Host*>& by_load
   std::set<int> closed_zones;  // moving any of the source's replicas there would worsen its spread
   for (Host* to : by_load) {
     if (to->shards.size() + 2 > source.shards.size()) return false;
-    if (!to->accepts() || closed_zones.contains(to->zone)) continue;
+    if (!to->is_candidate() || to->full || closed_zones.contains(to->zone)) continue;
     Shard* best = nullptr;
+    const Shard* too_large = nullptr;
     bool zone_is_open = false;
     for (Shard* shard : source.shards) {
       if (!shard->rebalances || (best != nullptr && shard->busy)) continue;
-      if (to->zone != source.zone && shard->InZone(to->zone) >= shard->InZone(source.zone)) continue;
+      if (!KeepsZoneSpread(*shard, source, *to)) continue;
       zone_is_open = true;
       if (shard->IsOn(*to)) continue;
+      if (!Fits(*shard, *to)) {
+        too_large = shard;
+        continue;
+      }
+      const double max_fill = std::max(DiskModel::kComfortableFill, source.disk.Fill() - DiskModel::kMinUrgentGain);
+      if (to->disk.Fill(shard->bytes) > max_fill) continue;
       best = shard;
       if (!best->busy) break;
     }
     if (!zone_is_open) closed_zones.insert(to->zone);
+    // A node that was added in vain deserves an explanation. One that has taken what it can hold does not.
+    if (best == nullptr && too_large != nullptr && to->shards.empty()) NoteShortage(*too_large, *to);
     if (best == nullptr) continue;
     Move(*best, &source, to, MoveReason::kBalance);
     return true;
@@ -246,12 +351,13 @@ MovePlanner::Host* MovePlanner::Destination(const Shard& shard, const Host* from
   const auto cost = [&](const Host& host) {
     const ptrdiff_t neighbours = shard.InZone(host.zone) - (from != nullptr && from->zone == host.zone ? 1 : 0);
     const bool needs_transfer = shard.group->ReplicaOn(host.number) == raft::kNobody;
-    return std::tuple(neighbours, needs_transfer, host.draining, host.shards.size());
+    const double crowding = std::max(host.disk.Fill(shard.bytes), DiskModel::kComfortableFill);
+    return std::tuple(neighbours, needs_transfer, host.draining, crowding, host.shards.size());
   };
   Host* best = nullptr;
   decltype(cost(*best)) lowest;
   for (Host& host : hosts_) {
-    if (!host.accepts() || shard.IsOn(host)) continue;
+    if (!host.is_candidate() || shard.IsOn(host) || !Fits(shard, host)) continue;
     if (const auto its = cost(host); best == nullptr || its < lowest) std::tie(best, lowest) = std::pair(&host, its);
   }
   return best;
@@ -261,10 +367,12 @@ void MovePlanner::Move(Shard& shard, Host* from, Host* to, MoveReason reason) {
   if (from != nullptr) {
     std::erase(shard.hosts, from);
     std::erase(from->shards, &shard);
+    from->disk.Release(shard.bytes);
   }
   if (to != nullptr) {
     shard.hosts.push_back(to);
     if (shard.id != kMapShard) to->shards.push_back(&shard);
+    to->disk.Receive(shard.bytes);
   }
   shard.busy = true;
   moves_.push_back({shard.id, from != nullptr ? from->number : 0, to != nullptr ? to->number : 0, reason});
@@ -274,6 +382,7 @@ MoveReason InferReason(const ClusterMap& map, const NodeConditions& conditions, 
   if (from == 0) return MoveReason::kRepair;
   if (!map.Find(from)->Stores()) return MoveReason::kDecommission;
   if (to == 0) return MoveReason::kSurplus;
+  if (conditions.IsUp(from) && conditions.full_disks.contains(from)) return MoveReason::kDiskSpace;
   return conditions.Of(from) == Liveness::kFailed ? MoveReason::kRepair : MoveReason::kBalance;
 }
 
@@ -281,7 +390,18 @@ MoveReason InferReason(const ClusterMap& map, const NodeConditions& conditions, 
 
 std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& conditions) {
   if (map.version < kScaleOutVersion) return {};
-  return MovePlanner(map, conditions).Plan();
+  MovePlanner planner(map, conditions);
+  planner.Plan();
+  return std::move(planner.moves());
+}
+
+std::vector<SpaceShortage> MoveShortages(const ClusterMap& map, const NodeConditions& conditions) {
+  if (map.version < kScaleOutVersion) return {};
+  MovePlanner planner(map, conditions);
+  planner.Plan();
+  std::vector<SpaceShortage> shortages;
+  for (const auto& [shard, shortage] : planner.shortages()) shortages.push_back(shortage);
+  return shortages;
 }
 
 std::vector<ReplicaMove> RunningMoves(const ClusterMap& map, const NodeConditions& conditions) {

@@ -1,5 +1,5 @@
-// Decides which replicas should move. One pure function serves joins, failures, decommissions, zones and the
-// replication factor.
+// Decides which replicas should move. One pure function serves joins, failures, decommissions, zones, disk
+// space and the replication factor.
 //
 // It computes the whole plan each time, so the controller has no state to lose, and any node can show the plan. The map
 // has confirmed members beside the targets, which alone could not tell who holds a shard's last replica.
@@ -15,7 +15,7 @@
 namespace troupe {
 
 struct ReplicaMove {
-  enum class Reason : uint8_t { kRepair, kSurplus, kDecommission, kZoneSpread, kBalance };
+  enum class Reason : uint8_t { kRepair, kSurplus, kDecommission, kZoneSpread, kDiskSpace, kBalance };
 
   ShardId shard = 0;
   uint32_t from = 0;  // a node number; 0 if a replica is only added
@@ -30,8 +30,13 @@ struct ReplicaMove {
 //   - A group without a quorum is left alone, so a lost shard is never recreated empty.
 //   - A group has an odd number of replicas, and loses one only if the operator has asked for that.
 //   - The map group has one replica, three from three storage nodes on, and five from five.
-//   - Every move for zones or balance is a strict improvement, so planning ends.
+//   - No replica moves to a disk that cannot hold it. A disk that is much fuller than another gives up its largest
+//     replicas (disk_model.h).
+//   - Every move for zones, space or balance is a strict improvement, so planning ends.
 std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& conditions);
+
+// The moves that PlanMoves leaves out only for lack of space: at most one for each shard, to the node that lacks least.
+std::vector<SpaceShortage> MoveShortages(const ClusterMap& map, const NodeConditions& conditions);
 
 // The moves that take a group from its confirmed members to its target. The map does not record their reasons, which
 // are therefore inferred.

@@ -141,6 +141,8 @@ void PublishSplit(ClusterMap& map) {
   map.groups.erase(parent);
   map.founding_shards = before.founding();
   map.wanted_shards = map.ShardsWanted();
+  map.split_attempt = 0;
+  if (map.version >= kSplitWithdrawalVersion) map.split_phase = ClusterMap::SplitPhase::kNotOrdered;
 }
 
 void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map<ShardId, uint64_t>& settled) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,8 @@ struct NodeProfile {
   bool storage = true;
   uint32_t supported_version = kNewestClusterVersion;
   uint32_t directory_format = kNewestClusterVersion;
+  // A new node sends no heartbeats before it is in the map, and replicas move to it at that moment. May be null.
+  std::shared_ptr<const NodeSpace> space = nullptr;
 };
 
 // The settings of a new cluster.

@@ -11,6 +11,7 @@ constexpr int kSmallestCluster = 3;  // nodes, and shards
 constexpr int kShardsPerNode = 2;
 // A shard applies its log on one core.
 constexpr int kCoresPerShard = 2;
+constexpr double kBusyCoresPerShard = 1;
 constexpr int kMaxShardsForCores = 12;
 
 // At the default --snapshot-rate, such a replica moves in 4 s, or in about a minute.
@@ -34,7 +35,9 @@ int ShardsForCluster(const ShardMap& shards, ClusterSize size) {
   const uint64_t median = size.shard_bytes.empty() ? 0 : size.shard_bytes[(size.shard_bytes.size() - 1) / 2];
   return FirstDoubling(shards, [&](int count) {
     const bool for_nodes = size.storage_nodes > kSmallestCluster && count < kShardsPerNode * size.storage_nodes;
-    const bool for_cores = count < kMaxShardsForCores && size.fewest_cores > kCoresPerShard * count;
+    // Splits cannot be undone, so idle cores alone are no reason for one.
+    const bool for_cores = count < kMaxShardsForCores && size.fewest_cores > kCoresPerShard * count &&
+                           size.busy_cores > kBusyCoresPerShard * count;
     const bool for_data = count == shards.size() && median > MaxShardBytes(count);
     return for_nodes || for_cores || for_data;
   });

@@ -135,6 +135,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.reads.RejectNearDeadline(now);
   if (p.splitter.has_split()) return Advance(context);
   p.splitter.Tick(*p.raft, now);
+  if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied().history, now)) p.Wake();
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
   p.transfer.Tick(*p.raft, p.desired(), now);
   p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {
@@ -168,14 +169,42 @@ void Replica::Handle(RaftMessages messages, Context& context) {
     if (p.transfer.IsBetterCandidate(*p.raft, message, now)) continue;
     // Backpressure: Raft treats the append as lost, and the leader sees that this replica is behind.
     if (!message.entries.empty() && p.state.backlogged()) continue;
+    if (!p.gate.Admits(*p.raft, message, now)) continue;
     if (message.kind == raft::MessageKind::kSnapshot) {
-      p.snapshots.OnOffer(std::move(message), *p.raft, context, [this, context]() mutable { Advance(context); });
-    } else {
-      p.raft->Step(message);
+      TakeOffer(std::move(message), context);
+      continue;
     }
+    p.raft->Step(message);
+    if (std::optional<raft::Message> offer = p.gate.OfferFor(*p.raft, message, now))
+      TakeOffer(*std::move(offer), context);
   }
   UpdateClock(now);
   Advance(context);
+}
+
+void Replica::TakeOffer(raft::Message offer, Context& context) {
+  parts_->snapshots.OnOffer(std::move(offer), *parts_->raft, context,
+                            [this, context](const absl::Status& fetched) mutable {
+                              if (absl::IsResourceExhausted(fetched)) DropOutdatedState(context);
+                              if (fetched.ok()) Advance(context);
+                            });
+}
+
+// The log, term and vote stay, so the replica goes on voting as before. It cannot win an election, because a quorum has
+// a longer log. After a restart, its missing state is repaired like a damaged one.
+void Replica::DropOutdatedState(Context& context) {
+  Parts& p = *parts_;
+  if (p.gate.state_dropped() || !p.gate.IsOutdated(*p.raft)) return;
+  // A node that has any shard's only replica refuses to start when one of its states is missing.
+  if (!host_.map->replicated) return;
+  // A read that is under way would find its keys missing.
+  if (!p.reads.idle() || !p.reader.idle() || p.splitter.copying() || p.splitter.has_split() || p.state.paused()) return;
+  if (!host_.disk.space->ShouldDrop(shard_, p.state.id())) return;
+  p.gate.OnStateDropped();
+  p.state.Pause();
+  *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact
+  host_.healed(shard_, "drops its outdated data, to make space for a snapshot");
+  replica::DropState(host_.disk, p.state.id(), context);
 }
 
 void Replica::Handle(StatesFlushed message, Context& context) {
@@ -360,6 +389,7 @@ void Replica::Handle(BeginTentativeRead begin, Reply<TentativeRead> reply, Conte
 void Replica::Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context) {
   if (!parts_->raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   if (parts_->splitter.copying()) return reply(absl::UnavailableError("a split is copying the rows"));
+  if (parts_->gate.state_dropped()) return reply(absl::UnavailableError("the replica waits for a snapshot"));
   auto done = [this, context, reply = std::move(reply)](absl::StatusOr<ConversionProgress> progress) mutable {
     if (!RestartIfDamaged(progress.status(), context)) Advance(context);
     reply(std::move(progress));

@@ -11,6 +11,7 @@
 //   change_reader.h       serves watches from the history of changes (history.h)
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
 //   catch_up_pacer.h      slows writes that would outrun a follower's snapshot transfer
+//   catch_up_gate.h       keeps a follower that is behind from filling its disk; history_trimmer.h frees space
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
 //   progress_monitor.h    finds a leader that cannot commit or apply
@@ -105,6 +106,8 @@ class Replica : public Actor<Replica> {
   auto ReadErrorHandler(Context& context);
 
   void RejectWaiting(const absl::Status& error);
+  void TakeOffer(raft::Message offer, Context& context);
+  void DropOutdatedState(Context& context);
   // Calls `done` with the outcome of a read index round.
   template <typename Done>
   void ConfirmLeadership(Instant deadline, Context& context, Done done);

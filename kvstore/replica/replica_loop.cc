@@ -120,6 +120,8 @@ void Replica::Install(raft::Ready& ready, Context& context) {
                  send = std::move(ready.send_after)]() mutable {
     const StateId old = p.state.FinishInstall(snapshot);
     replica::DropState(host_.disk, old, context);
+    if (p.gate.state_dropped()) p.state.Resume();
+    p.gate.OnInstalled();
     p.checksums.SkipTo(p.state.applied_index());
     if (!send.empty()) host_.send(shard_, std::move(send));
     p.raft->Persisted(ack);

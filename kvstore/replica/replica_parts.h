@@ -6,8 +6,10 @@
 
 #include <optional>
 
+#include "kvstore/replica/catch_up_gate.h"
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/leadership/catch_up_pacer.h"
+#include "kvstore/replica/leadership/history_trimmer.h"
 #include "kvstore/replica/leadership/leader_transfer.h"
 #include "kvstore/replica/leadership/leadership_notifier.h"
 #include "kvstore/replica/leadership/membership_changer.h"
@@ -45,11 +47,13 @@ struct Replica::Parts {
         quiescence(shard, host, peers, freshness),
         membership(peers, *host.shard_clock),
         transfer(shard, peers),
+        gate(shard, host),
         snapshots(shard, slots, host),
         repair(shard, slots, host),
         expiry(host, state),
         checksums(shard, slots, host.disk.states),
         truncator(shard, host),
+        trimmer(shard, host, peers),
         splitter(shard, host, state, membership, peers) {}
 
   // After a split, only Raft still has a leader.
@@ -63,7 +67,7 @@ struct Replica::Parts {
     pacer.Spend(proposals.Propose(*raft, clock, now, state.backlogged(), pacer.allowance()));
   }
   bool IsFresh(const Freshness& wanted, Instant now) const {
-    return raft.has_value() && freshness.Satisfies(wanted, *raft, now);
+    return raft.has_value() && !gate.state_dropped() && freshness.Satisfies(wanted, *raft, now);
   }
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
@@ -96,11 +100,13 @@ struct Replica::Parts {
   replica::Quiescence quiescence;
   replica::MembershipChanger membership;
   replica::LeaderTransfer transfer;
+  replica::CatchUpGate gate;
   replica::SnapshotReceiver snapshots;
   replica::StateRepair repair;
   replica::ExpiryScheduler expiry;
   replica::Checksums checksums;
   replica::LogTruncator truncator;
+  replica::HistoryTrimmer trimmer;
   replica::Splitter splitter;
   EarlyMessages early_messages;  // until `raft` is loaded
   raft::ReplicaId reported_leader;

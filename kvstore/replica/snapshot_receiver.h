@@ -18,7 +18,8 @@ class SnapshotReceiver {
   SnapshotReceiver(ShardId shard, SlotRange slots, const ReplicaHost& host)
       : shard_(shard), slots_(slots), host_(host) {}
 
-  // Passes the offer to Raft once the snapshot is on this node's disk. If that takes a transfer, calls `done` after it.
+  // Passes the offer to Raft once the snapshot is on this node's disk. If that takes a transfer, calls `done` with its
+  // status.
   template <typename Context, typename Done>
   void OnOffer(raft::Message offer, raft::Raft& raft, Context& context, Done done) {
     if (offer.snapshot.at.index <= raft.commit()) return raft.Step(offer);  // the leader's view is out of date
@@ -30,10 +31,10 @@ class SnapshotReceiver {
     context.Then(host_.fetch({shard_, NodeOf(offer_.from), slots_}),
                  [this, &raft, context, done](absl::StatusOr<FetchedState> fetched) mutable {
                    fetching_ = false;
-                   if (!fetched.ok()) return;  // the leader repeats its offer
+                   if (!fetched.ok()) return done(fetched.status());  // the leader repeats its offer
                    fetched_ = *std::move(fetched);
                    Deliver(raft, context);
-                   done();
+                   done(absl::OkStatus());
                  });
   }
 

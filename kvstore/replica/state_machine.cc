@@ -213,6 +213,7 @@ void ShardStateMachine::Evaluate() {
         operation->SkipLockedRows(locks_);
         operation->Apply(pending_->input.records, batch.change);
         history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
+        operation->ApplyToHistory(history_, batch.change);
       }
     }
     for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {

@@ -8,11 +8,12 @@
 namespace troupe::split {
 namespace {
 
-// Other shards' writes to the store wait while a piece is written.
-constexpr uint64_t kMaxPieceBytes = 64 << 10;
+constexpr uint64_t kMaxPieceBytes = 256 << 10;
 constexpr uint64_t kMinPiecesPerSecond = 8;
-// While the shard takes writes, the copy pauses this many times as long as it has worked.
-constexpr int kPausePerWork = 3;
+// While the shard takes writes, the copy pauses if it has had to wait for threads, since clients' requests then wait
+// for them too. On a saturated node it works a quarter of the time.
+constexpr int kPausePerWait = 8;
+constexpr int kMaxPausePerWork = 3;
 constexpr Duration kMaxPauseForWork = absl::Milliseconds(100);
 constexpr Duration kRetryDelay = absl::Milliseconds(10);
 constexpr Duration kMinBackoff = absl::Seconds(1);
@@ -22,7 +23,11 @@ constexpr Duration kMaxBackoff = absl::Minutes(1);
 
 SplitAction SplitMachine::Next(const SplitFacts& facts, Instant now) {
   if (running_ != SplitAction::kWait) return SplitAction::kWait;
-  if (!std::exchange(sealed_, facts.sealed) && sealed_) retry_at_ = next_piece_ = Instant();
+  if (!std::exchange(sealed_, facts.sealed) && sealed_) {
+    retry_at_ = next_piece_ = Instant();
+    sealed_at_ = now;
+  }
+  may_use_reserve_ = sealed_ && facts.order != SplitOrder::kPublished && now >= sealed_at_ + kTimeBeforeUsingReserve;
   busy_ |= facts.unmirrored_bytes > 0;
   const SplitAction action = Choose(facts, now);
   if (action != SplitAction::kRelease) running_ = action;
@@ -36,10 +41,12 @@ SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
   if (stage_ == Stage::kIdle) return Begin(facts, now);
   if (stage_ == Stage::kDivided) return Release(Stage::kEnded);
   if (stage_ == Stage::kFailed || facts.replaced) return Release(Stage::kIdle);
+  // The other replicas have finished the split. Snapshots of the children will fit once this parent is erased.
+  if (sealed_ && out_of_space_ && facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
   if (sealed_) return Continue(facts, now);
   // Once the split is published, the peers that could send the seal may be gone.
   if (facts.order == SplitOrder::kNone || facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
-  if (facts.room == DiskRoom::kEnough) return Continue(facts, now);
+  if (facts.room == DiskRoom::kEnough && !out_of_space_) return Continue(facts, now);
   // The copy itself may have filled the disk, and would do so again.
   needs_space_ = true;
   BackOff(now);
@@ -48,9 +55,13 @@ SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
 
 SplitAction SplitMachine::Begin(const SplitFacts& facts, Instant now) {
   // The node has created empty children by then, which get snapshots.
-  if (facts.order == SplitOrder::kPublished) return SplitAction::kWait;
-  if (!sealed_ && facts.order != SplitOrder::kWanted) return SplitAction::kWait;
-  const bool has_space = facts.room <= (sealed_ ? DiskRoom::kLow : DiskRoom::kEnough);
+  const bool wanted = facts.order != SplitOrder::kPublished && (sealed_ || facts.order == SplitOrder::kWanted);
+  if (!wanted) {
+    // The controller orders no new attempt while a replica says that it needs space, so this is the backoff.
+    if (now >= retry_at_) needs_space_ = false;
+    return SplitAction::kWait;
+  }
+  const bool has_space = facts.room <= (may_use_reserve_ ? DiskRoom::kLow : DiskRoom::kEnough);
   needs_space_ |= !has_space;
   return has_space && facts.may_begin && now >= retry_at_ ? SplitAction::kReserve : SplitAction::kWait;
 }
@@ -63,12 +74,14 @@ SplitAction SplitMachine::Continue(const SplitFacts& facts, Instant now) const {
   if (sealed_) return facts.room == DiskRoom::kNone ? SplitAction::kWait : SplitAction::kCopy;
   if (stage_ == Stage::kCopied) return SplitAction::kFlush;
   if (stage_ == Stage::kCopying && facts.order == SplitOrder::kWanted && now >= next_piece_) return SplitAction::kCopy;
-  return facts.unmirrored_bytes >= kMirrorBytes ? SplitAction::kMirror : SplitAction::kWait;
+  const size_t mirror_bytes = stage_ == Stage::kCopying ? kMirrorBytesDuringCopy : kMirrorBytes;
+  return facts.unmirrored_bytes >= mirror_bytes ? SplitAction::kMirror : SplitAction::kWait;
 }
 
 SplitAction SplitMachine::Release(Stage next) {
   stage_ = next;
   copied_bytes_ = 0;
+  out_of_space_ = false;
   return SplitAction::kRelease;
 }
 
@@ -82,8 +95,7 @@ void SplitMachine::OnDone(const SplitOutcome& outcome, Instant now) {
       retry_at_ = now + kRetryDelay;
       break;
     case SplitOutcome::Kind::kNoSpace:
-      needs_space_ = true;
-      retry_at_ = now + kMinBackoff;
+      OnNoSpace(now);
       break;
     case SplitOutcome::Kind::kChildrenExist:
       stage_ = Stage::kEnded;
@@ -95,7 +107,13 @@ void SplitMachine::OnDone(const SplitOutcome& outcome, Instant now) {
   CheckInvariants();
 }
 
+void SplitMachine::OnNoSpace(Instant now) {
+  (HasStates() ? out_of_space_ : needs_space_) = true;
+  retry_at_ = now + kMinBackoff;
+}
+
 void SplitMachine::OnSuccess(SplitAction action, const SplitOutcome& outcome, Instant now) {
+  out_of_space_ = false;
   switch (action) {
     case SplitAction::kReserve:
       stage_ = Stage::kCopying;
@@ -106,7 +124,9 @@ void SplitMachine::OnSuccess(SplitAction action, const SplitOutcome& outcome, In
     case SplitAction::kCopy: {
       copied_bytes_ += outcome.bytes;
       const Duration at_rate = absl::Seconds(static_cast<double>(outcome.bytes) / static_cast<double>(rate_));
-      const Duration pause = std::min(kPausePerWork * (now - began_), kMaxPauseForWork);
+      const Duration took = now - began_;
+      const Duration pause =
+          std::min({kPausePerWait * (took - outcome.work), kMaxPausePerWork * took, kMaxPauseForWork});
       if (!sealed_) next_piece_ = std::max(began_ + at_rate, std::exchange(busy_, false) ? now + pause : now);
       if (outcome.last) stage_ = Stage::kCopied;
       break;

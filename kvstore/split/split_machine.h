@@ -1,6 +1,7 @@
 // One replica's part in the split of its shard, as a pure state machine. The main header of kvstore/split.
 //
-//   1. Copy     Each replica copies its rows into two new states, and mirrors every change that it applies meanwhile.
+//   1. Copy     Each replica reserves space, copies its rows into two new states, and mirrors every change that it
+//               applies meanwhile. Until the seal, the order can be withdrawn (kvstore/placement/split_orders.h).
 //   2. Seal     When enough replicas have copied, the leader logs a Seal, which freezes the shard (seal_gate.h).
 //   3. Divide   A replica whose state is sealed completes its copy, and its store creates the two children from it.
 //   4. Publish  The controller puts the children into the cluster map (kvstore/placement/reconcile.h).
@@ -34,8 +35,8 @@ struct SplitFacts {
 
 enum class SplitAction : uint8_t {
   kWait,
-  kReserve,  // get two empty states, and begin to collect changes
-  kMirror,   // write the collected changes, as the next three do first
+  kReserve,  // get disk space and two empty states, and begin to collect changes
+  kMirror,   // write the collected changes, as kFlush and kFinish do first
   kCopy,     // copy the next piece
   kFlush,    // so that little is left to flush after the seal
   kFinish,   // add what follows from the sealed state, and flush
@@ -47,19 +48,25 @@ struct SplitOutcome {
   enum class Kind : uint8_t {
     kDone,
     kRetry,
-    kNoSpace,        // only for kReserve
-    kChildrenExist,  // likewise
+    kNoSpace,        // the node's SpaceAccount has refused
+    kChildrenExist,  // only for kReserve
     kFailed,
   };
   Kind kind = Kind::kDone;
   // For kCopy: what counts against the rate, and whether the piece was the last.
   size_t bytes = 0;
   bool last = false;
+  Duration work = {};  // how long the action ran on its thread; the rest of its time it waited for threads
 };
 
 class SplitMachine {
  public:
+  // Changes are mirrored once they have this size. During the copy they wait for longer, because the rows that were
+  // read so far must be written before them, and a larger table is cheaper.
   static constexpr size_t kMirrorBytes = 64 << 10;
+  static constexpr size_t kMirrorBytesDuringCopy = 2 << 20;
+  // For so long, a sealed replica that lacks space leaves it to the others to finish the split.
+  static constexpr Duration kTimeBeforeUsingReserve = absl::Seconds(10);
 
   // `rate` is in bytes per second.
   explicit SplitMachine(uint64_t rate) : rate_(rate) {}
@@ -70,6 +77,8 @@ class SplitMachine {
 
   Instant next_step() const;
   size_t piece_bytes() const;
+  // Whether the copy may use the disk reserve, because the shard serves nobody until a quorum has divided.
+  bool may_use_reserve() const { return may_use_reserve_; }
   CopyStatus status() const;
   uint64_t copied_bytes() const { return copied_bytes_; }
   // Whether it has the two states, or is getting them.
@@ -86,6 +95,7 @@ class SplitMachine {
   SplitAction Begin(const SplitFacts& facts, Instant now);
   SplitAction Continue(const SplitFacts& facts, Instant now) const;
   SplitAction Release(Stage next);
+  void OnNoSpace(Instant now);
   void OnSuccess(SplitAction action, const SplitOutcome& outcome, Instant now);
   void BackOff(Instant now);
 
@@ -94,8 +104,11 @@ class SplitMachine {
   SplitAction running_ = SplitAction::kWait;
   Instant began_;  // that action
   bool sealed_ = false;
-  bool needs_space_ = false;
-  bool busy_ = false;  // whether the shard has applied anything since the last piece
+  Instant sealed_at_;  // when this replica learned of it
+  bool may_use_reserve_ = false;
+  bool needs_space_ = false;   // for a copy that it does not have
+  bool out_of_space_ = false;  // for the next write to the copy that it has
+  bool busy_ = false;          // whether the shard has applied anything since the last piece
   Instant retry_at_;
   Instant next_piece_;
   Duration backoff_;

@@ -10,7 +10,8 @@ enum class SplitOrder : uint8_t {
   kNone,
   kWanted,
   kPaused,
-  kPublished,  // the map has the shard's children in its place
+  kWithdrawing,  // as kPaused, until the shard's log has the withdrawal or the seal
+  kPublished,    // the map has the shard's children in its place
 };
 
 // How far a replica has copied its rows. Heartbeats carry the numbers.

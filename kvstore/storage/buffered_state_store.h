@@ -54,6 +54,7 @@ class BufferedStateStore final : public StateStore {
     return store_->ExpiriesBetween(state, from, last, most);
   }
   absl::StatusOr<std::optional<AppliedPoint>> Flushed(StateId state) override { return store_->Flushed(state); }
+  std::map<StateId, StateSize> Sizes(const std::vector<StateId>& states) override { return store_->Sizes(states); }
   absl::Status CheckFiles() override { return store_->CheckFiles(); }
   absl::Status GiveUp() override { return store_->GiveUp(); }
   uint64_t pending_bytes() const override { return store_->pending_bytes(); }

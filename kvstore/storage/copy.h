@@ -80,6 +80,8 @@ struct AppliedPoint {
   std::optional<raft::LogPoint> sealed = std::nullopt;
   // The state's shard if a split has made that, otherwise 0. Without the log, rows cannot tell a child from its parent.
   ShardId shard = 0;
+  // The number of attempts to split the shard that were withdrawn. The Seal of any of those is void.
+  uint32_t split_attempt = 0;
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -2,11 +2,12 @@
 #ifndef TROUPE_KVSTORE_STORAGE_DISK_H_
 #define TROUPE_KVSTORE_STORAGE_DISK_H_
 
-#include <atomic>
 #include <cstdint>
+#include <memory>
 
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/log_writer.h"
+#include "kvstore/storage/space_account.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe {
@@ -16,10 +17,8 @@ struct Disk {
   LogStore& logs;
   LogWriter& writer;
   StateStore& states;
-  const LogWriter::Exit& exit;                            // ends the process when the disk cannot be trusted
-  const std::atomic<uint64_t>* usable_reserve = nullptr;  // the least UsableReserve of its volumes, if it has any
-  const std::atomic<uint64_t>* spare_bytes = nullptr;     // SpareBytes of the volume of the states, if it has one
-  const std::atomic<bool>* filled_by_others = nullptr;    // whether each volume that is full HoldsLittleData
+  const LogWriter::Exit& exit;  // ends the process when the disk cannot be trusted
+  std::shared_ptr<SpaceAccount> space = std::make_shared<SpaceAccount>();
 };
 
 }  // namespace troupe

@@ -10,7 +10,36 @@ namespace {
 
 uint64_t ShareOfDisk(const DiskUse& use, const DiskReserve& reserve) { return use.total / 100 * reserve.percent; }
 
+// The free space at which a full disk accepts writes again.
+uint64_t BytesToResume(uint64_t reserved) { return reserved + reserved / 4; }
+
+// A volume that cannot be measured counts as empty, and sums of such sizes must not overflow.
+constexpr uint64_t kMaxSpareBytes = uint64_t{1} << 60;
+
 }  // namespace
+
+VolumeSpace AssessVolumes(std::vector<Volume>& volumes, const DiskReserve& reserve, std::vector<DiskRoom>& rooms) {
+  VolumeSpace space{.spare_bytes = kMaxSpareBytes, .usable_reserve = UINT64_MAX, .filled_by_others = true};
+  rooms.resize(volumes.size(), DiskRoom::kEnough);
+  for (size_t i = 0; i < volumes.size(); ++i) {
+    const DiskUse& use = volumes[i].use;
+    const uint64_t reserved = volumes[i].reserved_bytes = ReservedBytes(use, reserve);
+    rooms[i] = RoomOf(use, reserve, rooms[i]);
+    space.room = std::max(space.room, rooms[i]);
+    space.usable_reserve = std::min(space.usable_reserve, UsableReserve(use, reserve));
+    if (rooms[i] != DiskRoom::kEnough) {
+      space.filled_by_others &= HoldsLittleData(use);
+      const uint64_t to_free = BytesToResume(reserved) + use.pending - use.free;
+      space.spare_bytes = std::min(space.spare_bytes, -static_cast<int64_t>(to_free));
+    }
+    if (!volumes[i].holds_states) continue;
+    const auto spare = static_cast<int64_t>(std::min(SpareBytes(use, reserve), kMaxSpareBytes));
+    space.spare_bytes = std::min(space.spare_bytes, spare);
+    space.reserve_bytes = reserved;
+    space.stored_bytes = use.stored + use.pending;
+  }
+  return space;
+}
 
 DiskUse DiskReport::FullestUse() const {
   const auto free_share = [](const DiskUse& use) {
@@ -49,7 +78,7 @@ DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before)
   const uint64_t left = use.free - std::min(use.free, use.pending);
   const uint64_t wanted = ReservedBytes(use, reserve);
   if (left < wanted / 4) return DiskRoom::kNone;
-  return left < (before == DiskRoom::kEnough ? wanted : wanted + wanted / 4) ? DiskRoom::kLow : DiskRoom::kEnough;
+  return left < (before == DiskRoom::kEnough ? wanted : BytesToResume(wanted)) ? DiskRoom::kLow : DiskRoom::kEnough;
 }
 
 DiskUse UseOfDisk(const std::string& directory) {

@@ -45,6 +45,21 @@ struct DiskReport {
   uint64_t repairs = 0;  // how often the node has rewritten files
 };
 
+// What a node's SpaceAccount needs to know of all its volumes together.
+struct VolumeSpace {
+  DiskRoom room = DiskRoom::kEnough;  // the least of any volume
+  // SpareBytes of the volume of the states. While any volume is full, it is minus the bytes that must be freed there.
+  int64_t spare_bytes = 0;
+  // These two are of the volume of the states.
+  uint64_t reserve_bytes = 0;
+  uint64_t stored_bytes = 0;
+  uint64_t usable_reserve = 0;    // the least UsableReserve of any volume
+  bool filled_by_others = false;  // whether each volume that is full HoldsLittleData
+};
+
+// Also sets each volume's `reserved_bytes`. `rooms` has the DiskRoom of each volume, which is kept between calls.
+VolumeSpace AssessVolumes(std::vector<Volume>& volumes, const DiskReserve& reserve, std::vector<DiskRoom>& rooms);
+
 uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
 
 // How much of the reserve deletions may still use before DiskRoom::kNone.

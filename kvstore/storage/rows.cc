@@ -152,6 +152,7 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   row.set_partial_requests(applied.partial_requests);
   if (applied.sealed.has_value()) ToProto(*applied.sealed, *row.mutable_sealed());
   row.set_shard(applied.shard);
+  row.set_split_attempt(applied.split_attempt);
   return Encode(row, applied.partial_requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
@@ -168,6 +169,7 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   applied.partial_requests = from.partial_requests();
   if (from.has_sealed()) applied.sealed = FromProto(from.sealed());
   applied.shard = static_cast<ShardId>(from.shard());
+  applied.split_attempt = from.split_attempt();
   return applied;
 }
 

@@ -1,6 +1,7 @@
 #include "kvstore/storage/state_store.h"
 
 #include "kvstore/keyspace/content_hash.h"
+#include "kvstore/keyspace/slots.h"
 
 namespace troupe {
 namespace {
@@ -27,6 +28,11 @@ std::string SystemPlaceAfter(SystemKind kind, std::string_view key) {
   std::string place = {kSystemRows, static_cast<char>(kind)};
   place.append(key).push_back('\0');
   return place;
+}
+
+std::string PlaceOfRow(const RowLayout& layout, SystemKind kind, const std::string& key) {
+  if (kind != SystemKind::kNone) return SystemPlace() + static_cast<char>(kind) + key;
+  return (layout.IsOrdered(key) ? OrderedPlace() : PlaceOf(SlotOf(key) / kSlotsPerBucket)) + key;
 }
 
 uint64_t HashOfPiece(const StateView::Piece& piece) {

@@ -17,6 +17,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -31,6 +32,7 @@
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/storage/copy.h"
 #include "kvstore/storage/log_store.h"
+#include "kvstore/storage/node_space.h"
 #include "kvstore/storage/row_layout.h"
 
 namespace troupe {
@@ -71,6 +73,8 @@ struct StateChange {
   // Lets the store keep the change in a buffer, until a change that is not deferrable (buffered_state_store.h). While
   // it does, opening a view has the errors of Apply.
   bool deferrable = false;
+  // The disk needs the space of the rows that `drop_system_rows_before` removes, so they are compacted soon.
+  bool frees_space = false;
 };
 
 struct StateStats {
@@ -123,6 +127,8 @@ std::string PlaceOf(int bucket, std::string_view after_key = {});
 // The place at which the system rows begin, and that after one of them.
 std::string SystemPlace();
 std::string SystemPlaceAfter(SystemKind kind, std::string_view key);
+// The place of a row itself: a piece that begins there or earlier has it, unless it ends before.
+std::string PlaceOfRow(const RowLayout& layout, SystemKind kind, const std::string& key);
 
 // Two pieces that were read from the same place have the same hash if their records and their ends are the same.
 // Answers do not count.
@@ -185,6 +191,8 @@ class StateStore {
   // As LogStore::counts.
   virtual EngineCounts counts() const { return {}; }
 
+  // Estimates the disk space of each state without reading its rows, so it may be called every second.
+  virtual std::map<StateId, StateSize> Sizes(const std::vector<StateId>& states) = 0;
   // The totals of these states.
   virtual absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) = 0;
 };

@@ -9,15 +9,6 @@ namespace {
 // A cancellation waits for one write to the disk, which has a deadline of its own.
 constexpr Duration kCancelTimeout = absl::Minutes(10);
 
-// A copy that filled the disk would make the node refuse its clients' writes.
-absl::Status CheckSpaceForChildren(const Disk& disk, const ReserveChildStates& request) {
-  if (!request.checks_space || disk.spare_bytes == nullptr) return absl::OkStatus();
-  // The copy finds and reports any damage.
-  const uint64_t data_bytes = disk.states.Stats({request.state}).value_or(StateStats()).approximate_bytes;
-  if (data_bytes + data_bytes / 4 + 2 * request.history_bytes <= *disk.spare_bytes) return absl::OkStatus();
-  return absl::FailedPreconditionError("the disk has no space for a second copy of the shard");
-}
-
 }  // namespace
 
 Future<void> Provisioner::Write(LogWrite write) {
@@ -40,13 +31,9 @@ void Provisioner::Handle(CreateReplica create, Reply<void> reply, Context& conte
   });
 }
 
-void Provisioner::Handle(TakeChildStates take, Reply<StateId> reply, Context& context) {
-  context.RunBlocking([disk = disk_, take] { return CheckSpaceForChildren(disk, take.request); },
-                      [this, parent = take.request.parent, reply = std::move(reply)](const absl::Status& fits) mutable {
-                        if (!fits.ok()) return reply(fits);
-                        disk_.writer.ReserveStates(parent, /*count=*/2,
-                                                   [reply = std::move(reply)](StateId first) mutable { reply(first); });
-                      });
+void Provisioner::Handle(TakeChildStates take, Reply<StateId> reply, Context&) {
+  disk_.writer.ReserveStates(take.parent, /*count=*/2,
+                             [reply = std::move(reply)](StateId first) mutable { reply(first); });
 }
 
 void Provisioner::Handle(const CreateChildren& create, Reply<void> reply, Context&) {

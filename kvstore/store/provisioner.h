@@ -27,7 +27,7 @@ struct EraseReplica {
 // Takes the numbers for ReserveChildStates, and answers with the first.
 struct TakeChildStates {
   using Result = StateId;
-  ReserveChildStates request;
+  ShardId parent = 0;
 };
 
 // Creates all of these children of `parent`, or after a crash none.

@@ -35,6 +35,7 @@ struct WireFormat<ShardState> {
     out.set_oldest_intent_ms(state.oldest_intent_ms);
     out.set_oldest_intent_home(state.oldest_intent_home);
     out.set_split_copied_bytes(state.split_copied_bytes);
+    out.set_split_attempt(state.split_attempt);
     for (const CopyState& copy : state.copies) {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
@@ -57,6 +58,7 @@ struct WireFormat<ShardState> {
     state.oldest_intent_ms = proto.oldest_intent_ms();
     state.oldest_intent_home = static_cast<ShardId>(proto.oldest_intent_home());
     state.split_copied_bytes = proto.split_copied_bytes();
+    state.split_attempt = proto.split_attempt();
     for (const Proto::Copy& copy : proto.copies()) {
       state.copies.push_back(
           {copy.node(), copy.voter(), copy.ready(), copy.entries_behind(), split::ToCopyStatus(copy.split())});

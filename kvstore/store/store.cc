@@ -28,8 +28,8 @@ constexpr int kTicksToHear = 2;
 // So long the result of a check of all files is given to whoever asks again.
 constexpr Duration kCheckLasts = absl::Seconds(10);
 constexpr size_t kMostWhoCheck = 1000;
-// A fetch ends by itself when it does not get on, so this is for the impossible.
-constexpr Duration kFetchTimeout = absl::Hours(12);
+// Creating or erasing a replica waits only for the disk, which has a deadline of its own.
+constexpr Duration kProvisionTimeout = absl::Hours(12);
 constexpr Duration kInUseTimeout = absl::Seconds(30);
 
 SpawnOptions ShardOptions(LimitScale scale) {
@@ -92,6 +92,11 @@ void Store::Started(Context& context) {
   (void)around_.cluster.Register(StoreName(around_.cluster.self().name), context.self());
   provisioner_ =
       context.Spawn<Provisioner>(SpawnOptions{.mailbox_capacity = 2 * kBuckets}, around_.disk, around_.snapshots);
+  // Until the first measurement of its own, a node on a full disk would accept writes.
+  if (const std::optional<VolumeSpace> volumes = around_.disk.space->volumes()) {
+    around_.beats->SetDisk({.room = volumes->room});
+    around_.beats->SetSpace(around_.disk.space->Report());
+  }
   for (const auto& [shard, copy] : around_.disk.logs.Copies()) Spawn(shard, copy.replica, context);
   if (!replicas_.empty()) around_.routes.ConfirmShards();
   context.After(kTick, RaftTick{});
@@ -133,11 +138,12 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context, bool take
       .beats = around_.beats,
       .terms = around_.terms->table(),
       .begin_read_round = [terms = around_.terms](ReadQuorum quorum) { return terms->Begin(std::move(quorum)); },
-      .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
+      .fetch = SizedFetch(),
       .max_log_bytes = around_.max_log_bytes,
       .uncut_bytes = uncut_bytes_,
       .scale = shard == kMapShard ? LimitScale() : LimitScale::Of(slots, around_.budget.shard_queue_bytes),
       .scales_replicated_limits = shard == kMapShard ? nullptr : scales_replicated_limits_,
+      .map = map_facts_,
       .max_unapplied_bytes = around_.budget.unapplied_bytes,
       .listener = shard == kMapShard ? nullptr : around_.listener,
       .tracer = &around_.cluster.tracer(),
@@ -163,8 +169,10 @@ CatchUpHost Store::CatchUpHostFor(ShardId shard) {
     return holder.has_value() ? holder->node.address : std::string();
   };
   return {.pinned = pinned_logs_,
+          .paces = paces_catch_up_,
           .address_of = address_of,
           .on_paced = [this, shard](raft::ReplicaId follower) { health_.Paced(shard, follower); },
+          .on_holding_writes = [this](raft::ReplicaId follower) { health_.HoldsWrites(follower); },
           .on_outrun = [this, shard](raft::ReplicaId follower) { health_.Outrun(shard, follower); }};
 }
 
@@ -303,26 +311,6 @@ void Store::KeepClock(Context& context) {
       });
 }
 
-void Store::LookAtDisk(Context& context) {
-  if (std::exchange(looking_at_disk_, true)) return;
-  context.RunBlocking([look = around_.look_at_disk]() -> absl::StatusOr<DiskRoom> { return look(); },
-                      [this, context](absl::StatusOr<DiskRoom> room) mutable {
-                        looking_at_disk_ = false;
-                        if (!room.ok()) return;  // the blocking threads had no room
-                        const Beats::DiskNews before = around_.beats->own_disk();
-                        const Beats::DiskNews news = fitness_.CheckDisk(*room, context.Now());
-                        health_.LookAtDisk(news);
-                        // A full disk flushes the states by itself (storage/space_reclaimer.h).
-                        const DiskRoom worst = std::max(before.room, *room);
-                        if (worst != DiskRoom::kEnough && worst != DiskRoom::kLost && *uncut_bytes_ > 0) {
-                          for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
-                        }
-                        // Resting leaders hand over, too.
-                        if (before.fit() == news.fit()) return;
-                        for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});
-                      });
-}
-
 void Store::LookAtLinks(Instant now) {
   const bool was_fit = around_.beats->own_disk().fit();
   const std::set<uint32_t> unreachable = fitness_.CheckLinks(now);
@@ -381,6 +369,9 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   wanted_ = std::move(wanted.map);
   around_.terms->SetClusterVersion(wanted_.version);
   *scales_replicated_limits_ = wanted_.version >= kSplitVersion;
+  map_facts_->cluster_version = wanted_.version;
+  map_facts_->replicated = IsReplicated(wanted_);
+  *paces_catch_up_ = !wanted_.unpaced_catch_up;
   const ClusterMap::Node* self = wanted_.Find(around_.cluster.self().id);
   if (self == nullptr) return;
   TakeNumber(self->number, context);
@@ -401,14 +392,15 @@ void Store::FollowMap(Context& context) {
     // A sealed parent here is about to divide, which spares the snapshot. Any other gives up its copy.
     if (reservations_.Prepares(shard) || !changing_.insert(shard).second) continue;
     const CreateReplica create{shard, id, IsChild(wanted_, shard)};
-    context.Then(provisioner_.Ask(create, kFetchTimeout), [this, context, create](const absl::Status& made) mutable {
-      if (!made.ok()) return;
-      changing_.erase(create.shard);
-      Spawn(create.shard, create.id, context);
-      // The map may have changed meanwhile.
-      const ClusterMap::Group* const group = wanted_.GroupFor(create.shard);
-      if (group != nullptr && group->ReplicaOn(number_) != create.id) FollowMap(context);
-    });
+    context.Then(provisioner_.Ask(create, kProvisionTimeout),
+                 [this, context, create](const absl::Status& made) mutable {
+                   if (!made.ok()) return;
+                   changing_.erase(create.shard);
+                   Spawn(create.shard, create.id, context);
+                   // The map may have changed meanwhile.
+                   const ClusterMap::Group* const group = wanted_.GroupFor(create.shard);
+                   if (group != nullptr && group->ReplicaOn(number_) != create.id) FollowMap(context);
+                 });
   }
   moved_away_.clear();
   for (const ShardId shard : plan.erase) {
@@ -444,16 +436,16 @@ void Store::Handle(const Terminated& terminated, Context& context) {
   around_.routes.SetLeader(shard, raft::kNobody, raft::Term());
   if (shard == kMapShard) *around_.leads_map = false;
   shard_clocks_.Forget(shard);
-  context.Then(
-      provisioner_.Ask(EraseReplica{shard}, kFetchTimeout), [this, context, shard](const absl::Status& erased) mutable {
-        if (!erased.ok()) return;
-        on_disk_.erase(shard);
-        changing_.erase(shard);
-        around_.cluster.health().events().Add(
-            {NodeEvent::Kind::kPlacement, ReplicaName(shard, around_.cluster.self().name),
-             absl::StrCat("is erased, since its shard has ", around_.routes.HasSplit(shard) ? "split" : "moved")});
-        FollowMap(context);
-      });
+  context.Then(provisioner_.Ask(EraseReplica{shard}, kProvisionTimeout), [this, context,
+                                                                          shard](const absl::Status& erased) mutable {
+    if (!erased.ok()) return;
+    on_disk_.erase(shard);
+    changing_.erase(shard);
+    around_.cluster.health().events().Add(
+        {NodeEvent::Kind::kPlacement, ReplicaName(shard, around_.cluster.self().name),
+         absl::StrCat("is erased, since its shard has ", around_.routes.HasSplit(shard) ? "split" : "moved")});
+    FollowMap(context);
+  });
 }
 
 void Store::TellWanted(ShardId shard) {
@@ -463,6 +455,7 @@ void Store::TellWanted(ShardId shard) {
   // Until a child is published, it keeps the members of the seal.
   if (group == wanted_.groups.end()) return;
   WantedCopies wanted{group->second.target, group->second.leader, group->second.epoch, {}, order};
+  if (order != split::SplitOrder::kNone) wanted.split_attempt = wanted_.split_attempt;
   for (const raft::ReplicaId replica : group->second.Replicas()) {
     if (wanted_.Find(NodeOf(replica))->state != ClusterMap::NodeState::kActive) wanted.drained.push_back(replica);
   }

@@ -143,10 +143,17 @@ class Store : public Actor<Store> {
   bool TickReplicas(Instant now, bool again);
   void CutLogsIfLong(Context& context);
   void KeepClock(Context& context);
-  void LookAtDisk(Context& context);
   void LookAtLinks(Instant now);
   void TellOfLeaders(Instant now);
   void TellOfHandOver();
+
+  // store_space.cc
+  void LookAtDisk(Context& context);
+  void OnDiskMeasured(DiskRoom room, Context& context);
+  // Fills in FetchState::bytes. The result may be called on any thread.
+  std::function<Future<FetchedState>(FetchState)> SizedFetch() const;
+  void ExpectNextSplit();
+  void EraseParentsForSpace(Context& context);
 
   // store_split.cc
   SplitHost SplitHostFor(ShardId shard, bool takes_over, Context& context) const;
@@ -167,6 +174,8 @@ class Store : public Actor<Store> {
   const std::shared_ptr<std::atomic<size_t>> uncut_bytes_ = std::make_shared<std::atomic<size_t>>(0);
   const std::shared_ptr<PinnedLogs> pinned_logs_ = std::make_shared<PinnedLogs>();
   const std::shared_ptr<std::atomic<bool>> scales_replicated_limits_ = std::make_shared<std::atomic<bool>>(false);
+  const std::shared_ptr<MapFacts> map_facts_ = std::make_shared<MapFacts>();
+  const std::shared_ptr<std::atomic<bool>> paces_catch_up_ = std::make_shared<std::atomic<bool>>(true);
   const ReadBudget loads_{around_.budget.read_bytes};
   const ReadBudget bulk_loads_{around_.budget.read_bytes};
   size_t kept_bytes_ = 0;     // the part of `uncut_bytes_` that was there at the last truncation in memory

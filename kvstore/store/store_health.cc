@@ -32,7 +32,7 @@ constexpr char kStalledSubject[] = "stalled shards";
 constexpr char kMissingSubject[] = "missing node ";
 
 const char* FullDiskRemedy(DiskRoom room, const Disk& disk) {
-  if (disk.filled_by_others != nullptr && *disk.filled_by_others) {
+  if (disk.space->volumes().value_or(VolumeSpace()).filled_by_others) {
     return "this node's data is a small part of the disk: remove other files to free space, or enlarge the disk, and "
            "the node resumes by itself; or restart the node with a smaller size as --disk-reserve";
   }
@@ -99,6 +99,7 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
   LookAtDirectories();
   LookAtWorkers();
   LookAtLogWriter();
+  LookAtPacing();
 }
 
 void StoreHealth::LookAtLogWriter() {
@@ -258,6 +259,30 @@ void StoreHealth::Healed(ShardId shard, const std::string& text) {
 void StoreHealth::Paced(ShardId shard, raft::ReplicaId follower) {
   cluster_.health().events().Add({NodeEvent::Kind::kCopy, ReplicaName(shard, routes_.NodeNameOf(follower)),
                                   "is catching up, and its shard takes fewer writes until it is in sync"});
+}
+
+void StoreHealth::HoldsWrites(raft::ReplicaId follower) {
+  MutexLock lock(mutex_);
+  writes_held_at_[NodeOf(follower)] = Now();
+}
+
+void StoreHealth::LookAtPacing() {
+  Health& health = cluster_.health();
+  MutexLock lock(mutex_);
+  for (auto held = writes_held_at_.begin(); held != writes_held_at_.end();) {
+    const std::string node = routes_.NodeNameOf(MakeReplicaId(held->first, 0));
+    if (Now() - held->second > kLasts) {
+      health.EndWarning(kPacingSubject + node, absl::StrCat("writes no longer wait for node ", node));
+      held = writes_held_at_.erase(held);
+      continue;
+    }
+    health.Warn(kPacingSubject + node,
+                {.summary = absl::StrCat("large writes are slowed, so that a replica on node ", node, " can catch up"),
+                 .remedy = absl::StrCat("check the disk and network of ", node,
+                                        ", or raise --snapshot-rate; to prefer the writes to that replica, run `troupe "
+                                        "rebalance --pacing=off`")});
+    ++held;
+  }
 }
 
 void StoreHealth::Outrun(ShardId shard, raft::ReplicaId follower) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/ids.h"
@@ -47,6 +48,7 @@ class StoreHealth {
   void Healed(ShardId shard, const std::string& text);
   // As in CatchUpHost. These may be called on any thread.
   void Paced(ShardId shard, raft::ReplicaId follower);
+  void HoldsWrites(raft::ReplicaId follower);
   void Outrun(ShardId shard, raft::ReplicaId follower);
 
  private:
@@ -58,6 +60,7 @@ class StoreHealth {
   void LookAtDirectories();
   void LookAtWorkers();
   void LookAtLogWriter();
+  void LookAtPacing();
 
   Cluster& cluster_;
   const Routes& routes_;
@@ -71,10 +74,14 @@ class StoreHealth {
   int looks_at_slow_disk_ = 0;
   int looks_at_stuck_log_ = 0;
   uint64_t log_rounds_ = 0;  // at the last look
+  Mutex mutex_;
+  std::map<uint32_t, Instant> writes_held_at_ TROUPE_GUARDED_BY(mutex_);  // by the follower's node
 };
 
 // The subject of the problem that shards do not serve.
 inline constexpr char kShardsSubject[] = "shards";
+// Followed by a node's name, the subject of the warning that writes wait for a replica there.
+inline constexpr char kPacingSubject[] = "pacing for ";
 
 // Whether every shard has more than one replica.
 bool IsReplicated(const ClusterMap& map);

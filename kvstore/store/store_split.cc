@@ -19,6 +19,7 @@ SplitHost Store::SplitHostFor(ShardId shard, bool takes_over, Context& context) 
           .divide = [store](DivideReplica request) { return store.Ask(std::move(request), kSplitStepTimeout); },
           .sealed = [&routes = around_.routes, shard] { routes.LearnSplit(shard); },
           .copy_rate = around_.copy_rate,
+          .import_bytes = around_.budget.snapshot_import_bytes,
           .takes_over = takes_over};
 }
 
@@ -37,7 +38,7 @@ void Store::Handle(ReserveChildStates request, Reply<ChildStates> reply, Context
   early_messages_.clear();
   for (const ShardId child : map.ChildrenOf(request.parent)) early_messages_.try_emplace(child);
   context.Then(
-      provisioner_.Ask(TakeChildStates{request}, kSplitStepTimeout),
+      provisioner_.Ask(TakeChildStates{request.parent}, kSplitStepTimeout),
       [this, map, parent = request.parent, reply = std::move(reply)](const absl::StatusOr<StateId>& first) mutable {
         first.ok() ? reply(reservations_.Add(map, parent, *first)) : reply(first.status());
       });

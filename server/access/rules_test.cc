@@ -69,6 +69,7 @@ constexpr ReviewedRule kReviewedRules[] = {
     {"/troupe.cluster.v1.PlacementService/", allow::kMonitor, "GetPlacement GetUpgrade"},
     {"/troupe.cluster.v1.PlacementService/", allow::kAdminAction,
      "DrainNode DecommissionNode ConfigurePlacement FinalizeUpgrade"},
+    {"/troupe.cluster.v1.PlacementService/", allow::kAdmin, "ReserveSpace"},
     {"/troupe.auth.v1.AuthService/", allow::kUser, "WhoAmI"},
     {"/troupe.auth.v1.AuthService/", allow::kAdmin, "ListRoles ListUsers"},
     {"/troupe.auth.v1.AuthService/", allow::kAdminAction,

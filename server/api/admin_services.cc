@@ -93,6 +93,7 @@ ApiService PlacementRpcs() {
       {"DrainNode", Unary<&PlacementService::DrainNode>(), allow::kAdminAction, operating},
       {"DecommissionNode", Unary<&PlacementService::DecommissionNode>(), allow::kAdminAction, operating},
       {"ConfigurePlacement", Unary<&PlacementService::ConfigurePlacement>(), allow::kAdminAction, operating},
+      {"ReserveSpace", Unary<&PlacementService::ReserveSpace>(), allow::kAdmin, operating},
       {"GetUpgrade", Unary<&PlacementService::GetUpgrade>(), allow::kMonitor, operating},
       {"FinalizeUpgrade", Unary<&PlacementService::FinalizeUpgrade>(), allow::kAdminAction, operating},
   };

@@ -266,6 +266,7 @@ void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::sh
   placement_ = system_->Spawn<Placement>(SpawnOptions{},
                                          PlacementHost{.cluster = cluster_,
                                                        .writer = env.disk.writer,
+                                                       .space = env.disk.space,
                                                        .beats = beats_,
                                                        .self = self,
                                                        .save_format = env.save_format,

@@ -87,7 +87,7 @@ KeyspaceHost::HostedKeyspace& KeyspaceHost::Host(ShardId shard, const std::strin
           .shard = shard,
           .term = led.term,
           .source = {.store = &disk_.states, .keyspace = keyspace, .limits = options_.limits},
-          .usable_reserve = disk_.usable_reserve,
+          .space = disk_.space,
           .purge_delay = options_.purge_delay,
           .seed = random_.Next(),
           .on_finished = [this, shard, term = led.term, keyspace] { OnOwnerFinished(shard, term, keyspace); }});

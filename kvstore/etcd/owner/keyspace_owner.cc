@@ -78,7 +78,7 @@ void KeyspaceOwner::Evaluate(std::shared_ptr<const BatchPlan> plan, Context& con
                .clock = confirmed_.running_clock->Now(context.Now()),
                .seed = random_.Next()};
   env.source.state = confirmed_.state;
-  if (assignment_.usable_reserve != nullptr) env.source.limits.reserve_bytes = *assignment_.usable_reserve;
+  if (const auto volumes = assignment_.space->volumes()) env.source.limits.reserve_bytes = volumes->usable_reserve;
   if (IsErasing(plan->head))
     env.keeps_deleted_head = assignment_.router.CheckClusterVersion(kMigrationVersion, "a deleted head").ok();
   if (plan->kind == BatchPlan::Kind::kRequests) {

@@ -13,6 +13,7 @@
 #include "kvstore/etcd/owner/owner_core.h"
 #include "kvstore/replica/host/replica_host.h"
 #include "kvstore/service/router.h"
+#include "kvstore/storage/space_account.h"
 
 namespace troupe::etcd {
 
@@ -21,8 +22,8 @@ struct KeyspaceAssignment {
   Router& router;
   ShardId shard = 0;
   raft::Term term;
-  RowSource source;                                       // without its state
-  const std::atomic<uint64_t>* usable_reserve = nullptr;  // as in Disk
+  RowSource source;  // without its state
+  std::shared_ptr<const SpaceAccount> space = std::make_shared<SpaceAccount>();
   Duration purge_delay;
   uint64_t seed = 0;
   std::function<void()> on_finished;

@@ -12,7 +12,9 @@
 #include "kvstore/replica/commands/seal_command.h"
 #include "kvstore/replica/commands/skip_revisions_command.h"
 #include "kvstore/replica/commands/target_command.h"
+#include "kvstore/replica/commands/trim_history_command.h"
 #include "kvstore/replica/commands/txn_rows.h"
+#include "kvstore/replica/commands/withdraw_split_command.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -32,10 +34,11 @@ constexpr CommandType kTypeOf = {Command::kFormat, &Command::Decode};
 constexpr CommandType kCommandTypes[] = {
     kTypeOf<replica::ExpireCommand>,        kTypeOf<replica::ChecksumCommand>,     kTypeOf<replica::TargetCommand>,
     kTypeOf<replica::SkipRevisionsCommand>, kTypeOf<replica::RenewHistoryCommand>, kTypeOf<replica::SealCommand>,
+    kTypeOf<replica::WithdrawSplitCommand>, kTypeOf<replica::TrimHistoryCommand>,
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kSplitFormat;
+constexpr char kNewestFormat = replica::kDiskSpaceFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -293,7 +296,20 @@ std::string EncodeSkipRevisions(uint64_t clock, uint64_t count) {
 
 std::string EncodeRenewHistory(uint64_t clock) { return EncodeOperation<replica::RenewHistoryCommand>(clock); }
 
-std::string EncodeSeal(uint64_t clock, ShardId shard) { return EncodeOperation<replica::SealCommand>(clock, shard); }
+std::string EncodeSeal(uint64_t clock, ShardId shard, uint32_t attempt) {
+  internal::v1::ShardCommand command;
+  replica::SealCommand::Encode(shard, attempt, command);
+  // Below cluster version 15 no attempt is ever withdrawn, so the first is the only one.
+  return Encode(attempt == 0 ? replica::kSplitFormat : replica::kDiskSpaceFormat, clock, command);
+}
+
+std::string EncodeWithdrawSplit(uint64_t clock, uint32_t attempt) {
+  return EncodeOperation<replica::WithdrawSplitCommand>(clock, attempt);
+}
+
+std::string EncodeTrimHistory(uint64_t clock, uint64_t position) {
+  return EncodeOperation<replica::TrimHistoryCommand>(clock, position);
+}
 
 uint64_t StampOf(std::string_view bytes) {
   return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));

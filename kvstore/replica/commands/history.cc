@@ -1,5 +1,6 @@
 #include "kvstore/replica/commands/history.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kvstore/replica/commands/command.h"
@@ -88,6 +89,14 @@ void ShardHistory::Trim(StateChange& change, LimitScale scale) const {
   extent.mark = extent.last;
   extent.marked_at = clock;
   extent.bytes_since_mark = 0;
+}
+
+void ShardHistory::TrimEarly(uint64_t position, StateChange& change) const {
+  HistoryExtent& extent = change.applied->history;
+  if (!extent.enabled || position <= extent.trimmed || position > extent.last) return;
+  DropThrough(position, change);
+  extent.mark = std::max(extent.mark, position);
+  change.frees_space = true;
 }
 
 absl::Status ShardHistory::CheckPosition(const HistoryExtent& extent, uint64_t position) {

@@ -39,6 +39,9 @@ class ShardHistory {
   // Drops what need not be retained. Called after each entry.
   void Trim(StateChange& change, LimitScale scale = {}) const;
 
+  // Drops the changes up to this position before their time, because a disk needs the space.
+  void TrimEarly(uint64_t position, StateChange& change) const;
+
   // kOutOfRange unless all changes after this position are retained.
   static absl::Status CheckPosition(const HistoryExtent& extent, uint64_t position);
   // Ignores `read.wait_ms`. May wait for the disk.

@@ -13,6 +13,7 @@
 //   7  the phases and rows of transactions across shards
 //   8  Locks with an age and shared keys, and the rows of etcd keyspaces
 //   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
+//  10  the withdrawal of a split and the attempt that a seal belongs to, and an early trim of the history
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 
@@ -32,8 +33,10 @@ inline constexpr char kCoordinationFormat = 6;  // cluster version 8
 inline constexpr char kTransactionsFormat = 7;  // cluster version 11
 inline constexpr char kProgressFormat = 8;      // cluster version 12
 inline constexpr char kSplitFormat = 9;         // cluster version 14
+inline constexpr char kDiskSpaceFormat = 10;    // cluster version 15
 
 class LockTable;
+class ShardHistory;
 
 // Each subclass also has:
 //   static constexpr char kFormat                             the format that introduced it
@@ -49,6 +52,8 @@ class LogOperation {
   virtual void SkipLockedRows(const LockTable& /*locks*/) {}
   // Must be deterministic. `change.applied` is set, and reflects all earlier entries.
   virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
+  // Called after Apply, for an operation that changes the history itself. Must be deterministic too.
+  virtual void ApplyToHistory(const ShardHistory& /*history*/, StateChange& /*change*/) const {}
   // Whether every replica computes checksums of its state right after this entry.
   virtual bool TakesChecksums() const { return false; }
   virtual bool EnablesHistory() const { return false; }

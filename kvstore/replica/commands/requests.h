@@ -344,6 +344,7 @@ struct ShardState {
   uint64_t oldest_intent_ms = 0;
   ShardId oldest_intent_home = 0;
   uint64_t split_copied_bytes = 0;  // by the leader, while the shard prepares its split
+  uint32_t split_attempt = 0;       // as in AppliedPoint
 };
 struct GetShardState {
   using Result = ShardState;

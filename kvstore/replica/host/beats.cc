@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kvstore/storage/node_space_wire.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/raft.pb.h"
 
@@ -9,6 +10,8 @@ namespace troupe {
 namespace {
 
 constexpr int kClockBytes = 8;
+// Sizes change slowly. If a few late heartbeats made them unknown, the planner would take that for enough space.
+constexpr Duration kSpaceFresh = absl::Seconds(30);
 
 std::map<ShardId, Beats::Row> RowsOf(const internal::v1::LeaderBeat& beat) {
   std::map<ShardId, Beats::Row> rows;
@@ -50,6 +53,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   beat.set_disk_slow(own_disk_.slow);
   beat.set_round_micros(own_disk_.round_micros);
   beat.set_partitioned(own_disk_.partitioned);
+  beat.set_space(own_encoded_space_);
   for (const uint32_t other : watched_) {
     const auto found = nodes_.find(other);
     const bool heard = found != nodes_.end() && now - found->second.heard <= kFresh;
@@ -100,6 +104,10 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
     node.workers_hung = beat.workers_hung();
     node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kLost))),
                  beat.disk_slow(), beat.round_micros(), beat.partitioned()};
+    if (node.encoded_space != beat.space()) {
+      node.encoded_space = beat.space();
+      node.space = DecodeNodeSpace(beat.space());
+    }
     node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
     node.hearing.unheard.assign(beat.unheard_nodes().begin(), beat.unheard_nodes().end());
     node.splits.clear();
@@ -185,6 +193,12 @@ void Beats::SetCopyStatus(ShardId shard, split::CopyStatus status) {
   if (status != split::CopyStatus::kNone) own_splits_[shard] = status;
 }
 
+split::CopyStatus Beats::own_copy_status(ShardId shard) const {
+  MutexLock lock(mutex_);
+  const auto status = own_splits_.find(shard);
+  return status == own_splits_.end() ? split::CopyStatus::kNone : status->second;
+}
+
 split::CopyStatus Beats::CopyStatusOf(uint32_t node, ShardId shard, Instant now) const {
   MutexLock lock(mutex_);
   const auto found = nodes_.find(node);
@@ -211,6 +225,27 @@ Beats::DiskNews Beats::DiskOf(uint32_t node, Instant now) const {
   // Its own word for that may never arrive here.
   news.partitioned |= unreachable_.contains(node);
   return news;
+}
+
+void Beats::SetSpace(const NodeSpace& own) {
+  std::string encoded = EncodeNodeSpace(own);
+  // All nodes must plan with the same numbers, and the encoding rounds them.
+  std::shared_ptr<const NodeSpace> rounded = DecodeNodeSpace(encoded);
+  MutexLock lock(mutex_);
+  if (encoded == own_encoded_space_) return;
+  own_encoded_space_ = std::move(encoded);
+  own_space_ = std::move(rounded);
+}
+
+std::shared_ptr<const NodeSpace> Beats::own_space() const {
+  MutexLock lock(mutex_);
+  return own_space_;
+}
+
+std::shared_ptr<const NodeSpace> Beats::SpaceOf(uint32_t node, Instant now) const {
+  MutexLock lock(mutex_);
+  const auto found = nodes_.find(node);
+  return found == nodes_.end() || now - found->second.heard > kSpaceFresh ? nullptr : found->second.space;
 }
 
 std::vector<Beats::DiskNews> Beats::OtherDisks(Instant now) const {

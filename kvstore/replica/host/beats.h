@@ -40,6 +40,7 @@
 #include "kvstore/replica/host/cluster_clock.h"
 #include "kvstore/split/split_types.h"
 #include "kvstore/storage/disk_space.h"
+#include "kvstore/storage/node_space.h"
 
 namespace troupe {
 
@@ -85,6 +86,11 @@ class Beats {
   DiskNews DiskOf(uint32_t node, Instant now) const;
   std::vector<DiskNews> OtherDisks(Instant now) const;
 
+  // The report of this node's SpaceAccount, and that of another node. Null if there is none: the node was not heard of
+  // late, or runs release 0.6 or earlier. The pointer stays the same while the report does.
+  void SetSpace(const NodeSpace& own);
+  std::shared_ptr<const NodeSpace> own_space() const;
+  std::shared_ptr<const NodeSpace> SpaceOf(uint32_t node, Instant now) const;
   // Heartbeats say which of the `watched` nodes are heard. The `removed` nodes are forgotten and ignored.
   void SetNodes(std::set<uint32_t> watched, std::set<uint32_t> removed);
   // Whose heartbeats a node says that it receives, and whose not.
@@ -116,6 +122,7 @@ class Beats {
 
   // How far a replica has copied for its shard's split: the one here, and that of a node which was heard of late.
   void SetCopyStatus(ShardId shard, split::CopyStatus status);
+  split::CopyStatus own_copy_status(ShardId shard) const;
   split::CopyStatus CopyStatusOf(uint32_t node, ShardId shard, Instant now) const;
 
   // This node's leaders.
@@ -154,6 +161,8 @@ class Beats {
     bool silent = false;  // whether it was not heard for kFresh, and all have been woken for that
     std::string beat;     // most are the same as the last one
     DiskNews disk;
+    std::string encoded_space;
+    std::shared_ptr<const NodeSpace> space;
     Hearing hearing;
     bool workers_hung = false;
     uint64_t map_epoch = 0;
@@ -169,6 +178,8 @@ class Beats {
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);
   DiskNews own_disk_ TROUPE_GUARDED_BY(mutex_);
+  std::string own_encoded_space_ TROUPE_GUARDED_BY(mutex_);
+  std::shared_ptr<const NodeSpace> own_space_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, split::CopyStatus> own_splits_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> watched_ TROUPE_GUARDED_BY(mutex_);
   std::set<uint32_t> removed_ TROUPE_GUARDED_BY(mutex_);

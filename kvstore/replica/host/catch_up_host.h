@@ -27,10 +27,14 @@ struct PinnedLogs {
 
 struct CatchUpHost {
   std::shared_ptr<PinnedLogs> pinned = std::make_shared<PinnedLogs>();
+  // False while an operator prefers the writes to the followers. No write waits then.
+  std::shared_ptr<const std::atomic<bool>> paces = std::make_shared<std::atomic<bool>>(true);
   // Empty if it is unknown.
   std::function<std::string(raft::ReplicaId)> address_of = [](raft::ReplicaId) { return std::string(); };
   // Called when writes first wait for this follower.
   std::function<void(raft::ReplicaId)> on_paced = [](raft::ReplicaId) {};
+  // Called at each tick at which writes are held back for this follower.
+  std::function<void(raft::ReplicaId)> on_holding_writes = [](raft::ReplicaId) {};
   // Called at each tick from when writes have outrun this follower's transfer until it is in sync or unresponsive.
   std::function<void(raft::ReplicaId)> on_outrun = [](raft::ReplicaId) {};
 };

@@ -53,12 +53,14 @@ struct FetchedState {
   std::vector<KeyRecord> txn_rows = {};
 };
 // Fetches the state of a shard from a node. When the answer comes, the state is on this node's disk. An error says that
-// nothing of it is left here, or will be removed at the next start.
+// nothing of it is left here, or will be removed at the next start. kResourceExhausted: the state does not fit the
+// disk (space_account.h).
 struct FetchState {
   using Result = FetchedState;
   ShardId shard = 0;
-  uint32_t from = 0;  // the number of the node
-  SlotRange slots;    // a key outside of these fails the transfer
+  uint32_t from = 0;   // the number of the node
+  SlotRange slots;     // a key outside of these fails the transfer
+  uint64_t bytes = 0;  // the state's size, which the store fills in if it knows it
 };
 // A snapshot could not be read from this state.
 struct StateDamaged {
@@ -106,6 +108,7 @@ struct WantedCopies {
   // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
   std::vector<raft::ReplicaId> drained = {};
   split::SplitOrder split_order = split::SplitOrder::kNone;
+  uint32_t split_attempt = 0;  // the attempt that the order belongs to
 
   bool operator==(const WantedCopies&) const = default;
 };
@@ -114,6 +117,12 @@ struct GiveUpLead {};
 // A node does not answer any more: connections to it are refused.
 struct NodeGone {
   uint32_t node = 0;
+};
+
+// What the replicas of a node need to know of its cluster map. The store keeps it up to date.
+struct MapFacts {
+  std::atomic<uint32_t> cluster_version = 0;
+  std::atomic<bool> replicated = false;  // whether every shard has more than one replica
 };
 
 // As ReadRounds::Begin.
@@ -151,6 +160,7 @@ struct ReplicaHost {
   LimitScale scale = {};
   // Whether the cluster version lets a leader set AppliedPoint::scaled_limits. Null: never.
   std::shared_ptr<const std::atomic<bool>> scales_replicated_limits = nullptr;
+  std::shared_ptr<const MapFacts> map = std::make_shared<MapFacts>();
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;
   Tracer* tracer = nullptr;  // null: nothing is traced

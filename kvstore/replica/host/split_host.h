@@ -16,13 +16,10 @@ namespace troupe {
 // to them holds one, and nothing is left behind by a replica that fails or stops.
 using ChildStates = std::shared_ptr<const std::vector<split::ChildState>>;
 
-// Errors: kAlreadyExists, this node has or had both children; kFailedPrecondition, the copy would not fit on the disk.
+// Errors: kAlreadyExists, this node has or had both children.
 struct ReserveChildStates {
   using Result = ChildStates;
   ShardId parent = 0;
-  StateId state;
-  bool checks_space = true;
-  uint64_t history_bytes = 0;  // each child gets these, beside its half of the data
 };
 
 // Creates the children from their durable states, except one that this node has or had already.
@@ -43,6 +40,7 @@ struct SplitHost {
   std::function<Future<void>(DivideReplica)> divide = nullptr;
   std::function<void()> sealed = [] {};
   uint64_t copy_rate = 64 << 20;  // in bytes per second
+  size_t import_bytes = 8 << 20;  // as in StateDivider
   bool takes_over = false;        // the replica is a new child of a leader
 };
 

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/commands/requests.h"
+#include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/links/raft_links.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/storage/rows.h"
@@ -17,10 +18,14 @@ constexpr Duration kAskAgain = absl::Seconds(4);
 // A store that is behind with its flushes recovers sooner than a full disk.
 constexpr Duration kRetryWhenBusy = absl::Milliseconds(50);
 constexpr Duration kRetryWhenFull = absl::Seconds(1);
+constexpr Duration kRetryUntilMeasured = absl::Milliseconds(250);
 // Each attempt may add a table, and such a store does not compact.
 constexpr Duration kRetryWhenDamaged = absl::Minutes(10);
 // A smaller snapshot is not worth files of its own.
 constexpr size_t kMinImportBytes = 1 << 20;
+// A need that was learned is forgotten after this time, because the shard may have shrunk.
+constexpr Duration kLearnedNeedLasts = absl::Minutes(1);
+constexpr char kSnapshotDoesNotFit[] = "the snapshot does not fit above the disk reserve";
 constexpr char kGone[] = "the other node is gone";
 
 // The hashes of what the state has at these places. A piece that cannot be read has none, and so is sent again.
@@ -98,9 +103,15 @@ void SnapshotFetcher::BeginFetches(Context& context) {
       reply(absl::UnavailableError(absl::StrCat("the address of node ", what.from, " is unknown")));
       continue;
     }
+    std::unique_ptr<SpaceReservation> space = Reserve(what, context);
+    if (space == nullptr) {
+      reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
+      continue;
+    }
+    Fetch fetch{.what = what, .reply = std::move(reply), .peer = source->node.address, .space = std::move(space)};
     if (const auto unfinished = unfinished_.extract(what.shard); !unfinished.empty()) {
-      Fill(unfinished.mapped(),
-           {.what = what, .reply = std::move(reply), .peer = source->node.address, .resumes = true}, context);
+      fetch.resumes = true;
+      Fill(unfinished.mapped(), std::move(fetch), context);
       continue;
     }
     beginning_.insert(what.shard);
@@ -108,13 +119,41 @@ void SnapshotFetcher::BeginFetches(Context& context) {
     // same number would mix two states.
     auto [number, taken] = MakeFuture<StateId>();
     disk_.writer.TakeState(what.shard, [taken = std::move(taken)](StateId state) mutable { taken(state); });
-    context.Then(std::move(number), [this, context, what = what, reply = std::move(reply),
-                                     peer = source->node.address](absl::StatusOr<StateId> state) mutable {
-      beginning_.erase(beginning_.find(what.shard));
+    context.Then(std::move(number), [this, context, fetch = std::move(fetch)](absl::StatusOr<StateId> state) mutable {
+      beginning_.erase(beginning_.find(fetch.what.shard));
       if (!state.ok()) return;  // the disk has failed, and the process ends
-      Fill(*state, {.what = what, .reply = std::move(reply), .peer = std::move(peer)}, context);
+      fetch.space->Track(*state);
+      Fill(*state, std::move(fetch), context);
     });
   }
+}
+
+std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& what, Context& context) {
+  SpaceClaim claim{.use = SpaceUse::kTransfer, .shard = what.shard, .bytes = PeakBytes(what.bytes)};
+  // The map is small, and a full cluster needs it to add nodes.
+  if (what.shard == kMapShard) return disk_.space->ReserveRegardless(claim);
+  if (const auto learned = learned_needs_.find(what.shard); learned != learned_needs_.end()) {
+    claim.bytes = std::max(claim.bytes, learned->second.bytes);
+  }
+  const auto begun = unfinished_.find(what.shard);
+  std::unique_ptr<SpaceReservation> space =
+      disk_.space->Reserve(claim, begun == unfinished_.end() ? std::nullopt : std::optional(begun->second));
+  if (space == nullptr) DropUnfinished(what.shard, context);
+  return space;
+}
+
+void SnapshotFetcher::DropUnfinished(ShardId shard, Context& context) {
+  if (const auto state = unfinished_.extract(shard)) replica::DropState(disk_, state.mapped(), context);
+}
+
+// The sender's release may not report sizes. Without what was learned here, the same transfer would begin again.
+void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& context) {
+  const ShardId shard = fetch.what.shard;
+  learned_needs_[shard] = {PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
+                           context.Now() + kLearnedNeedLasts};
+  replica::DropState(disk_, state, context);
+  fetches_.extract(state).mapped().reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
+  BeginFetches(context);
 }
 
 void SnapshotFetcher::Fill(StateId state, Fetch fetch, Context& context) {
@@ -181,9 +220,9 @@ void SnapshotFetcher::Advance(StateId state, Fetch& fetch, Context& context) {
     const bool small = last && !fetch.has_written && fetch.gathered_bytes < kMinImportBytes;
     // An import cannot replace what is there already.
     fetch.import = !fetch.resumes && !small;
-    fetch.gathered_bytes = 0;
+    fetch.part_bytes = std::exchange(fetch.gathered_bytes, 0);
     fetch.part = std::make_shared<const StateChange>(std::exchange(fetch.gathered, {}));
-    WriteOut(state, fetch, context);
+    if (!WriteOut(state, fetch, context)) return;
   }
   RequestPieces(state, fetch, context);
 }
@@ -210,8 +249,17 @@ void SnapshotFetcher::RetryWrite(StateId state, Context& context) {
   if (found != fetches_.end() && found->second.stalled) WriteOut(state, found->second, context);
 }
 
-void SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
-  fetch.stalled = false;
+bool SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
+  const Admission admission = fetch.space->Admit(fetch.part_bytes);
+  if (admission == Admission::kNoSpace) {
+    GiveUpForSpace(state, fetch, context);
+    return false;
+  }
+  fetch.stalled = admission == Admission::kRetry;
+  if (fetch.stalled) {
+    context.After(kRetryUntilMeasured, RetrySnapshotWrite{state});
+    return true;
+  }
   auto write = [&states = disk_.states, state, part = fetch.part, import = fetch.import] {
     return WritePart(states, state, *part, import);
   };
@@ -237,10 +285,12 @@ void SnapshotFetcher::WriteOut(StateId state, Fetch& fetch, Context& context) {
     fetch.progress = context.Now();
     Advance(state, fetch, context);
   });
+  return true;
 }
 
 void SnapshotFetcher::End(StateId state, absl::StatusOr<FetchedState> outcome, Context& context) {
   Fetch fetch = std::move(fetches_.extract(state).mapped());
+  fetch.space = nullptr;  // the next fetch may need it
   if (outcome.ok()) {
     cluster_.health().events().Add({NodeEvent::Kind::kSnapshot, ReplicaName(fetch.what.shard, cluster_.self().name),
                                     absl::StrCat("has got its state from ", fetch.peer)});
@@ -289,6 +339,11 @@ void SnapshotFetcher::OnPeerLost(const std::string& peer, Context& context) {
 
 void SnapshotFetcher::Tick(Context& context) {
   for (auto& [shard, reply] : std::exchange(cancelling_, {})) Cancel(shard, std::move(reply), context);
+  std::erase_if(learned_needs_, [&](const auto& need) { return need.second.until <= context.Now(); });
+  // Users' writes need the space more than a transfer that may never resume.
+  if (const std::optional<VolumeSpace> volumes = disk_.space->volumes(); volumes && volumes->spare_bytes < 0) {
+    while (!unfinished_.empty()) DropUnfinished(unfinished_.begin()->first, context);
+  }
   std::vector<StateId> stuck;
   for (auto& [state, fetch] : fetches_) {
     if (fetch.part != nullptr) continue;

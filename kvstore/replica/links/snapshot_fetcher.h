@@ -1,6 +1,9 @@
 // The receiving side of snapshot transfers (snapshots.h). It runs in the turns of the Snapshots actor.
 //
 // It ingests table files, because ordinary writes would be compacted repeatedly, which stalls clients.
+//
+// A transfer reserves its space in the node's SpaceAccount first. One that does not fit, or runs out of space, fails
+// and leaves nothing behind. The replica asks again when its leader repeats the offer.
 #ifndef TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_FETCHER_H_
 #define TROUPE_KVSTORE_REPLICA_LINKS_SNAPSHOT_FETCHER_H_
 
@@ -44,6 +47,7 @@ class SnapshotFetcher {
     FetchState what;
     Reply<FetchedState> reply;
     std::string peer;
+    std::unique_ptr<SpaceReservation> space;
     // Random, because state numbers start again when a node is wiped, and the sender may remember the old ones.
     uint64_t transfer = 0;
     PieceWindow window = {};
@@ -57,20 +61,32 @@ class SnapshotFetcher {
     StateChange gathered = {};
     size_t gathered_bytes = 0;
     std::shared_ptr<const StateChange> part = nullptr;  // what is being written
+    size_t part_bytes = 0;
     bool import = false;
     bool has_written = false;
     bool stalled = false;  // it could not be written, and is to be tried again
     bool lost = false;     // the other node is gone, so the fetch ends after this part
   };
 
+  // What a transfer has turned out to need, if that was more than it had reserved.
+  struct LearnedNeed {
+    uint64_t bytes = 0;
+    Instant until;
+  };
+
   void BeginFetches(Context& context);
+  // Null if the state does not fit.
+  std::unique_ptr<SpaceReservation> Reserve(const FetchState& what, Context& context);
+  void DropUnfinished(ShardId shard, Context& context);
+  void GiveUpForSpace(StateId state, Fetch& fetch, Context& context);
   void Fill(StateId state, Fetch fetch, Context& context);
   // Gathers the pieces that have arrived, writes them when a part is complete, and requests more.
   void Advance(StateId state, Fetch& fetch, Context& context);
   static absl::Status Gather(const Frame& piece, Fetch& fetch);
   void RequestPieces(StateId state, Fetch& fetch, Context& context);
   void SendRequest(const Fetch& fetch, const std::string& place, std::optional<uint64_t> hash);
-  void WriteOut(StateId state, Fetch& fetch, Context& context);
+  // Returns false if the fetch has ended for lack of space.
+  bool WriteOut(StateId state, Fetch& fetch, Context& context);
   void End(StateId state, absl::StatusOr<FetchedState> outcome, Context& context);
   // Returns false if it has to be tried again.
   bool TryCancel(ShardId shard, Context& context);
@@ -86,6 +102,7 @@ class SnapshotFetcher {
   std::map<StateId, Fetch> fetches_;       // by the state that they fill
   std::map<ShardId, StateId> unfinished_;  // states of fetches that have ended before their time
   std::map<ShardId, Reply<void>> cancelling_;
+  std::map<ShardId, LearnedNeed> learned_needs_;
 };
 
 }  // namespace troupe

@@ -12,6 +12,8 @@ namespace troupe::replica {
 using split::SplitAction;
 using split::SplitOutcome;
 
+static absl::Status NoSpaceForCopy() { return absl::FailedPreconditionError("the disk has no space for the copy"); }
+
 SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
   if (host_.splits.reserve == nullptr) return SplitAction::kWait;
   const AppliedPoint& applied = state_.applied();
@@ -38,31 +40,43 @@ std::optional<Instant> Splitter::TakeTimer(Instant now) {
   return next > now && std::exchange(timer_, next) != next ? std::optional(next) : std::nullopt;
 }
 
-Future<ChildStates> Splitter::Reserve() const {
-  const HistoryExtent& history = state_.applied().history;
-  // Only the size of the newest changes is known, and there may be none.
-  constexpr uint64_t kMinChangeBytes = 64;
-  const uint64_t bytes_per_change =
-      std::max(kMinChangeBytes, history.bytes_since_mark / std::max<uint64_t>(1, history.last - history.mark));
-  return host_.splits.reserve({.parent = shard_,
-                               .state = state_.id(),
-                               .checks_space = !state_.sealed(),
-                               .history_bytes = (history.last - history.trimmed) * bytes_per_change});
+SpaceClaim Splitter::Claim() const {
+  return {.use = SpaceUse::kSplit, .shard = shard_, .bytes = SplitPeakBytes(host_.disk.space->SizeOf(state_.id()))};
+}
+
+Future<ChildStates> Splitter::Reserve() {
+  SpaceAccount& account = *host_.disk.space;
+  reserved_ = machine_.may_use_reserve() ? account.ReserveRegardless(Claim()) : account.Reserve(Claim());
+  return reserved_ == nullptr ? ResolvedFuture<ChildStates>(NoSpaceForCopy())
+                              : host_.splits.reserve({.parent = shard_});
+}
+
+absl::Status Splitter::CopySpace::Admit(size_t bytes) const {
+  const Admission admission = reservation->Admit(bytes);
+  if (admission == Admission::kGranted || may_use_reserve) return absl::OkStatus();
+  return admission == Admission::kRetry ? absl::UnavailableError("the disk has to be measured") : NoSpaceForCopy();
 }
 
 SplitOutcome Splitter::OnReserved(absl::StatusOr<ChildStates> children) {
+  const auto space = std::make_shared<CopySpace>(CopySpace{std::move(reserved_)});
   if (absl::IsAlreadyExists(children.status())) return {SplitOutcome::Kind::kChildrenExist};
-  if (absl::IsFailedPrecondition(children.status())) return {SplitOutcome::Kind::kNoSpace};
+  if (children.status() == NoSpaceForCopy()) return {SplitOutcome::Kind::kNoSpace};
   if (!children.ok()) return {SplitOutcome::Kind::kFailed};
+  for (const split::ChildState& child : **children) space->reservation->Track(child.state);
   StateStore& states = host_.disk.states;
-  split::StateDivider divider(states, state_.id(), state_.applied().revision, states, **children);
-  copy_ = std::make_shared<RunningCopy>(RunningCopy{*std::move(children), state_.id(), std::move(divider)});
+  split::StateDivider divider(states, state_.id(), state_.applied().revision, states, **children,
+                              {.import_bytes = host_.splits.import_bytes,
+                               .queued_bytes = split::SplitMachine::kMirrorBytesDuringCopy,
+                               .admit = [space](size_t bytes) { return space->Admit(bytes); }});
+  copy_ = std::make_shared<RunningCopy>(RunningCopy{*std::move(children), state_.id(), space, std::move(divider)});
   return {};
 }
 
-std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction action) {
+std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction action, const Executor& executor) {
   copy_->divider.queue().Append(collected_);
   handed_bytes_ = copy_->divider.queue().bytes();
+  // The last few rows are not worth keeping the shard's keys waiting.
+  copy_->space->may_use_reserve = machine_.may_use_reserve() || action == SplitAction::kFinish;
   const auto outcome = [](const absl::Status& status) {
     return status.ok() ? absl::StatusOr<SplitOutcome>(SplitOutcome()) : status;
   };
@@ -73,10 +87,11 @@ std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction act
       return outcome(copy->divider.Finish(applied, answers));
     };
   }
-  return [copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
+  return [&executor, copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
+    const Instant began = executor.Now();
     const absl::StatusOr<split::CopiedPiece> piece = copy->divider.CopyPiece(bytes);
     if (!piece.ok()) return piece.status();
-    return SplitOutcome{.bytes = piece->bytes, .last = piece->last};
+    return SplitOutcome{.bytes = piece->bytes, .last = piece->last, .work = executor.Now() - began};
   };
 }
 
@@ -88,6 +103,7 @@ Future<void> Splitter::Divide(const raft::Raft& raft) const {
 }
 
 void Splitter::OnDone(const absl::StatusOr<SplitOutcome>& outcome, Instant now) {
+  if (outcome.status() == NoSpaceForCopy()) return OnDone(SplitOutcome{SplitOutcome::Kind::kNoSpace}, now);
   // The store is behind with its flushes, or full, or no thread was free.
   const bool passes = absl::IsUnavailable(outcome.status()) || absl::IsResourceExhausted(outcome.status());
   LOG_IF(WARNING, !outcome.ok() && !passes)
@@ -108,7 +124,14 @@ void Splitter::UpdateBackpressure() {
   if (std::exchange(pauses_state_, pauses) != pauses) pauses ? state_.Pause() : state_.Resume();
 }
 
+void Splitter::ProposeWithdrawal(raft::Raft& raft, Instant now) {
+  if (withdrawal_entry_.term == raft.term() && state_.applied_index() < withdrawal_entry_.index) return;
+  withdrawal_entry_ =
+      raft.Propose(EncodeWithdrawSplit(host_.shard_clock->Now(now), membership_.wanted().split_attempt));
+}
+
 void Splitter::Tick(raft::Raft& raft, Instant now) {
+  if (order() == split::SplitOrder::kWithdrawing && raft.role() == raft::Role::kLeader) ProposeWithdrawal(raft, now);
   if (order() != split::SplitOrder::kWanted || raft.role() != raft::Role::kLeader || state_.sealed()) {
     gate_ = {};
     return;
@@ -124,8 +147,9 @@ void Splitter::Tick(raft::Raft& raft, Instant now) {
     facts.followers.push_back(
         {StatusOf(NodeOf(voter), now), peers_.IsResponsive(voter, now), peers_.IsCaughtUp(raft, voter, now)});
   }
+  if (!gate_.ShouldSeal(facts, now)) return;
   // The children's clocks go on from the stamp.
-  if (gate_.ShouldSeal(facts, now)) seal_entry_ = raft.Propose(EncodeSeal(host_.shard_clock->Now(now), shard_));
+  seal_entry_ = raft.Propose(EncodeSeal(host_.shard_clock->Now(now), shard_, membership_.wanted().split_attempt));
 }
 
 bool Splitter::AnnounceSeal(raft::Raft& raft) {
@@ -145,6 +169,7 @@ split::CopyStatus Splitter::StatusOf(uint32_t node, Instant now) const {
 
 void Splitter::AddProgress(ShardState& report, Instant now) const {
   report.split_copied_bytes = machine_.copied_bytes();
+  report.split_attempt = state_.applied().split_attempt;
   for (CopyState& each : report.copies)
     each.split = each.node == report.leader ? machine_.status() : StatusOf(each.node, now);
 }

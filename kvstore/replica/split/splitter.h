@@ -52,7 +52,7 @@ class Splitter {
               split::SplitOutcome{divided.ok() ? split::SplitOutcome::Kind::kDone : split::SplitOutcome::Kind::kRetry});
         });
       default:
-        return context.RunBlocking(DiskWork(action), std::move(finish));
+        return context.RunBlocking(DiskWork(action, context.system().executor()), std::move(finish));
     }
   }
   // If this returns a time, Advance must be called then.
@@ -61,7 +61,7 @@ class Splitter {
   void OnApplied(StateChange&& change) {
     if (copy_ != nullptr) Mirror(std::move(change));
   }
-  // A leader proposes the Seal when its time has come.
+  // A leader proposes the Seal when its time has come, or the withdrawal if the map asks for that.
   void Tick(raft::Raft& raft, Instant now);
   // Spreads the news of the seal, once. Returns whether it has proposed an entry for that.
   bool AnnounceSeal(raft::Raft& raft);
@@ -73,21 +73,39 @@ class Splitter {
   bool copying() const { return machine_.active(); }
   // Whether the next entry may be the Seal.
   bool awaits_seal() const { return announced_ == split::CopyStatus::kCopied; }
-  bool idle() const { return order() == split::SplitOrder::kNone && !state_.sealed() && !copying(); }
+  bool idle() const {
+    return order() == split::SplitOrder::kNone && !state_.sealed() && !copying() &&
+           announced_ == split::CopyStatus::kNone;
+  }
 
  private:
+  struct CopySpace {
+    absl::Status Admit(size_t bytes) const;
+
+    std::unique_ptr<SpaceReservation> reservation;
+    bool may_use_reserve = false;  // changes only between two actions
+  };
   // Shared with the thread that works on it.
   struct RunningCopy {
     ChildStates children;
     StateId parent;
+    std::shared_ptr<CopySpace> space;
     split::StateDivider divider;
   };
 
-  split::SplitOrder order() const { return membership_.wanted().split_order; }
+  // The order of the map, unless the shard has withdrawn it since.
+  split::SplitOrder order() const {
+    const WantedCopies& wanted = membership_.wanted();
+    const bool withdrawn = state_.applied().split_attempt > wanted.split_attempt;
+    return withdrawn && wanted.split_order != split::SplitOrder::kPublished ? split::SplitOrder::kNone
+                                                                            : wanted.split_order;
+  }
   split::SplitAction NextAction(const raft::Raft& raft, Instant now);
-  Future<ChildStates> Reserve() const;
+  SpaceClaim Claim() const;
+  Future<ChildStates> Reserve();
   split::SplitOutcome OnReserved(absl::StatusOr<ChildStates> children);
-  std::function<absl::StatusOr<split::SplitOutcome>()> DiskWork(split::SplitAction action);
+  std::function<absl::StatusOr<split::SplitOutcome>()> DiskWork(split::SplitAction action, const Executor& executor);
+  void ProposeWithdrawal(raft::Raft& raft, Instant now);
   Future<void> Divide(const raft::Raft& raft) const;
   void OnDone(const absl::StatusOr<split::SplitOutcome>& outcome, Instant now);
   void Mirror(StateChange change);
@@ -102,6 +120,7 @@ class Splitter {
   const PeerTracker& peers_;
   split::SplitMachine machine_;
   split::SealGate gate_;
+  std::unique_ptr<SpaceReservation> reserved_;  // while the store looks for two states
   std::shared_ptr<RunningCopy> copy_;
   split::MirrorQueue collected_;
   size_t handed_bytes_ = 0;  // in the divider's queue
@@ -109,6 +128,7 @@ class Splitter {
   split::CopyStatus announced_ = split::CopyStatus::kNone;
   bool seal_announced_ = false;
   raft::Proposed seal_entry_;
+  raft::Proposed withdrawal_entry_;
   Instant timer_;
 };
 

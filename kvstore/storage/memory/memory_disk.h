@@ -36,7 +36,7 @@ class MemoryNodeDisk {
       const MemoryDisk& content, Executor& executor, Random random, LogWriter::Exit exit,
       std::function<Duration()> slowest = [] { return absl::Milliseconds(2); });
 
-  Disk disk() { return {logs_, writer_, states_, writer_.exit()}; }
+  Disk disk() { return {logs_, writer_, states_, writer_.exit(), space_}; }
   // The number of rounds that the log was written in.
   int rounds() const { return rounds_; }
 
@@ -75,6 +75,7 @@ class MemoryNodeDisk {
   BufferedStateStore states_;
   int rounds_ = 0;
   LogWriter writer_;
+  const std::shared_ptr<SpaceAccount> space_ = std::make_shared<SpaceAccount>();
 };
 
 }  // namespace troupe

@@ -7,11 +7,6 @@
 namespace troupe {
 namespace {
 
-std::string PlaceOfKey(const RowLayout& layout, SystemKind kind, const std::string& key) {
-  if (kind != SystemKind::kNone) return SystemPlace() + static_cast<char>(kind) + key;
-  return (layout.IsOrdered(key) ? OrderedPlace() : PlaceOf(SlotOf(key) / kSlotsPerBucket)) + key;
-}
-
 const std::map<std::string, Record>& RecordsOf(const MemoryState& state, SystemKind kind) {
   static const std::map<std::string, Record> nothing;
   if (kind == SystemKind::kNone) return state.records;
@@ -88,7 +83,7 @@ class MemoryStateView final : public StateView {
  private:
   void AddPlaces(SystemKind kind) {
     for (const auto& [key, record] : RecordsOf(state_, kind))
-      by_place_.emplace(PlaceOfKey(state_.layout, kind, key), RowKey(key, kind));
+      by_place_.emplace(PlaceOfRow(state_.layout, kind, key), RowKey(key, kind));
   }
 
   const MemoryState state_;
@@ -108,7 +103,7 @@ void MemoryStates::Apply(const Operation& operation) {
   if (const auto& replaces = operation.change.replaces; replaces.has_value()) {
     const auto erase_replaced = [&](SystemKind kind, std::map<std::string, Record>& records) {
       std::erase_if(records, [&](const auto& each) {
-        const std::string place = PlaceOfKey(state.layout, kind, each.first);
+        const std::string place = PlaceOfRow(state.layout, kind, each.first);
         return place >= replaces->first && (replaces->second.empty() || place < replaces->second);
       });
     };
@@ -142,6 +137,7 @@ void MemoryStates::Apply(const Operation& operation) {
 }
 
 absl::Status MemoryStateStore::Apply(StateId state, const StateChange& change) {
+  sizes_.erase(state);
   disk_->Do({.state = state, .change = change});
   return absl::OkStatus();
 }
@@ -206,8 +202,30 @@ absl::StatusOr<std::vector<StateId>> MemoryStateStore::States() {
 }
 
 absl::Status MemoryStateStore::Drop(StateId state) {
+  sizes_.erase(state);
   disk_->Do({.state = state, .drop = true});
   return absl::OkStatus();
+}
+
+StateSize MemoryState::Size() const {
+  const auto bytes_of = [](const std::map<std::string, Record>& rows) {
+    uint64_t bytes = 0;
+    for (const auto& [key, record] : rows) bytes += key.size() + record.value.size();
+    return bytes;
+  };
+  StateSize size{.bytes = bytes_of(records), .history_bytes = bytes_of(RecordsOf(*this, SystemKind::kHistory))};
+  for (const auto& [kind, rows] : system_rows) size.bytes += bytes_of(rows);
+  return size;
+}
+
+std::map<StateId, StateSize> MemoryStateStore::Sizes(const std::vector<StateId>& states) {
+  std::map<StateId, StateSize> sizes;
+  for (const StateId state : states) {
+    const auto [known, is_new] = sizes_.try_emplace(state);
+    if (is_new) known->second = Find(disk_->now(), state).Size();
+    sizes.insert(*known);
+  }
+  return sizes;
 }
 
 absl::StatusOr<StateStats> MemoryStateStore::Stats(const std::vector<StateId>& states) {

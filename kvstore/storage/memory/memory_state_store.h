@@ -22,6 +22,9 @@ struct MemoryState {
   std::map<raft::LogIndex, std::string> answers;
   std::optional<AppliedPoint> applied;
   RowLayout layout;  // decides only the order of places
+
+  // The bytes of its keys and values.
+  StateSize Size() const;
 };
 
 struct MemoryStates {
@@ -56,10 +59,12 @@ class MemoryStateStore : public StateStore {
   absl::Status Drop(StateId state) override;
   absl::Status CheckFiles() override { return absl::OkStatus(); }
   absl::Status GiveUp() override { return absl::OkStatus(); }
+  std::map<StateId, StateSize> Sizes(const std::vector<StateId>& states) override;
   absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
  private:
   const std::shared_ptr<MemoryStateDisk> disk_;
+  std::map<StateId, StateSize> sizes_;  // of states that have not changed since they were measured
 };
 
 }  // namespace troupe

@@ -7,19 +7,11 @@
 
 #include "actor/base/log_limit.h"
 #include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/space_reclaimer.h"
 #include "kvstore/storage/rocksdb/volumes.h"
 
 namespace troupe {
-namespace {
-
-// Leaves out the tables that a compaction is still writing, or that only an open view keeps.
-uint64_t LiveTableBytes(rocksdb::DB& db) {
-  uint64_t bytes = 0;
-  return db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes) ? bytes : 0;
-}
-
-}  // namespace
 
 void WorkThread::Run(absl::AnyInvocable<void()> work) {
   MutexLock lock(mutex_);
@@ -71,28 +63,16 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   std::vector<Volume> volumes =
       MeasureVolumes(directory_, {.pending = stores_.logs->pending_bytes(), .stored = LiveTableBytes(*stores_.log_db)},
                      {.pending = stores_.states->pending_bytes(), .stored = LiveTableBytes(*stores_.state_db)});
-  DiskRoom room = DiskRoom::kEnough;
-  uint64_t usable_reserve = UINT64_MAX;
-  bool filled_by_others = true;
-  rooms_.resize(volumes.size(), DiskRoom::kEnough);
-  for (size_t i = 0; i < volumes.size(); ++i) {
-    const DiskUse& use = volumes[i].use;
-    volumes[i].reserved_bytes = ReservedBytes(use, reserve);
-    rooms_[i] = RoomOf(use, reserve, rooms_[i]);
-    room = std::max(room, rooms_[i]);
-    usable_reserve = std::min(usable_reserve, UsableReserve(use, reserve));
-    if (rooms_[i] != DiskRoom::kEnough) filled_by_others &= HoldsLittleData(use);
-    if (volumes[i].holds_states) spare_bytes_ = SpareBytes(use, reserve);
-  }
-  usable_reserve_ = usable_reserve;
-  filled_by_others_ = filled_by_others;
+  const VolumeSpace space = AssessVolumes(volumes, reserve, rooms_);
+  space_->SetVolumes(space);
   {
     MutexLock lock(mutex_);
     report_.volumes = std::move(volumes);
   }
+  const DiskRoom room = space.room;
   if (!reclaiming_.exchange(true)) {
     reclaim_thread_.Run([this, room, reserve] {
-      const absl::Status status = reclaimer_->Tick(room, reserve);
+      const absl::Status status = reclaimer_->Tick(room, reserve, space_->TakeCompactionRequest());
       static LogLimit limit;
       LOG_IF(WARNING, !status.ok() && limit.NextWithoutTimer() != 0)
           << "reclaiming disk space will be retried: " << status.message();

@@ -50,8 +50,8 @@ class NodeDisk {
   // The copies must have ended. Finishes what the writer was given, and flushes the states.
   ~NodeDisk();
 
-  // The least room on any volume. May block; one thread at a time. To be called about once a second, since it also
-  // drives compaction on a nearly full disk (space_reclaimer.h).
+  // Measures the volumes for the SpaceAccount, and returns the least room on any. May block; one thread at a time. To
+  // be called about once a second, since it also drives compaction on a nearly full disk (space_reclaimer.h).
   DiskRoom Look(const DiskReserve& reserve);
   // As FileGuard::Repair, but it also replaces a truncated write-ahead log. Look must not be called during it, nor
   // after it has failed: a flush or compaction that fails would end the process.
@@ -61,13 +61,8 @@ class NodeDisk {
 
   const std::shared_ptr<FileGuard>& guard() const { return guard_; }
   Disk disk() {
-    return {.logs = *stores_.logs,
-            .writer = *writer_,
-            .states = *stores_.states,
-            .exit = writer_->exit(),
-            .usable_reserve = &usable_reserve_,
-            .spare_bytes = &spare_bytes_,
-            .filled_by_others = &filled_by_others_};
+    return {
+        .logs = *stores_.logs, .writer = *writer_, .states = *stores_.states, .exit = writer_->exit(), .space = space_};
   }
 
  private:
@@ -79,9 +74,7 @@ class NodeDisk {
   const std::unique_ptr<rocksdb::Env> env_;
   const Stores stores_;
   std::vector<DiskRoom> rooms_;  // by volume
-  std::atomic<uint64_t> usable_reserve_ = 0;
-  std::atomic<uint64_t> spare_bytes_ = 0;
-  std::atomic<bool> filled_by_others_ = false;
+  const std::shared_ptr<SpaceAccount> space_ = std::make_shared<SpaceAccount>();
   mutable Mutex mutex_;
   DiskReport report_ TROUPE_GUARDED_BY(mutex_);
   std::unique_ptr<WorkThread> thread_;

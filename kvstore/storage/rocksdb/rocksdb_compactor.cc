@@ -15,6 +15,7 @@
 #include "kvstore/storage/compaction_plan.h"
 #include "kvstore/storage/rocksdb/rocksdb_checked_scan.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/state_rows.h"
 
 namespace troupe {
 namespace {
@@ -46,7 +47,8 @@ class TableBounds final : public rocksdb::SstPartitioner {
     if (file_size_ < previous_size) metadata_bytes_ = 0;
     if (file_size_ > previous_size) metadata_bytes_ += 2 * request.current_user_key->size() + kRowOverheadBytes;
     metadata_bytes_ += kFilterBytesPerRow;
-    if (metadata_bytes_ < kMaxMetadataBytes && CanDoTrivialMove(*request.prev_user_key, *request.current_user_key)) {
+    if (metadata_bytes_ < kMaxMetadataBytes && !EndsLargeState(request) &&
+        CanDoTrivialMove(*request.prev_user_key, *request.current_user_key)) {
       return rocksdb::kNotRequired;
     }
     metadata_bytes_ = 0;
@@ -58,6 +60,15 @@ class TableBounds final : public rocksdb::SstPartitioner {
   }
 
  private:
+  // A table that spans two states would keep the tables that are ingested between them out of its level, and they would
+  // be written again on their way down. It would also have to be rewritten when one of the two states is dropped.
+  static bool EndsLargeState(const rocksdb::PartitionerRequest& request) {
+    constexpr size_t kPrefixBytes = 1 + state_rows::kStateBytes;
+    return request.current_output_file_size >= kMinOwnTableBytes &&
+           !View(*request.current_user_key).starts_with(View(*request.prev_user_key).substr(0, kPrefixBytes));
+  }
+
+  static constexpr uint64_t kMinOwnTableBytes = 1 << 20;
   static constexpr uint64_t kFilterBytesPerRow = 2;
   // Half of the block cache's smallest shard.
   static constexpr uint64_t kMaxMetadataBytes = 4 << 20;
@@ -168,7 +179,7 @@ absl::StatusOr<std::vector<std::string>> Run(rocksdb::DB& db, const CompactionSt
 
 std::shared_ptr<rocksdb::SstPartitionerFactory> NewTableSplitter() { return std::make_shared<TableSplitter>(); }
 
-uint64_t Compactor::table_bytes() const { return Property(db_, Properties::kLiveSstFilesSize); }
+uint64_t Compactor::table_bytes() const { return LiveTableBytes(db_); }
 
 uint64_t Compactor::memtable_bytes() const { return UnflushedBytes(db_); }
 
@@ -238,7 +249,7 @@ absl::Status Compactor::CompactIfMostlyDeleted() {
   return step.inputs.empty() ? absl::OkStatus() : Run(db_, step).status();
 }
 
-absl::Status Compactor::CompactInSteps() {
+absl::Status Compactor::CompactInSteps(uint64_t preferred_bytes) {
   // Later writes wait for the next call, so this one ends under any load.
   const rocksdb::SequenceNumber newest = db_.GetLatestSequenceNumber();
   StepOutputs outputs;
@@ -246,7 +257,8 @@ absl::Status Compactor::CompactInSteps() {
   while (true) {
     const TableLevels levels = ListTables(db_, newest, outputs);
     // Smaller steps come first: one that takes the whole budget may leave too little space to accept deletes.
-    std::optional<CompactionStep> step = PlanCompaction(levels, budget_() / 2);
+    std::optional<CompactionStep> step = PlanCompaction(levels, std::min(preferred_bytes, budget_() / 2));
+    if (!step.has_value()) step = PlanCompaction(levels, budget_() / 2);
     if (!step.has_value()) step = PlanCompaction(levels, budget_());
     if (!step.has_value()) return damage;
     const absl::StatusOr<std::vector<std::string>> paths = Run(db_, *step);

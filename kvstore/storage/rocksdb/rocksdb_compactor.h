@@ -38,7 +38,8 @@ class Compactor {
   // however large the tables are.
   absl::Status CompactIfMostlyDeleted();
   // Follows PlanCompaction until it has no further step. Writes nothing if nothing was flushed since the last time.
-  absl::Status CompactInSteps();
+  // A step writes no more than `preferred_bytes` if there is such a step.
+  absl::Status CompactInSteps(uint64_t preferred_bytes = UINT64_MAX);
 
   // Takes the ranges that no open snapshot reads any more. Compacting the others would free nothing.
   std::vector<DeletedRange> TakeUnread(DeletedRanges& ranges) const;

@@ -82,6 +82,14 @@ void KeyCounter::Forget(StateId state) {
   samples_.erase(state);
 }
 
+std::optional<uint64_t> KeyCounter::ExactBytes(StateId state) {
+  MutexLock lock(mutex_);
+  const auto found = samples_.find(state);
+  if (found == samples_.end()) return std::nullopt;
+  const std::optional<KeySample>& sample = found->second.complete;
+  return sample.has_value() && sample->exact() ? std::optional(sample->sampled_bytes()) : std::nullopt;
+}
+
 absl::StatusOr<StateStats> KeyCounter::Count(const std::vector<StateId>& states, absl::Duration scan_time) {
   MutexLock lock(scan_mutex_);
   const uint64_t deadline = db_.GetEnv()->NowNanos() + static_cast<uint64_t>(absl::ToInt64Nanoseconds(scan_time));

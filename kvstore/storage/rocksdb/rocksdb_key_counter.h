@@ -35,6 +35,8 @@ class KeyCounter {
 
   // The totals of these states. Scans in small steps, and begins no further step after `scan_time`.
   absl::StatusOr<StateStats> Count(const std::vector<StateId>& states, absl::Duration scan_time);
+  // The bytes of the state's live keys and values, if it has so few that they are known. Does not block.
+  std::optional<uint64_t> ExactBytes(StateId state);
 
  private:
   struct Rebuild {

@@ -308,8 +308,14 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
   if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
   for (const RowType& type : RowTypes()) type.write(state, *layout, change, writer);
   const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
-  if (written.ok()) OnWritten(state, change);
-  return ToStatus(written, "write to", directory_);
+  if (!written.ok()) return ToStatus(written, "write to", directory_);
+  OnWritten(state, change);
+  sizes_.Record(state, change);
+  if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value() && change.frees_space) {
+    dropped_.Add(
+        {SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key), db_->GetLatestSequenceNumber()});
+  }
+  return absl::OkStatus();
 }
 
 absl::Status RocksDbStateStore::WriteTable(const std::string& path,
@@ -487,6 +493,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   actor_row_counter_.Forget(state);
   etcd_row_counter_.Forget(state);
   layouts_.Forget(state);
+  sizes_.Forget(state);
   DeleteTablesOf(state, *db_);
   for (const RowType& type : RowTypes()) {
     dropped_.Add({StateKey(type.kind, state), StateKey(type.kind, state + 1), db_->GetLatestSequenceNumber()});
@@ -500,6 +507,16 @@ absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecks
 absl::Status RocksDbStateStore::GiveUp() {
   const absl::Status cause = AbortedIfTruncated(absl::DataLossError("a table is damaged"), *db_);
   return absl::IsAborted(cause) ? cause : LeaveNote(*db_->GetEnv(), directory_);
+}
+
+std::map<StateId, StateSize> RocksDbStateStore::Sizes(const std::vector<StateId>& states) {
+  std::map<StateId, StateSize> sizes;
+  for (const auto& [state, parts] : sizes_.Measure(states)) {
+    // A few keys that are overwritten often take far less in a new replica than in these tables.
+    const uint64_t keys = std::min(parts.keys, key_counter_.ExactBytes(state).value_or(parts.keys));
+    sizes[state] = {.bytes = keys + parts.history + parts.other, .history_bytes = parts.history};
+  }
+  return sizes;
 }
 
 absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& states) {

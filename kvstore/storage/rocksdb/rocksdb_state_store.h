@@ -31,6 +31,7 @@
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
+#include "kvstore/storage/rocksdb/rocksdb_state_sizes.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
@@ -75,6 +76,7 @@ class RocksDbStateStore final : public StateStore {
   absl::Status GiveUp() override;
   uint64_t pending_bytes() const override { return UnflushedBytes(*db_); }
   EngineCounts counts() const override { return CountsOf(*db_); }
+  std::map<StateId, StateSize> Sizes(const std::vector<StateId>& states) override;
   absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
   // For maintenance that does not change any row.
@@ -100,6 +102,7 @@ class RocksDbStateStore final : public StateStore {
   const std::shared_ptr<CompactionDamage> damage_;
   std::atomic<bool> tolerates_damage_ = false;
   LayoutCache layouts_;
+  StateSizes sizes_{*db_};
   KeyCounter key_counter_;
   KeyCounter actor_row_counter_;
   KeyCounter etcd_row_counter_;

@@ -189,6 +189,12 @@ uint64_t UnflushedBytes(rocksdb::DB& db) {
   return bytes;
 }
 
+uint64_t LiveTableBytes(rocksdb::DB& db) {
+  uint64_t bytes = 0;
+  (void)db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &bytes);
+  return bytes;
+}
+
 EngineCounts CountsOf(const rocksdb::DB& db) {
   const std::shared_ptr<rocksdb::Statistics> statistics = db.GetDBOptions().statistics;
   EngineCounts counts;

@@ -59,6 +59,8 @@ absl::Status RemoveNote(rocksdb::Env& env, const std::string& directory);
 
 // The size of what is in memory only, or in the log alone.
 uint64_t UnflushedBytes(rocksdb::DB& db);
+// Leaves out the tables that a compaction is still writing, or that only an open view keeps.
+uint64_t LiveTableBytes(rocksdb::DB& db);
 
 EngineCounts CountsOf(const rocksdb::DB& db);
 

@@ -38,12 +38,12 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
         return BudgetBeside(2 * logs_.memtable_bytes() + states_.memtable_bytes(), measure_states_());
       }) {}
 
-absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
+absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, bool space_wanted) {
   DiskUse log_use = measure_logs_(), state_use = measure_states_();
   // The stores usually share a volume. If they do not, this overstates a reserve that follows the data.
   log_use.stored = state_use.stored = logs_.table_bytes() + states_.table_bytes();
   if (!policy_.has_value()) policy_.emplace(log_use.free < state_use.free ? log_use : state_use, reserve);
-  bool reclaim = policy_->Tick(room);
+  bool reclaim = policy_->Tick(room) || space_wanted;
   // The states' volume may hold the logs too.
   const bool automatic = room == DiskRoom::kEnough && AutoCompactionFits(log_use, logs_.table_bytes()) &&
                          AutoCompactionFits(state_use, logs_.table_bytes() + states_.table_bytes());
@@ -69,7 +69,11 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
     status.Update(states_.CompactIfMostlyDeleted());
     if (states_.memtable_bytes() < measure_states_().free) status.Update(states_.Flush());
   }
-  if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
+  if (reclaim || (!automatic && states_.has_backlog())) {
+    // The node would reject writes while a step's output takes a part of the reserve.
+    state_use.pending = logs_.memtable_bytes() + states_.memtable_bytes();
+    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? SpareBytes(state_use, reserve) : UINT64_MAX));
+  }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
   return status;
 }

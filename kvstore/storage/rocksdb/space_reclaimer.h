@@ -34,8 +34,8 @@ class SpaceReclaimer {
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
   // To be called about once a second, by one thread at a time. Blocks while it compacts. A later tick retries what
-  // has failed.
-  absl::Status Tick(DiskRoom room, const DiskReserve& reserve);
+  // has failed. `space_wanted` says that background work has begun to wait for space.
+  absl::Status Tick(DiskRoom room, const DiskReserve& reserve, bool space_wanted = false);
   // Stops RocksDB's own compactions until the next Tick. For the thread that calls that.
   void Pause();
 

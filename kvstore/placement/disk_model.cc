@@ -1,0 +1,27 @@
+#include "kvstore/placement/disk_model.h"
+
+#include <algorithm>
+
+namespace troupe {
+
+DiskModel::DiskModel(const NodeSpace* report) {
+  if (report == nullptr || !report->spare_bytes.has_value()) return;
+  spare_bytes_ = *report->spare_bytes - static_cast<int64_t>(report->reserved_bytes);
+  usable_bytes_ = *report->spare_bytes + static_cast<int64_t>(report->stored_bytes);
+}
+
+void DiskModel::Receive(uint64_t bytes) {
+  Keep(bytes);
+  if (measured()) *spare_bytes_ -= static_cast<int64_t>(PeakBytes(bytes));
+}
+
+uint64_t DiskModel::MissingFor(uint64_t bytes) const {
+  return NodeSpace{.spare_bytes = spare_bytes_}.MissingFor(PeakBytes(bytes));
+}
+
+double DiskModel::Fill(uint64_t added_bytes) const {
+  if (!measured()) return 0;
+  return static_cast<double>(planned_bytes_ + added_bytes) / static_cast<double>(std::max<int64_t>(usable_bytes_, 1));
+}
+
+}  // namespace troupe

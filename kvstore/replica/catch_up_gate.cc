@@ -1,0 +1,63 @@
+#include "kvstore/replica/catch_up_gate.h"
+
+#include <algorithm>
+#include <cstdint>
+
+#include "kvstore/raft/quorum.h"
+
+namespace troupe::replica {
+
+bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, Instant now) {
+  if (message.kind == raft::MessageKind::kHeartbeat) {
+    committed_ = std::max(committed_, message.committed);
+    if (!IsOutdated(raft)) paused_since_.reset();
+    // Without any space, the store drops appends before they get here.
+    const bool store_drops = host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone;
+    if (IsOutdated(raft) && store_drops && !paused_since_.has_value()) paused_since_ = now;
+  }
+  if (message.kind != raft::MessageKind::kAppend || message.entries.empty()) return true;
+  if (state_dropped_) return false;
+  if (message.index > raft.log().last_index()) return true;  // Raft refuses it, and tells the leader where the log ends
+  // New entries may be needed for the quorum, and the leader has checked that a quorum has the space for them.
+  const bool catches_up = message.entries.front()->index <= message.commit && shard_ != kMapShard;
+  uint64_t bytes = 0;
+  if (catches_up) {
+    for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
+  }
+  // If the others reject writes too, then the shard needs this replica for the deletes that free their space.
+  if (catches_up && !host_.disk.space->AdmitCatchUp(bytes) && OthersAcceptWrites(raft, now)) {
+    if (!paused_since_.has_value()) paused_since_ = now;
+    return false;
+  }
+  paused_since_.reset();
+  return true;
+}
+
+bool CatchUpGate::OthersAcceptWrites(const raft::Raft& raft, Instant now) const {
+  const raft::Configuration& members = raft.configuration();
+  if (host_.beats == nullptr || !members.IsVoter(raft.options().id)) return true;
+  const auto has_space = [&](raft::ReplicaId voter) {
+    return voter != raft.options().id && host_.beats->Heard(NodeOf(voter), now) &&
+           host_.beats->DiskOf(NodeOf(voter), now).room == DiskRoom::kEnough;
+  };
+  return static_cast<size_t>(std::ranges::count_if(members.voters, has_space)) >= raft::Majority(members.voters.size());
+}
+
+std::optional<raft::Message> CatchUpGate::OfferFor(const raft::Raft& raft, const raft::Message& heartbeat,
+                                                   Instant now) const {
+  if (heartbeat.kind != raft::MessageKind::kHeartbeat || heartbeat.term != raft.term()) return std::nullopt;
+  const bool gave_up = state_dropped_ || (paused_since_.has_value() && now - *paused_since_ >= kMaxPause);
+  if (!gave_up || heartbeat.committed <= raft.log().last_index()) return std::nullopt;
+  return raft::Message{.kind = raft::MessageKind::kSnapshot,
+                       .from = heartbeat.from,
+                       .to = heartbeat.to,
+                       .term = heartbeat.term,
+                       .snapshot = {.at = {.index = heartbeat.committed}}};
+}
+
+void CatchUpGate::OnInstalled() {
+  paused_since_.reset();
+  state_dropped_ = false;
+}
+
+}  // namespace troupe::replica

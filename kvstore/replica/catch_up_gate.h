@@ -1,0 +1,49 @@
+// Keeps a follower that is behind from filling its disk. It has its node's SpaceAccount admit the entries that a quorum
+// has already committed, and drops the others, which Raft takes for a loss.
+//
+// A pause lets compaction free the rows that the entries have overwritten. If that is not enough, the log is no way
+// forward: the deletes that would free space are behind the writes that do not fit. The follower then takes a snapshot
+// instead, for which it may first drop its outdated state (Replica::DropOutdatedState).
+#ifndef TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
+#define TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_
+
+#include <optional>
+
+#include "actor/base/time.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/host/replica_host.h"
+
+namespace troupe::replica {
+
+class CatchUpGate {
+ public:
+  // How long the follower waits for compaction before it turns to a snapshot.
+  static constexpr Duration kMaxPause = absl::Seconds(10);
+
+  CatchUpGate(ShardId shard, const ReplicaHost& host) : shard_(shard), host_(host) {}
+
+  // Takes every message from another replica. Returns false if the message must be dropped.
+  bool Admits(const raft::Raft& raft, const raft::Message& message, Instant now);
+  // If this heartbeat should start a snapshot transfer, returns the offer that its leader would have made.
+  std::optional<raft::Message> OfferFor(const raft::Raft& raft, const raft::Message& heartbeat, Instant now) const;
+
+  // Whether a quorum of other replicas has committed entries beyond this replica's log.
+  bool IsOutdated(const raft::Raft& raft) const { return committed_ > raft.log().last_index(); }
+  // From then until OnInstalled, the replica has only its log, term and vote. It appends nothing.
+  void OnStateDropped() { state_dropped_ = true; }
+  bool state_dropped() const { return state_dropped_; }
+  void OnInstalled();
+
+ private:
+  bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
+
+  const ShardId shard_;
+  const ReplicaHost& host_;
+  raft::LogIndex committed_;  // the highest that any leader has reported
+  std::optional<Instant> paused_since_;
+  bool state_dropped_ = false;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_CATCH_UP_GATE_H_

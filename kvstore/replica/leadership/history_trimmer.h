@@ -1,0 +1,40 @@
+// Makes the history of watches give way on a disk that is filling up. A node's heartbeats name the shards whose history
+// it cannot afford (space_account.h), and each of their leaders then logs a trim.
+//
+// The changes of the last second stay, so that watchers who keep up notice nothing. Others get kOutOfRange, as they do
+// beyond the usual retention.
+#ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_HISTORY_TRIMMER_H_
+#define TROUPE_KVSTORE_REPLICA_LEADERSHIP_HISTORY_TRIMMER_H_
+
+#include <cstdint>
+
+#include "actor/base/time.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/host/replica_host.h"
+#include "kvstore/replica/leadership/peer_tracker.h"
+
+namespace troupe::replica {
+
+class HistoryTrimmer {
+ public:
+  static constexpr Duration kInterval = absl::Seconds(1);
+
+  HistoryTrimmer(ShardId shard, const ReplicaHost& host, const PeerTracker& peers)
+      : shard_(shard), host_(host), peers_(peers) {}
+
+  // For the leader. Returns whether it has proposed a trim.
+  bool Tick(raft::Raft& raft, const HistoryExtent& history, Instant now);
+
+ private:
+  bool IsWanted(const raft::Raft& raft, Instant now) const;
+
+  const ShardId shard_;
+  const ReplicaHost& host_;
+  const PeerTracker& peers_;
+  Instant next_check_;
+  uint64_t position_ = 0;  // the history's last one at the previous check
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_LEADERSHIP_HISTORY_TRIMMER_H_

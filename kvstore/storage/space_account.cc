@@ -1,0 +1,222 @@
+#include "kvstore/storage/space_account.h"
+
+#include <algorithm>
+#include <functional>
+
+namespace troupe {
+namespace {
+
+// An entry is written to the write-ahead log, to a table of the log store, and to the state.
+constexpr uint64_t kDiskBytesPerEntryByte = 3;
+// The history may always take this fraction of the disk reserve. Trimming it further would cost watchers their
+// positions, and free next to nothing.
+constexpr uint64_t kReservePerMinHistory = 16;
+
+uint64_t MinusOrZero(uint64_t a, uint64_t b) { return a - std::min(a, b); }
+
+}  // namespace
+
+void SpaceAccount::SetVolumes(const VolumeSpace& volumes) {
+  MutexLock lock(mutex_);
+  volumes_ = volumes;
+}
+
+void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<StateId, StateSize> sizes) {
+  MutexLock lock(mutex_);
+  replicas_ = std::move(replicas);
+  sizes_ = std::move(sizes);
+  ++now_;
+  recent_.OnMeasurement();
+  for (Running& work : running_) work.recent.OnMeasurement();
+  const int64_t forgotten = now_ - kMeasurementsUntilForgotten;
+  std::erase_if(waiting_, [forgotten](const auto& work) { return work.second.last_asked < forgotten; });
+  std::erase_if(outdated_, [forgotten](const auto& state) { return state.second < forgotten; });
+  if (now_ >= restore_until_) restore_bytes_ = 0;
+}
+
+std::vector<StateId> SpaceAccount::TrackedStates() const {
+  MutexLock lock(mutex_);
+  std::vector<StateId> states;
+  for (const Running& work : running_) states.insert(states.end(), work.states.begin(), work.states.end());
+  return states;
+}
+
+uint64_t SpaceAccount::BytesOf(StateId state) const {
+  const auto found = sizes_.find(state);
+  return found == sizes_.end() ? 0 : found->second.bytes;
+}
+
+uint64_t SpaceAccount::UnwrittenBytes(const Running& work) const {
+  uint64_t bytes = work.claim.bytes;
+  for (const StateId state : work.states) bytes = MinusOrZero(bytes, BytesOf(state));
+  return bytes;
+}
+
+uint64_t SpaceAccount::ReservedBytes() const {
+  uint64_t bytes = restore_bytes_;
+  for (const Running& work : running_) bytes += UnwrittenBytes(work);
+  return bytes;
+}
+
+uint64_t SpaceAccount::MissingFor(uint64_t bytes) const {
+  if (!volumes_.has_value()) return 0;
+  return NodeSpace{.spare_bytes = volumes_->spare_bytes, .reserved_bytes = ReservedBytes()}.MissingFor(bytes);
+}
+
+bool SpaceAccount::FitsOrWait(const SpaceClaim& claim, uint64_t written) {
+  const std::pair key(claim.use, claim.shard);
+  if (MissingFor(MinusOrZero(claim.bytes, written)) == 0) {
+    waiting_.erase(key);
+    return true;
+  }
+  const auto [entry, is_new] = waiting_.try_emplace(key, Waiting{.since = now_});
+  entry->second.claim = claim;
+  entry->second.last_asked = now_;
+  wants_compaction_ |= is_new;
+  return false;
+}
+
+std::unique_ptr<SpaceReservation> SpaceAccount::Reserve(SpaceClaim claim, std::optional<StateId> begun) {
+  MutexLock lock(mutex_);
+  if (!FitsOrWait(claim, begun.has_value() ? BytesOf(*begun) : 0)) return nullptr;
+  const auto work = running_.insert(running_.end(), {.claim = claim});
+  if (begun.has_value()) work->states.push_back(*begun);
+  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), work));
+}
+
+std::unique_ptr<SpaceReservation> SpaceAccount::ReserveRegardless(SpaceClaim claim) {
+  MutexLock lock(mutex_);
+  waiting_.erase({claim.use, claim.shard});
+  const auto work = running_.insert(running_.end(), {.claim = claim, .may_use_reserve = true});
+  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), work));
+}
+
+void SpaceAccount::Expect(SpaceClaim claim) {
+  MutexLock lock(mutex_);
+  FitsOrWait(claim, /*written=*/0);
+}
+
+uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
+  MutexLock lock(mutex_);
+  restore_bytes_ = 0;
+  if (bytes == 0) return 0;
+  if (!FitsOrWait({.use = SpaceUse::kRestore, .bytes = bytes}, /*written=*/0)) return MissingFor(bytes);
+  restore_bytes_ = bytes;
+  restore_until_ = now_ + kMeasurementsPerRestoreClaim;
+  return 0;
+}
+
+Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
+  MutexLock lock(mutex_);
+  if (!volumes_.has_value()) return Admission::kGranted;
+  // The reservation counts bytes after compression, so it may cover a write that looks larger. Once it is used up, the
+  // work may go on with space that no other work has reserved.
+  const uint64_t unwritten = UnwrittenBytes(work);
+  const uint64_t covered = MinusOrZero(unwritten, work.recent.bytes());
+  const uint64_t cost = covered > 0 ? std::min(bytes, covered) : bytes;
+  const uint64_t of_others = covered > 0 ? 0 : ReservedBytes() - unwritten;
+  if (!work.may_use_reserve && std::cmp_less(volumes_->spare_bytes, cost + of_others + recent_.bytes())) {
+    return recent_.bytes() > 0 && volumes_->spare_bytes > 0 ? Admission::kRetry : Admission::kNoSpace;
+  }
+  work.recent.since_measurement += cost;
+  recent_.since_measurement += cost;
+  return Admission::kGranted;
+}
+
+// Reservations are ignored here, because a replica that is behind puts its shard at risk.
+bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes) {
+  MutexLock lock(mutex_);
+  const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
+  const bool fits = !volumes_.has_value() || std::cmp_greater_equal(volumes_->spare_bytes, cost + recent_.bytes());
+  if (fits) recent_.since_measurement += cost;
+  // The entries have probably overwritten rows, whose space a compaction can free.
+  if (std::exchange(catching_up_, fits) && !fits) wants_compaction_ = true;
+  return fits;
+}
+
+void SpaceAccount::End(std::list<Running>::iterator work) {
+  MutexLock lock(mutex_);
+  // Work that has finished drops the state that it replaces, and work that has failed drops its own.
+  if (work->claim.shard != kMapShard) reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  running_.erase(work);
+}
+
+bool SpaceAccount::IsStuck(const Waiting& work) const {
+  return running_.empty() && now_ >= std::max(reclaiming_until_, work.since + kMeasurementsUntilReported) &&
+         MissingFor(work.claim.bytes) > 0;
+}
+
+bool SpaceAccount::ShouldDrop(ShardId shard, StateId outdated) {
+  MutexLock lock(mutex_);
+  const auto transfer = waiting_.find({SpaceUse::kTransfer, shard});
+  if (transfer == waiting_.end() || BytesOf(outdated) == 0) return false;
+  outdated_[outdated] = now_;
+  uint64_t droppable = 0;
+  for (const auto& [state, offered] : outdated_) droppable += BytesOf(state);
+  // Outdated data is still better than none after a disaster, so it stays unless dropping it helps.
+  if (!IsStuck(transfer->second) || MissingFor(transfer->second.claim.bytes) > droppable) return false;
+  outdated_.erase(outdated);
+  reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  return true;
+}
+
+bool SpaceAccount::TakeCompactionRequest() {
+  MutexLock lock(mutex_);
+  return std::exchange(wants_compaction_, false);
+}
+
+// Trimmed history frees its space only after a compaction. So it gives way early, when it has as much as remains.
+uint64_t SpaceAccount::HistoryAllowance(uint64_t history_bytes) const {
+  if (!volumes_.has_value()) return history_bytes;
+  uint64_t allowance = MinusOrZero(static_cast<uint64_t>(std::max<int64_t>(volumes_->spare_bytes, 0)), ReservedBytes());
+  for (const auto& [key, work] : waiting_) {
+    const uint64_t missing = MissingFor(work.claim.bytes);
+    if (missing <= history_bytes) allowance = std::min(allowance, history_bytes - missing);
+  }
+  return std::max(allowance, volumes_->reserve_bytes / kReservePerMinHistory);
+}
+
+NodeSpace SpaceAccount::Report() const {
+  MutexLock lock(mutex_);
+  NodeSpace report{.reserved_bytes = ReservedBytes()};
+  if (volumes_.has_value()) {
+    report.spare_bytes = volumes_->spare_bytes;
+    report.stored_bytes = volumes_->stored_bytes;
+  }
+  uint64_t history_bytes = 0;
+  std::multimap<uint64_t, ShardId, std::greater<>> by_history;
+  for (const auto& [shard, state] : replicas_) {
+    if (shard == kMapShard || BytesOf(state) == 0) continue;
+    const StateSize& size = report.replicas[shard] = sizes_.at(state);
+    history_bytes += size.history_bytes;
+    if (size.history_bytes > 0) by_history.emplace(size.history_bytes, shard);
+  }
+  const uint64_t allowance = HistoryAllowance(history_bytes);
+  for (auto largest = by_history.begin(); history_bytes > allowance; ++largest) {
+    report.excess_history.insert(largest->second);
+    history_bytes -= largest->first;
+  }
+  for (const Running& work : running_) report.running.push_back(work.claim);
+  for (const auto& [key, work] : waiting_) {
+    if (IsStuck(work)) report.waiting.emplace_back(work.claim).missing_bytes = MissingFor(work.claim.bytes);
+  }
+  return report;
+}
+
+std::optional<VolumeSpace> SpaceAccount::volumes() const {
+  MutexLock lock(mutex_);
+  return volumes_;
+}
+
+StateSize SpaceAccount::SizeOf(StateId state) const {
+  MutexLock lock(mutex_);
+  const auto found = sizes_.find(state);
+  return found == sizes_.end() ? StateSize() : found->second;
+}
+
+void SpaceReservation::Track(StateId state) {
+  MutexLock lock(account_->mutex_);
+  work_->states.push_back(state);
+}
+
+}  // namespace troupe

@@ -1,0 +1,100 @@
+// A store's part in planning its disk (kvstore/storage/space_account.h): it measures, reports, and frees what it can.
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "kvstore/placement/local_plan.h"
+#include "kvstore/store/store.h"
+
+namespace troupe {
+namespace {
+
+// A transfer ends by itself when it makes no progress, so this deadline should never be reached.
+constexpr Duration kTransferTimeout = absl::Hours(12);
+
+DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom()>& look_at_volumes) {
+  std::map<ShardId, StateId> replicas;
+  std::vector<StateId> states = disk.space->TrackedStates();
+  for (const auto& [shard, replica] : disk.logs.Copies()) states.push_back(replicas[shard] = replica.state);
+  for (const auto& [shard, state] : disk.logs.Unfinished()) states.push_back(state);
+  std::map<StateId, StateSize> sizes = disk.states.Sizes(states);
+  const DiskRoom room = look_at_volumes();
+  disk.space->SetStates(std::move(replicas), std::move(sizes));
+  return room;
+}
+
+}  // namespace
+
+void Store::LookAtDisk(Context& context) {
+  if (std::exchange(looking_at_disk_, true)) return;
+  context.RunBlocking([disk = around_.disk,
+                       look = around_.look_at_disk]() -> absl::StatusOr<DiskRoom> { return MeasureDisk(disk, look); },
+                      [this, context](absl::StatusOr<DiskRoom> room) mutable {
+                        looking_at_disk_ = false;
+                        if (room.ok()) OnDiskMeasured(*room, context);  // otherwise no blocking thread was free
+                      });
+}
+
+void Store::OnDiskMeasured(DiskRoom room, Context& context) {
+  ExpectNextSplit();
+  EraseParentsForSpace(context);
+  around_.beats->SetSpace(around_.disk.space->Report());
+  const Beats::DiskNews before = around_.beats->own_disk();
+  const Beats::DiskNews news = fitness_.CheckDisk(room, context.Now());
+  health_.LookAtDisk(news);
+  // A full disk flushes the states by itself (storage/space_reclaimer.h).
+  const DiskRoom worst = std::max(before.room, room);
+  if (worst != DiskRoom::kEnough && worst != DiskRoom::kLost && *uncut_bytes_ > 0) {
+    for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
+  }
+  // Quiescent leaders hand over, too.
+  if (before.fit() == news.fit()) return;
+  for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});
+}
+
+// The planner has chosen this node by the typical size. The sender's replica may be larger only because of rows that
+// await compaction, and a transfer that reserved more than was planned would be cancelled and planned again.
+std::function<Future<FetchedState>(FetchState)> Store::SizedFetch() const {
+  return [&executor = around_.cluster.system().executor(), &routes = around_.routes, beats = around_.beats,
+          snapshots = around_.snapshots](FetchState what) {
+    SpaceByNode others;
+    const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+    for (const ClusterMap::Node& node : map->nodes) {
+      if (auto space = beats->SpaceOf(node.number, executor.Now())) others[node.number] = std::move(space);
+    }
+    what.bytes = TypicalSize(others, what.shard).bytes;
+    if (others.contains(what.from) && others.at(what.from)->replicas.contains(what.shard)) {
+      what.bytes = std::min(what.bytes, others.at(what.from)->SizeOf(what.shard).bytes);
+    }
+    return snapshots.Ask(what, kTransferTimeout);
+  };
+}
+
+// A split that does not fit is not ordered, so no replica asks for its space. The account must know of it all the same,
+// to have the history trimmed and deleted rows compacted.
+void Store::ExpectNextSplit() {
+  if (wanted_.ShardsPlanned() == wanted_.shards() || wanted_.SplittingShard().has_value() || wanted_.paused) return;
+  const ShardId shard = wanted_.shard_map().next_to_split();
+  if (!replicas_.contains(shard) || around_.routes.HasSplit(shard)) return;
+  SpaceAccount& account = *around_.disk.space;
+  const StateSize size = account.SizeOf(around_.disk.logs.Copies().at(shard).state);
+  account.Expect({.use = SpaceUse::kSplit, .shard = shard, .bytes = SplitPeakBytes(size)});
+}
+
+// A split is published only after each child has committed an entry. If this node's replica of a child has no data, a
+// quorum of other replicas has done that, and so has a newer state than the parent here.
+void Store::EraseParentsForSpace(Context& context) {
+  if (replicas_.empty() || !around_.routes.HasSplit(replicas_.begin()->first)) return;
+  for (const auto& [shard, replica] : around_.disk.logs.Copies()) {
+    if (SplitOrderOf(wanted_, shard) != split::SplitOrder::kPublished) continue;
+    const auto needs_its_space = [&, state = replica.state](ShardId heir) {
+      return around_.disk.space->ShouldDrop(heir, state);
+    };
+    if (std::ranges::any_of(wanted_.shard_map().LiveShardsOf(shard), needs_its_space)) EraseUnlessInUse(shard, context);
+  }
+}
+
+}  // namespace troupe

@@ -23,8 +23,10 @@ std::map<uint32_t, uint64_t> SharesOfRestore(const ClusterMap& map, uint64_t byt
     for (const raft::ReplicaId replica : map.groups.at(shard).target)
       slots[NodeOf(replica)] += range.last - range.first + 1;
   }
+  const auto total = static_cast<double>(std::min(bytes, kMaxRestoreBytes));
   std::map<uint32_t, uint64_t> shares;
-  for (const auto& [node, count] : slots) shares[node] = PeakBytes(std::min(bytes, kMaxRestoreBytes) / kSlots * count);
+  for (const auto& [node, count] : slots)
+    shares[node] = PeakBytes(static_cast<uint64_t>(total * static_cast<double>(count) / kSlots));
   return shares;
 }
 

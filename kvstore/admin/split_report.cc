@@ -77,7 +77,7 @@ SplitFinding AwaitedSpace(const PlacementSnapshot& snapshot, const std::vector<S
 std::optional<std::string> WhyClusterDefersSplits(const PlacementSnapshot& snapshot) {
   const ClusterMap& map = snapshot.map;
   if (map.paused) return "rebalancing is paused";
-  if (map.version < kSplitVersion || snapshot.mixed_releases) return "an upgrade is unfinished";
+  if (map.version < kNewestClusterVersion || snapshot.mixed_releases) return "an upgrade is unfinished";
   for (const ClusterMap::Node& node : map.nodes) {
     if (!snapshot.conditions.IsUp(node.number) && map.HasReplicas(node)) return node.name + " is down";
   }

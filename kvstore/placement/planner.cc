@@ -71,6 +71,7 @@ class MovePlanner {
 
     bool up() const { return liveness == Liveness::kUp; }
     bool is_candidate() const { return up() && stores && !provisional; }
+    bool LacksSpaceFor(ShardId shard) const { return report != nullptr && HasTransfer(report->waiting, shard); }
     bool balances() const { return up() && stores && !draining; }
   };
   struct Shard {
@@ -182,8 +183,8 @@ void MovePlanner::Repair(Shard& shard) {
     const std::vector<raft::ReplicaId>& members = shard.group->members;  // none just after an upgrade
     const bool confirmed = members.empty() || std::ranges::count(members, host->number, NodeOf) > 0;
     const bool lost = host->liveness == Liveness::kFailed || (!host->up() && !host->stores);
-    const bool lacks_space = host->full || (host->report != nullptr && HasTransfer(host->report->waiting, shard.id));
-    const bool stalled = !confirmed && (host->liveness == Liveness::kStalled || lacks_space);
+    const bool stalled =
+        (!confirmed && (host->liveness == Liveness::kStalled || host->full)) || host->LacksSpaceFor(shard.id);
     if (!lost && !stalled) continue;
     Host* to = Destination(shard, host);
     to != nullptr ? Move(shard, host, to, MoveReason::kRepair) : NoteShortages(shard);
@@ -232,6 +233,7 @@ void MovePlanner::SpreadOverZones(Shard& shard) {
 // A replica that was leaving the host is still there, so it needs no space. The map is small, and a full cluster needs
 // it to add nodes, but it does not go to a disk that is full already.
 bool MovePlanner::Fits(const Shard& shard, const Host& host) {
+  if (host.LacksSpaceFor(shard.id)) return false;
   if (std::ranges::count(shard.group->members, host.number, NodeOf) > 0) return true;
   return !host.full && (shard.id == kMapShard || host.disk.MissingFor(shard.bytes) == 0);
 }

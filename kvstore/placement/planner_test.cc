@@ -15,6 +15,7 @@
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/reconcile.h"
+#include "kvstore/placement/split_orders.h"
 #include "kvstore/placement/split_policy.h"
 
 namespace troupe {
@@ -119,6 +120,118 @@ class PlannerTest : public testing::Test {
   int ids_ = 0;
 };
 
+// Each node reports the replicas that are confirmed there.
+class DiskPlannerTest : public PlannerTest {
+ protected:
+  void Report() {
+    for (const auto& [node, capacity] : capacities_) {
+      NodeSpace space;
+      for (const auto& [shard, bytes] : sizes_) {
+        if (std::ranges::count(map_.groups.at(shard).members, node, NodeOf) == 0) continue;
+        space.replicas[shard] = {.bytes = bytes};
+        space.stored_bytes += bytes;
+      }
+      space.spare_bytes = capacity - static_cast<int64_t>(space.stored_bytes);
+      observed_.full_disks.erase(node);
+      if (space.spare_bytes < 0) observed_.full_disks.insert(node);
+      observed_.space[node] = std::make_shared<const NodeSpace>(space);
+    }
+  }
+  // Returns the number of maps that it took. No disk that was not full may become so.
+  int SettleDisks() {
+    Report();
+    const std::set<uint32_t> full = observed_.full_disks;
+    int steps = 0;
+    for (; steps < 1000 && Step(); ++steps) {
+      Report();
+      EXPECT_THAT(observed_.full_disks, testing::IsSubsetOf(full));
+    }
+    EXPECT_LT(steps, 1000) << "planning does not end";
+    return steps;
+  }
+
+  std::map<uint32_t, int64_t> capacities_;
+  std::map<ShardId, uint64_t> sizes_;
+};
+
+TEST_F(DiskPlannerTest, ANodeThatIsTooSmallGetsNothingAndIsNamed) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
+  sizes_ = {{0, 400}, {1, 400}, {2, 400}};
+  capacities_ = {{1, 9000}, {2, 9000}, {3, 9000}, {4, 450}};
+  Join(1);
+  SettleDisks();
+  EXPECT_EQ(Replicas(4), 0);
+  const std::vector<SpaceShortage> shortages = MoveShortages(map_, Conditions());
+  ASSERT_FALSE(shortages.empty());
+  EXPECT_EQ(shortages[0], (SpaceShortage{shortages[0].shard, 4, 500, 50}));
+}
+
+TEST_F(DiskPlannerTest, AMuchFullerDiskGivesUpItsLargestReplica) {
+  Create(4, /*replicas=*/1, /*zones=*/0, /*shards=*/8);
+  for (ShardId shard = 0; shard < 8; ++shard) sizes_[shard] = 100;
+  const uint32_t small = NodesOf(5)[0];
+  sizes_[5] = 700;
+  capacities_ = {{1, 5000}, {2, 5000}, {3, 5000}, {4, 5000}};
+  capacities_[small] = 1000;
+  Report();
+  EXPECT_THAT(PlanMoves(map_, Conditions()).front(),
+              testing::FieldsAre(5, small, testing::_, ReplicaMove::Reason::kDiskSpace));
+  SettleDisks();
+  EXPECT_NE(NodesOf(5)[0], small);
+}
+
+TEST_F(DiskPlannerTest, ReplicasDoNotMoveBackAndForthAsSizesVary) {
+  for (uint64_t seed = 1; seed <= 100; ++seed) {
+    SCOPED_TRACE(seed);
+    Random random(seed);
+    Create(6, /*replicas=*/3, /*zones=*/static_cast<int>(random.Below(4)), /*shards=*/12);
+    std::map<ShardId, uint64_t> usual;
+    for (ShardId shard = 0; shard < 12; ++shard)
+      usual[shard] = 1000 + random.Below(random.PerMille(300) ? 30'000 : 3000);
+    for (uint32_t node = 1; node <= 6; ++node) capacities_[node] = 20'000 + static_cast<int64_t>(random.Below(80'000));
+    // Sizes keep varying by 2% either way. A threshold may be crossed once, but no replica may return to a node.
+    std::map<ShardId, std::set<uint32_t>> left;
+    for (int round = 0; round < 20; ++round) {
+      for (const auto& [shard, bytes] : usual) sizes_[shard] = bytes * (980 + random.Below(41)) / 1000;
+      const ClusterMap before = map_;
+      SettleDisks();
+      for (const auto& [shard, bytes] : usual) {
+        for (const uint32_t node : NodesOf(shard)) EXPECT_FALSE(left[shard].contains(node)) << shard << " in " << round;
+        for (const raft::ReplicaId replica : before.groups.at(shard).target) {
+          if (round > 0 && map_.groups.at(shard).ReplicaOn(NodeOf(replica)) == raft::kNobody)
+            left[shard].insert(NodeOf(replica));
+        }
+      }
+    }
+  }
+}
+
+TEST_F(DiskPlannerTest, ASplitIsOrderedWhenItFitsAndWithdrawnThroughItsShard) {
+  Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/1);
+  sizes_ = {{0, 400}};
+  capacities_ = {{1, 9000}, {2, 9000}, {3, 899}};
+  const auto advance = [&](uint32_t reported_attempt) {
+    Report();
+    AdvanceSplitOrder(map_, Conditions(), reported_attempt);
+    return SplitOrderOf(map_, 0);
+  };
+  ASSERT_TRUE(SetWantedShards(map_, 2).ok());
+  EXPECT_EQ(advance(0), split::SplitOrder::kNone);
+  EXPECT_THAT(SplitShortages(map_, Conditions()), ElementsAre(SpaceShortage{0, 3, 500, 1}));
+  capacities_[3] = 900;
+  EXPECT_EQ(advance(0), split::SplitOrder::kWanted);
+  observed_.split_lacks_space = {2};
+  EXPECT_EQ(advance(0), split::SplitOrder::kWithdrawing);
+  EXPECT_EQ(advance(1), split::SplitOrder::kNone);
+  observed_.split_lacks_space = {};
+  EXPECT_EQ(advance(1), split::SplitOrder::kWanted);
+  ASSERT_TRUE(SetWantedShards(map_, 1).ok());
+  EXPECT_EQ(advance(1), split::SplitOrder::kWithdrawing);
+  PublishSplit(map_);  // the seal came first
+  EXPECT_EQ(*DecodeClusterMap(EncodeClusterMap(map_), map_.epoch), map_);
+  EXPECT_EQ(map_.SplittingShard(), std::nullopt);
+}
+
 TEST_F(PlannerTest, ShardsStayOnTheFirstNodeUntilTheyCanBeReplicated) {
   Create(2);
   EXPECT_EQ(Replicas(2), 0);
@@ -134,6 +247,7 @@ TEST_F(PlannerTest, ShardsAreBalancedAfterEverySplit) {
   Create(7, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
   ASSERT_EQ(SetWantedShards(map_, 24), absl::OkStatus());
   for (ShardId parent = 0; parent < 21; ++parent) {
+    AdvanceSplitOrder(map_, Conditions(), /*reported_attempt=*/0);
     ASSERT_EQ(map_.SplittingShard(), parent);
     PublishSplit(map_);
     Settle();
@@ -188,6 +302,7 @@ TEST_F(PlannerTest, ARestorePlansTheSplitsThatItsDataNeedsAndTheyAreOrderedOneBy
 TEST_F(PlannerTest, BalancingSparesTheShardThatSplits) {
   Create(3, /*replicas=*/3, /*zones=*/0, /*shards=*/3);
   ASSERT_EQ(SetWantedShards(map_, 4), absl::OkStatus());
+  AdvanceSplitOrder(map_, Conditions(), /*reported_attempt=*/0);
   Join(1);
   EXPECT_EQ(Settle(), 2U);
   EXPECT_THAT(NodesOf(0), UnorderedElementsAre(1, 2, 3));

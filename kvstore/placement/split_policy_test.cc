@@ -17,7 +17,15 @@ TEST(SplitPolicyTest, EachNodeBeyondThreeGetsTwoShards) {
 
 TEST(SplitPolicyTest, CoresCountUpToTwelveShards) {
   for (const auto& [cores, shards] : {std::pair{6, 3}, {7, 6}, {12, 6}, {13, 12}, {256, 12}}) {
-    EXPECT_EQ(ShardsForCluster(GrownTo(3), {.storage_nodes = 3, .fewest_cores = cores}), shards) << cores;
+    EXPECT_EQ(ShardsForCluster(GrownTo(3), {.storage_nodes = 3, .fewest_cores = cores, .busy_cores = 6.5}), shards)
+        << cores;
+  }
+}
+
+TEST(SplitPolicyTest, IdleCoresCauseNoSplit) {
+  for (const auto& [busy, shards] : {std::pair{0.0, 3}, {3.0, 3}, {3.5, 6}, {6.5, 12}}) {
+    EXPECT_EQ(ShardsForCluster(GrownTo(3), {.storage_nodes = 3, .fewest_cores = 64, .busy_cores = busy}), shards)
+        << busy;
   }
 }
 

@@ -45,6 +45,8 @@ TEST_F(SplitMachineTest, ItCopiesBeforeTheSealAndDividesAfterIt) {
 
 TEST_F(SplitMachineTest, ASealedStateDividesWithoutAnOrderAndInTheReserve) {
   facts_ = {.sealed = true, .room = DiskRoom::kLow};
+  EXPECT_EQ(Step(), kWait) << "the other replicas may finish the split";
+  now_ = now_ + SplitMachine::kTimeBeforeUsingReserve;
   EXPECT_EQ(StepUntilItWaits(), (std::vector{kReserve, kCopy, kFinish, kDivide, kRelease}));
 }
 
@@ -56,7 +58,7 @@ TEST_F(SplitMachineTest, TheRateAndAPauseApplyOnlyBeforeTheSeal) {
   now_ = machine_->next_step();
   facts_.order = SplitOrder::kPaused;
   EXPECT_EQ(Step(), kWait);
-  facts_.unmirrored_bytes = SplitMachine::kMirrorBytes;
+  facts_.unmirrored_bytes = SplitMachine::kMirrorBytesDuringCopy;
   EXPECT_EQ(Step(), kMirror);
   facts_.sealed = true;
   for (int i = 0; i < 2; ++i) EXPECT_EQ(Step({.bytes = 2 * kRate}), kCopy);
@@ -80,6 +82,51 @@ TEST_F(SplitMachineTest, ACopyThatWouldNotFitDoesNotBegin) {
   EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
   facts_.sealed = true;
   EXPECT_EQ(Step(), kReserve);
+}
+
+TEST_F(SplitMachineTest, ACopyIsKeptUntilTheLogHasTheWithdrawal) {
+  StepUntilItWaits();
+  facts_.order = SplitOrder::kWithdrawing;
+  EXPECT_EQ(Step(), kWait);
+  EXPECT_EQ(machine_->status(), CopyStatus::kCopied);
+  facts_.order = SplitOrder::kNone;
+  EXPECT_EQ(Step(), kRelease);
+}
+
+TEST_F(SplitMachineTest, ARefusedWriteEndsTheCopyAndTheNeedIsAnnouncedDuringTheBackoff) {
+  Step();
+  Step({Kind::kNoSpace});
+  EXPECT_EQ(Step(), kRelease);
+  facts_.order = SplitOrder::kNone;
+  Step();
+  EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
+  now_ = machine_->next_step();
+  Step();
+  EXPECT_EQ(machine_->status(), CopyStatus::kNone);
+}
+
+TEST_F(SplitMachineTest, ASealedCopyWithoutSpaceIsKeptUntilTheOthersHaveFinished) {
+  Step();
+  facts_.sealed = true;
+  Step({Kind::kNoSpace});
+  EXPECT_EQ(Step(), kWait);
+  facts_.order = SplitOrder::kPublished;
+  EXPECT_EQ(Step(), kRelease);
+}
+
+TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreads) {
+  Step();
+  facts_.unmirrored_bytes = 1;
+  const auto pause_after = [&](int work_ms, int wait_ms) {
+    now_ = std::max(now_, machine_->next_step());
+    EXPECT_EQ(machine_->Next(facts_, now_), kCopy);
+    now_ = now_ + absl::Milliseconds(work_ms + wait_ms);
+    machine_->OnDone({.work = absl::Milliseconds(work_ms)}, now_);
+    return machine_->next_step() - now_;
+  };
+  EXPECT_EQ(pause_after(10, 0), absl::ZeroDuration());
+  EXPECT_EQ(pause_after(10, 1), absl::Milliseconds(8));
+  EXPECT_EQ(pause_after(10, 10), absl::Milliseconds(60));
 }
 
 TEST_F(SplitMachineTest, ASnapshotRestartsTheCopy) {

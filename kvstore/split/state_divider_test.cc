@@ -18,7 +18,9 @@ using Rows = std::map<RowKey, Record>;
 // On RocksDB. The parent has the old layout.
 class StateDividerTest : public StoresFixture {
  protected:
-  void Begin() { divider_.emplace(*stores_.states, kState, revision_, *stores_.states, children_); }
+  void Begin(DividerLimits limits = {}) {
+    divider_.emplace(*stores_.states, kState, revision_, *stores_.states, children_, std::move(limits));
+  }
   void Change(StateChange change) {
     for (KeyWrite& write : change.writes) write.revision = ++revision_;
     change.applied = At(revision_);
@@ -27,10 +29,10 @@ class StateDividerTest : public StoresFixture {
     if (divider_.has_value()) collected_.Add(std::move(change));
   }
   void Put(const std::string& key, SystemKind kind) { Change({.writes = {{.key = key, .value = "v", .kind = kind}}}); }
-  void ChangeAnyKey() {
+  void ChangeAnyKey(size_t value_bytes = 20) {
     KeyWrite write{.key = absl::StrCat("k", random_.Below(300))};
     write.former_expires = stores_.states->Read(kState, {write.key}, kDisk)->records[0].value_or(Record()).expires;
-    if (random_.PerMille(700)) write.value = RandomBytes(20);
+    if (random_.PerMille(700)) write.value = RandomBytes(value_bytes);
     if (write.value.has_value() && random_.PerMille(300)) write.expires = 1 + random_.Below(3);
     Change({.writes = {write}});
   }
@@ -65,13 +67,42 @@ class StateDividerTest : public StoresFixture {
 
 TEST_F(StateDividerTest, PiecesMayBeAheadOfTheMirroredChanges) {
   for (int i = 0; i < 500; ++i) ChangeAnyKey();
-  Begin();
+  Begin({.import_bytes = 2000, .queued_bytes = 4000});
   do {
     if (random_.PerMille(500)) HandOver();
     for (int i = 0; i < 10; ++i) ChangeAnyKey();
   } while (!divider_->CopyPiece(200).value().last);
   Finish();
   ExpectExactHalves();
+}
+
+TEST_F(StateDividerTest, IngestedTablesAndLaterChangesEndInTheParentsRowsDespiteRefusedWrites) {
+  constexpr size_t kValueBytes = 30'000;
+  for (int i = 0; i < 500; ++i) ChangeAnyKey(kValueBytes);
+  bool refuses = true;
+  Begin({.import_bytes = 1 << 20, .admit = [&](size_t) {
+           return refuses && random_.PerMille(200) ? absl::UnavailableError("not yet") : absl::OkStatus();
+         }});
+  do {
+    if (random_.PerMille(500)) HandOver();
+    for (int i = 0; i < 3; ++i) ChangeAnyKey(kValueBytes);
+  } while (!divider_->CopyPiece(100'000).value_or(CopiedPiece()).last);
+  refuses = false;
+  Finish();
+  ExpectExactHalves();
+}
+
+TEST_F(StateDividerTest, ALargeStateDoesNotPassThroughTheMemtable) {
+  for (int i = 0; i < 500; ++i) ChangeAnyKey(/*value_bytes=*/30'000);
+  ASSERT_TRUE(stores_.states->Flush().ok());
+  Begin();
+  while (!divider_->CopyPiece(100'000).value().last) {
+  }
+  ASSERT_TRUE(divider_->Mirror().ok());
+  const std::map<StateId, StateSize> sizes = stores_.states->Sizes({kState, StateId(2), StateId(3)});
+  EXPECT_LT(stores_.states->pending_bytes(), sizes.at(kState).bytes / 2);
+  const auto parent = static_cast<double>(sizes.at(kState).bytes);
+  EXPECT_NEAR(static_cast<double>(sizes.at(StateId(2)).bytes + sizes.at(StateId(3)).bytes), parent, parent / 20);
 }
 
 TEST_F(StateDividerTest, ItOvertakesAWriterWhoAppends) {

@@ -78,7 +78,8 @@ DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before)
   const uint64_t left = use.free - std::min(use.free, use.pending);
   const uint64_t wanted = ReservedBytes(use, reserve);
   if (left < wanted / 4) return DiskRoom::kNone;
-  return left < (before == DiskRoom::kEnough ? wanted : BytesToResume(wanted)) ? DiskRoom::kLow : DiskRoom::kEnough;
+  if (before != DiskRoom::kEnough) return left < BytesToResume(wanted) ? DiskRoom::kLow : DiskRoom::kEnough;
+  return left < (use.compacting ? wanted / 2 : wanted) ? DiskRoom::kLow : DiskRoom::kEnough;
 }
 
 DiskUse UseOfDisk(const std::string& directory) {

@@ -28,6 +28,7 @@ struct DiskUse {
   uint64_t total = 0;
   uint64_t pending = 0;  // what is in memory, and will be written
   uint64_t stored = 0;   // the node's own tables on this disk
+  bool compacting = false;  // whether the node is reclaiming space there, which takes some for a moment
 };
 
 struct Volume {
@@ -71,7 +72,7 @@ uint64_t SpareBytes(const DiskUse& use, const DiskReserve& reserve);
 bool HoldsLittleData(const DiskUse& use);
 
 // A disk that was low is so until it has a quarter more than the reserve: otherwise a file that comes and goes would
-// change the leaders all the time.
+// change the leaders all the time. A compaction may borrow half of the reserve, which exists for that.
 DiskRoom RoomOf(const DiskUse& use, const DiskReserve& reserve, DiskRoom before);
 
 // Asks the system about the disk of a directory. May block. If it does not answer, the disk counts as empty.

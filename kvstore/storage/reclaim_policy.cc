@@ -13,6 +13,7 @@ constexpr uint64_t kMinTableBytes = 1 << 20;
 constexpr uint64_t kTablesInReserve = 8;
 // A tiny reserve on a large disk must not lead to a huge number of files.
 constexpr uint64_t kTablesOnDisk = 1024;
+constexpr uint64_t kMinBytesBetweenPasses = 4 << 20;
 // What may be written between two ticks, and during the compaction.
 constexpr uint64_t kWriteMarginBytes = 256 << 20;
 
@@ -23,12 +24,18 @@ ReclaimPolicy::ReclaimPolicy(DiskUse at_start, const DiskReserve& reserve) {
   if (RoomOf(at_start, reserve, DiskRoom::kEnough) != DiskRoom::kEnough) ticks_since_full_ = 0;
 }
 
-bool ReclaimPolicy::Tick(DiskRoom room) {
+bool ReclaimPolicy::Tick(DiskRoom room, uint64_t spare_bytes) {
+  // A disk that really fills up gets only a few such passes, since each needs another quarter to be gone.
+  spare_since_pass_ = std::max(spare_since_pass_, std::min(spare_bytes, kTightSpareBytes));
+  const uint64_t used = spare_since_pass_ - std::min(spare_since_pass_, spare_bytes);
+  const bool tightens = room == DiskRoom::kEnough && used > std::max(spare_since_pass_ / 4, kMinBytesBetweenPasses);
   const bool full = room != DiskRoom::kEnough;
   ticks_since_full_ = full ? 0 : std::min(ticks_since_full_ + 1, kFollowUpTicks);
   ticks_since_pass_ = std::min(ticks_since_pass_ + 1, kTicksBetweenFollowUps);
-  if (ticks_since_full_ == kFollowUpTicks) return false;
-  if (ticks_since_pass_ < (full ? kTicksBetweenPassesWhenFull : kTicksBetweenFollowUps)) return false;
+  const bool due = ticks_since_full_ < kFollowUpTicks &&
+                   ticks_since_pass_ >= (full ? kTicksBetweenPassesWhenFull : kTicksBetweenFollowUps);
+  if (!due && !tightens) return false;
+  spare_since_pass_ = 0;
   ticks_since_pass_ = 0;
   return true;
 }
@@ -51,8 +58,8 @@ uint64_t CompactionBudget(const DiskUse& use) {
   return std::max(use.free - std::min(use.free, use.pending), use.free / 4) / 3 * 2;
 }
 
-bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes) {
-  return use.free >= std::min(stored_bytes, kMaxAutoCompactionBytes) + kWriteMarginBytes;
+bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes) {
+  return use.free >= std::min(stored_bytes, kMaxAutoCompactionBytes) + std::max(kWriteMarginBytes, reserved_bytes);
 }
 
 uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve) {

@@ -9,6 +9,10 @@
 
 namespace troupe {
 
+// Truncated logs and overwritten rows may take about this much before RocksDB compacts them. A node with less spare
+// space frees them early, or it would reject writes for the sake of data that it no longer has.
+inline constexpr uint64_t kTightSpareBytes = 128 << 20;
+
 // Counts time in ticks of about a second. No ticks pass while space is being reclaimed.
 class ReclaimPolicy {
  public:
@@ -22,9 +26,10 @@ class ReclaimPolicy {
   ReclaimPolicy(DiskUse at_start, const DiskReserve& reserve);
 
   // Returns whether to flush and compact now.
-  bool Tick(DiskRoom room);
+  bool Tick(DiskRoom room, uint64_t spare_bytes = UINT64_MAX);
 
  private:
+  uint64_t spare_since_pass_ = 0;  // the most that there was, up to kTightSpareBytes
   int ticks_since_full_ = kFollowUpTicks;
   int ticks_since_pass_ = kTicksBetweenFollowUps;
 };
@@ -51,7 +56,7 @@ class ErasurePolicy {
 uint64_t CompactionBudget(const DiskUse& use);
 
 // Whether RocksDB may schedule compactions by itself, which it does without regard to free space.
-bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes);
+bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes, uint64_t reserved_bytes = 0);
 
 // A size of tables at which a few of them can be compacted within the reserve.
 uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve);

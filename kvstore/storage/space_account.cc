@@ -12,6 +12,9 @@ constexpr uint64_t kDiskBytesPerEntryByte = 3;
 // positions, and free next to nothing.
 constexpr uint64_t kReservePerMinHistory = 16;
 
+// While work keeps waiting, users may have deleted or overwritten rows.
+constexpr int kMeasurementsBetweenCompactions = 10;
+
 uint64_t MinusOrZero(uint64_t a, uint64_t b) { return a - std::min(a, b); }
 
 }  // namespace
@@ -72,7 +75,7 @@ bool SpaceAccount::FitsOrWait(const SpaceClaim& claim, uint64_t written) {
   const auto [entry, is_new] = waiting_.try_emplace(key, Waiting{.since = now_});
   entry->second.claim = claim;
   entry->second.last_asked = now_;
-  wants_compaction_ |= is_new;
+  wants_compaction_ |= is_new || (now_ - entry->second.since) % kMeasurementsBetweenCompactions == 0;
   return false;
 }
 
@@ -165,10 +168,11 @@ bool SpaceAccount::TakeCompactionRequest() {
   return std::exchange(wants_compaction_, false);
 }
 
-// Trimmed history frees its space only after a compaction. So it gives way early, when it has as much as remains.
+// Trimmed history frees its space only after a compaction. So it gives way while twice as much is still free.
 uint64_t SpaceAccount::HistoryAllowance(uint64_t history_bytes) const {
   if (!volumes_.has_value()) return history_bytes;
-  uint64_t allowance = MinusOrZero(static_cast<uint64_t>(std::max<int64_t>(volumes_->spare_bytes, 0)), ReservedBytes());
+  const auto spare = static_cast<uint64_t>(std::max<int64_t>(volumes_->spare_bytes, 0));
+  uint64_t allowance = MinusOrZero(spare, ReservedBytes()) / 2;
   for (const auto& [key, work] : waiting_) {
     const uint64_t missing = MissingFor(work.claim.bytes);
     if (missing <= history_bytes) allowance = std::min(allowance, history_bytes - missing);

@@ -5,9 +5,12 @@
 #include <memory>
 #include <utility>
 #include <vector>
+#include <optional>
+#include <functional>
 
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/store/store.h"
+#include "kvstore/storage/reclaim_policy.h"
 
 namespace troupe {
 namespace {
@@ -24,6 +27,11 @@ DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom()>& look_at_
   const DiskRoom room = look_at_volumes();
   disk.space->SetStates(std::move(replicas), std::move(sizes));
   return room;
+}
+
+bool IsTight(const SpaceAccount& account) {
+  const std::optional<VolumeSpace> volumes = account.volumes();
+  return volumes.has_value() && std::cmp_less(volumes->spare_bytes, kTightSpareBytes);
 }
 
 }  // namespace
@@ -49,6 +57,9 @@ void Store::OnDiskMeasured(DiskRoom room, Context& context) {
   const DiskRoom worst = std::max(before.room, room);
   if (worst != DiskRoom::kEnough && worst != DiskRoom::kLost && *uncut_bytes_ > 0) {
     for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
+  } else if (worst == DiskRoom::kEnough && IsTight(*around_.disk.space) && *uncut_bytes_ > 0) {
+    // The states are flushed more often on such a disk, so its logs can be shorter.
+    for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{.keep_in_memory = true});
   }
   // Quiescent leaders hand over, too.
   if (before.fit() == news.fit()) return;

@@ -78,6 +78,8 @@ void SimMachines::Start(const std::string& name) {
     return;
   }
   machine.open_disk.emplace(*disk);
+  machine.rooms.clear();
+  LookAtDisk(name);  // as a real node does before it starts
   const std::string& node_name = machine.original.empty() ? name : machine.original;
   const NodeRun run{.name = node_name,
                     .id = absl::StrCat(node_name, std::string(28 - node_name.size(), '0'),
@@ -98,7 +100,7 @@ void SimMachines::Start(const std::string& name) {
                                                   .shards = shards,
                                                   .max_log_bytes = max_log_bytes,
                                                   .snapshot_rate = snapshot_rate,
-                                                  .look_at_disk = [this, name] { return disk_rooms[name]; },
+                                                  .look_at_disk = [this, name] { return LookAtDisk(name); },
                                                   .app = app_of(name),
                                                   .placement = placement(name),
                                                   .format = machine.memory.format,
@@ -122,6 +124,18 @@ void SimMachines::Start(const std::string& name) {
                                                       }});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
+}
+
+DiskRoom SimMachines::LookAtDisk(const std::string& name) {
+  if (!disk_capacities.contains(name)) return disk_rooms[name];
+  Machine& machine = machines_.at(name);
+  DiskUse use{.total = disk_capacities.at(name)};
+  for (const auto& [state, content] : machine.disk->content()->states->now().states) use.stored += content.Size().bytes;
+  use.free = use.total - std::min(use.total, use.stored);
+  std::vector<troupe::Volume> volumes = {{.use = use, .holds_states = true}};
+  const VolumeSpace space = AssessVolumes(volumes, disk_reserve, machine.rooms);
+  if (!hides_free_space) machine.open_disk->space->SetVolumes(space);
+  return space.room;
 }
 
 Duration SimMachines::SyncOf(const std::string& name) const {

@@ -89,6 +89,12 @@ class SimMachines {
   std::map<std::string, Duration> sync_times;
   // By node: the free space that it finds, once a second. Writes succeed regardless.
   std::map<std::string, DiskRoom> disk_rooms;
+  // By node: the bytes of keys and values that its disk holds, in place of the above. Logs take no space. Here too,
+  // writes succeed regardless.
+  std::map<std::string, uint64_t> disk_capacities;
+  DiskReserve disk_reserve = {.bytes = 32 << 10, .percent = 0};
+  // A planted bug: nodes learn only whether their disks are full, and their SpaceAccount lets everything fit.
+  bool hides_free_space = false;
   // The format of the first node's directory, and so the version of the cluster.
   uint32_t founding_format = kNewestClusterVersion;
   // Whether the nodes follow the users and roles, as those with TLS do.
@@ -168,12 +174,14 @@ class SimMachines {
     std::unique_ptr<DeterministicExecutor> executor;
     std::unique_ptr<Transport> transport;
     std::optional<Disk> open_disk;
+    std::vector<DiskRoom> rooms;  // as in AssessVolumes
     std::unique_ptr<TroupeNode> node;
     std::shared_ptr<bool> ready;  // whether its services may be called
   };
 
   static std::string AddressOf(const std::string& name) { return name + ":7101"; }
   Volume CopyOf(const std::string& name);
+  DiskRoom LookAtDisk(const std::string& name);
   Duration SyncOf(const std::string& name) const;
 
   Simulator simulator_;

@@ -15,8 +15,11 @@ template <typename Content, typename Operation>
 class CrashImage {
  public:
   const Content& now() const { return now_; }
+  // Grows whenever now() changes.
+  size_t changes() const { return changes_; }
 
   void Do(Operation operation) {
+    ++changes_;
     now_.Apply(operation);
     unsynced_.push_back(std::move(operation));
   }
@@ -38,11 +41,13 @@ class CrashImage {
     Sync(kept);
     unsynced_.clear();
     now_ = durable_;
+    ++changes_;
   }
 
  private:
   Content now_;
   Content durable_;
+  size_t changes_ = 0;
   std::deque<Operation> unsynced_;
 };
 

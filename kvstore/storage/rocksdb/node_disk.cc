@@ -63,6 +63,7 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   std::vector<Volume> volumes =
       MeasureVolumes(directory_, {.pending = stores_.logs->pending_bytes(), .stored = LiveTableBytes(*stores_.log_db)},
                      {.pending = stores_.states->pending_bytes(), .stored = LiveTableBytes(*stores_.state_db)});
+  for (Volume& volume : volumes) volume.use.compacting = reclaiming_;
   const VolumeSpace space = AssessVolumes(volumes, reserve, rooms_);
   space_->SetVolumes(space);
   {

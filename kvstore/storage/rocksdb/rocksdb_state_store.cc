@@ -184,11 +184,14 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vect
   return std::vector<StateId>(states.begin(), states.end());
 }
 
+// The row types that can fill whole tables.
+constexpr char kRecordKinds[] = {kOrdered, kData, kSystem};
+
 // Whether DeleteFilesInRange would find a table with nothing but records of the state. It leaves level 0 alone.
 bool HasOwnTables(StateId state, rocksdb::DB& db) {
   std::vector<rocksdb::LiveFileMetaData> tables;
   db.GetLiveFilesMetaData(&tables);
-  return std::ranges::any_of(kUserKinds, [&](char kind) {
+  return std::ranges::any_of(kRecordKinds, [&](char kind) {
     const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
     return std::ranges::any_of(tables, [&](const rocksdb::LiveFileMetaData& table) {
       return table.level > 0 && table.smallestkey >= first && table.largestkey < last;
@@ -197,15 +200,17 @@ bool HasOwnTables(StateId state, rocksdb::DB& db) {
 }
 
 // Frees the tables that hold only records of a dropped state: on a full disk there may be no space to compact them.
-// Open snapshots would lose their rows, so then, or after an error, the tables are left to compactions.
+// After an error, they are left to compactions.
 void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
-  uint64_t snapshots = 0;
-  if (!db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &snapshots) || snapshots > 0) return;
   // Without the flush, a crash would bring back the applied point, and a recovery would take the state for complete.
   rocksdb::FlushOptions flush;
   flush.allow_write_stall = true;  // otherwise it may wait for a compaction
-  if (!HasOwnTables(dropped, db) || !db.Flush(flush).ok()) return;
-  for (const char kind : kUserKinds) {
+  if (!HasOwnTables(dropped, db)) return;
+  // The first deletion may have been compacted into one of these tables, and must not vanish with it.
+  BatchWriter deletion;
+  DeleteState(dropped, deletion);
+  if (!db.Write(WithoutLog(), deletion.batch()).ok() || !db.Flush(flush).ok()) return;
+  for (const char kind : kRecordKinds) {
     const std::string first = StateKey(kind, dropped), last = StateKey(kind, dropped + 1);
     const rocksdb::Slice begin(first), end(last);
     (void)rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
@@ -494,11 +499,31 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   etcd_row_counter_.Forget(state);
   layouts_.Forget(state);
   sizes_.Forget(state);
-  DeleteTablesOf(state, *db_);
+  {
+    MutexLock lock(dropped_mutex_);
+    dropped_with_tables_[state] = db_->GetLatestSequenceNumber();
+  }
+  DeleteDroppedTables();
   for (const RowType& type : RowTypes()) {
     dropped_.Add({StateKey(type.kind, state), StateKey(type.kind, state + 1), db_->GetLatestSequenceNumber()});
   }
   return absl::OkStatus();
+}
+
+void RocksDbStateStore::DeleteDroppedTables() {
+  std::vector<StateId> unread;
+  {
+    // Under the lock, so that no state is dropped after the snapshots were checked.
+    MutexLock lock(dropped_mutex_);
+    uint64_t oldest_snapshot = 0;
+    if (!db_->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_snapshot)) return;
+    for (const auto& [state, dropped_at] : dropped_with_tables_) {
+      // An older snapshot still reads the state.
+      if (oldest_snapshot == 0 || oldest_snapshot >= dropped_at) unread.push_back(state);
+    }
+    for (const StateId state : unread) dropped_with_tables_.erase(state);
+  }
+  for (const StateId state : unread) DeleteTablesOf(state, *db_);
 }
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }

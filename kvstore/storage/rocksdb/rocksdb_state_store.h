@@ -27,6 +27,7 @@
 #include <string>
 #include <utility>
 #include <vector>
+#include <map>
 
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
@@ -35,6 +36,7 @@
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
+#include "actor/base/mutex.h"
 
 namespace rocksdb {
 class DB;
@@ -81,6 +83,9 @@ class RocksDbStateStore final : public StateStore {
 
   // For maintenance that does not change any row.
   rocksdb::DB& db() { return *db_; }
+  // Frees the tables of dropped states that no view reads any more. Drop does that too, but a view may still be open
+  // then. To be called about once a second.
+  void DeleteDroppedTables();
   DeletedRanges& dropped() { return dropped_; }
   DeletedRanges& slow_ranges() { return slow_ranges_; }
 
@@ -102,6 +107,8 @@ class RocksDbStateStore final : public StateStore {
   const std::shared_ptr<CompactionDamage> damage_;
   std::atomic<bool> tolerates_damage_ = false;
   LayoutCache layouts_;
+  Mutex dropped_mutex_;
+  std::map<StateId, rocksdb::SequenceNumber> dropped_with_tables_ TROUPE_GUARDED_BY(dropped_mutex_);
   StateSizes sizes_{*db_};
   KeyCounter key_counter_;
   KeyCounter actor_row_counter_;

@@ -121,7 +121,8 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
                 .state_db = &state_store.db(),
                 .erased_logs = &log_store.erased(),
                 .dropped_states = &state_store.dropped(),
-                .slow_ranges = &state_store.slow_ranges()};
+                .slow_ranges = &state_store.slow_ranges(),
+ .delete_dropped_tables = [&state_store] { state_store.DeleteDroppedTables(); }};
 }
 
 }  // namespace troupe

@@ -4,6 +4,7 @@
 
 #include <memory>
 #include <string>
+#include <functional>
 
 #include "absl/status/statusor.h"
 #include "kvstore/storage/log_store.h"
@@ -28,6 +29,7 @@ struct Stores {
   DeletedRanges* erased_logs = nullptr;
   DeletedRanges* dropped_states = nullptr;
   DeletedRanges* slow_ranges = nullptr;
+  std::function<void()> delete_dropped_tables = [] {};  // RocksDbStateStore::DeleteDroppedTables
 };
 
 struct StoresOptions {

@@ -28,6 +28,7 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
       erased_logs_(*stores.erased_logs),
       dropped_states_(*stores.dropped_states),
       slow_ranges_(*stores.slow_ranges),
+      delete_dropped_tables_(stores.delete_dropped_tables),
       dead_ranges_(*stores.state_db),
       // A flush of the log store preallocates a new write-ahead log while the old one still exists.
       logs_(*stores.log_db,
@@ -43,10 +44,16 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, boo
   // The stores usually share a volume. If they do not, this overstates a reserve that follows the data.
   log_use.stored = state_use.stored = logs_.table_bytes() + states_.table_bytes();
   if (!policy_.has_value()) policy_.emplace(log_use.free < state_use.free ? log_use : state_use, reserve);
-  bool reclaim = policy_->Tick(room) || space_wanted;
+  const uint64_t reserved = ReservedBytes(state_use, reserve);
   // The states' volume may hold the logs too.
   const bool automatic = room == DiskRoom::kEnough && AutoCompactionFits(log_use, logs_.table_bytes()) &&
-                         AutoCompactionFits(state_use, logs_.table_bytes() + states_.table_bytes());
+                         AutoCompactionFits(state_use, logs_.table_bytes() + states_.table_bytes(), reserved);
+  state_use.pending = log_use.pending = logs_.memtable_bytes() + states_.memtable_bytes();
+  const uint64_t spare = std::min(SpareBytes(log_use, reserve), SpareBytes(state_use, reserve));
+  // Where RocksDB compacts by itself, a pass could rewrite a large store to free very little.
+  bool reclaim = policy_->Tick(room, automatic ? UINT64_MAX : spare) || (space_wanted && !automatic);
+
+  delete_dropped_tables_();
   // A failure of one stage must not keep the others from freeing space.
   absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
   status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));
@@ -70,9 +77,8 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, boo
     if (states_.memtable_bytes() < measure_states_().free) status.Update(states_.Flush());
   }
   if (reclaim || (!automatic && states_.has_backlog())) {
-    // The node would reject writes while a step's output takes a part of the reserve.
-    state_use.pending = logs_.memtable_bytes() + states_.memtable_bytes();
-    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? SpareBytes(state_use, reserve) : UINT64_MAX));
+    // The node would reject writes while a step borrowed too much of the reserve (RoomOf).
+    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? std::max(spare, reserved / 8 * 3) : UINT64_MAX));
   }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
   return status;

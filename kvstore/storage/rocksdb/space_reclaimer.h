@@ -34,7 +34,7 @@ class SpaceReclaimer {
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
   // To be called about once a second, by one thread at a time. Blocks while it compacts. A later tick retries what
-  // has failed. `space_wanted` says that background work has begun to wait for space.
+  // has failed. `space_wanted` says that background work waits for space.
   absl::Status Tick(DiskRoom room, const DiskReserve& reserve, bool space_wanted = false);
   // Stops RocksDB's own compactions until the next Tick. For the thread that calls that.
   void Pause();
@@ -53,6 +53,7 @@ class SpaceReclaimer {
   DeletedRanges& erased_logs_;
   DeletedRanges& dropped_states_;
   DeletedRanges& slow_ranges_;
+  const std::function<void()> delete_dropped_tables_;
   DeadRangeFinder dead_ranges_;
   int64_t ticks_before_slow_ranges_ = 0;
   Compactor logs_;

@@ -23,8 +23,6 @@ inline constexpr char kData = kBucketPlaces;
 inline constexpr char kSystem = 's';
 inline constexpr char kExpiry = 'x';
 inline constexpr int kStateBytes = 5;
-// The row types of users' keys.
-inline constexpr char kUserKinds[] = {kOrdered, kData};
 // The bytes before the name in the key of a system row. The last one is its kind.
 inline constexpr size_t kSystemHeader = 1 + kStateBytes + 1;
 // What stands before the value in the row of a record that has no end.

@@ -150,16 +150,14 @@ TEST_F(SplitProtocolTest, APauseHoldsTheSealAndWritesAreStillMirrored) {
   ExpectFinished();
 }
 
-TEST_F(SplitProtocolTest, AFullDiskDropsTheCopyAndHoldsTheSeal) {
+TEST_F(SplitProtocolTest, AFullDiskWithdrawsTheSplitUntilItHasSpaceAgain) {
   cluster_.snapshot_rate = 2000;
   StartAndFill();
   SplitUntil("n3", SplitStep::kCopying);
   cluster_.disk_rooms["n3"] = DiskRoom::kLow;
   ExpectNoSealForAWhile();
-  EXPECT_FALSE(HasReached("n3", SplitStep::kCopying));
-  const ShardState state = Await(RouterOn("n1").State(0, kTimeout)).value();
-  EXPECT_EQ(std::ranges::count(state.copies, split::CopyStatus::kNeedsSpace, &CopyState::split), 1);
-  EXPECT_EQ(std::ranges::count(state.copies, split::CopyStatus::kCopied, &CopyState::split), 2);
+  for (const std::string& node : all_) EXPECT_FALSE(HasReached(node, SplitStep::kCopying)) << node;
+  EXPECT_EQ(Await(RouterOn("n1").State(0, kTimeout))->split_attempt, 1);
   cluster_.disk_rooms.clear();
   ExpectFinished();
 }

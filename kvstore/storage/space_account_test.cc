@@ -1,0 +1,125 @@
+#include "kvstore/storage/space_account.h"
+
+#include <memory>
+
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "kvstore/storage/node_space_wire.h"
+
+namespace troupe {
+namespace {
+
+using testing::ElementsAre;
+using testing::IsEmpty;
+
+class SpaceAccountTest : public testing::Test {
+ protected:
+  SpaceAccountTest() { Measure(); }
+
+  // The state of shard N has the number N.
+  void Measure(int times = 1) {
+    for (int i = 0; i < times; ++i) {
+      account_->SetVolumes({.spare_bytes = spare_, .reserve_bytes = 160});
+      account_->SetStates({{1, StateId(1)}, {2, StateId(2)}}, sizes_);
+    }
+  }
+  std::unique_ptr<SpaceReservation> Transfer(ShardId shard, uint64_t bytes) {
+    return account_->Reserve({.shard = shard, .bytes = bytes});
+  }
+
+  const std::shared_ptr<SpaceAccount> account_ = std::make_shared<SpaceAccount>();
+  int64_t spare_ = 1000;
+  std::map<StateId, StateSize> sizes_;
+};
+
+TEST_F(SpaceAccountTest, AReservationHoldsWhatItHasYetToWrite) {
+  auto first = Transfer(1, 700);
+  ASSERT_NE(first, nullptr);
+  EXPECT_EQ(Transfer(2, 301), nullptr);
+  first->Track(StateId(9));
+  sizes_[StateId(9)] = {.bytes = 500};
+  spare_ -= 500;
+  Measure();
+  EXPECT_EQ(account_->Report().reserved_bytes, 200);
+  EXPECT_NE(Transfer(2, 300), nullptr);
+  first = nullptr;
+  EXPECT_NE(Transfer(2, 500), nullptr);
+}
+
+TEST_F(SpaceAccountTest, WorkGivesWayToUsersWrites) {
+  const auto work = Transfer(1, 700);
+  EXPECT_EQ(work->Admit(300), Admission::kGranted);
+  spare_ = 350;
+  Measure();
+  EXPECT_EQ(work->Admit(100), Admission::kRetry);
+  Measure();
+  EXPECT_EQ(work->Admit(400), Admission::kNoSpace);
+  EXPECT_EQ(work->Admit(100), Admission::kGranted);
+}
+
+TEST_F(SpaceAccountTest, WorkThatOutgrowsItsReservationTakesOnlyUnreservedSpace) {
+  const auto unsized = Transfer(1, 0);
+  const auto other = Transfer(2, 800);
+  EXPECT_EQ(unsized->Admit(201), Admission::kNoSpace);
+  EXPECT_EQ(unsized->Admit(200), Admission::kGranted);
+  EXPECT_EQ(other->Admit(5000), Admission::kGranted) << "these bytes may compress to what it has reserved";
+}
+
+TEST_F(SpaceAccountTest, WorkIsReportedWhileItKeepsAskingInVain) {
+  for (int i = 0; i < SpaceAccount::kMeasurementsUntilReported; ++i) {
+    EXPECT_EQ(Transfer(1, 1200), nullptr);
+    EXPECT_THAT(account_->Report().waiting, IsEmpty());
+    Measure();
+  }
+  EXPECT_THAT(account_->Report().waiting, ElementsAre(SpaceClaim{SpaceUse::kTransfer, 1, 1200, 200}));
+  Measure(SpaceAccount::kMeasurementsUntilForgotten);
+  EXPECT_THAT(account_->Report().waiting, IsEmpty());
+}
+
+TEST_F(SpaceAccountTest, OutdatedStatesAreDroppedOneAtATimeAndOnlyIfThatHelps) {
+  sizes_ = {{StateId(1), {.bytes = 150}}, {StateId(2), {.bytes = 150}}};
+  const auto should_drop = [&](ShardId shard) {
+    EXPECT_EQ(Transfer(shard, 1200), nullptr);
+    return account_->ShouldDrop(shard, StateId(shard));
+  };
+  for (int i = 0; i < SpaceAccount::kMeasurementsToReclaim; ++i) {
+    Measure();
+    EXPECT_FALSE(should_drop(1));
+  }
+  EXPECT_FALSE(should_drop(2)) << "it has only begun to wait";
+  EXPECT_TRUE(should_drop(1));
+  Measure(SpaceAccount::kMeasurementsUntilReported);
+  EXPECT_FALSE(should_drop(2));
+}
+
+TEST_F(SpaceAccountTest, TheLargestHistoriesGiveWayUntilTheRestIsHalfOfTheSpareSpace) {
+  sizes_ = {{StateId(1), {200, 200}}, {StateId(2), {300, 300}}};
+  Measure();
+  EXPECT_THAT(account_->Report().excess_history, IsEmpty());
+  spare_ = 999;
+  Measure();
+  EXPECT_THAT(account_->Report().excess_history, ElementsAre(2));
+  spare_ = -1;
+  Measure();
+  EXPECT_THAT(account_->Report().excess_history, ElementsAre(1, 2));
+  sizes_ = {{StateId(1), {10, 10}}};
+  Measure();
+  EXPECT_THAT(account_->Report().excess_history, IsEmpty());
+}
+
+TEST(NodeSpaceTest, AReportSurvivesTheWireAndJunkIsRefused) {
+  const NodeSpace space{.spare_bytes = -5,
+                        .reserved_bytes = 7,
+                        .stored_bytes = 9,
+                        .replicas = {{4, {2048, 1024}}},
+                        .excess_history = {4},
+                        .running = {{SpaceUse::kSplit, 4, 3}},
+                        .waiting = {{SpaceUse::kRestore, 0, 3, 2}}};
+  const std::string encoded = EncodeNodeSpace(space);
+  EXPECT_EQ(*DecodeNodeSpace(encoded), space);
+  EXPECT_EQ(DecodeNodeSpace(""), nullptr);
+  EXPECT_EQ(DecodeNodeSpace(encoded.substr(0, encoded.size() - 1)), nullptr);
+}
+
+}  // namespace
+}  // namespace troupe

@@ -1,0 +1,90 @@
+#include "tests/sim/harness/space_checker.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+
+namespace troupe::sim {
+namespace {
+
+// A transfer or a split sees users' writes at the next measurement. A trim also needs a heartbeat, a leader and an
+// entry.
+constexpr Duration kTimeToMeasure = absl::Seconds(2);
+constexpr Duration kTimeToTrim = absl::Seconds(8);
+
+// A sealed split always finishes, if need be in the reserve.
+bool HasSealedState(const MemoryDisk& disk) {
+  return std::ranges::any_of(disk.states->now().states, [](const auto& state) {
+    return state.second.applied.has_value() && state.second.applied->sealed.has_value();
+  });
+}
+
+}  // namespace
+
+void SpaceChecker::Look() {
+  if (nodes_.size() != machines_.disk_capacities.size()) {
+    for (const auto& [name, disk] : machines_.disks_by_node()) nodes_[name].disk = disk;
+  }
+  for (auto& [name, node] : nodes_) {
+    if (std::exchange(node.changes, node.disk->states->changes()) != node.disk->states->changes()) LookAt(name, node);
+  }
+}
+
+void SpaceChecker::LookAt(const std::string& name, Node& node) {
+  const MemoryLogs& logs = node.disk->logs->now();
+  std::set<StateId> of_replicas;
+  for (const auto& [shard, log] : logs.logs) of_replicas.insert(log.copy.state);
+  if (logs.unfinished.contains(kMapShard)) of_replicas.insert(logs.unfinished.at(kMapShard));  // it always fits
+
+  const Instant now = machines_.simulator().Now();
+  const std::map<StateId, StateSize> before = std::exchange(node.sizes, {});
+  bool background_grew = false;
+  bool history_grew = false;
+  int64_t history = 0;
+  for (const auto& [state, content] : node.disk->states->now().states) {
+    const StateSize size = node.sizes[state] = content.Size();
+    const StateSize was = before.contains(state) ? before.at(state) : StateSize();
+    if (!of_replicas.contains(state)) {
+      background_grew |= size.bytes > was.bytes;
+      continue;
+    }
+    if (size.bytes > was.bytes) node.recent.push_back({now, size.bytes - was.bytes});
+    history_grew |= size.history_bytes > was.history_bytes;
+    history += static_cast<int64_t>(size.history_bytes);
+  }
+  while (!node.recent.empty() && now - node.recent.front().time > kTimeToTrim) node.recent.pop_front();
+  const auto written_within = [&](Duration span) {
+    int64_t bytes = 0;
+    for (const Growth& growth : node.recent)
+      bytes += now - growth.time <= span ? static_cast<int64_t>(growth.bytes) : 0;
+    return bytes;
+  };
+
+  // A crash changes the disk without anybody writing.
+  if (!finding_.empty() || !machines_.up(name)) return;
+  const int64_t spare = SpareBytes(name);
+  if (background_grew && spare + written_within(kTimeToMeasure) < 0 && !HasSealedState(*node.disk)) {
+    finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
+  }
+  const auto always_allowed = static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
+  if (history_grew && spare < 0 && history - always_allowed - written_within(kTimeToTrim) >= -spare) {
+    finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);
+  }
+}
+
+int64_t SpaceChecker::SpareBytes(const std::string& node) const {
+  auto spare = static_cast<int64_t>(machines_.disk_capacities.at(node) - machines_.disk_reserve.bytes);
+  for (const auto& [state, size] : nodes_.at(node).sizes) spare -= static_cast<int64_t>(size.bytes);
+  return spare;
+}
+
+StateSize SpaceChecker::SizeOf(const std::string& node, ShardId shard) const {
+  const Node& known = nodes_.at(node);
+  const auto log = known.disk->logs->now().logs.find(shard);
+  if (log == known.disk->logs->now().logs.end() || !known.sizes.contains(log->second.copy.state)) return {};
+  return known.sizes.at(log->second.copy.state);
+}
+
+}  // namespace troupe::sim

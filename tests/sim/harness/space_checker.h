@@ -1,0 +1,57 @@
+// Watches finite simulated disks for background work that takes a node below its disk reserve. Each finding begins with
+// the name of its check:
+//
+//   background  a snapshot transfer or a split has written into the reserve
+//   history     the history of watches has grown into the reserve
+//
+// A node measures its disk only once a second, so what users wrote in the last seconds is not held against it.
+#ifndef TROUPE_TESTS_SIM_HARNESS_SPACE_CHECKER_H_
+#define TROUPE_TESTS_SIM_HARNESS_SPACE_CHECKER_H_
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <string>
+
+#include "actor/base/time.h"
+#include "kvstore/storage/memory/memory_disk.h"
+#include "server/testing/sim_machines.h"
+
+namespace troupe::sim {
+
+class SpaceChecker {
+ public:
+  explicit SpaceChecker(SimMachines& machines) : machines_(machines) {}
+
+  // To be called after each step of the simulator.
+  void Look();
+  // The first finding; empty if there is none.
+  const std::string& finding() const { return finding_; }
+  // The bytes that the node can write before it reaches its reserve; negative beyond that.
+  int64_t SpareBytes(const std::string& node) const;
+  // Zeros if the node has no replica of the shard.
+  StateSize SizeOf(const std::string& node, ShardId shard) const;
+
+ private:
+  // What the replicas' own states have gained in one step.
+  struct Growth {
+    Instant time;
+    uint64_t bytes = 0;
+  };
+  struct Node {
+    const MemoryDisk* disk = nullptr;
+    size_t changes = 0;
+    std::map<StateId, StateSize> sizes;
+    std::deque<Growth> recent;
+  };
+
+  void LookAt(const std::string& name, Node& node);
+
+  SimMachines& machines_;
+  std::map<std::string, Node> nodes_;
+  std::string finding_;
+};
+
+}  // namespace troupe::sim
+
+#endif  // TROUPE_TESTS_SIM_HARNESS_SPACE_CHECKER_H_

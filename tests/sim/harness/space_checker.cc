@@ -68,6 +68,9 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   if (background_grew && spare + written_within(kTimeToMeasure) < 0 && !HasSealedState(*node.disk)) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
   }
+  // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
+  if (std::exchange(node.run, machines_.runs(name)) != machines_.runs(name)) node.run_began = now;
+  if (now - node.run_began < kTimeToTrim) return;
   const auto always_allowed = static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
   if (history_grew && spare < 0 && history - always_allowed - written_within(kTimeToTrim) >= -spare) {
     finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);

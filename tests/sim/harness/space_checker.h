@@ -41,6 +41,8 @@ class SpaceChecker {
   struct Node {
     const MemoryDisk* disk = nullptr;
     size_t changes = 0;
+    uint64_t run = 0;
+    Instant run_began;  // when the disk first changed in that run
     std::map<StateId, StateSize> sizes;
     std::deque<Growth> recent;
   };

@@ -45,6 +45,10 @@ class FiniteCluster {
     return cluster.simulator().RunUntil(
         [&] {
           space.Look();
+          if (cluster.simulator().Now() >= next_look_) {
+            next_look_ = cluster.simulator().Now() + absl::Milliseconds(100);
+            LookAtMoves();
+          }
           return done();
         },
         limit);
@@ -70,6 +74,11 @@ class FiniteCluster {
     return name;
   }
   void Resize(const std::string& node, uint64_t kib) { cluster.disk_capacities[node] = kReserve + kib * kKiB; }
+  void Wipe(const std::string& node) {
+    cluster.Kill(node);
+    cluster.Replace(node);
+    ++wipes_[node];
+  }
   bool Form(const std::vector<uint64_t>& kib) {
     for (const uint64_t each : kib) Add(each);
     return RunUntil(absl::Minutes(1), [&] { return cluster.ready("n1"); }) &&
@@ -155,8 +164,18 @@ class FiniteCluster {
 
   SimCluster cluster;
   SpaceChecker space{cluster};
+  MoveChecker moves;
 
  private:
+  // To the checker, a wiped disk must be another one, and not one that has erased its replicas.
+  void LookAtMoves() {
+    DisksByNode disks;
+    for (const auto& [name, disk] : cluster.disks_by_node()) disks[absl::StrCat(name, "/", wipes_[name])] = disk;
+    moves.Look(disks);
+  }
+
+  std::map<std::string, int> wipes_;
+  Instant next_look_;
   uint64_t writes_ = 0;
   std::map<std::string, std::set<std::string>> possible_;  // a write that failed may have taken effect
 };
@@ -166,6 +185,7 @@ class FiniteDisksTest : public testing::Test, protected FiniteCluster {
   FiniteDisksTest() : FiniteCluster(/*seed=*/1) {}
   void TearDown() override {
     EXPECT_EQ(space.finding(), "");
+    EXPECT_EQ(moves.finding(), "");
     EXPECT_EQ(LostKey(), "");
   }
   void ExpectBalance() {
@@ -196,8 +216,7 @@ TEST_F(FiniteDisksTest, AReplacementThatIsTooSmallIsNamedAndFilledOnceItHasGrown
   ASSERT_TRUE(Form({900, 900, 900}));
   ASSERT_TRUE(Fill(0, 80));
   Resize("n3", 70);
-  cluster.Kill("n3");
-  cluster.Replace("n3");
+  Wipe("n3");
   cluster.Start("n3");
   ExpectStatus("a new replica of shard/0 waits for disk space: n3 needs");
   const SpaceWait wait = Placed().space_waits(0);
@@ -379,12 +398,10 @@ class RandomTrial : FiniteCluster {
         Write(shard, random_.Below(keys_[shard] * 3 / 2), /*deletes=*/random_.PerMille(150)).IgnoreError();
         RunFor(absl::Milliseconds(100));
       }
-      replicas_.Look(cluster.disks_by_node());
     }
     if (!down_.empty()) cluster.Start(down_);
     std::string progress = CheckProgress();
-    replicas_.Look(cluster.disks_by_node());
-    if (progress.empty()) progress = replicas_.finding();
+    if (progress.empty()) progress = moves.finding();
     if (const std::string key = progress.empty() ? LostKey() : ""; !key.empty()) progress = "lost: " + key;
     return {space.finding(), progress};
   }
@@ -411,7 +428,7 @@ class RandomTrial : FiniteCluster {
       return cluster.Start(other);
     }
     cluster.Kill(down_ = other);
-    if (choice == 3) cluster.Replace(other);
+    if (choice == 3) Wipe(other);
   }
 
   // A node on which the shard would clearly fit, if its replica there is not in sync.
@@ -461,7 +478,6 @@ class RandomTrial : FiniteCluster {
   Random random_;
   uint64_t keys_[kFoundingShards] = {};
   std::string down_;
-  MoveChecker replicas_;
 };
 
 TEST(RandomDisksTest, NothingTakesTheReserveAndWhatFitsIsReplicated) {

@@ -1,5 +1,8 @@
 // The parts of a replica, each without the actor.
+#include <atomic>
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gtest/gtest.h"
@@ -51,7 +54,7 @@ TEST_F(CommandFormatTest, NewFieldsCountOnlyInFormat4) {
     EXPECT_TRUE(has_new_field());
     command[0] = 3;
     EXPECT_FALSE(has_new_field());
-    command[0] = kSplitFormat + 1;
+    command[0] = kDiskSpaceFormat + 1;
     EXPECT_EQ(DecodeCommand(command).status().code(), Code::kDataLoss);
   }
 }
@@ -474,10 +477,10 @@ class CatchUpPacerTest : public ReplicaPartsTest {
   CatchUpPacer pacer_{HostWithSmallBudget(), peers_};
 };
 
-TEST_F(CatchUpPacerTest, LeasesAndOrdinaryWritesDoNotWaitForEachOther) {
+TEST_F(CatchUpPacerTest, LeasesAndLargeWritesDoNotWaitForEachOther) {
   ProposalQueue queue(kId);
   Caller<ProposalQueue::Outcomes> set, renewal;
-  queue.Add(OneWrite({"k", "v"}), set.reply());
+  queue.Add(OneWrite({"k", std::string(200 << 10, 'v')}), set.reply());
   queue.Add(OneWrite({.key = "l", .value = "v", .kind = SystemKind::kLease}), renewal.reply(), nullptr, nullptr,
             /*may_overtake=*/true);
   const WriteBytes used = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, pacer_.allowance());
@@ -488,6 +491,148 @@ TEST_F(CatchUpPacerTest, LeasesAndOrdinaryWritesDoNotWaitForEachOther) {
   const WriteBytes later = queue.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, {.ordinary = 1});
   EXPECT_GT(later.ordinary, 0);
   EXPECT_EQ(later.urgent, 0);
+}
+
+TEST_F(CatchUpPacerTest, WhileItIsOffNoWriteWaitsButTheFollowerKeepsItsPinUntilItIsOutrun) {
+  const auto paces = std::make_shared<std::atomic<bool>>(false);
+  host_.catch_up.paces = paces;
+  EXPECT_EQ(pacer_.allowance().ordinary, WriteBytes::Unlimited().ordinary);
+  Write(kBudget);
+  EXPECT_FALSE(ReportsOutrunAfter(1));
+  EXPECT_EQ(pacer_.LimitTruncation(LogIndex(9)), LogIndex(1));
+  // What was written meanwhile is no debt.
+  *paces = true;
+  EXPECT_GT(pacer_.allowance().ordinary, -(1 << 20));
+  *paces = false;
+  Write(kBudget);
+  EXPECT_TRUE(ReportsOutrunAfter(1));
+}
+
+// A queue that the pacer holds back.
+class PacedQueueTest : public CatchUpPacerTest {
+ protected:
+  static constexpr size_t kLarge = 200 << 10;
+
+  static WriteKeys SetOf(std::string key, size_t bytes = 1) {
+    return OneWrite({std::move(key), std::string(bytes, 'v')});
+  }
+  static WriteKeys PartOf(TxnPart::Phase phase, std::string attempt, WriteKeys steps = {}) {
+    steps.part = std::make_shared<TxnPart>(TxnPart{.phase = phase, .attempt = std::move(attempt)});
+    return steps;
+  }
+  Caller<ProposalQueue::Outcomes> Add(WriteKeys request, const WriteKeys* intent = nullptr) {
+    Caller<ProposalQueue::Outcomes> caller;
+    const bool may_overtake = request.part == nullptr;
+    queue_.Add(std::move(request), caller.reply(), nullptr, intent, may_overtake);
+    return caller;
+  }
+  // Returns the bytes of the writes that were proposed.
+  int64_t Propose() {
+    const WriteBytes used = queue_.Propose(raft_, *host_.shard_clock, now_, /*backlogged=*/false, pacer_.allowance());
+    pacer_.Spend(used);
+    if (queue_.paced()) pacer_.OnWritesHeld();
+    Acknowledge(2);
+    queue_.CheckInvariants();
+    return used.ordinary + used.urgent;
+  }
+  bool Passes(WriteKeys request) {
+    Add(std::move(request));
+    return Propose() > 0;
+  }
+
+  ProposalQueue queue_{kId};
+};
+
+TEST_F(PacedQueueTest, SmallerWritesPassTheLargeOnesThatFillTheQueue) {
+  while (Add(SetOf("large", kLarge)).waiting()) {
+  }
+  EXPECT_EQ(Propose(), 0);
+  for (int i = 0; i < 10; ++i) Add(SetOf("medium", 100 << 10));
+  EXPECT_LT(Propose(), 2 * (100 << 10));
+  EXPECT_TRUE(Passes(SetOf("small", 4 << 10)));
+  EXPECT_TRUE(Passes(SetOf("tiny")));
+  EXPECT_TRUE(Passes(PartOf(TxnPart::Phase::kLock, "a", SetOf("locked"))));
+}
+
+TEST_F(PacedQueueTest, AWriteStaysBehindAHeldOneThatItDependsOn) {
+  using Phase = TxnPart::Phase;
+  EXPECT_FALSE(Passes(SetOf("{t}key", kLarge)));
+  EXPECT_FALSE(Passes(SetOf("{t}key")));
+  EXPECT_FALSE(Passes(OneWrite({.key = "{t}", .step = {.action = TxnStep::Action::kDeletePrefix}})));
+  EXPECT_FALSE(Passes(SetOf("{t}other")));
+
+  EXPECT_FALSE(Passes(OneWrite({.key = "actor", .value = std::string(kLarge, 'v'), .kind = SystemKind::kActor})));
+  EXPECT_FALSE(Passes(OneWrite({.key = "barrier", .kind = SystemKind::kActor})));
+  EXPECT_TRUE(Passes(OneWrite({.key = "next", .condition = Condition::IfAbsent(), .kind = SystemKind::kActor})));
+
+  EXPECT_FALSE(Passes(PartOf(Phase::kLock, "a", SetOf("locked", kLarge))));
+  const LogIndex last = raft_.log().last_index();
+  Add(PartOf(Phase::kRelease, "a"));
+  // This Lock may have waited for the attempt that has just ended.
+  Add(PartOf(Phase::kLock, "b", SetOf("freed")));
+  Propose();
+  EXPECT_EQ(raft_.log().last_index(), last);
+  EXPECT_TRUE(Passes(SetOf("unrelated")));
+}
+
+TEST_F(PacedQueueTest, FloodsOfSmallWritesNeitherStarveALargeOneNorOutrunTheFollower) {
+  pacer_.Spend({.reserves = pacer_.allowance().reserves});
+  const int64_t debt = -pacer_.allowance().ordinary;
+  Add(SetOf("large", kLarge));
+  int64_t earned = 0, written = 0, last = 0;
+  for (int round = 0; last < static_cast<int64_t>(kLarge); ++round) {
+    ASSERT_LT(round, 200);
+    const int64_t before = pacer_.allowance().ordinary;
+    pacer_.OnTransferProgress(raft_, {.receiver = "3", .index = LogIndex(1), .share = 1.0 / 32});
+    earned += pacer_.allowance().ordinary - before;
+    for (int i = 0; i < 12; ++i) Add(SetOf("tiny", 400));
+    Add(SetOf("small", 7 << 10));
+    Add(SetOf("medium", 9 << 10));
+    written += last = Propose();
+    if (last < static_cast<int64_t>(kLarge)) ASSERT_LT(written, earned / 2 + (20 << 10));
+  }
+  EXPECT_GE(earned, debt + written - last);
+}
+
+TEST_F(PacedQueueTest, AKeyspacesLargeCommitIsReturnedUnlessItOnlyRenewsLeases) {
+  const auto commit = [](const Condition& condition) {
+    WriteKeys request = OneWrite({.key = "h", .value = "v", .kind = SystemKind::kEtcd});
+    request.writes.resize(
+        2001, {.key = "l", .value = "v", .condition = condition, .kind = SystemKind::kEtcd, .stamped = true});
+    return request;
+  };
+  Add(SetOf("large", kLarge));
+  EXPECT_TRUE(Passes(commit({})));
+  const auto returned = Add(commit({}));
+  Propose();
+  EXPECT_EQ(returned.code(), Code::kResourceExhausted);
+  EXPECT_TRUE(Passes(commit(Condition::IfPresent())));
+}
+
+TEST_F(PacedQueueTest, TellsWhenARenewalHasBeenHeldForLong) {
+  pacer_.Spend({.urgent = pacer_.allowance().urgent});
+  EXPECT_FALSE(Passes(SetOf("large", kLarge)));
+  now_ = now_ + absl::Seconds(1);
+  EXPECT_FALSE(Passes(OneWrite(
+      {.key = "l", .value = "v", .condition = Condition::IfPresent(), .kind = SystemKind::kLease, .stamped = true})));
+  EXPECT_FALSE(queue_.DelaysRenewals(now_));
+  EXPECT_TRUE(queue_.DelaysRenewals(now_ + absl::Seconds(1)));
+}
+
+TEST_F(PacedQueueTest, TheFollowerIsNamedAtEachTickAtWhichWritesAreHeld) {
+  std::vector<raft::ReplicaId> named;
+  host_.catch_up.on_holding_writes = [&named](raft::ReplicaId id) { named.push_back(id); };
+  const auto tick = [&] {
+    Propose();
+    pacer_.Tick(raft_, now_);
+    return std::exchange(named, {});
+  };
+  Add(SetOf("tiny"));
+  EXPECT_TRUE(tick().empty());
+  Add(SetOf("large", kLarge));
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(tick(), std::vector{Id(3)});
+  queue_.RejectWaiting(absl::CancelledError());
+  EXPECT_TRUE(tick().empty());
 }
 
 TEST_F(CatchUpPacerTest, ASlowInstallKeepsItsEntriesButSlowsNoWrites) {
@@ -544,7 +689,7 @@ TEST_F(ReplicaPartsTest, RepeatedOffersShareOneTransferWhichMayBeNewer) {
   SnapshotReceiver receiver(kId, kRange, host_);
   const raft::Message offer{
       .kind = MessageKind::kSnapshot, .from = Id(2), .to = Id(1), .term = raft::Term(1), .snapshot = {At(10)}};
-  for (int i = 0; i < 2; ++i) receiver.OnOffer(offer, raft_, context_, [&] { ++done; });
+  for (int i = 0; i < 2; ++i) receiver.OnOffer(offer, raft_, context_, [&](const absl::Status&) { ++done; });
   EXPECT_EQ(raft_.commit(), LogIndex());
   RunTasks();
   EXPECT_EQ(transfers, 1);

@@ -106,14 +106,23 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
   return best == nullptr ? raft::kNobody : best->id;
 }
 
+bool RenewsLeases(const WriteKeys& request) {
+  std::span<const WriteKey> rows = request.writes;
+  // Every commit of a keyspace begins with its head.
+  if (!rows.empty() && rows.front().kind == SystemKind::kEtcd) rows = rows.subspan(1);
+  return !rows.empty() && std::ranges::all_of(rows, [](const WriteKey& row) {
+    return row.stamped && row.condition.kind == Condition::Kind::kPresent;
+  });
+}
+
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
-  const auto renews_lease = [](const WriteKey& write) {
+  const auto updates_lease = [](const WriteKey& write) {
     return write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
   };
   // On a full disk, access must be revocable, leases renewable and transactions resolvable. Their rows are small.
   bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [&](const WriteKey& write) {
                        return write.kind != SystemKind::kAuth && write.kind != SystemKind::kTxn &&
-                              !renews_lease(write) && (write.value.has_value() || write.add.has_value());
+                              !updates_lease(write) && (write.value.has_value() || write.add.has_value());
                      });
   needs_space = request.adds_data.value_or(needs_space);
   // The deduplication table stores what a transaction reads.
@@ -122,8 +131,7 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (space.leader_lost_files || (space.with_lost_files > 0 && able < raft::Majority(space.voters))) {
     // Otherwise all leases would have expired when the files are back.
-    if (request.writes.size() == 1 && request.writes[0].stamped && renews_lease(request.writes[0]))
-      return absl::OkStatus();
+    if (RenewsLeases(request)) return absl::OkStatus();
     return absl::ResourceExhaustedError(
         absl::StrCat(space.with_lost_files, " of ", space.voters, " replicas of ", ShardName(shard),
                      " have lost data files, so it takes no writes (see troupe status); nothing was done"));

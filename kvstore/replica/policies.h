@@ -61,6 +61,10 @@ enum class TransferReason {
 // The best voter to take over, or kNobody if the leader should stay.
 raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement& desired, TransferReason reason);
 
+// Whether the request only renews leases, native ones or those of a keyspace. Such a write is urgent, needs no disk
+// space, and is accepted while data files are lost. If it is refused or held back anyway, leases get that time back.
+bool RenewsLeases(const WriteKeys& request);
+
 // Counts of a shard's voters by free disk space.
 struct VoterSpace {
   size_t voters = 0;

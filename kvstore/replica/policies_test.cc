@@ -157,6 +157,23 @@ TEST(DiskSpaceTest, AccessCanBeRevokedOnAFullDisk) {
   EXPECT_TRUE(CheckDiskSpace(0, OneWrite({.key = "k", .value = "v", .kind = SystemKind::kAuth}), {3, 0, 2}).ok());
 }
 
+TEST(DiskSpaceTest, WhileFilesAreLostOnlyRenewalsOfEitherKindOfLeaseAreAccepted) {
+  const auto accepts = [](std::vector<WriteKey> rows) {
+    const VoterSpace lost{.voters = 1, .with_lost_files = 1, .leader_lost_files = true};
+    return CheckDiskSpace(0, {.writes = std::move(rows)}, lost).ok();
+  };
+  const auto lease = [](SystemKind kind, Condition condition) {
+    return WriteKey{.key = "l", .value = "v", .condition = std::move(condition), .kind = kind, .stamped = true};
+  };
+  const WriteKey head{.key = "h", .value = "v", .condition = Condition::IfVersion(1), .kind = SystemKind::kEtcd};
+  const WriteKey renewal = lease(SystemKind::kEtcd, Condition::IfPresent());
+  EXPECT_TRUE(accepts({lease(SystemKind::kLease, Condition::IfPresent())}));
+  EXPECT_TRUE(accepts({head, renewal, renewal}));
+  EXPECT_FALSE(accepts({lease(SystemKind::kLease, Condition::IfAbsent())}));
+  EXPECT_FALSE(accepts({head}));
+  EXPECT_FALSE(accepts({head, renewal, lease(SystemKind::kEtcd, {})}));
+}
+
 TEST(TruncationPointTest, KeepsWhatResponsiveFollowersNeedWithinTheBudget) {
   const auto point = [](FollowerPosition follower, uint64_t over_budget) {
     return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, raft::LogIndex(over_budget)).value();

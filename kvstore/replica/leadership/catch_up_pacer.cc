@@ -1,6 +1,7 @@
 #include "kvstore/replica/leadership/catch_up_pacer.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -19,8 +20,8 @@ constexpr int64_t kContendedPinDivisor = 64;
 // Writes count as recent for up to 30 s.
 constexpr int64_t kMaxRecentWriteTicks = 600;
 
-WriteBytes LeastOf(WriteBytes a, WriteBytes b) {
-  return {std::min(a.ordinary, b.ordinary), std::min(a.urgent, b.urgent)};
+WriteBytes LeastOf(const WriteBytes& a, const WriteBytes& b) {
+  return CombineAccounts(a, b, [](int64_t x, int64_t y) { return std::min(x, y); });
 }
 
 }  // namespace
@@ -43,11 +44,11 @@ int64_t LogPin::Advance(const raft::Log& log, raft::LogIndex match) {
   return released;
 }
 
-bool CatchUpPacer::Follower::Paces() const { return ticks_without_progress < kTicksUntilUnpaced; }
+void CatchUpPacer::Follower::Earn(int64_t bytes) {
+  credit = CombineAccounts(credit, WriteBytes::SharesOf(bytes), std::plus<>());
+}
 
-void CatchUpPacer::Follower::Earn(int64_t bytes) { credit = {credit.ordinary + bytes, credit.urgent + bytes / 2}; }
-
-void CatchUpPacer::Follower::LimitCredit(int64_t bytes) { credit = LeastOf(credit, {bytes, bytes / 2}); }
+void CatchUpPacer::Follower::LimitCredit(int64_t bytes) { credit = LeastOf(credit, WriteBytes::SharesOf(bytes)); }
 
 CatchUpPacer::CatchUpPacer(const ReplicaHost& host, const PeerTracker& peers)
     : host_(host.catch_up),
@@ -84,6 +85,7 @@ void CatchUpPacer::Tick(const raft::Raft& raft, Instant now) {
 
 bool CatchUpPacer::TickFollower(const raft::Raft& raft, raft::ReplicaId id, Follower& follower, Instant now) {
   if (!IsCatchingUp(raft, id, now)) return false;
+  if (std::exchange(follower.holds_writes, false)) host_.on_holding_writes(id);
   const int64_t acknowledged = follower.pin.Advance(raft.log(), raft.progress().at(id).match);
   const int64_t pinned = host_.pinned->bytes, pins = host_.pinned->followers;
   const bool contended = pinned - follower.pin.bytes() > budget_ / kContendedPinDivisor;
@@ -102,19 +104,28 @@ bool CatchUpPacer::TickFollower(const raft::Raft& raft, raft::ReplicaId id, Foll
 WriteBytes CatchUpPacer::allowance() const {
   WriteBytes least = WriteBytes::Unlimited();
   for (const auto& [id, follower] : followers_) {
-    if (follower.Paces()) least = LeastOf(least, follower.credit);
+    if (Paces(follower)) least = LeastOf(least, follower.credit);
   }
   return least;
 }
 
-void CatchUpPacer::Spend(WriteBytes bytes) {
+void CatchUpPacer::Spend(const WriteBytes& bytes) {
   recent_bytes_ += bytes.ordinary + bytes.urgent;
   for (auto& [id, follower] : followers_) {
-    if (!follower.Paces()) continue;
-    WriteBytes& credit = follower.credit;
-    credit = {credit.ordinary - bytes.ordinary, credit.urgent - bytes.urgent};
-    if (std::min(credit.ordinary, credit.urgent) < 0 && !std::exchange(follower.reported, true)) host_.on_paced(id);
+    if (Paces(follower)) follower.credit = CombineAccounts(follower.credit, bytes, std::minus<>());
   }
+}
+
+void CatchUpPacer::OnWritesHeld() {
+  for (auto& [id, follower] : followers_) {
+    if (!Paces(follower) || std::min(follower.credit.ordinary, follower.credit.urgent) > 0) continue;
+    follower.holds_writes = true;
+    if (!std::exchange(follower.reported, true)) host_.on_paced(id);
+  }
+}
+
+bool CatchUpPacer::Paces(const Follower& follower) const {
+  return *host_.paces && follower.ticks_without_progress < kTicksUntilUnpaced;
 }
 
 raft::LogIndex CatchUpPacer::LimitTruncation(raft::LogIndex index) const {

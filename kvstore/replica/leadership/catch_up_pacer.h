@@ -7,11 +7,14 @@
 //   for each piece    as much as spreads the free budget over the rest of the transfer
 //   for each entry    half of its size, so that the follower gains on the leader
 //
-// Urgent writes get half as much again, in an account of their own, so that a large value never delays a lease.
+// write_bytes.h divides that credit, so that a large value delays neither a lease nor a small write.
 //
 // Availability comes first. No write waits for a follower that is unresponsive or stalled, and there is a minimum rate.
 // If pins exceed the budget by half as a result, the largest are released. `status` reports that while the
 // writes continue.
+//
+// An operator can turn pacing off. No write waits then, but the pins and their limit stay: a follower still catches up
+// if the writes fit the budget, and is reported as outrun if they do not.
 #ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_CATCH_UP_PACER_H_
 #define TROUPE_KVSTORE_REPLICA_LEADERSHIP_CATCH_UP_PACER_H_
 
@@ -56,7 +59,9 @@ class CatchUpPacer {
 
   // What may be proposed now.
   WriteBytes allowance() const;
-  void Spend(WriteBytes bytes);
+  void Spend(const WriteBytes& bytes);
+  // A write had to wait for lack of credit. The next tick reports the followers that caused it.
+  void OnWritesHeld();
   // Lowers `index` to the last entry that is not pinned.
   raft::LogIndex LimitTruncation(raft::LogIndex index) const;
   bool idle() const { return followers_.empty(); }
@@ -65,7 +70,6 @@ class CatchUpPacer {
   struct Follower {
     Follower(PinnedLogs& totals, raft::LogIndex snapshot) : pin(totals, snapshot) {}
 
-    bool Paces() const;
     void Earn(int64_t bytes);
     void LimitCredit(int64_t bytes);
 
@@ -73,8 +77,10 @@ class CatchUpPacer {
     WriteBytes credit;  // negative after a write that was larger
     int ticks_without_progress = 0;
     bool reported = false;
+    bool holds_writes = false;  // since the last tick
   };
 
+  bool Paces(const Follower& follower) const;
   void ForgetEarlierLeadership(const raft::Raft& raft);
   bool IsCatchingUp(const raft::Raft& raft, raft::ReplicaId id, Instant now) const;
   // Returns whether the follower keeps its pin.

@@ -4,14 +4,17 @@
 
 #include <algorithm>
 #include <iterator>
-#include <span>
+#include <string_view>
+#include <unordered_set>
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/replica/commands/batch_input.h"
 #include "kvstore/replica/commands/command.h"
 #include "kvstore/replica/commands/transaction.h"
+#include "kvstore/replica/policies.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/shard_capacities.h"
 #include "kvstore/replica/writes/traced_reply.h"
@@ -24,10 +27,86 @@ namespace {
 constexpr size_t kMaxCommandBytes = 1 << 20;
 // Roughly what deduplication keeps per write, so that many small writes are not counted as free.
 constexpr size_t kBytesPerOutcome = 64;
-// Any request of the lock service is smaller.
-constexpr size_t kMaxUrgentBytes = 8 << 10;
+constexpr size_t kMaxTinyWriteBytes = 512;
+constexpr size_t kMaxSmallWriteBytes = 8 << 10;
+constexpr size_t kMaxMediumWriteBytes = 128 << 10;
+// Holders renew with two thirds of the TTL left, so a shorter wait does not matter.
+constexpr Duration kHarmlessRenewalDelay = absl::Milliseconds(600);
+
+WriteClass ClassOfSize(size_t bytes) {
+  if (bytes <= kMaxTinyWriteBytes) return WriteClass::kTiny;
+  if (bytes <= kMaxSmallWriteBytes) return WriteClass::kSmall;
+  return bytes <= kMaxMediumWriteBytes ? WriteClass::kMedium : WriteClass::kLarge;
+}
+
+// By how many quarters a write may exceed the limits of a paced queue. Each class has space beyond the next larger one.
+size_t ExtraQuartersFor(size_t bytes) {
+  const WriteClass kind = ClassOfSize(bytes);
+  return kind == WriteClass::kLarge ? 0 : static_cast<size_t>(WriteClass::kMedium) + 1 - static_cast<size_t>(kind);
+}
+
+absl::Status ReturnedByPacing(ShardId shard) {
+  absl::Status error = PacedError(shard);
+  error.SetPayload(kReturnedByPacingPayload, absl::Cord());
+  return error;
+}
 
 }  // namespace
+
+// The writes that one call of Propose has left in the queue, and which later ones must stay behind them.
+class ProposalQueue::HeldWrites {
+ public:
+  void Add(const Waiting& waiting) { unindexed_.push_back(&waiting.write); }
+
+  bool Block(const Waiting& later) {
+    // Most calls of Propose find no write with credit, so the keys are indexed only now.
+    for (const WriteKeys* request : unindexed_) Index(*request);
+    unindexed_.clear();
+    if (names_.empty()) return false;
+    const WriteKeys& request = later.write;
+    // ParkedWrites lets a waiter go as soon as the end of its blocker is queued.
+    if (has_end_ && !later.may_overtake) return true;
+    if (request.part != nullptr && names_.contains(request.part->attempt)) return true;
+    if (has_actor_commit_ && IsActorBarrier(request)) return true;
+    return std::ranges::any_of(request.writes, [this](const WriteKey& step) { return NamesHeldKey(step); });
+  }
+
+ private:
+  // An actor's commit has a condition on its head. The owner's other writes may serve to wait for all earlier commits.
+  static bool IsActorBarrier(const WriteKeys& request) {
+    return !request.writes.empty() && request.writes.front().kind == SystemKind::kActor &&
+           request.writes.front().condition.kind == Condition::Kind::kNone;
+  }
+
+  void Index(const WriteKeys& request) {
+    if (request.part != nullptr) names_.insert(request.part->attempt);
+    has_end_ |= request.part != nullptr && !request.Is(TxnPart::Phase::kLock);
+    for (const WriteKey& step : request.writes) {
+      names_.insert(step.key);
+      if (step.step.action == TxnStep::Action::kDeletePrefix) prefixes_.push_back(step.key);
+      has_actor_commit_ |= step.kind == SystemKind::kActor;
+    }
+  }
+
+  // Writes of one key keep their order, or a stream of small ones could make a large one's condition fail every time.
+  bool NamesHeldKey(const WriteKey& step) const {
+    if (std::ranges::any_of(prefixes_, [&](std::string_view prefix) { return step.key.starts_with(prefix); }))
+      return true;
+    if (step.step.action != TxnStep::Action::kDeletePrefix) return names_.contains(step.key);
+    return std::ranges::any_of(names_, [&](std::string_view name) { return name.starts_with(step.key); });
+  }
+
+  std::vector<const WriteKeys*> unindexed_;
+  std::unordered_set<std::string_view> names_;  // of keys and attempts; a chance match only keeps a write in order
+  std::vector<std::string_view> prefixes_;      // of range deletes
+  bool has_end_ = false;                        // of a transaction
+  bool has_actor_commit_ = false;
+};
+
+WriteClass ProposalQueue::Waiting::write_class() const {
+  if (precedence == Precedence::kOrdinary) return ClassOfSize(cost.bytes);
+  return precedence == Precedence::kUrgent ? WriteClass::kUrgent : WriteClass::kKeyspace;
+}
 
 size_t RequestBytes(const WriteKeys& request) {
   return request.writes.size() * kBytesPerOutcome + PayloadBytesOf(request);
@@ -44,6 +123,7 @@ ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
 // A lease that waited behind a busy tag's writes would expire, and a lock would stay idle.
 ProposalQueue::Precedence ProposalQueue::PrecedenceOf(const WriteKeys& request, size_t bytes) {
   if (request.writes.empty()) return Precedence::kOrdinary;
+  if (RenewsLeases(request)) return Precedence::kUrgent;
   const WriteKey& first = request.writes.front();
   const bool small = bytes <= kMaxUrgentBytes;
   if (first.kind == SystemKind::kEtcd) return small ? Precedence::kUrgent : Precedence::kAlternating;
@@ -62,8 +142,10 @@ std::vector<ProposalQueue::Waiting>::iterator ProposalQueue::PositionFor(Precede
 }
 
 bool ProposalQueue::Fits(size_t bytes, size_t factor) const {
-  return waiting_.size() < factor * kMaxWaitingWrites * scale_.requests &&
-         waiting_bytes_ + bytes <= factor * kMaxWaitingWriteBytes * scale_.memory;
+  // Held writes fill the queue, and must not keep out the smaller ones that could pass them.
+  const size_t quarters = 4 * factor + (paced_ && factor == 1 ? ExtraQuartersFor(bytes) : 0);
+  return 4 * waiting_.size() < quarters * kMaxWaitingWrites * scale_.requests &&
+         4 * (waiting_bytes_ + bytes) <= quarters * kMaxWaitingWriteBytes * scale_.memory;
 }
 
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
@@ -83,11 +165,11 @@ void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_
   if (!Fits(cost.bytes, unlocks ? 4 : factor)) return reply(BusyError(shard_));
   waiting_bytes_ += cost.bytes;
   const auto position = PositionFor(precedence, cost.bytes);
-  waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, precedence});
+  waiting_.insert(position, {{std::move(reply), std::move(claim)}, std::move(write), cost, precedence, may_overtake});
 }
 
 WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
-                                  WriteBytes allowance) {
+                                  const WriteBytes& allowance) {
   paced_ = false;
   // A write whose caller has given up must not take effect later.
   std::erase_if(waiting_, [this](const Waiting& waiting) {
@@ -100,49 +182,67 @@ WriteBytes ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Ins
     return {};
   }
   WriteBytes used;
-  while (!waiting_.empty() && !backlogged) {
-    std::vector<const WriteKeys*> command;
-    WriteBytes with_command = used;
-    size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
-    // Urgent writes that have used up their allowance must not starve the others.
-    const auto is_urgent = [](const Waiting& waiting) { return waiting.precedence == Precedence::kUrgent; };
-    paced_ = used.urgent >= allowance.urgent;
-    const auto first = paced_ ? std::ranges::partition_point(waiting_, is_urgent) : waiting_.begin();
-    for (const Waiting& waiting : std::span(first, waiting_.end())) {
-      const Cost& cost = waiting.cost;
-      const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
-      if (!command.empty() && (cost.alone || full || bytes + cost.bytes > kMaxCommandBytes)) break;
-      const bool urgent = is_urgent(waiting);
-      int64_t& spent = urgent ? with_command.urgent : with_command.ordinary;
-      paced_ = spent >= (urgent ? allowance.urgent : allowance.ordinary);
-      if (paced_) break;
-      spent += static_cast<int64_t>(cost.bytes);
-      bytes += cost.bytes;
-      loaded_bytes += cost.loaded_bytes;
-      result_bytes += cost.result_bytes;
-      command.push_back(&waiting.write);
-      if (cost.alone) break;
-    }
-    if (command.empty()) break;
+  HeldWrites held;
+  for (size_t next = 0; next < waiting_.size() && !backlogged;) {
+    WriteBytes with_entry = used;
+    const std::vector<Waiting*> entry = ChooseEntry(next, held, with_entry, allowance, now);
+    if (entry.empty()) break;
+    std::vector<const WriteKeys*> command(entry.size());
+    std::ranges::transform(entry, command.begin(), [](const Waiting* waiting) { return &waiting->write; });
     const bool scales_limits = scales_replicated_limits_ != nullptr && *scales_replicated_limits_;
     const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command, scales_limits));
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
     if (proposed.refusal != raft::Refusal::kNone) break;
-    used = with_command;
-    std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
-    const auto end = first + static_cast<std::ptrdiff_t>(command.size());
-    for (auto waiting = first; waiting != end; ++waiting) {
-      if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
-        const TraceSpan span = tracer_->Start(waiting->write.traceparent, "raft.replicate");
-        span.SetAttribute("troupe.batch_size", absl::StrCat(command.size()));
-        EndSpanWithReply(span, waiting->reply, MakeFuture<Outcomes>());
-      }
-      proposals.push_back({std::move(waiting->reply), std::move(waiting->claim)});
-    }
-    waiting_.erase(first, end);
-    waiting_bytes_ -= bytes;
+    used = with_entry;
+    MarkProposed(entry, proposed);
   }
+  std::erase_if(waiting_, [this](const Waiting& waiting) {
+    if (waiting.leaves) waiting_bytes_ -= waiting.cost.bytes;
+    return waiting.leaves;
+  });
   return used;
+}
+
+std::vector<ProposalQueue::Waiting*> ProposalQueue::ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used,
+                                                                const WriteBytes& allowance, Instant now) {
+  std::vector<Waiting*> entry;
+  Cost sum;
+  for (; next < waiting_.size(); ++next) {
+    Waiting& waiting = waiting_[next];
+    const Cost& cost = waiting.cost;
+    const WriteClass kind = waiting.write_class();
+    if (!HasCredit(kind, used, allowance) || held.Block(waiting)) {
+      paced_ = true;
+      if (kind == WriteClass::kKeyspace) {
+        waiting.reply(ReturnedByPacing(shard_));
+        waiting.leaves = true;
+      } else {
+        waiting.held_since = std::min(waiting.held_since, now);
+        held.Add(waiting);
+      }
+      continue;
+    }
+    const bool full = sum.alone || sum.result_bytes >= kMaxCommandBytes || sum.loaded_bytes >= kFullLoadBytes;
+    if (!entry.empty() && (cost.alone || full || sum.bytes + cost.bytes > kMaxCommandBytes)) break;
+    Charge(kind, cost.bytes, used, allowance);
+    sum = {sum.bytes + cost.bytes, sum.loaded_bytes + cost.loaded_bytes, sum.result_bytes + cost.result_bytes,
+           cost.alone};
+    entry.push_back(&waiting);
+  }
+  return entry;
+}
+
+void ProposalQueue::MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed) {
+  std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
+  for (Waiting* waiting : entry) {
+    if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
+      const TraceSpan span = tracer_->Start(waiting->write.traceparent, "raft.replicate");
+      span.SetAttribute("troupe.batch_size", absl::StrCat(entry.size()));
+      EndSpanWithReply(span, waiting->reply, MakeFuture<Outcomes>());
+    }
+    proposals.push_back({std::move(waiting->reply), std::move(waiting->claim)});
+    waiting->leaves = true;
+  }
 }
 
 void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
@@ -181,6 +281,16 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
     if (proposal->first.second < entries.back()->term) reject(proposed_.extract(proposal).mapped());
     proposal = next;
   }
+}
+
+bool ProposalQueue::DelaysRenewals(Instant now) const {
+  return paced_ && std::ranges::any_of(waiting_, [now](const Waiting& waiting) {
+           if (waiting.precedence != Precedence::kUrgent || waiting.held_since == Instant::Never()) return false;
+           if (now - waiting.held_since < kHarmlessRenewalDelay && !IsNearDeadline(waiting.reply, now)) return false;
+           // A commit of only the head may be the fence that an earlier report has caused.
+           const std::vector<WriteKey>& writes = waiting.write.writes;
+           return RenewsLeases(waiting.write) || (writes.size() > 1 && writes.front().kind == SystemKind::kEtcd);
+         });
 }
 
 void ProposalQueue::RejectWaiting(const absl::Status& error) {

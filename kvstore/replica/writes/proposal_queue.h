@@ -6,6 +6,10 @@
 // The writes of leases and locks pass the others, and have a reserve in a full queue. So do the commits of an etcd
 // keyspace: it has one in flight, which its renewals and locks wait for. A large one lets as many bytes of ordinary
 // writes go first, so busy keyspaces cannot starve those in turn.
+//
+// While the shard is paced for a follower, a write whose class has no credit is held (write_bytes.h), and later ones
+// pass it unless they depend on it. A keyspace's large commit is returned to its owner instead, because the keyspace's
+// renewals and small writes would wait behind it.
 #ifndef TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_WRITES_PROPOSAL_QUEUE_H_
 
@@ -33,6 +37,15 @@ namespace troupe::replica {
 // What a request counts against the limit of a queue.
 size_t RequestBytes(const WriteKeys& request);
 
+// Up to this size, the writes of leases, locks and keyspaces are urgent. Any request of the lock service is smaller.
+inline constexpr size_t kMaxUrgentBytes = 8 << 10;
+
+// Whether a keyspace's commit was returned for lack of credit. It has had no effect, and its owner should try later.
+inline constexpr char kReturnedByPacingPayload[] = "troupe/returned-by-pacing";
+inline bool IsReturnedByPacing(const absl::Status& error) {
+  return error.GetPayload(kReturnedByPacingPayload).has_value();
+}
+
 class ProposalQueue {
  public:
   using Outcomes = std::vector<WriteOutcome>;
@@ -48,9 +61,10 @@ class ProposalQueue {
            const WriteKeys* intent = nullptr, bool may_overtake = false);
   bool HasSpaceFor(const WriteKeys& write) const { return Fits(RequestBytes(write), /*factor=*/1); }
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
-  // leader is known, they keep waiting. They also wait once `allowance` is used up. Returns what was used.
+  // leader is known, they keep waiting. They also wait once their part of `allowance` is used up. Returns what was
+  // used.
   WriteBytes Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged,
-                     WriteBytes allowance = WriteBytes::Unlimited());
+                     const WriteBytes& allowance = WriteBytes::Unlimited());
   // Replies to the proposals that these applied entries decide. `outcomes` has one element per entry and request.
   void Complete(const std::vector<raft::EntryPtr>& entries, const std::vector<std::vector<Outcomes>>& outcomes);
 
@@ -62,6 +76,10 @@ class ProposalQueue {
   // For entries that can have no effect, whether they commit or not.
   void RejectProposed(const absl::Status& error);
 
+  // Whether the last Propose held or returned a write for lack of credit.
+  bool paced() const { return paced_; }
+  // Whether pacing has held a renewal of a lease, or a commit that renewals wait for, long enough to endanger it.
+  bool DelaysRenewals(Instant now) const;
   bool has_proposed() const { return !proposed_.empty(); }
   bool empty() const { return waiting_.empty() && proposed_.empty(); }
   void CheckInvariants() const;
@@ -83,12 +101,23 @@ class ProposalQueue {
     WriteKeys write;
     Cost cost;
     Precedence precedence = Precedence::kOrdinary;
+    bool may_overtake = false;
+    bool leaves = false;  // Propose has taken its reply
+    Instant held_since = Instant::Never();
+
+    WriteClass write_class() const;
   };
+  class HeldWrites;
 
   static Cost CostOf(const WriteKeys& steps);
   static Precedence PrecedenceOf(const WriteKeys& request, size_t bytes);
   std::vector<Waiting>::iterator PositionFor(Precedence precedence, size_t bytes);
   bool Fits(size_t bytes, size_t factor) const;
+  // Returns the writes of the next entry, from `next` on, and charges them to `used`. Advances `next` past them and
+  // past the writes that are held.
+  std::vector<Waiting*> ChooseEntry(size_t& next, HeldWrites& held, WriteBytes& used, const WriteBytes& allowance,
+                                    Instant now);
+  void MarkProposed(const std::vector<Waiting*>& entry, const raft::Proposed& proposed);
 
   const ShardId shard_;
   Tracer* const tracer_;
@@ -96,7 +125,7 @@ class ProposalQueue {
   const std::atomic<bool>* const scales_replicated_limits_;
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
-  bool paced_ = false;  // the last allowance was used up
+  bool paced_ = false;
   // Keyed by index and term, because a later leader's entry may take the same index.
   std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Proposal>> proposed_;
 };

@@ -292,6 +292,21 @@ TEST_F(LeaseServiceTest, AFullDiskAllowsRenewalAndCleanUp) {
   EXPECT_THAT(Keys(), IsEmpty());
 }
 
+TEST_F(LeaseServiceTest, ALeaseGetsBackTheTimeInWhichItsRenewalsWereRefused) {
+  const uint64_t renewed = Grant(Seconds(24));
+  const uint64_t abandoned = Grant(Seconds(24));
+  disk_room_ = DiskRoom::kNone;
+  for (int round = 0; round < 5; ++round) {
+    simulator_.RunFor(Seconds(8));
+    ASSERT_TRUE(absl::IsResourceExhausted(KeepAlive(renewed)));
+  }
+  disk_room_ = DiskRoom::kEnough;
+  simulator_.RunFor(Seconds(8));
+  EXPECT_TRUE(KeepAlive(renewed).ok());
+  simulator_.RunFor(Seconds(10));
+  EXPECT_TRUE(absl::IsNotFound(Describe(abandoned).status()));
+}
+
 TEST_F(LeaseServiceTest, ANewLeaderAllowsAGracePeriod) {
   const uint64_t renewed = Grant(Seconds(1)), abandoned = Grant(Seconds(1));
   ChangeLeaders();

@@ -131,6 +131,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.notifier.Tick(p.state.locks(), now);
   if (p.leads()) p.parked.Tick(now);
   for (const auto& [serial, holder] : p.reader.locked().OverdueHolders(now)) p.parked.AskToYield(*holder);
+  if (p.proposals.DelaysRenewals(now)) p.notifier.OnRenewalsDelayed(now);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   if (p.splitter.has_split()) return Advance(context);
@@ -275,6 +276,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
     for (const WriteKey& write : request.writes) admitted.Update(replica::CheckSlot(shard_, slots_, write.key));
     if (admitted.ok() && p.leads()) admitted = replica::CheckDiskSpace(shard_, request, space);
     if (!admitted.ok()) {
+      if (absl::IsResourceExhausted(admitted) && replica::RenewsLeases(request)) p.notifier.OnRenewalsDelayed(now);
       reply(std::move(admitted));
     } else if (p.leads()) {
       p.parked.Add(std::move(request), std::move(reply), now);

@@ -65,6 +65,7 @@ struct Replica::Parts {
   }
   void ProposeWrites(const ShardClock& clock, Instant now) {
     pacer.Spend(proposals.Propose(*raft, clock, now, state.backlogged(), pacer.allowance()));
+    if (proposals.paced()) pacer.OnWritesHeld();
   }
   bool IsFresh(const Freshness& wanted, Instant now) const {
     return raft.has_value() && !gate.state_dropped() && freshness.Satisfies(wanted, *raft, now);

@@ -37,6 +37,14 @@ class LeadershipNotifier {
     listener_->OnClockJumped(shard_);
   }
 
+  // The shard has refused a renewal of a lease, or holds it back. To the holder that is an outage, so the owners of
+  // leases hear of it as of a jump of the clock, and give the time back.
+  void OnRenewalsDelayed(Instant now) {
+    if (listener_ == nullptr || led_ == raft::Term() || now < next_delay_report_) return;
+    next_delay_report_ = now + kDelayReportPeriod;
+    listener_->OnClockJumped(shard_);
+  }
+
   void OnApplied(const std::vector<KeyWrite>& writes) const {
     if (listener_ == nullptr || led_ == raft::Term()) return;
     for (const KeyWrite& write : writes) {
@@ -61,6 +69,8 @@ class LeadershipNotifier {
 
  private:
   static constexpr Duration kReportedJump = absl::Seconds(2);
+  // Each report makes the owners load their leases again. No lease expires within a second after one.
+  static constexpr Duration kDelayReportPeriod = absl::Milliseconds(750);
 
   static constexpr Duration kSweepPeriod = absl::Milliseconds(200);
   static constexpr Duration kOverdueAfter = absl::Seconds(1);
@@ -70,6 +80,7 @@ class LeadershipNotifier {
   ShardListener* const listener_;
   raft::Term led_;
   Duration unreported_jump_;
+  Instant next_delay_report_;
   Instant next_sweep_;
   std::map<UnfinishedAttempt, Instant> due_;
 };

@@ -23,6 +23,8 @@ class BatchEvaluation {
       : plan_(plan), env_(env), result_{.writes = {.head = plan.head}, .head_version = plan.head_version} {}
 
   absl::StatusOr<BatchResult> Run() && {
+    result_.only_renews = plan_.OnlyRenews();
+    result_.requests.resize(plan_.requests.size());
     absl::Status status = plan_.kind == BatchPlan::Kind::kFence ? Fence() : ServeAndMaintain();
     if (IsStoreFailure(status)) return status;
     // Rows that were dropped or changed meanwhile prove nothing, not even that they are malformed.
@@ -66,12 +68,13 @@ class BatchEvaluation {
       RecordTakeover(all_leases, env_.clock, head_);
       for (const auto& [id, lease] : all_leases) result_.leases.emplace_back(id, UntilExpiry(lease));
     }
-    return reader.status();
+    // With its renewals, a fence is accepted even by a shard that has lost data files.
+    const bool renews = head_.closed() == EtcdHead::OPEN && head_.cluster_id() == env_.cluster_id;
+    return reader.status().ok() && renews ? ServeAndMaintain() : reader.status();
   }
 
   absl::Status ServeAndMaintain() {
     if (!existed_) lifecycle_.PrepareHead();
-    result_.requests.resize(plan_.requests.size());
     for (size_t i = 0; i < plan_.requests.size(); ++i) {
       const EtcdWrite& request = plan_.requests[i];
       if (absl::Status served = Serve(i); !served.ok()) return served;
@@ -89,6 +92,7 @@ class BatchEvaluation {
     const EtcdWrite& request = plan_.requests[index];
     RequestResult& result = result_.requests[index];
     const bool was_staged = head_.has_staged();
+    const size_t bytes_before = writes_.bytes;
     writes_.adds_data = false;
     EtcdWriteResult answer;
     PastTallies tallies = plan_.tallies.contains(index) ? plan_.tallies.at(index) : PastTallies();
@@ -96,7 +100,7 @@ class BatchEvaluation {
     if (IsStoreFailure(status)) return status;
     if (IsStillMeasuring(status)) result_.tallies[index] = std::move(tallies);
     const bool staging = !was_staged && head_.has_staged() && !request.has_admin();
-    result = {.adds_data = writes_.adds_data, .staged = staging};
+    result = {.adds_data = writes_.adds_data, .commit_bytes = writes_.bytes - bytes_before, .staged = staging};
     if (IsDeferred(status) || (request.has_admin() && status.ok() && lifecycle_.unfinished())) return absl::OkStatus();
     if (request.has_admin()) *answer.mutable_head() = head_;
     answer.mutable_head()->set_revision(head_.revision());
@@ -253,8 +257,12 @@ WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result) {
   while (!rows.empty()) {
     auto row = rows.extract(rows.begin());
     const bool stamped = row.mapped().has_value() && IsStampedRow(row.key());
-    commit.writes.push_back(
-        {.key = std::move(row.key()), .value = std::move(row.mapped()), .kind = SystemKind::kEtcd, .stamped = stamped});
+    // The head's guard implies this condition. It gives the row the form of a native lease's renewal.
+    commit.writes.push_back({.key = std::move(row.key()),
+                             .value = std::move(row.mapped()),
+                             .condition = result.only_renews ? Condition::IfPresent() : Condition(),
+                             .kind = SystemKind::kEtcd,
+                             .stamped = stamped});
   }
   return commit;
 }

@@ -2,6 +2,8 @@
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_OWNER_BATCH_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_OWNER_BATCH_H_
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -20,7 +22,7 @@ namespace troupe::etcd {
 
 struct BatchPlan {
   enum class Kind {
-    kFence,        // loads the head and the leases, and rewrites the head
+    kFence,        // loads the head and the leases, serves renewals, and rewrites the head
     kRequests,     // serves clients
     kMaintenance,  // serves renewals, and does the owner's own work
   };
@@ -32,6 +34,9 @@ struct BatchPlan {
   std::map<size_t, PastTallies> tallies = {};  // from earlier batches, by the request's index
   std::vector<int64_t> due_leases = {};
   int64_t purge_below = 0;
+
+  // Whether no client waits for anything but a renewal, and no maintenance is done.
+  bool OnlyRenews() const { return kind != Kind::kMaintenance && std::ranges::all_of(requests, &EtcdWrite::has_renew); }
 };
 
 struct BatchEnv {
@@ -47,13 +52,15 @@ struct BatchEnv {
 struct RequestResult {
   std::optional<absl::StatusOr<EtcdWriteResult>> answer = std::nullopt;  // none if it was deferred
   bool adds_data = false;
-  bool staged = false;  // it began a staged deletion, so its answer waits for the last stage
+  size_t commit_bytes = 0;  // what its rows add to the commit
+  bool staged = false;      // it began a staged deletion, so its answer waits for the last stage
 };
 
 struct BatchResult {
   RowBatch writes;
   uint64_t head_version = 0;  // all of this holds only if the head's row still has this version
   bool deletes_head = false;
+  bool only_renews = false;  // as its plan does
   std::vector<RequestResult> requests = {};
   std::map<size_t, PastTallies> tallies = {};  // of those that are still being measured, by index
   std::optional<EtcdOutcome> finished_deletion = std::nullopt;
@@ -66,7 +73,8 @@ struct BatchResult {
 // Changes nothing, so it may be repeated. Fails with kUnavailable if ReadFrom::kMemory does not suffice.
 absl::StatusOr<BatchResult> EvaluateBatch(const BatchPlan& plan, const BatchEnv& env);
 
-// Moves the rows into a request. Its first write is that of the head, which guards all others.
+// Moves the rows into a request. Its first write is that of the head, which guards all others. If the batch
+// only renews leases, the shard recognizes that (replica::RenewsLeases).
 WriteKeys TakeCommit(const std::string& keyspace, BatchResult& result);
 
 // Whether maintenance must erase the rows.

@@ -8,6 +8,8 @@
 #include "kvstore/etcd/model/errors.h"
 #include "kvstore/etcd/model/evaluator.h"
 #include "kvstore/leases/reaper_schedule.h"
+#include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/writes/proposal_queue.h"
 #include "support/invariants.h"
 
 namespace troupe::etcd {
@@ -18,11 +20,16 @@ constexpr size_t kExpiriesPerBatch = 1000;
 // Leases that expire within one such interval share a commit.
 constexpr Duration kExpiryInterval = absl::Milliseconds(100);
 constexpr Duration kPauseAfterFailure = absl::Milliseconds(250);
+// The rest of an urgent commit is left for the head.
+constexpr size_t kMaxSmallBatchBytes = replica::kMaxUrgentBytes / 4 * 3;
 constexpr Duration kClockSettlesIn = absl::Seconds(1);
 constexpr Capacity kKeyspaceWrites{.what = "queued writes of a keyspace",
                                    .remedy = "send fewer etcd writes at once, or use faster disks"};
 
 absl::Status OutcomeUnknown() { return absl::UnknownError("the write was interrupted; the outcome is not known"); }
+
+// Such a request concerns the whole keyspace, as it is between two batches.
+bool NeedsOwnBatch(const EtcdWrite& write) { return write.has_admin() || write.has_list_leases(); }
 
 Outcome<ListenerAnswer> RefusalFor(const absl::Status& error) {
   if (IsDiskFull(error)) return FinalError(kNoSpace());
@@ -45,16 +52,18 @@ void OwnerCore::Add(OwnerRequest request, Reply<ListenerAnswer> reply) {
 
 void OwnerCore::Resign() {
   resigned_ = true;
-  RejectWaiting(NotOwner());
+  Reject(renewals_, NotOwner());
+  Reject(writes_, NotOwner());
   if (plan_ == nullptr) deleter_(UnfinishedDeletion(head_, txn_outcome_));
 }
 
 void OwnerCore::OnClockJumped(Instant now) { fence_due_ = now + kClockSettlesIn; }
 
-void OwnerCore::RejectWaiting(const absl::Status& error) {
-  for (WaitingRequest& request : std::exchange(renewals_, {})) request.reply(RefusalFor(error));
-  for (WaitingRequest& request : std::exchange(writes_, {})) request.reply(RefusalFor(error));
-  waiting_bytes_ = 0;
+void OwnerCore::Reject(std::deque<WaitingRequest>& queue, const absl::Status& error) {
+  for (WaitingRequest& request : std::exchange(queue, {})) {
+    waiting_bytes_ -= request.bytes;
+    request.reply(RefusalFor(error));
+  }
 }
 
 bool OwnerCore::finished() const {
@@ -70,7 +79,24 @@ Instant OwnerCore::MaintenanceDue() const {
   return std::max(paused_until_, std::min({expiry, compaction_due_, next_purge_due_}));
 }
 
-Instant OwnerCore::NextDue() const { return plan_ != nullptr || resigned_ ? Instant::Never() : MaintenanceDue(); }
+Instant OwnerCore::NextDue() const {
+  if (plan_ != nullptr || resigned_) return Instant::Never();
+  return std::min(MaintenanceDue(), writes_.empty() || holds_writes() ? Instant::Never() : large_writes_due_);
+}
+
+bool OwnerCore::CanRenew() const {
+  if (!holds_writes()) return !renewals_.empty();
+  // The next stage of a deletion may be paused. Meanwhile, all leases but its own can be renewed.
+  return !needs_adoption_ && std::ranges::any_of(renewals_, [this](const WaitingRequest& request) {
+    return request.write.renew() != head_.staged().lease();
+  });
+}
+
+bool OwnerCore::CanWrite(Instant now) const {
+  return !holds_writes() && std::ranges::any_of(writes_, [&](const WaitingRequest& request) {
+    return now >= large_writes_due_ || request.weight() <= kMaxSmallBatchBytes;
+  });
+}
 
 std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
   if (plan_ != nullptr || resigned_) return nullptr;
@@ -80,16 +106,27 @@ std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
   }
   SchedulePurge(now);
   const bool due = MaintenanceDue() <= now;
-  if (!due && (!has_requests() || holds_writes())) return nullptr;
+  const bool can_write = CanWrite(now);
+  if (!due && !can_write && !CanRenew()) return nullptr;
   plan_ = std::make_shared<BatchPlan>();
-  if (!fenced_) return plan_;
+  took_small_writes_ = false;
+  if (!fenced_) {
+    TakeRenewals();
+    return plan_;
+  }
 
-  const bool maintains = due && (holds_writes() || writes_.empty() || !maintained_last_);
+  const bool maintains = due && (!can_write || !maintained_last_);
   maintained_last_ = maintains;
   plan_->kind = maintains ? BatchPlan::Kind::kMaintenance : BatchPlan::Kind::kRequests;
   plan_->head = head_;
   plan_->head_version = head_version_;
-  while (!needs_adoption_ && !renewals_.empty() && taken_.size() < kMaxWaiting) TakeFront(renewals_);
+  if (!maintains && now < large_writes_due_) {
+    // Together, they might be too large to pass.
+    renewed_last_ = !renewals_.empty() && (!can_write || !renewed_last_);
+    renewed_last_ ? TakeRenewals() : TakeSmallWrites();
+    return plan_;
+  }
+  TakeRenewals();
   if (!maintains) {
     TakeWrites();
     return plan_;
@@ -102,24 +139,45 @@ std::shared_ptr<const BatchPlan> OwnerCore::Begin(Instant now) {
   return plan_;
 }
 
-void OwnerCore::TakeFront(std::deque<WaitingRequest>& queue) {
-  WaitingRequest& request = queue.front();
+// The caller removes the request from its queue.
+void OwnerCore::Take(WaitingRequest& request) {
   waiting_bytes_ -= request.bytes;
   // A write whose caller has given up must not take effect later.
-  if (request.reply.awaited()) {
-    if (!request.tallies.empty()) plan_->tallies[taken_.size()] = request.tallies;
-    plan_->requests.push_back(std::move(request.write));
-    taken_.push_back(std::move(request));
-  }
-  queue.pop_front();
+  if (!request.reply.awaited()) return;
+  if (!request.tallies.empty()) plan_->tallies[taken_.size()] = request.tallies;
+  plan_->requests.push_back(std::move(request.write));
+  taken_.push_back(std::move(request));
+}
+
+void OwnerCore::TakeRenewals() {
+  for (; !needs_adoption_ && !renewals_.empty() && taken_.size() < kMaxWaiting; renewals_.pop_front())
+    Take(renewals_.front());
 }
 
 void OwnerCore::TakeWrites() {
   const size_t limit = std::exchange(retried_writes_, std::nullopt).value_or(kWritesPerBatch);
-  for (size_t count = 0; count < limit && !writes_.empty(); ++count) {
-    // These concern the whole keyspace, as it is between two batches.
-    const bool alone = writes_.front().write.has_admin() || writes_.front().write.has_list_leases();
-    if (!alone || count == 0) TakeFront(writes_);
+  for (size_t count = 0; count < limit && !writes_.empty() && !holds_writes(); ++count) {
+    const bool alone = NeedsOwnBatch(writes_.front().write);
+    if (alone && count > 0) return;
+    Take(writes_.front());
+    writes_.pop_front();
+    if (alone) return;
+  }
+}
+
+void OwnerCore::TakeSmallWrites() {
+  took_small_writes_ = true;
+  size_t bytes = 0;
+  for (auto request = writes_.begin(); request != writes_.end();) {
+    if (request->weight() > kMaxSmallBatchBytes) {
+      ++request;
+      continue;
+    }
+    const bool alone = NeedsOwnBatch(request->write);
+    bytes += request->weight();
+    if (bytes > kMaxSmallBatchBytes || (alone && !taken_.empty())) return;
+    Take(*request);
+    request = writes_.erase(request);
     if (alone) return;
   }
 }
@@ -182,6 +240,9 @@ void OwnerCore::Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) con
 }
 
 void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, Instant now) {
+  const bool fence = plan_->kind == BatchPlan::Kind::kFence;
+  if (attempted != nullptr && !fence && replica::IsReturnedByPacing(error))
+    return PostponeLargeWrites(error, *attempted, now);
   if (attempted != nullptr && IsDiskFull(error) &&
       std::ranges::any_of(attempted->requests, &RequestResult::adds_data)) {
     retried_writes_ = 0;
@@ -191,6 +252,8 @@ void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, In
     }
     return EndBatch();
   }
+  if (attempted != nullptr && absl::IsResourceExhausted(error) && !plan_->OnlyRenews())
+    return RepeatRenewalsAlone(error, now);
   const bool may_land = attempted != nullptr && !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
   for (size_t i = 0; i < taken_.size(); ++i) {
     const bool evaluated = may_land && attempted->requests[i].answer.has_value();
@@ -200,8 +263,38 @@ void OwnerCore::Fail(const absl::Status& error, const BatchResult* attempted, In
     fenced_ = false;
     deleter_(UnfinishedDeletion(head_, txn_outcome_));
   }
-  if (plan_->kind == BatchPlan::Kind::kFence) RejectWaiting(error);
+  if (fence) Reject(writes_, error);
+  // Renewals that came too late for a refused fence get the next one, which the shard may accept because of them.
+  if (fence && (attempted == nullptr || !absl::IsResourceExhausted(error))) Reject(renewals_, error);
   if (plan_->kind != BatchPlan::Kind::kRequests) paused_until_ = now + kPauseAfterFailure;
+  EndBatch();
+}
+
+void OwnerCore::PostponeLargeWrites(const absl::Status& error, const BatchResult& attempted, Instant now) {
+  const Instant retry = now + kPauseAfterFailure;
+  (plan_->kind == BatchPlan::Kind::kMaintenance ? paused_until_ : large_writes_due_) = retry;
+  renewed_last_ = false;
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    WaitingRequest& request = taken_[i];
+    if (plan_->requests[i].has_renew()) continue;
+    // Doubling ensures that a batch which seemed small is not repeated for ever, as when its head is large.
+    request.commit_bytes = std::max(
+        {attempted.requests[i].commit_bytes, request.commit_bytes, took_small_writes_ ? 2 * request.weight() : 0});
+    // After a timeout, the caller would not know that nothing was done.
+    if (request.weight() > kMaxSmallBatchBytes && replica::IsNearDeadline(request.reply, retry)) request.reply(error);
+  }
+  EndBatch();
+}
+
+void OwnerCore::RepeatRenewalsAlone(const absl::Status& error, Instant now) {
+  for (size_t i = 0; i < taken_.size(); ++i) {
+    if (plan_->requests[i].has_renew()) {
+      retried_writes_ = 0;
+    } else {
+      taken_[i].reply(RefusalFor(error));
+    }
+  }
+  if (plan_->kind == BatchPlan::Kind::kMaintenance) paused_until_ = now + kPauseAfterFailure;
   EndBatch();
 }
 

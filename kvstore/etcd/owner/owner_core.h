@@ -5,7 +5,11 @@
 // that, so an owner that was deposed can neither write nor answer. At first, and whenever it is in doubt, the owner
 // fences: it loads the head and the leases and rewrites the head, after which no earlier commit can land.
 //
-// Batches of requests take turns with those of maintenance, and both begin with all waiting renewals.
+// Batches of requests take turns with those of maintenance, and both begin with all waiting renewals. So does a fence.
+//
+// Renewals never fail or wait because of the writes that share their commit. If the shard refuses it, they are repeated
+// alone. A shard that is paced for a follower returns a large commit instead of queueing it. The owner then tries again
+// after a pause, in which small commits of renewals and of small writes take turns.
 //
 // Maintenance stores its progress, so a new owner continues it:
 //
@@ -18,6 +22,7 @@
 #ifndef TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 #define TROUPE_KVSTORE_ETCD_OWNER_OWNER_CORE_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -74,6 +79,9 @@ class OwnerCore {
   struct WaitingRequest : OwnerRequest {
     Reply<ListenerAnswer> reply;
     PastTallies tallies = {};
+    size_t commit_bytes = 0;  // as far as a returned commit has shown
+
+    size_t weight() const { return std::max(bytes, commit_bytes); }
   };
 
   bool exists() const { return head_.closed() != EtcdHead::DELETED; }
@@ -81,11 +89,18 @@ class OwnerCore {
   bool holds_writes() const { return is_open() && (head_.has_staged() || needs_adoption_); }
   bool has_requests() const { return !renewals_.empty() || !writes_.empty(); }
   Instant MaintenanceDue() const;
-  void TakeFront(std::deque<WaitingRequest>& queue);
+  bool CanRenew() const;
+  bool CanWrite(Instant now) const;
+  void Take(WaitingRequest& request);
+  void TakeRenewals();
   void TakeWrites();
+  void TakeSmallWrites();
+  // These two end a batch whose commit has had no effect.
+  void PostponeLargeWrites(const absl::Status& error, const BatchResult& attempted, Instant now);
+  void RepeatRenewalsAlone(const absl::Status& error, Instant now);
   // Puts the batch's unanswered requests back in front. Those with new tallies have had a turn, and go last.
   void EndBatch(std::map<size_t, PastTallies> tallies = {});
-  void RejectWaiting(const absl::Status& error);
+  void Reject(std::deque<WaitingRequest>& queue, const absl::Status& error);
   void Answer(Reply<ListenerAnswer>& reply, EtcdWriteResult result) const;
   void ScheduleExpiry(int64_t lease, std::optional<Duration> delay, Instant now);
   void SchedulePurge(Instant now);
@@ -104,8 +119,11 @@ class OwnerCore {
   std::optional<EtcdOutcome> txn_outcome_;  // the deleter's, if it sent a Txn
   InheritedDeletion inherited_;
   bool maintained_last_ = false;
-  std::optional<size_t> retried_writes_;  // the next batch repeats one that a full disk refused, and takes no more
+  std::optional<size_t> retried_writes_;  // the next batch repeats one that the shard refused, and takes no more
   Instant paused_until_;                  // for the owner's own work, after a failure
+  Instant large_writes_due_;              // the end of the pause after a returned commit
+  bool took_small_writes_ = false;        // the last batch came from TakeSmallWrites
+  bool renewed_last_ = false;             // within that pause
   Instant fence_due_ = Instant::Never();  // after a jump of the clock
 
   // As of the last commit. Valid while `fenced_`.

@@ -14,6 +14,7 @@
 #include "kvstore/etcd/owner/lease_takeovers.h"
 #include "kvstore/etcd/owner/owner_core.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/replica/writes/proposal_queue.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe::etcd {
@@ -75,6 +76,21 @@ class OwnerCoreTest : public testing::Test {
     return result;
   }
   void Succeed(const BatchPlan& plan) { core_.Succeed(Evaluated(plan), ++version_, now_); }
+  void ReturnByPacing(const BatchResult& attempted) {
+    absl::Status paced = absl::ResourceExhaustedError("");
+    paced.SetPayload(replica::kReturnedByPacingPayload, absl::Cord());
+    core_.Fail(paced, &attempted, now_);
+  }
+  // Commits the next batch, and returns the keys that it put, with "r" for a renewal.
+  std::string CommitNext() {
+    const auto plan = core_.Begin(now_);
+    core_.CheckInvariants();
+    if (plan == nullptr) return "none";
+    std::string keys;
+    for (const EtcdWrite& write : plan->requests) keys += write.has_renew() ? "r" : write.put().key();
+    Succeed(*plan);
+    return keys;
+  }
 
   EtcdHead head_ = EmptyHead();
   uint64_t version_ = 0;
@@ -144,6 +160,46 @@ TEST_F(OwnerCoreTest, RepeatsABatchWithoutItsPutsOnAFullDisk) {
   const auto repeated = core_.Begin(now_);
   ASSERT_EQ(repeated->requests.size(), 1);
   EXPECT_TRUE(repeated->requests[0].has_delete_range());
+}
+
+TEST_F(OwnerCoreTest, RenewalsAndSmallWritesPassTheLargeOnesOfAReturnedCommit) {
+  const auto large = Add(PutOf("A"), 1 << 20);
+  Add(PutOf("B"));
+  Add(PutOf("c"));
+  Add(RenewalOf(1));
+  BatchResult attempted = Evaluated(*core_.Begin(now_));
+  attempted.requests[2].commit_bytes = 1 << 20;  // as when a put keeps its value
+  ReturnByPacing(attempted);
+  EXPECT_EQ(CommitNext(), "r");
+  Add(RenewalOf(1));
+  EXPECT_EQ(CommitNext(), "c");
+  EXPECT_EQ(CommitNext(), "r");
+  EXPECT_EQ(CommitNext(), "none");
+  now_ = core_.NextDue();
+  EXPECT_EQ(CommitNext(), "AB");
+  EXPECT_TRUE(large->ok());
+}
+
+TEST_F(OwnerCoreTest, ASmallWriteWhoseCommitIsReturnedAgainAndAgainWaitsToo) {
+  Add(PutOf("a"), 512);
+  for (int attempt = 0; const auto plan = core_.Begin(now_); ++attempt) {
+    ASSERT_LT(attempt, 10);
+    ReturnByPacing(Evaluated(*plan));
+  }
+  now_ = core_.NextDue();
+  EXPECT_EQ(CommitNext(), "a");
+}
+
+TEST_F(OwnerCoreTest, RenewalsPassAReturnedStageOfADeletion) {
+  head_.mutable_staged()->set_lease(2);
+  Add(PutOf("a"));
+  EXPECT_EQ(CommitNext(), "a");
+  Add(PutOf("b"));
+  Add(RenewalOf(1));
+  ReturnByPacing(Evaluated(*core_.Begin(now_)));
+  EXPECT_EQ(CommitNext(), "r");
+  Add(RenewalOf(2));
+  EXPECT_EQ(CommitNext(), "none");
 }
 
 TEST_F(OwnerCoreTest, AStagedDeletionHoldsWritesAndIsNeverRefused) {
@@ -435,6 +491,41 @@ TEST_F(KeyspaceHostTest, AdoptsTheKeyspaceOfARecoveredCluster) {
   ReplaceOwner();
   EXPECT_EQ(Write(PutOf("a")).value().head().revision(), (int64_t{1} << 32) + 3);
   EXPECT_NE(Head().incarnation(), head.incarnation());
+}
+
+TEST_F(KeyspaceHostTest, WhileFilesAreLostLeasesAreRenewedBesideRefusedWritesAndUnderANewOwner) {
+  for (const EtcdWrite& write : {GrantOf(1, 15), GrantOf(2, 5)}) ASSERT_TRUE(Write(write).ok());
+  disk_room_ = DiskRoom::kLost;
+  for (int round = 0; round < 8; ++round) {
+    if (round == 4) ReplaceOwner();
+    simulator_.RunFor(absl::Seconds(4));
+    // The second put shares its batch with the renewal.
+    const auto first = Track(Send(PutOf("a"))), second = Track(Send(PutOf("b")));
+    const absl::StatusOr<EtcdWriteResult> renewed = Write(RenewalOf(1));
+    ASSERT_TRUE(renewed.ok()) << round << ": " << renewed.status();
+    EXPECT_EQ(renewed->ttl(), 15);
+    simulator_.RunFor(absl::Milliseconds(100));
+    EXPECT_EQ(second->status(), kTooManyRequests());
+    EXPECT_EQ(Write(GrantOf(3, 15)).status(), kTooManyRequests());
+  }
+  disk_room_ = DiskRoom::kEnough;
+  simulator_.RunFor(absl::Seconds(6));
+  EXPECT_EQ(Write(RenewalOf(1)).value().ttl(), 15);
+  EXPECT_EQ(Head().leases(), 1);
+}
+
+TEST_F(KeyspaceHostTest, ALeaseGetsBackTheTimeInWhichItsRenewalsWereRefused) {
+  for (const int lease : {1, 2}) ASSERT_TRUE(Write(GrantOf(lease, 24)).ok());
+  disk_room_ = DiskRoom::kNone;
+  for (int round = 0; round < 5; ++round) {
+    simulator_.RunFor(absl::Seconds(8));
+    ASSERT_EQ(Write(RenewalOf(1)).status(), kNoSpace());
+  }
+  disk_room_ = DiskRoom::kEnough;
+  simulator_.RunFor(absl::Seconds(8));
+  EXPECT_EQ(Write(RenewalOf(1)).value().ttl(), 24);
+  simulator_.RunFor(absl::Seconds(10));
+  EXPECT_EQ(Head().leases(), 1);
 }
 
 TEST_F(KeyspaceHostTest, RenewsAndDeletesOnAFullDisk) {

@@ -199,10 +199,17 @@ class HeavyWritesTest : public CatchUpTest {
     cluster_.Start("n3");
     ASSERT_TRUE(Eventually([&] { return BytesOfNextSecond() < kBytesPerSecond / 4; }, absl::Seconds(5)));
   }
-  bool StatusSaysOutrun() {
+  bool StatusSays(const std::string& text) {
     const auto status =
         Call(cluster_.node("n2")->cluster_service(), &ClusterService::GetStatus, cluster::v1::GetStatusRequest());
-    return status.value().DebugString().find("a replica on node n3 cannot catch up") != std::string::npos;
+    return status.value().DebugString().find(text) != std::string::npos;
+  }
+  bool StatusSaysOutrun() { return StatusSays("a replica on node n3 cannot catch up"); }
+  bool StatusSaysSlowed() { return StatusSays("so that a replica on node n3 can catch up"); }
+  void SetPacing(bool on) {
+    cluster::v1::ConfigurePlacementRequest request;
+    request.set_pace_catch_up(on);
+    ASSERT_TRUE(Call(cluster_.node("n1")->placement_service(), &PlacementService::ConfigurePlacement, request).ok());
   }
 
   std::unique_ptr<SteadyWriter> writer_;
@@ -219,6 +226,28 @@ TEST_P(HeavyWritesByShardsTest, OneSnapshotOfEachShardIsEnough) {
   ExpectEqualReplicas();
 }
 INSTANTIATE_TEST_SUITE_P(Shards, HeavyWritesByShardsTest, ::testing::Values(1, 3, 12));
+
+TEST_F(HeavyWritesTest, SmallWritesPassTheLargeOnesAndOneSnapshotIsStillEnough) {
+  LeaveThirdBehind(8 << 20);
+  SteadyWriter large(cluster_, {"n1", {"a", "b", "c", "d"}, 256 << 10, absl::Milliseconds(100), /*max_in_flight=*/4});
+  SteadyWriter small(cluster_, {"n1", {"small"}, 1, absl::Milliseconds(20)});
+  ASSERT_TRUE(ThirdCatchesUp());
+  EXPECT_LT(small.Finish(), absl::Milliseconds(250));
+  const Duration slowest = large.Finish();
+  EXPECT_GT(slowest, absl::Seconds(1));
+  EXPECT_LT(slowest, absl::Seconds(15));
+  EXPECT_EQ(transfers_, 1);
+}
+
+TEST_F(HeavyWritesTest, AnOperatorCanPreferTheWritesToTheFollower) {
+  StartPacedWrites();
+  ASSERT_TRUE(Eventually([&] { return StatusSaysSlowed(); }, absl::Seconds(3)));
+  SetPacing(false);
+  ASSERT_TRUE(Eventually([&] { return StatusSaysOutrun() && !StatusSaysSlowed(); }, absl::Seconds(20)));
+  EXPECT_GT(BytesOfNextSecond(), kBytesPerSecond * 9 / 10);
+  SetPacing(true);
+  EXPECT_TRUE(Eventually([&] { return cluster_.NodesMayFail("n1") == 1; }, absl::Seconds(30)));
+}
 
 TEST_F(HeavyWritesTest, ADeadFollowerSlowsNoWrites) {
   StartPacedWrites();

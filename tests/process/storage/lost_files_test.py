@@ -2,9 +2,11 @@
 
 import os
 import shutil
+import time
 from pathlib import Path
 
 import claims
+import etcd_api
 import grpc
 import node
 import scale_cluster
@@ -116,6 +118,28 @@ class LostFilesTest(LostFilesCase):
         node.wait_until("writes resume", lambda: not self.refusal())
         self.assert_serves()
         self.assert_survives_a_crash()
+
+    def test_an_etcd_lease_is_held_while_the_directory_is_away(self) -> None:
+        self.n1.stop()
+        self.restart(self.n1, etcd_api.LISTEN)
+        etcd = etcd_api.connect(self, self.n1)
+        ttl = 6
+        held = etcd.LeaseGrant(TTL=ttl).ID
+        etcd.Put(key=b"held", lease=held)
+        etcd.Put(key=b"abandoned", lease=etcd.LeaseGrant(TTL=ttl).ID)
+        renewals = etcd.LeaseKeepAlive(3 * node.DEADLINE)
+
+        def renew() -> bool:
+            renewals.send(ID=held)
+            self.assertEqual(next(renewals).TTL, ttl)
+            return True
+
+        moved = self.data.rename(self.data.with_name("moved"))
+        node.wait_until("writes are rejected", lambda: renew() and "have lost data files" in self.refusal())
+        overdue = time.monotonic() + ttl + 1
+        node.wait_until("the TTL has passed", lambda: renew() and time.monotonic() > overdue)
+        moved.rename(self.data)
+        node.wait_until("the other lease expires", lambda: renew() and list(etcd.items()) == [b"held"])
 
 
 class UnrepairableFilesTest(LostFilesCase):

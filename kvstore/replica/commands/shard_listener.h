@@ -37,7 +37,8 @@ class ShardListener {
   virtual void OnLeadershipLost(ShardId shard) = 0;
   // Called between those two, after the write was applied. The rows of the history and of transactions are left out.
   virtual void OnSystemRowWritten(ShardId shard, const KeyWrite& write) = 0;
-  // The leader stood still, and has now learned from a peer how much time has passed.
+  // The leader stood still, and has now learned from a peer how much time has passed. Or it has refused or held
+  // back a renewal. Either way, time has passed in which leases could not be renewed.
   virtual void OnClockJumped(ShardId /*shard*/) {}
   // Called after each second for which the shard has had the attempt.
   virtual void OnAttemptOverdue(ShardId /*shard*/, const UnfinishedAttempt& /*attempt*/) {}

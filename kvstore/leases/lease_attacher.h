@@ -5,6 +5,9 @@
 // version". The lease therefore ended after both writes, and its cleanup finds the shard and changes that version
 // before it looks for keys. A cached guard can fail, but it cannot let a key escape.
 //
+// A guard also fails if the cleanup after a split has deleted its row. The shard reports that as kGuardOutdated, and
+// the caller then asks for a new one.
+//
 // The owner is not checked: whoever knows a lease's ID may attach the keys that they may write.
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
 #define TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
@@ -30,6 +33,7 @@ class LeaseAttacher final : public LeaseGuards {
       : table_(table), cleaner_(cleaner), runner_(runner) {}
 
   Future<WriteKey> GuardFor(uint64_t lease, ShardId shard, Duration timeout) override;
+  void ForgetGuard(uint64_t lease, ShardId shard) override { versions_.Erase({lease, shard}); }
 
  private:
   using Participant = std::pair<uint64_t, ShardId>;

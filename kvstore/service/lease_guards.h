@@ -18,6 +18,8 @@ class LeaseGuards {
   // when the lease ends. For a lease that has ended, it is a guard that fails: the transaction must be sent all the
   // same, because it may be the retry of one that was committed. It may give a SplitError. Thread-safe.
   virtual Future<WriteKey> GuardFor(uint64_t lease, ShardId shard, Duration timeout) = 0;
+  // After TxnRefusal::kGuardOutdated. The next guard for the lease in this shard will not be a cached one.
+  virtual void ForgetGuard(uint64_t lease, ShardId shard) = 0;
 };
 
 }  // namespace troupe

@@ -30,6 +30,14 @@ std::vector<uint64_t> LeasesOf(const WriteKeys& request) {
   return leases;
 }
 
+std::set<std::pair<uint64_t, ShardId>> GuardsNeededBy(const WriteKeys& request, const ShardMap& map) {
+  std::set<std::pair<uint64_t, ShardId>> needed;
+  for (const WriteKey& write : request.writes) {
+    if (write.lease != 0) needed.emplace(write.lease, map.ShardOf(write.key));
+  }
+  return needed;
+}
+
 absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& leases) {
   const auto as_hex = [](std::string* out, uint64_t lease) { out->append(FormatLeaseId(lease)); };
   switch (refusal) {
@@ -49,6 +57,8 @@ absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& le
     case TxnRefusal::kCannotAdd:
       return absl::FailedPreconditionError(
           "the transaction increments a value that is not an integer, or the sum exceeds 64 bits; nothing was done");
+    case TxnRefusal::kGuardOutdated:  // CommitWithCurrentGuards has sent the request again
+      break;
   }
   return absl::InternalError("the shard refused the transaction for an unknown reason");
 }
@@ -90,18 +100,29 @@ void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<Writ
   };
   if (one_tag && leases.empty()) return router_.Write(std::move(request), timeout).Then(std::move(finish));
   std::shared_ptr<void> id = router_.AssignId(request);
-  auto pass = [this, request = std::move(request), id = std::move(id)](const ShardMap& map, Duration left) {
-    return GuardAndCommit(request, map, left);
-  };
+  auto pass = [this, request = std::make_shared<const WriteKeys>(std::move(request)), id = std::move(id)](
+                  const ShardMap& map, Duration left) { return CommitWithCurrentGuards(request, map, left); };
   Replan<std::vector<WriteOutcome>>(router_, router_.executor().Now() + timeout, std::move(pass))
       .Then(std::move(finish));
 }
 
+// A cleanup deletes each row at most once, and the guard of a lease that has ended fails for good. So this loop ends.
+Future<std::vector<WriteOutcome>> TxnWriter::CommitWithCurrentGuards(const std::shared_ptr<const WriteKeys>& request,
+                                                                     const ShardMap& map, Duration timeout) {
+  const Instant deadline = router_.executor().Now() + timeout;
+  auto [outcomes, reply] = MakeFuture<std::vector<WriteOutcome>>();
+  auto check = [this, request, map, deadline,
+                reply = std::move(reply)](absl::StatusOr<std::vector<WriteOutcome>> answer) mutable {
+    if (!answer.ok() || answer->front().refusal != TxnRefusal::kGuardOutdated) return reply(std::move(answer));
+    for (const auto& [lease, shard] : GuardsNeededBy(*request, map)) guards_->ForgetGuard(lease, shard);
+    CommitWithCurrentGuards(request, map, deadline - router_.executor().Now()).Then(std::move(reply));
+  };
+  GuardAndCommit(*request, map, timeout).Then(std::move(check));
+  return std::move(outcomes);
+}
+
 Future<std::vector<WriteOutcome>> TxnWriter::GuardAndCommit(WriteKeys request, const ShardMap& map, Duration timeout) {
-  std::set<std::pair<uint64_t, ShardId>> unguarded;
-  for (const WriteKey& write : request.writes) {
-    if (write.lease != 0) unguarded.emplace(write.lease, map.ShardOf(write.key));
-  }
+  const std::set<std::pair<uint64_t, ShardId>> unguarded = GuardsNeededBy(request, map);
   if (unguarded.empty()) return Commit(std::move(request), map, timeout);
   CHECK(guards_ != nullptr);
   const Instant deadline = router_.executor().Now() + timeout;

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -38,7 +39,10 @@ class TxnWriter {
   void Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
 
  private:
-  // One pass (replan.h). Guards and keys are placed by the same map, so that each key is in the shard of its guard.
+  // One pass (replan.h). It sends the request again if a guard was outdated.
+  Future<std::vector<WriteOutcome>> CommitWithCurrentGuards(const std::shared_ptr<const WriteKeys>& request,
+                                                            const ShardMap& map, Duration timeout);
+  // Guards and keys are placed by the same map, so that each key is in the shard of its guard.
   Future<std::vector<WriteOutcome>> GuardAndCommit(WriteKeys request, const ShardMap& map, Duration timeout);
   // The request has its guards.
   Future<std::vector<WriteOutcome>> Commit(WriteKeys request, const ShardMap& map, Duration timeout);

@@ -44,6 +44,9 @@ enum class TxnRefusal : uint8_t {
   kResultsTooLarge,  // kMaxTxnResultBytes
   kRangeTooLarge,    // kMaxTxnRangeKeys or kMaxTxnRangeKeyBytes
   kCannotAdd,        // a value is no number, or the sum overflows
+  // A guard has failed, perhaps only because a cleanup has deleted its row (inheritance_cleanup.h). The request ID is
+  // not used up, so the request can be sent again with new guards.
+  kGuardOutdated,
 };
 
 // What became of a request that met the locks of transactions across shards. Any but kDone means that no step ran.

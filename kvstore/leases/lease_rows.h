@@ -5,9 +5,10 @@
 //   p/{T}/HEX    participant row, in shard S             the cluster ID, or kClosedParticipant
 //
 // {T} is a tag that routes to S. Keys are attached only under a guard on the version of the participant row, and that
-// row is deleted only together with the last of them.
+// row is deleted only when none of them remains.
 //
-// When S splits, each child gets the participant row under its own tag, and the record stands for both.
+// When S splits, each child gets the participant row under its own tag, and the record stands for both. A child without
+// keys of the lease then deletes its row (kvstore/replica/commands/inheritance_cleanup.h).
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_ROWS_H_
 #define TROUPE_KVSTORE_LEASES_LEASE_ROWS_H_
 

@@ -91,8 +91,8 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     if (!started.ok()) return {.kind = Step::Kind::kBadEntry, .error = std::move(started)};
   }
   while (!pending_->evaluated && !pending_->part.has_value()) {
-    // A range delete needs a view, which a store with deferred changes could refuse.
-    if (!pending_->reads.prefixes.empty() && !Write({}, raft)) return {};
+    // A store with deferred changes could refuse the view.
+    if (pending_->reads.needs_view() && !Write({}, raft)) return {};
     absl::StatusOr<BatchInput> found =
         ReadBatchInput(host_.disk.states, state_, slots_, pending_->reads, StateStore::ReadFrom::kMemory);
     reading_ = absl::IsUnavailable(found.status());
@@ -124,6 +124,7 @@ absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<BatchInput> found) {
 void ShardStateMachine::AddInput(BatchInput input) {
   BatchInput& known = pending_->input;
   known.range_too_large |= input.range_too_large;
+  if (input.cleanup_step.has_value()) known.cleanup_step = std::move(input.cleanup_step);
   if (known.records.empty()) known.records.swap(input.records);
   for (auto& [key, record] : input.records) known.records[key] = std::move(record);
   pending_->reads = {};
@@ -155,6 +156,11 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     if (std::vector<RowKey> prefixes = DeletedPrefixes(*command); !prefixes.empty()) {
       if (!next.commands.empty()) break;
       next.reads.prefixes = std::move(prefixes);
+    }
+    // So does a cleanup step. It also ends the batch, or later entries would find the rows that it deletes.
+    if (std::ranges::any_of(command->operations, &LogOperation::CleansInheritance)) {
+      if (!next.commands.empty()) break;
+      next.reads.cleanup_step = ends = true;
     }
     next.batch.bytes += entry.bytes();
     reached.index = entry.index;
@@ -214,6 +220,9 @@ void ShardStateMachine::Evaluate() {
         operation->Apply(pending_->input.records, batch.change);
         history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
         operation->ApplyToHistory(history_, batch.change);
+        if (operation->CleansInheritance()) {
+          ApplyCleanupStep(std::move(pending_->input.cleanup_step).value(), locks_, batch.change);
+        }
       }
     }
     for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
@@ -240,8 +249,15 @@ ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& requ
   if (locks_.Blocks(request)) return OnlyProgress(TxnProgress::kBlocked);
   if (!LoadRewrittenValues(request)) return std::nullopt;
   answer = EvaluateRequest(request);
-  if (answer.has_value() && request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
+  if (answer.has_value() && !IsReadOnly(request)) Remember(request.id, entry, *answer);
   return answer;
+}
+
+void ShardStateMachine::Remember(const RequestId& id, AnsweredRequests::Entry entry,
+                                 const std::vector<WriteOutcome>& outcomes) {
+  // After an outdated guard, the request comes again under the same ID, and must then be evaluated.
+  const bool comes_again = !outcomes.empty() && outcomes.front().refusal == TxnRefusal::kGuardOutdated;
+  if (id.given() && !comes_again) answered_.Add(id, entry, outcomes);
 }
 
 bool ShardStateMachine::HasAnswered(const RequestId& id) const {

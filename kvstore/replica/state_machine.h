@@ -119,6 +119,8 @@ class ShardStateMachine {
   using Answer = std::optional<std::vector<WriteOutcome>>;
   Answer AnswerRequest(const WriteKeys& request, AnsweredRequests::Entry entry);
   Answer EvaluateRequest(const WriteKeys& request, bool others_hold = true);
+  // Adds the outcomes to the deduplication table.
+  void Remember(const RequestId& id, AnsweredRequests::Entry entry, const std::vector<WriteOutcome>& outcomes);
   void DeleteExpiredKeys(const WriteKeys& request);
 
   // state_machine_txn.cc: the phases of transactions across shards.

@@ -47,7 +47,8 @@ std::vector<WriteOutcome> ShardStateMachine::Lock(const WriteKeys& lock) {
     locks_.Add(std::move(intent), revision);
   }
   // A repeated Lock gets the same vote.
-  return Vote(lock, pending_->input.records, {.revision = reached.revision, .clock = locks_.Find(attempt)->clock});
+  return Vote(lock, pending_->input.records,
+              {.revision = reached.revision, .clock = locks_.Find(attempt)->clock, .cleanup = reached.cleanup});
 }
 
 ShardStateMachine::Answer ShardStateMachine::EndAttempt(const TxnPart& part, AnsweredRequests::Entry entry) {
@@ -64,7 +65,7 @@ ShardStateMachine::Answer ShardStateMachine::EndAttempt(const TxnPart& part, Ans
   if (part.phase != TxnPart::Phase::kRelease) {
     answer = RunIntent(*intent, part.verdict);
     if (!answer.has_value()) return answer;
-    if (id.given()) answered_.Add(id, entry, *answer);
+    Remember(id, entry, *answer);
   }
   if (commits) WriteTxnRow(txn_rows_.DecisionKey(part.attempt), EncodeDecision(part));
   WriteTxnRow(txn_rows_.IntentKey(part.attempt), std::nullopt);

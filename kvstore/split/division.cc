@@ -55,6 +55,7 @@ AppliedPoint Inheritance::FirstPoint(const AppliedPoint& parent) const {
   first.point = parent.sealed.value_or(parent.point);
   first.sealed.reset();
   first.split_attempt = 0;
+  first.cleanup = {};
   first.shard = child_.shard;
   first.history.bytes_since_mark = 0;  // the child has a lower limit, but must not trim at once
   return first;

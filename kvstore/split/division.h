@@ -5,7 +5,8 @@
 //   Lease participants   go to both, since either may have keys of the lease.
 //   Intents              go to neither: the seal has aborted them.
 //
-// A row that goes to both gets each child's own tag (TagWithin).
+// A row that goes to both gets each child's own tag (TagWithin). Replicas of all releases must divide alike, so a child
+// drops those that it does not need only later, through its log (replica/commands/inheritance_cleanup.h).
 #ifndef TROUPE_KVSTORE_SPLIT_DIVISION_H_
 #define TROUPE_KVSTORE_SPLIT_DIVISION_H_
 

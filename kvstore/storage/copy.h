@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "actor/base/strong_int.h"
@@ -61,6 +62,18 @@ struct HistoryExtent {
   bool operator==(const HistoryExtent&) const = default;
 };
 
+// How far a child of a split has got with dropping what it has inherited for other keys
+// (replica/commands/inheritance_cleanup.h).
+struct CleanupProgress {
+  uint64_t history_through = 0;       // the changes up to this position have been examined
+  uint64_t history_end = 0;           // the last position when the cleanup began; later changes are the shard's own
+  std::string last_participant = {};  // the key of the last participant row that was examined
+  uint64_t leases_dropped_at = 0;     // the revision at which it last deleted such a row; 0 if it never has
+  bool done = false;
+
+  bool operator==(const CleanupProgress&) const = default;
+};
+
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
 struct AppliedPoint {
   raft::LogPoint point;
@@ -82,6 +95,7 @@ struct AppliedPoint {
   ShardId shard = 0;
   // The number of attempts to split the shard that were withdrawn. The Seal of any of those is void.
   uint32_t split_attempt = 0;
+  CleanupProgress cleanup = {};  // changes only in a child of a split
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -67,6 +67,22 @@ HistoryExtent Get(const wire::AppliedRow::History& from) {
           .bytes_since_mark = from.bytes_since_mark()};
 }
 
+void Set(const CleanupProgress& cleanup, wire::AppliedRow::Cleanup& to) {
+  to.set_history_through(cleanup.history_through);
+  to.set_history_end(cleanup.history_end);
+  to.set_last_participant(cleanup.last_participant);
+  to.set_leases_dropped_at(cleanup.leases_dropped_at);
+  to.set_done(cleanup.done);
+}
+
+CleanupProgress Get(const wire::AppliedRow::Cleanup& from) {
+  return {.history_through = from.history_through(),
+          .history_end = from.history_end(),
+          .last_participant = from.last_participant(),
+          .leases_dropped_at = from.leases_dropped_at(),
+          .done = from.done()};
+}
+
 }  // namespace
 
 void ToProto(const raft::LogPoint& point, wire::RaftPoint& to) {
@@ -153,6 +169,7 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   if (applied.sealed.has_value()) ToProto(*applied.sealed, *row.mutable_sealed());
   row.set_shard(applied.shard);
   row.set_split_attempt(applied.split_attempt);
+  if (applied.cleanup != CleanupProgress()) Set(applied.cleanup, *row.mutable_cleanup());
   return Encode(row, applied.partial_requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
@@ -170,6 +187,7 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   if (from.has_sealed()) applied.sealed = FromProto(from.sealed());
   applied.shard = static_cast<ShardId>(from.shard());
   applied.split_attempt = from.split_attempt();
+  applied.cleanup = Get(from.cleanup());
   return applied;
 }
 

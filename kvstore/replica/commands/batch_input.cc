@@ -69,7 +69,7 @@ size_t BatchReads::AddRequests(std::span<const WriteKeys> requests, bool all_key
 absl::StatusOr<BatchInput> ReadBatchInput(StateStore& states, StateId state, SlotRange slots, const BatchReads& reads,
                                           StateStore::ReadFrom from) {
   const bool from_memory = from == StateStore::ReadFrom::kMemory;
-  if (from_memory && !reads.prefixes.empty()) return absl::UnavailableError("a scan may wait for the disk");
+  if (from_memory && reads.needs_view()) return absl::UnavailableError("a scan may wait for the disk");
   BatchInput input;
   std::vector<RowKey> keys;
   size_t bytes_read = 0;
@@ -86,6 +86,11 @@ absl::StatusOr<BatchInput> ReadBatchInput(StateStore& states, StateId state, Slo
       bytes_read += record->value.size();
       kept = TruncateRecord(*std::move(record), next->second);
     }
+  }
+  if (reads.cleanup_step) {
+    absl::StatusOr<CleanupStep> step = ReadCleanupStep(states, state, slots);
+    if (!step.ok()) return step.status();
+    input.cleanup_step = *std::move(step);
   }
   if (reads.prefixes.empty()) return input;
   if (absl::Status added = AddRangeKeys(states, state, slots, reads.prefixes, input); !added.ok()) return added;

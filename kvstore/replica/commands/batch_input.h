@@ -5,10 +5,12 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/replica/commands/inheritance_cleanup.h"
 #include "kvstore/replica/commands/judge.h"
 #include "kvstore/replica/commands/requests.h"
 #include "kvstore/replica/commands/transaction.h"
@@ -24,6 +26,9 @@ inline constexpr size_t kFullLoadBytes = 8 << 20;
 struct BatchReads {
   std::map<RowKey, size_t> keys;  // each with the number of bytes that are needed of its value
   std::vector<RowKey> prefixes;   // those that range deletes name
+  bool cleanup_step = false;
+
+  bool needs_view() const { return cleanup_step || !prefixes.empty(); }
 
   // Adds the keys of one entry's requests, and returns their LoadedBytesOf. Without `all_keys`, those of plain
   // overwrites are left out.
@@ -33,9 +38,10 @@ struct BatchReads {
 struct BatchInput {
   KeyRecords records;
   bool range_too_large = false;
+  std::optional<CleanupStep> cleanup_step = std::nullopt;
 };
 
-// Nothing may be applied to the state meanwhile. From memory, range deletes and large amounts are kUnavailable.
+// Nothing may be applied to the state meanwhile. From memory, scans and large amounts are kUnavailable.
 absl::StatusOr<BatchInput> ReadBatchInput(StateStore& states, StateId state, SlotRange slots, const BatchReads& reads,
                                           StateStore::ReadFrom from);
 

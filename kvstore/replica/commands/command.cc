@@ -7,6 +7,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/replica/commands/checksum_command.h"
+#include "kvstore/replica/commands/clean_inheritance_command.h"
 #include "kvstore/replica/commands/expire_command.h"
 #include "kvstore/replica/commands/renew_history_command.h"
 #include "kvstore/replica/commands/seal_command.h"
@@ -32,9 +33,11 @@ constexpr CommandType kTypeOf = {Command::kFormat, &Command::Decode};
 
 // The command table. The operations of one entry are applied in this order.
 constexpr CommandType kCommandTypes[] = {
-    kTypeOf<replica::ExpireCommand>,        kTypeOf<replica::ChecksumCommand>,     kTypeOf<replica::TargetCommand>,
-    kTypeOf<replica::SkipRevisionsCommand>, kTypeOf<replica::RenewHistoryCommand>, kTypeOf<replica::SealCommand>,
-    kTypeOf<replica::WithdrawSplitCommand>, kTypeOf<replica::TrimHistoryCommand>,
+    kTypeOf<replica::ExpireCommand>,           kTypeOf<replica::ChecksumCommand>,
+    kTypeOf<replica::TargetCommand>,           kTypeOf<replica::SkipRevisionsCommand>,
+    kTypeOf<replica::RenewHistoryCommand>,     kTypeOf<replica::SealCommand>,
+    kTypeOf<replica::WithdrawSplitCommand>,    kTypeOf<replica::TrimHistoryCommand>,
+    kTypeOf<replica::CleanInheritanceCommand>,
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
@@ -118,6 +121,11 @@ char FormatOf(const WriteKey& write) {
   return write.initial_ttl_ms != 0 ? replica::kScaleOutFormat : replica::kBaseFormat;
 }
 
+char FormatOfPart(const WriteKeys& request) {
+  if (request.part->verdict.refusal == TxnRefusal::kGuardOutdated) return replica::kDiskSpaceFormat;
+  return request.HasAge() ? replica::kProgressFormat : replica::kTransactionsFormat;
+}
+
 void ClearNewerThan(char format, WriteKey& write) {
   if (format < replica::kSplitFormat) write.hashed_bytes = 0;
   if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
@@ -182,7 +190,7 @@ bool IsValidTxnPart(const internal::v1::ShardTxnPart& part) {
          part.phase() >= static_cast<uint32_t>(TxnPart::Phase::kLock) &&
          part.phase() <= static_cast<uint32_t>(TxnPart::Phase::kRelease) &&
          TxnAttempt::Parse(part.attempt()).has_value() &&
-         part.refusal() <= static_cast<uint32_t>(TxnRefusal::kCannotAdd) && part.other_shards_size() < kBuckets &&
+         part.refusal() <= static_cast<uint32_t>(TxnRefusal::kGuardOutdated) && part.other_shards_size() < kBuckets &&
          std::ranges::all_of(part.other_shards(), [](uint32_t shard) { return shard < kShardIdLimit; });
 }
 
@@ -254,8 +262,7 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
   char format = scales_limits ? replica::kSplitFormat : replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
-    if (request->part != nullptr)
-      format = std::max(format, request->HasAge() ? replica::kProgressFormat : replica::kTransactionsFormat);
+    if (request->part != nullptr) format = std::max(format, FormatOfPart(*request));
     for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
   return Encode(format, clock, command);
@@ -310,6 +317,8 @@ std::string EncodeWithdrawSplit(uint64_t clock, uint32_t attempt) {
 std::string EncodeTrimHistory(uint64_t clock, uint64_t position) {
   return EncodeOperation<replica::TrimHistoryCommand>(clock, position);
 }
+
+std::string EncodeCleanInheritance(uint64_t clock) { return EncodeOperation<replica::CleanInheritanceCommand>(clock); }
 
 uint64_t StampOf(std::string_view bytes) {
   return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));

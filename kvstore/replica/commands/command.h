@@ -39,6 +39,7 @@ std::string EncodeRenewHistory(uint64_t clock);
 std::string EncodeSeal(uint64_t clock, ShardId shard, uint32_t attempt = 0);
 std::string EncodeWithdrawSplit(uint64_t clock, uint32_t attempt);
 std::string EncodeTrimHistory(uint64_t clock, uint64_t position);
+std::string EncodeCleanInheritance(uint64_t clock);
 // kInvalidArgument if an entry with this request could not be replicated.
 absl::Status CheckEntrySize(const WriteKeys& request);
 // The bytes of the keys, values and conditions.

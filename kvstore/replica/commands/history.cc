@@ -1,6 +1,7 @@
 #include "kvstore/replica/commands/history.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "kvstore/replica/commands/command.h"
@@ -30,12 +31,53 @@ bool IsWanted(const KeyChange& change, const ReadChanges& read) {
   return read.filter.Matches(change.key) && (!read.loaded_through.has_value() || change.key <= *read.loaded_through);
 }
 
+// A row of the history, which accounts for the positions after `after` and through `position`.
+struct HistoryRow {
+  uint64_t after = 0;
+  uint64_t position = 0;
+  bool is_marker = false;
+  KeyChange change = {};  // a marker has only `version` and `txn_continues`
+
+  bool IsOwnChange(SlotRange slots) const { return !is_marker && slots.Contains(SlotOf(change.key)); }
+};
+
+// None if it is malformed.
+std::optional<HistoryRow> ParseHistoryRow(const KeyRecord& row, size_t tag_bytes) {
+  internal::v1::ShardChange stored;
+  if (row.key.size() != tag_bytes + sizeof(uint64_t) || !stored.ParseFromString(row.record.value)) return std::nullopt;
+  const uint64_t position = ReadBigEndian(row.key.substr(tag_bytes));
+  const uint64_t positions = std::max<uint64_t>(stored.dropped_changes(), 1);
+  if (positions > position) return std::nullopt;
+  HistoryRow parsed{position - positions, position, stored.dropped_changes() != 0, DecodeChange(stored)};
+  parsed.change.version = row.record.version;
+  parsed.change.position = position;
+  return parsed;
+}
+
+// `run` has consecutive rows.
+std::string EncodeGapMarker(const std::vector<HistoryRow>& run) {
+  internal::v1::ShardChange marker;
+  marker.set_dropped_changes(run.back().position - run.front().after);
+  // If any transaction ends in the run, the shard's own changes before and after it belong to different ones.
+  marker.set_txn_continues(std::ranges::all_of(run, [](const HistoryRow& row) { return row.change.txn_continues; }));
+  return marker.SerializeAsString();
+}
+
 }  // namespace
 
 std::string ShardHistory::KeyOf(uint64_t position) const {
   std::string key = tag_;
   AppendBigEndian(key, position, 8);
   return key;
+}
+
+absl::StatusOr<ScanResult> ShardHistory::ScanRows(StateView& view, uint64_t after, size_t max_rows,
+                                                  size_t max_bytes) const {
+  return view.Scan(slots_, {.prefix = tag_,
+                            .after = KeyOf(after),
+                            .max_entries = max_rows,
+                            .max_bytes = max_bytes,
+                            .kind = SystemKind::kHistory});
 }
 
 void ShardHistory::Renew(AppliedPoint& applied) {
@@ -99,6 +141,34 @@ void ShardHistory::TrimEarly(uint64_t position, StateChange& change) const {
   change.frees_space = true;
 }
 
+absl::StatusOr<uint64_t> ShardHistory::DropForeignChanges(StateView& view, Stretch stretch,
+                                                          std::vector<KeyWrite>& writes) const {
+  uint64_t reached = std::max(stretch.after, view.applied().history.trimmed);
+  if (reached >= stretch.through) return stretch.through;
+  const absl::StatusOr<ScanResult> rows = ScanRows(view, reached, stretch.max_rows, stretch.max_bytes);
+  if (!rows.ok()) return rows.status();
+  std::vector<HistoryRow> run;
+  const auto end_run = [&] {
+    if (run.size() > 1 || (run.size() == 1 && !run.front().is_marker)) {
+      for (const HistoryRow& row : run) {
+        writes.push_back({.key = KeyOf(row.position), .revision = row.change.version, .kind = SystemKind::kHistory});
+      }
+      writes.back().value = EncodeGapMarker(run);
+    }
+    run.clear();
+  };
+  for (const KeyRecord& stored : rows->entries) {
+    std::optional<HistoryRow> row = ParseHistoryRow(stored, tag_.size());
+    const bool drops = row.has_value() && !row->IsOwnChange(slots_);
+    // No marker may cover a row that is lost or malformed, or reads would miss the damage.
+    if (!drops || row->after != reached) end_run();
+    reached = row.has_value() ? row->position : reached + 1;
+    if (drops) run.push_back(*std::move(row));
+  }
+  end_run();
+  return rows->more ? std::min(reached, stretch.through) : stretch.through;
+}
+
 absl::Status ShardHistory::CheckPosition(const HistoryExtent& extent, uint64_t position) {
   if (extent.enabled && extent.trimmed <= position && position <= extent.last) return absl::OkStatus();
   return absl::OutOfRangeError("the changes after this position are no longer retained");
@@ -110,26 +180,21 @@ absl::StatusOr<ChangePage> ShardHistory::Read(StateView& view, const ReadChanges
   if (absl::Status retained = CheckPosition(extent, page.position); !retained.ok()) return retained;
   size_t page_bytes = 0, scanned_bytes = 0;
   while (page.position < extent.last) {
-    const absl::StatusOr<ScanResult> rows = view.Scan(slots_, {.prefix = tag_,
-                                                               .after = KeyOf(page.position),
-                                                               .max_entries = kRowsPerScan,
-                                                               .max_bytes = kChangePageBytes,
-                                                               .kind = SystemKind::kHistory});
+    const absl::StatusOr<ScanResult> rows = ScanRows(view, page.position, kRowsPerScan, kChangePageBytes);
     if (!rows.ok()) return rows.status();
     if (rows->entries.empty()) return absl::DataLossError("the history of changes ends too early");
-    for (const KeyRecord& row : rows->entries) {
-      internal::v1::ShardChange stored;
-      if (row.key != KeyOf(++page.position) || !stored.ParseFromString(row.record.value)) {
+    for (const KeyRecord& stored : rows->entries) {
+      std::optional<HistoryRow> row = ParseHistoryRow(stored, tag_.size());
+      // A read may begin within the run of a gap marker.
+      if (!row.has_value() || row->after > page.position) {
         return absl::DataLossError("a row of the history of changes is missing or malformed");
       }
-      KeyChange change = DecodeChange(stored);
-      change.version = row.record.version;
-      change.position = page.position;
-      const bool may_end = !change.txn_continues;
-      scanned_bytes += BytesOf(change);
-      // A child of a split also has the changes of its sibling's keys from before it.
-      if (IsWanted(change, read) && slots_.Contains(SlotOf(change.key))) {
-        page_bytes += BytesOf(page.changes.emplace_back(std::move(change)));
+      page.position = row->position;
+      const bool may_end = !row->change.txn_continues;
+      scanned_bytes += BytesOf(row->change);
+      // Until its cleanup, a child of a split also has the changes of its sibling's keys.
+      if (IsWanted(row->change, read) && row->IsOwnChange(slots_)) {
+        page_bytes += BytesOf(page.changes.emplace_back(std::move(row->change)));
       }
       if (may_end && (page_bytes >= kChangePageBytes || scanned_bytes >= kScannedBytesPerPage)) {
         page.more = page.position < extent.last;

@@ -5,6 +5,10 @@
 //
 // The log could not serve instead, since it has commands and not outcomes. Changes are numbered without gaps, so a lost
 // row is detected, and a restored key with an old version is not skipped.
+//
+// A child of a split inherits all rows, and later replaces each run of other shards' changes with one gap marker. That
+// is a row at the run's last position which has only the run's length, and whether a transaction ended in it. So every
+// position is still accounted for, and the rows that stay are not written again.
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_HISTORY_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_HISTORY_H_
 
@@ -42,6 +46,16 @@ class ShardHistory {
   // Drops the changes up to this position before their time, because a disk needs the space.
   void TrimEarly(uint64_t position, StateChange& change) const;
 
+  struct Stretch {
+    uint64_t after = 0;
+    uint64_t through = 0;
+    size_t max_rows = 0;
+    size_t max_bytes = 0;
+  };
+  // Adds the writes that replace other shards' changes with gap markers. Returns the position that it has reached
+  // within the limits. May wait for the disk.
+  absl::StatusOr<uint64_t> DropForeignChanges(StateView& view, Stretch stretch, std::vector<KeyWrite>& writes) const;
+
   // kOutOfRange unless all changes after this position are retained.
   static absl::Status CheckPosition(const HistoryExtent& extent, uint64_t position);
   // Ignores `read.wait_ms`. May wait for the disk.
@@ -49,6 +63,7 @@ class ShardHistory {
 
  private:
   std::string KeyOf(uint64_t position) const;
+  absl::StatusOr<ScanResult> ScanRows(StateView& view, uint64_t after, size_t max_rows, size_t max_bytes) const;
   void DropThrough(uint64_t position, StateChange& change) const;
   absl::Status ReadInitialKeys(StateView& view, const ReadChanges& read, ChangePage& page) const;
 

@@ -13,7 +13,9 @@
 //   7  the phases and rows of transactions across shards
 //   8  Locks with an age and shared keys, and the rows of etcd keyspaces
 //   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
-//  10  the withdrawal of a split and the attempt that a seal belongs to, and an early trim of the history
+//  10  the withdrawal of a split and the attempt that a seal belongs to, an early trim of the history, the cleanup
+//  after
+//      a split, and the verdict kGuardOutdated
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 
@@ -58,6 +60,7 @@ class LogOperation {
   virtual bool TakesChecksums() const { return false; }
   virtual bool EnablesHistory() const { return false; }
   virtual bool Seals() const { return false; }
+  virtual bool CleansInheritance() const { return false; }
 };
 
 }  // namespace troupe::replica

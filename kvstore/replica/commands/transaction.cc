@@ -65,6 +65,13 @@ class OpenTransaction {
     return true;
   }
 
+  // For a guard that does not hold. A cleanup can have deleted its row only if the version is from before that.
+  TxnRefusal RefusalFor(const WriteKey& guard) const {
+    const bool outdated = guard.kind == SystemKind::kLease && guard.condition.kind == Condition::Kind::kVersion &&
+                          guard.condition.version < applied_.cleanup.leases_dropped_at;
+    return outdated ? TxnRefusal::kGuardOutdated : TxnRefusal::kGuardFailed;
+  }
+
   TxnRefusal Run(const WriteKey& step, WriteOutcome& outcome) {
     switch (step.step.action) {
       case TxnStep::Action::kWrite:
@@ -151,7 +158,7 @@ TxnRefusal RunSteps(OpenTransaction& txn, const std::vector<WriteKey>& steps, bo
     if (!IsTest(steps[i].step)) continue;
     outcomes[i].condition_held = txn.Holds(steps[i]);
     if (outcomes[i].condition_held) continue;
-    if (steps[i].step.role == TxnStep::Role::kGuard) return TxnRefusal::kGuardFailed;
+    if (steps[i].step.role == TxnStep::Role::kGuard) return txn.RefusalFor(steps[i]);
     branch = TxnStep::Role::kOnFailure;
   }
   for (size_t i = 0; i < steps.size(); ++i) {
@@ -164,7 +171,8 @@ TxnRefusal RunSteps(OpenTransaction& txn, const std::vector<WriteKey>& steps, bo
 struct DryRun {
   DryRun(const WriteKeys& part, bool others_hold, KeyRecords& records, const AppliedPoint& applied)
       : outcomes(part.writes.size()) {
-    StateChange change{.applied = AppliedPoint{.revision = applied.revision, .clock = applied.clock}};
+    StateChange change{
+        .applied = AppliedPoint{.revision = applied.revision, .clock = applied.clock, .cleanup = applied.cleanup}};
     std::vector<RowKey> incomplete;
     OpenTransaction txn(/*shard=*/0, records, change, incomplete);
     refusal = RunSteps(txn, part.writes, others_hold, outcomes);
@@ -249,8 +257,9 @@ TxnVerdict Tally(const std::vector<std::vector<WriteOutcome>>& votes) {
     const WriteOutcome& branch = vote[verdict.succeeded ? 0 : 1];
     result_bytes += branch.before_bytes;
     // Guards are tested before any step runs.
-    if (verdict.refusal == TxnRefusal::kNone || branch.refusal == TxnRefusal::kGuardFailed)
-      verdict.refusal = branch.refusal;
+    const bool guard_refuses =
+        branch.refusal == TxnRefusal::kGuardFailed || branch.refusal == TxnRefusal::kGuardOutdated;
+    if (verdict.refusal == TxnRefusal::kNone || guard_refuses) verdict.refusal = branch.refusal;
   }
   if (verdict.refusal == TxnRefusal::kNone && result_bytes > kMaxTxnResultBytes)
     verdict.refusal = TxnRefusal::kResultsTooLarge;

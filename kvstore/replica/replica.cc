@@ -137,6 +137,7 @@ void Replica::Handle(RaftTick, Context& context) {
   if (p.splitter.has_split()) return Advance(context);
   p.splitter.Tick(*p.raft, now);
   if (p.leads() && p.trimmer.Tick(*p.raft, p.state.applied().history, now)) p.Wake();
+  if (p.leads() && p.cleaner.Tick(*p.raft, p.state.applied(), now)) p.Wake();
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
   p.transfer.Tick(*p.raft, p.desired(), now);
   p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {

@@ -10,6 +10,7 @@
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/leadership/catch_up_pacer.h"
 #include "kvstore/replica/leadership/history_trimmer.h"
+#include "kvstore/replica/leadership/inheritance_cleaner.h"
 #include "kvstore/replica/leadership/leader_transfer.h"
 #include "kvstore/replica/leadership/leadership_notifier.h"
 #include "kvstore/replica/leadership/membership_changer.h"
@@ -54,6 +55,7 @@ struct Replica::Parts {
         checksums(shard, slots, host.disk.states),
         truncator(shard, host),
         trimmer(shard, host, peers),
+        cleaner(host),
         splitter(shard, host, state, membership, peers) {}
 
   // After a split, only Raft still has a leader.
@@ -108,6 +110,7 @@ struct Replica::Parts {
   replica::Checksums checksums;
   replica::LogTruncator truncator;
   replica::HistoryTrimmer trimmer;
+  replica::InheritanceCleaner cleaner;
   replica::Splitter splitter;
   EarlyMessages early_messages;  // until `raft` is loaded
   raft::ReplicaId reported_leader;

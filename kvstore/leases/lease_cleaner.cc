@@ -49,7 +49,8 @@ Task<absl::Status> LeaseCleaner::ReleaseIn(ShardMap map, uint64_t lease, std::ve
   for (const ShardId shard : LiveShardsOfRecords(recorded, map)) {
     const bool has_own_record = std::erase(recorded, shard) > 0;
     releases.push_back(runner_.Start(
-        has_own_record ? ReleaseAndForget(lease, shard, until, deadline) : Release(lease, shard, deadline), deadline));
+        has_own_record ? ReleaseAndForget(lease, shard, until, deadline) : ReleaseIfParticipant(lease, shard, deadline),
+        deadline));
   }
   absl::Status status;
   for (Future<void>& release : releases) {
@@ -76,10 +77,23 @@ Task<absl::Status> LeaseCleaner::Forget(uint64_t lease, ShardId shard, Until unt
   co_return forgotten.status();
 }
 
+Instant LeaseCleaner::FirstAnswerBy(ShardId shard, Instant deadline) const {
+  const bool has_quorum = table_.router().routes().MissingForQuorum(shard).empty();
+  return has_quorum ? deadline : std::min(deadline, table_.Now() + kTimeoutWithoutQuorum);
+}
+
+// This scans, because a read would follow the row's tag into one child if the shard has split again, and find nothing.
+Task<absl::Status> LeaseCleaner::ReleaseIfParticipant(uint64_t lease, ShardId shard, Instant deadline) const {
+  const ScanShard scan = LeaseRowScan(table_.ParticipantIn(shard, lease));
+  const absl::StatusOr<ScanResult> row =
+      co_await ScanWithRetry(table_.router(), shard, scan, FirstAnswerBy(shard, deadline));
+  if (!row.ok() || row->entries.empty()) co_return row.status();
+  co_return co_await Release(lease, shard, deadline);
+}
+
 Task<absl::Status> LeaseCleaner::Release(uint64_t lease, ShardId shard, Instant deadline) const {
   Router& router = table_.router();
-  const bool has_quorum = router.routes().MissingForQuorum(shard).empty();
-  const Instant close_by = has_quorum ? deadline : std::min(deadline, table_.Now() + kTimeoutWithoutQuorum);
+  const Instant close_by = FirstAnswerBy(shard, deadline);
   // One step is for the row, and a scan may exceed its bytes by one key.
   const ScanShard scan{
       .request = {.max_entries = kMaxTxnRangeKeys - 1, .max_bytes = kMaxTxnRangeKeyBytes - kMaxKeyBytes},

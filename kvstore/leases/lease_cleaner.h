@@ -41,6 +41,9 @@ class LeaseCleaner {
                                Instant deadline) const;
   Task<absl::Status> Forget(uint64_t lease, ShardId shard, Until until, Instant deadline) const;
   Task<absl::Status> ReleaseAndForget(uint64_t lease, ShardId shard, Until until, Instant deadline) const;
+  // For the descendants of a recorded shard. Most have no participant row, and this writes nothing there.
+  Task<absl::Status> ReleaseIfParticipant(uint64_t lease, ShardId shard, Instant deadline) const;
+  Instant FirstAnswerBy(ShardId shard, Instant deadline) const;
 
   const LeaseTable& table_;
   const TaskRunner& runner_;

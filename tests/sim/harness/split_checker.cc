@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "tests/sim/harness/copies.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -43,13 +44,15 @@ MemoryState HalfOf(const MemoryState& parent, SlotRange slots) {
   half.applied->point = *parent.applied->sealed;
   half.applied->sealed.reset();
   half.applied->history.bytes_since_mark = 0;
+  half.applied->cleanup = {};
   return half;
 }
 
 // The part in which two states differ, or null. Each replica cuts the deduplication table into rows in its own way.
 const char* DifferingPart(const MemoryState& expected, const MemoryState& actual) {
   const auto counters = [](const AppliedPoint& at) {
-    return std::tie(at.revision, at.clock, at.forgotten, at.history, at.has_stamped_rows, at.scaled_limits, at.sealed);
+    return std::tie(at.revision, at.clock, at.forgotten, at.history, at.has_stamped_rows, at.scaled_limits, at.sealed,
+                    at.cleanup);
   };
   const auto members = [](const AppliedPoint& at) { return std::tie(at.point.configuration, at.target); };
   const auto is_indexed = [&](const auto& row) {
@@ -60,6 +63,25 @@ const char* DifferingPart(const MemoryState& expected, const MemoryState& actual
   if (counters(*expected.applied) != counters(*actual.applied)) return "applied point";
   if (members(*expected.applied) != members(*actual.applied)) return "members";
   return std::ranges::all_of(actual.records, is_indexed) ? nullptr : "expiry index";
+}
+
+// What a finished cleanup should have dropped, or should have kept. Null if there is nothing.
+const char* FaultOfCleanup(const MemoryState& state, SlotRange slots) {
+  const auto history = state.system_rows.find(SystemKind::kHistory);
+  const auto is_foreign_change = [slots](const auto& row) {
+    internal::v1::ShardChange change;
+    return change.ParseFromString(row.second.value) && change.dropped_changes() == 0 && !IsWithin(slots, change.key());
+  };
+  if (history != state.system_rows.end() && std::ranges::any_of(history->second, is_foreign_change)) {
+    return "has kept a change of another";
+  }
+  const auto leases = state.system_rows.find(SystemKind::kLease);
+  const auto lacks_participant = [&](const auto& row) {
+    if (row.second.lease() == 0) return false;
+    const std::string participant = absl::StrCat("p/", TagWithin(slots), "/", FormatLeaseId(row.second.lease()));
+    return leases == state.system_rows.end() || !leases->second.contains(participant);
+  };
+  return std::ranges::any_of(state.records, lacks_participant) ? "has a key that its lease would not find" : nullptr;
 }
 
 }  // namespace
@@ -128,6 +150,10 @@ std::string FindLeftover(const ShardMap& map, const MemoryDisk& disk) {
     bool foreign = std::ranges::any_of(state.records, is_foreign);
     for (const auto& [kind, rows] : state.system_rows) foreign |= std::ranges::any_of(rows, is_foreign);
     if (foreign) return absl::StrCat("leftover: shard ", shard, " has a row of another");
+    if (!state.applied.has_value() || !state.applied->cleanup.done) continue;
+    if (const char* const fault = FaultOfCleanup(state, map.RangeOf(shard))) {
+      return absl::StrCat("cleanup: shard ", shard, " ", fault);
+    }
   }
   return "";
 }

@@ -46,7 +46,7 @@ class SplitChecker {
   std::string finding_;
 };
 
-// The check "leftover", for a cluster that has finished splitting to `map`. Empty if there is none.
+// The checks "leftover" and "cleanup", for a cluster that has finished splitting to `map`. Empty if there is none.
 std::string FindLeftover(const ShardMap& map, const MemoryDisk& disk);
 
 }  // namespace troupe::sim

@@ -1,17 +1,22 @@
 // Watches, leases and locks while shards split, and with cursors, tokens and rows from before.
+#include <algorithm>
 #include <cstdint>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/leases/lease_listing.h"
 #include "kvstore/leases/lease_rows.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/watch/test_watcher.h"
 #include "kvstore/watch/watch_service.h"
+#include "tests/sim/harness/copies.h"
 #include "tests/sim/splits/split_load.h"
 #include "tools/test_seeds.h"
 
@@ -79,6 +84,57 @@ class SplitCoordinationTest : public ::testing::TestWithParam<uint64_t> {
     return cluster_.node(node)->watch().Watch(watcher.request, watcher.Connect());
   }
 
+  size_t CountRows(SystemKind kind) { return cluster_.Keys(kind).value().size(); }
+  // The applied point of each live shard's most advanced replica.
+  std::map<ShardId, AppliedPoint> AppliedPoints() {
+    const ShardMap map = cluster_.shard_map();
+    std::map<ShardId, AppliedPoint> points;
+    for (const MemoryDisk* disk : cluster_.disks()) {
+      for (const auto& [shard, log] : disk->logs->now().logs) {
+        const MemoryState* const state = StateOf(disk->states->now(), log.copy.state);
+        if (shard == kMapShard || !map.IsLive(shard) || state == nullptr) continue;
+        if (state->applied->point.index >= points[shard].point.index) points[shard] = *state->applied;
+      }
+    }
+    return points;
+  }
+  bool AwaitCleanup() {
+    return cluster_.Eventually([this] {
+      const auto is_done = [](const auto& shard) { return shard.second.cleanup.done; };
+      return std::ranges::count_if(AppliedPoints(), is_done) == cluster_.shard_map().size();
+    });
+  }
+  // The rows and the log entries that revoking the lease writes.
+  std::pair<uint64_t, uint64_t> CostOfRevoking(uint64_t lease) {
+    const auto settled_totals = [this] {
+      cluster_.RunFor(absl::Seconds(3));
+      std::pair<uint64_t, uint64_t> totals;
+      for (const auto& [shard, applied] : AppliedPoints()) {
+        totals.first += applied.revision;
+        // Leaders may still move after a split, and each new term begins with an entry.
+        totals.second += applied.point.index.value() - applied.point.term.value();
+      }
+      return totals;
+    };
+    const auto before = settled_totals();
+    EXPECT_TRUE(Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(lease)).revoked());
+    const auto after = settled_totals();
+    return {after.first - before.first, after.second - before.second};
+  }
+  // One transaction, which has keys in all shards unless there are few.
+  absl::Status PutAll(const std::string& prefix, int count, int value, uint64_t lease = 0) {
+    kv::v1::TxnRequest txn;
+    for (int i = 0; i < count; ++i) {
+      kv::v1::TxnRequest::Put& put = *txn.add_success()->mutable_put();
+      put.set_key(absl::StrCat(prefix, i));
+      put.set_value(absl::StrCat(value));
+      put.set_lease(lease);
+    }
+    Pending<kv::v1::TxnResponse> done;
+    cluster_.AnyNode().kv().Txn(txn, kTimeout, ActorCluster::Into(done));
+    return cluster_.Await(done).status();
+  }
+
   ActorCluster cluster_{GetParam()};
   SplitLoad load_{cluster_};
 };
@@ -122,7 +178,7 @@ TEST_P(SplitCoordinationTest, BothChildrenContinueAnInitialStateThatIsHalfSent) 
 // A cleanup closes the participant row of each child by itself.
 TEST_P(SplitCoordinationTest, AKeyIsAttachedOnlyUnderTheGuardOfItsOwnChild) {
   const std::pair<ShardId, uint64_t> cases[] = {{1, Grant()}, {2, Grant()}};
-  for (const auto& [child, lease] : cases) Attach(lease, absl::StrCat("early", child), 1);
+  for (const auto& [child, lease] : cases) Attach(lease, absl::StrCat("early", child), 10);
   ASSERT_TRUE(cluster_.SplitTo(2));
   for (const auto& [child, lease] : cases) {
     const SlotRange slots = cluster_.shard_map().RangeOf(child);
@@ -219,6 +275,102 @@ TEST_P(SplitCoordinationTest, AListingOfLeasesContinuesAfterAnyOfThem) {
     rest = ListFrom(token);
     ASSERT_THAT(rest, UnorderedElementsAreArray(expected));
   }
+}
+
+TEST_P(SplitCoordinationTest, TheHistoryDoesNotGrowWithTheNumberOfShards) {
+  constexpr int kKeys = 100, kRounds = 50;
+  TestWatcher watcher("k");
+  WatchHandle handle = Watch("n1", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
+  handle.reset();
+  for (int round = 1; round <= kRounds; ++round) ASSERT_TRUE(PutAll("k", kKeys, round).ok());
+  // Each restart interrupts some cleanups, and further splits begin during others.
+  cluster_.RequestShards(8);
+  for (const int splits : {1, 3, 5}) {
+    ASSERT_TRUE(cluster_.Eventually([&] { return cluster_.splits() >= splits; }));
+    cluster_.RunFor(absl::Milliseconds(100));
+    const std::string node = absl::StrCat("n", 1 + (GetParam() + splits) % 3);
+    cluster_.Kill(node);
+    cluster_.Start(node);
+  }
+  ASSERT_TRUE(cluster_.AwaitShards(8));
+  ASSERT_TRUE(AwaitCleanup());
+  EXPECT_LT(CountRows(SystemKind::kHistory), 2 * kKeys * kRounds) << "at most a gap marker for each change";
+  handle = Watch("n2", watcher);
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_THAT(watcher.Events(), SizeIs(kKeys * kRounds));
+  EXPECT_EQ(DifferenceOfCopies(cluster_.disks()), "");
+}
+
+TEST_P(SplitCoordinationTest, RevokingALeaseWritesNoMoreAfterSplits) {
+  const uint64_t early = Grant(), late = Grant();
+  Attach(early, "early", 1);
+  Attach(late, "late", 1);
+  const auto before = CostOfRevoking(early);
+  ASSERT_TRUE(cluster_.SplitTo(8));
+  ASSERT_TRUE(AwaitCleanup());
+  EXPECT_EQ(CostOfRevoking(late), before);
+  EXPECT_EQ(CountRows(SystemKind::kNone) + CountRows(SystemKind::kLease), 0U);
+}
+
+// Its shards split as those of release 0.6 do, without a cleanup.
+class SplitBeforeCleanupTest : public SplitCoordinationTest {
+ protected:
+  SplitBeforeCleanupTest() { cluster_.founding_format = kInheritanceCleanupVersion - 1; }
+
+  bool FinalizeUpgrade() {
+    return cluster_.Eventually([this] {
+      Pending<cluster::v1::Upgrade> upgrade;
+      cluster_.AnyNode().placement_service().FinalizeUpgrade({}, kTimeout, ActorCluster::Into(upgrade));
+      return cluster_.Await(upgrade).ok();
+    });
+  }
+};
+
+INSTANTIATE_TEST_SUITE_P(Seeds, SplitBeforeCleanupTest, ::testing::ValuesIn(SeedsToRun(1)));
+
+TEST_P(SplitBeforeCleanupTest, AResumedWatchGetsEachInheritedChangeOnce) {
+  TestWatcher watcher("k");
+  WatchHandle handle = Watch("n1", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
+  handle.reset();
+  ASSERT_TRUE(PutAll("k", 20, 1).ok());
+  ASSERT_TRUE(cluster_.SplitTo(2));
+  handle = Watch("n2", watcher);
+  cluster_.RunFor(absl::Seconds(2));
+  EXPECT_THAT(watcher.Events(), SizeIs(20));
+}
+
+TEST_P(SplitBeforeCleanupTest, FinalizingCleansUpAndCachedGuardsStillAttachKeys) {
+  const uint64_t single = Grant(), spread = Grant(), ended = Grant();
+  TestWatcher watcher("none");
+  const WatchHandle handle = Watch("n1", watcher);
+  ASSERT_TRUE(cluster_.Eventually([&] { return watcher.synced(); }));
+  ASSERT_TRUE(PutAll("unwatched", 100, 1).ok());
+  for (const uint64_t lease : {single, spread, ended}) ASSERT_TRUE(PutAll("key", 20, 1, lease).ok());
+  ASSERT_TRUE(cluster_.SplitTo(4));
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_EQ(CountRows(SystemKind::kHistory), 4 * 160U);
+  // The node caches each lease's guard in each child, and then no lease has a key left.
+  for (const uint64_t lease : {single, spread, ended, uint64_t{0}}) ASSERT_TRUE(PutAll("unwatched", 40, 2, lease).ok());
+  ASSERT_TRUE(PutAll("key", 20, 1).ok());
+  const size_t history_rows = CountRows(SystemKind::kHistory), lease_rows = CountRows(SystemKind::kLease);
+
+  ASSERT_TRUE(FinalizeUpgrade());
+  ASSERT_TRUE(AwaitCleanup());
+  EXPECT_LT(CountRows(SystemKind::kHistory), history_rows - 200);
+  EXPECT_EQ(CountRows(SystemKind::kLease), lease_rows - size_t{3} * 4);
+
+  Attach(single, "single", 1);
+  EXPECT_TRUE(PutAll("spread", 20, 1, spread).ok());
+  Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(ended));
+  EXPECT_EQ(PutAll("ended", 1, 1, ended).code(), absl::StatusCode::kNotFound);
+  EXPECT_EQ(PutAll("ended", 20, 1, ended).code(), absl::StatusCode::kNotFound);
+  EXPECT_EQ(CountRows(SystemKind::kNone), 120U + 21);
+  for (const uint64_t lease : {single, spread}) {
+    Call(leases(), &LeaseService::Revoke, ForLease<kv::v1::RevokeLeaseRequest>(lease));
+  }
+  EXPECT_EQ(CountRows(SystemKind::kNone), 120U);
 }
 
 }  // namespace

@@ -95,7 +95,7 @@ TEST_F(DataDirTest, WritesWhoItIsForPeopleToRead) {
   EXPECT_EQ(text.substr(0, text.find("checksum = ")),
             absl::StrCat("# Who this data belongs to. Written by troupe-node at each start; "
                          "not to be edited.\n"
-                         "format = 14\n"
+                         "format = 15\n"
                          "cluster_id = \"00000000000000000000000000000001\"\n"
                          "node_id = \"00000000000000000000000000000002\"\n"
                          "node_name = \"n1\"\n"
@@ -233,15 +233,15 @@ TEST_F(DataDirTest, SaysThatItIsInUseAlsoWhenNodeTellsNothing) {
 TEST_F(DataDirTest, RefusesANewerFormatWhateverElseItHolds) {
   for (const char* rest : {"", "\nshape = round", "\n[section]\n???"}) {
     EXPECT_EQ(
-        OpenEdited("format = 14", absl::StrCat("format = 15", rest)),
-        absl::FailedPreconditionError(path_ + "/NODE has format 15; this troupe-node understands formats 4 to 14\n"
+        OpenEdited("format = 15", absl::StrCat("format = 16", rest)),
+        absl::FailedPreconditionError(path_ + "/NODE has format 16; this troupe-node understands formats 4 to 15\n"
                                               "  run the newer troupe-node, or give this node another --data-dir"));
   }
 }
 
 TEST_F(DataDirTest, RefusesAnOlderFormatAndNamesTheWayOver) {
   for (const char* format : {"1", "3"}) {
-    const absl::Status refused = OpenEdited("format = 14", absl::StrCat("format = ", format));
+    const absl::Status refused = OpenEdited("format = 15", absl::StrCat("format = ", format));
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
     EXPECT_THAT(std::string(refused.message()), StartsWith(absl::StrCat(path_, "/NODE has format ", format, ";")));
     EXPECT_THAT(std::string(refused.message()), HasSubstr("run: troupe export > keys.jsonl\n"));
@@ -346,7 +346,7 @@ TEST_F(DataDirTest, RefusesStateWithoutNode) {
 TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
   Found();
   const std::string text = NodeText();
-  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 14", "format = 4"}}));
+  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 15", "format = 4"}}));
   Found();
   EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
   EXPECT_THAT(NodeText(), HasSubstr("checksum = "));
@@ -355,7 +355,7 @@ TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
 TEST_F(DataDirTest, KeepsFormatTwoUntilTheMigrationCommits) {
   Found();
   const std::string old =
-      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 14", "format = 2"}});
+      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 15", "format = 2"}});
   Write(path_ + "/NODE", old);
   EXPECT_TRUE(Open().value()->needs_migration());
   EXPECT_EQ(NodeText(), old);
@@ -467,10 +467,10 @@ TEST_F(DataDirTest, SaysWhatIsDamagedInNode) {
     std::string from, to, error;
   };
   const Row kRows[] = {
-      {"format = 14\n", "", "its first key is not format"},
-      {"format = 14", "format = 14\nformat = 3", "its first key is not format"},
-      {"format = 14", "format = 0", "there is no such format"},
-      {"format = 14", "format = one", "there is no such format"},
+      {"format = 15\n", "", "its first key is not format"},
+      {"format = 15", "format = 15\nformat = 3", "its first key is not format"},
+      {"format = 15", "format = 0", "there is no such format"},
+      {"format = 15", "format = one", "there is no such format"},
       {"pid = ", "pid ", "line 8 is not key = value"},
       {"pid = ", "pid = -", "pid makes no sense"},
       {"pid = ", "pid = 99999999999999999999", "pid makes no sense"},

@@ -2,10 +2,11 @@
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
 # a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
 # Since format 14 the node's shards have split, and a second archive has the same node in the middle of another split.
+# Since format 15 the watched shard is among them, so its history has gap markers.
 # Run it once for each new format, and once with the programs of each release:
 #
 #   ./run build && bazel build --config=opt //tests/process:libhold_syncs.so
-#   tests/process/make_format.sh 14
+#   tests/process/make_format.sh 15
 #   TROUPE_BIN=path/to/programs tests/process/make_format.sh release-0.6
 #
 # HOLD_SYNCS names another build of that library.
@@ -95,8 +96,9 @@ client=$!
 timeout 30 sh -c "until grep -q established '$work/watch.err'; do sleep 0.1; done"
 "$bin/troupe" set '{watched}a' 1 >/dev/null
 wait $client
+for ((i = 0; i < 60; ++i)); do echo "set gap:$i $i" && echo "del gap:$i"; done | "$bin/troupe" >/dev/null
 "$bin/troupe" set '{watched}b' 2 >/dev/null
-"$bin/troupe" rebalance --shards=5 >/dev/null
+"$bin/troupe" rebalance --shards=6 >/dev/null
 "$bin/troupe" status --wait=balanced --timeout=60s >/dev/null
 # Half of the shards move to a second node and back, which leaves tombstones and logged targets.
 "$bin/troupe-node" --name=n2 --data-dir="$work/n2" --listen=127.0.0.1:0 --join="$TROUPE_ENDPOINT" >"$work/n2.out" 2>&1 &

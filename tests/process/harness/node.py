@@ -45,7 +45,7 @@ LONGEST_POLL = 0.005 if os.environ.get("CASES") == "timed" else 0.1
 # A node promises to end within this time after SIGTERM or Ctrl-C.
 STOPS_WITHIN = 5.0
 # The cluster version, and the directory format, of a new cluster.
-NEWEST_VERSION = 14
+NEWEST_VERSION = 15
 
 LOG_LINES = 40
 

@@ -18,6 +18,8 @@ from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
+# Their shards have split without a cleanup. Finalizing deletes the leases' unused rows, which raises shards' revisions.
+CLEANED_BY_FINALIZING = (14, "release-0.6")
 
 
 def entry_of(line):
@@ -119,10 +121,29 @@ class FormatsTest(node.NodeTest):
         self.assert_keeps_coordination(n1, root)
 
     def test_format_14_is_recovered_in_the_middle_of_a_split(self):
-        n1, root = self.unpack("splitting-14")
+        self.assert_recovers_during_a_split(14)
+
+    def test_format_15_keeps_the_same_in_shards_that_were_cleaned_up(self) -> None:
+        n1, root = self.unpack(15)
+        self.assert_keeps_coordination(n1.start(), root)
+        self.assert_has_counters(n1)
+
+    def test_format_15_resolves_the_transactions_that_a_kill_left_unfinished(self) -> None:
+        self.assert_resolves_transactions(*self.unpack(15))
+
+    def test_format_15_finishes_the_split_that_a_kill_interrupted(self) -> None:
+        n1, root = self.unpack("splitting-15")
+        self.assert_splits_to(12, n1.start(), keys_of=15)
+        self.assert_keeps_coordination(n1, root)
+
+    def test_format_15_is_recovered_in_the_middle_of_a_split(self) -> None:
+        self.assert_recovers_during_a_split(15)
+
+    def assert_recovers_during_a_split(self, version: int) -> None:
+        n1, root = self.unpack(f"splitting-{version}")
         plan = subprocess.check_output([node.NODE, "recover", "--yes", n1.data_dir], text=True, timeout=node.DEADLINE)
         self.assertRegex(plan, r"the unfinished split of shard \d is undone")
-        self.assert_splits_to(12, n1.start(), keys_of=14)
+        self.assert_splits_to(12, n1.start(), keys_of=version)
         self.assert_has_users_of(root, n1)
 
     def test_a_directory_of_release_0_5_splits(self):
@@ -180,7 +201,7 @@ class FormatsTest(node.NodeTest):
         self.assert_lists_keys_of(release, n1.start())
         self.troupe(n1, "upgrade", "finalize")
         n1.stop()
-        self.assert_lists_keys_of(release, n1.start())
+        self.assert_lists_keys_of(release, n1.start(), finalized=True)
         self.assert_keeps_coordination(n1, root)
         self.assert_has_counters(n1)
 
@@ -316,11 +337,16 @@ class FormatsTest(node.NodeTest):
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)
 
-    def assert_lists_keys_of(self, version, at):
+    def assert_lists_keys_of(self, version, at, finalized=False):
         listed = subprocess.run([node.CLI, "-o", "json", "list", "--limit=0", "--endpoint=" + at.address],
                                 stdout=subprocess.PIPE, timeout=node.DEADLINE, check=True).stdout
-        with open(os.path.join(FORMATS, f"{version}.json")) as expected:
-            self.assertEqual([entry_of(line) for line in listed.splitlines()], [entry_of(line) for line in expected])
+        entries = [entry_of(line) for line in listed.splitlines()]
+        with open(os.path.join(FORMATS, f"{version}.json")) as recorded:
+            expected = [entry_of(line) for line in recorded]
+        if finalized and version in CLEANED_BY_FINALIZING:
+            for entry, earlier in zip(entries, expected, strict=True):
+                self.assertGreaterEqual(int(entry.pop("revision")), int(earlier.pop("revision")))
+        self.assertEqual(entries, expected)
 
     def test_every_format_since_the_fourth_is_opened(self):
         versions = sorted(int(name.split(".")[0]) for name in glob.glob("[0-9]*.tar.gz", root_dir=FORMATS))
@@ -332,11 +358,11 @@ class FormatsTest(node.NodeTest):
                 self.assertEqual(n1.unconverted_replicas(), 65 if version < 9 else 0)
                 self.troupe(n1, "upgrade", "finalize")
                 n1.await_conversion()
-                self.assert_lists_keys_of(version, n1)
+                self.assert_lists_keys_of(version, n1, finalized=True)
                 n1.stop()
                 logged = len(n1.log())
                 self.assertEqual(n1.start().unconverted_replicas(), 0)
-                self.assert_lists_keys_of(version, n1)
+                self.assert_lists_keys_of(version, n1, finalized=True)
                 n1.stop()
                 self.assertNotIn("converted", n1.log()[logged:])
 

@@ -25,6 +25,7 @@ from unfinished_reads import UnfinishedReads
 
 import grpc
 from troupe.actor.v1 import actor_pb2, virtual_pb2, virtual_pb2_grpc
+from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 from troupe.messaging.v1 import (
     durable_topics_pb2,
@@ -599,6 +600,30 @@ class Release06Test(SinceRelease05Test):
         reads.finish(n1)
         self.assertIn("system:etcd-client", self.troupe(n1, "auth", "user", "list"))
         load.await_progress()
+
+    def test_finalizing_cleans_up_the_shards_that_the_old_release_has_split(self) -> None:
+        n1 = self.start(self.node("n1"), OLD, "--shards=3")
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.await_copies(n1)
+        lease = self.troupe(n1, "lease", "grant", "1h").strip()
+        self.troupe(n1, "set", "leased", "1", "--lease=" + lease)
+        self.troupe(n1, "rebalance", "--shards=12")
+        self.troupe(n1, "status", "--wait=balanced", "--timeout=50s")
+
+        def rows_written() -> int:
+            shards = n1.cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=node.DEADLINE).shards
+            return sum(each.revision for each in shards)
+
+        before = rows_written()
+        for member in members:
+            self.assertEqual(member.stop()[0], 0)
+            self.await_copies(self.start(member, NEW))
+        self.assertEqual(rows_written(), before, "the old release could not apply a cleanup")
+        self.troupe(n1, "upgrade", "finalize")
+        node.wait_until("three of the four heirs drop the lease", lambda: rows_written() == before + 3)
+        self.troupe(n1, "verify", "--full")
+        self.troupe(n1, "lease", "revoke", lease)
+        self.troupe(n1, "get", "leased", fails=True)
 
 
 class TransfersOfRelease04Test(WorkloadTest):

@@ -6,6 +6,7 @@
 //   flush        a child's log names a state that a crash would lose
 //   overwrite    a child was created over a replica or a tombstone
 //   leftover     at the end, a disk has a retired shard, a state without an owner, or a row outside its shard
+//   cleanup      after its cleanup, a child has a change of another, or a leased key without a participant row
 #ifndef TROUPE_TESTS_SIM_HARNESS_SPLIT_CHECKER_H_
 #define TROUPE_TESTS_SIM_HARNESS_SPLIT_CHECKER_H_
 

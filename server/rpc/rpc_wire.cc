@@ -79,7 +79,11 @@ std::string WriteStatusMessage(const absl::Status& status) {
 std::string WriteStatusDetails(const absl::Status& status) {
   bool has_details = false;
   status.ForEachPayload([&](absl::string_view, const absl::Cord&) { has_details = true; });
-  return has_details ? absl::Base64Escape(EncodeStatus(status)) : "";
+  if (!has_details) return "";
+  // gRPC asks senders of binary metadata to leave out the padding.
+  std::string text = absl::Base64Escape(EncodeStatus(status));
+  text.erase(text.find_last_not_of('=') + 1);
+  return text;
 }
 
 }  // namespace troupe

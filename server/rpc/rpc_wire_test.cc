@@ -28,5 +28,11 @@ TEST(RpcWireTest, OnlyAStatusWithPayloadsHasDetails) {
   EXPECT_NE(WriteStatusDetails(WithRetryHint(absl::ResourceExhaustedError("?"))), "");
 }
 
+TEST(RpcWireTest, DetailsAreBase64WithoutPadding) {
+  for (const char* message : {"a", "ab", "abc"}) {
+    EXPECT_EQ(WriteStatusDetails(WithRetryHint(absl::ResourceExhaustedError(message))).find('='), std::string::npos);
+  }
+}
+
 }  // namespace
 }  // namespace troupe

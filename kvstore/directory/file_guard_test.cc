@@ -79,6 +79,16 @@ TEST_F(FileGuardTest, NeitherAWriteNorADeletionHidesATruncation) {
   EXPECT_EQ(Repair(), absl::DataLossError(log_ + " was deleted"));
 }
 
+TEST_F(FileGuardTest, FreeingPreallocatedSpaceKeepsTheContent) {
+  constexpr off_t kPreallocated = 4 << 20;
+  if (fallocate(open_log_->descriptor(), FALLOC_FL_KEEP_SIZE, 0, kPreallocated) != 0) GTEST_SKIP();
+  open_log_->FreePreallocatedSpace();
+  struct stat found {};
+  ASSERT_EQ(stat(log_.c_str(), &found), 0);
+  EXPECT_LT(found.st_blocks * S_BLKSIZE, kPreallocated / 2);
+  EXPECT_EQ(Content(log_), "first");
+}
+
 TEST_F(FileGuardTest, ADeletedTableCanBeReadAndATruncatedOneGivesAnError) {
   const file::Descriptor table(open(table_.c_str(), O_RDWR));
   std::filesystem::remove(table_);

@@ -140,8 +140,14 @@ int HeldFile::descriptor() const {
 // Cuts the file at its actual size. The expected one would hide a truncation.
 void HeldFile::FreePreallocatedSpace() {
   const MutexLock lock(mutex_);
-  if (struct stat held{}; fstat(descriptor_.get(), &held) == 0)
-    std::ignore = ftruncate(descriptor_.get(), held.st_size);
+  struct stat held {};
+  if (fstat(descriptor_.get(), &held) != 0) return;
+  std::ignore = ftruncate(descriptor_.get(), held.st_size);
+  if (fstat(descriptor_.get(), &held) != 0) return;
+  // Some file systems free nothing when a truncation leaves the size as it is. RocksDB's own files do this too.
+  const off_t allocated = held.st_blocks * S_BLKSIZE;
+  if (allocated < held.st_size + held.st_blksize) return;
+  std::ignore = fallocate(descriptor_.get(), FALLOC_FL_KEEP_SIZE | FALLOC_FL_PUNCH_HOLE, held.st_size, allocated);
 }
 
 std::shared_ptr<HeldFile> HeldFile::Share() const {

@@ -62,15 +62,18 @@ prepare_container() {
   among "$status" "$probe_done" 2 && ensure_image
 }
 
-# Sets container_user to the IDs whose files belong to the caller. Rootless engines and Docker Desktop map root to them.
+# Sets container_user to the IDs whose files belong to the caller. Rootless engines and Docker Desktop map root to them,
+# except that under WSL 2, Docker Desktop mounts the distribution's files with their real owners.
 select_user() {
   local format='{{.SecurityOptions}} {{.OperatingSystem}}' deadline=()
   [[ $engine != podman ]] ||
     format='{{with .Host}}{{if .Security.Rootless}}rootless{{end}} {{.CgroupsVersion}}/{{.CgroupManager}}{{end}}'
   ! has timeout || deadline=(timeout --foreground 60)
   engine_info=$("${deadline[@]}" "$engine" info --format "$format" </dev/null 2>>"$container_log") || return 1
-  case $engine_info in
-    *rootless* | *'Docker Desktop'*) container_user=0:0 ;;
+  case "$engine_info $(uname -r)" in
+    *rootless*) container_user=0:0 ;;
+    *'Docker Desktop'*[Mm]icrosoft*) container_user=$(id -u):$(id -g) ;;
+    *'Docker Desktop'*) container_user=0:0 ;;
     *) container_user=$(id -u):$(id -g) ;;
   esac
 }
@@ -154,6 +157,10 @@ ensure_image() {
 }
 
 exec_container() {
+  # Docker Desktop accepts --network=host without that setting, and then uses the network of its virtual machine.
+  if [[ $engine_info == *'Docker Desktop'* && ${#network_flags[@]} != 0 ]] && among "$verb" demo shell; then
+    say "note: this host reaches the container's ports only if 'Enable host networking' is on in Docker Desktop's settings"
+  fi
   # A container's terminal echoes its input and merges stderr into stdout, so it suits no pipe.
   if [[ -t 0 && -t 1 && -t 2 ]]; then
     # The default keys begin with Ctrl-P, which recalls a line at a prompt.

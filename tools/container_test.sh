@@ -27,7 +27,7 @@ stand_in id <<<'echo 501'
 stand_in git <<<'echo ../main/.git'
 stand_in apt-cache <<<':'
 stand_in uname <<'UNAME'
-echo "${KERNEL:-Linux}"
+if [[ ${1:-} == -r ]]; then echo "${RELEASE:-6.1.0}"; else echo "${KERNEL:-Linux}"; fi
 UNAME
 stand_in dpkg-query <<'DPKG'
 printf '%s installed\n' "${@:3}" | grep -v "^${MISSING:-} "
@@ -106,6 +106,12 @@ expect 'a package that cannot be added blocks no other command' test "$status/$(
 call 'INFO=[name=seccomp name=rootless]' shell troupe --help 'a b'
 expect 'in rootless Docker, root is the caller' ran_with --user=0:0
 expect 'the command of a shell keeps its arguments' ran_with 'shell][troupe][--help][a b'
+expect 'only Docker Desktop gets a note about the network' test "$(count 'host networking' err)" = 0
+call 'INFO=[name=seccomp] Docker Desktop' demo
+expect 'in Docker Desktop, root is the caller' ran_with --user=0:0
+expect 'its host network needs a setting' test "$(count 'Enable host networking' err)" = 1
+call 'INFO=[name=seccomp] Docker Desktop' RELEASE=5.15.167.4-microsoft-standard-WSL2 demo
+expect 'under WSL 2, it runs as the caller' ran_with --user=501:501
 call KERNEL=Darwin demo
 expect 'macOS builds in a volume' ran_with --volume=troupe-home:/home/developer
 expect 'macOS has no host network' test "$(count --network)" = 0

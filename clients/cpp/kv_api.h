@@ -200,6 +200,8 @@ class KvApi {
     std::string split = {};
     // The keys in etcd keyspaces, which approximate_keys leaves out. Since release 0.7.
     uint64_t keyspace_keys = 0;
+    // The disk space of the history of watches, which approximate_bytes leaves out. Since release 0.7.
+    uint64_t history_bytes = 0;
   };
 
   struct MemberView {
@@ -233,6 +235,9 @@ class KvApi {
     bool serving = false;
     // How many entries of its log the copy that is furthest behind lacks, as the leader knows.
     uint64_t entries_behind = 0;
+    // The estimated disk space of one replica, and the part of it that is the history of watches. Since release 0.7.
+    uint64_t size_bytes = 0;
+    uint64_t history_bytes = 0;
   };
 
   struct ShardMapView {

@@ -24,13 +24,18 @@ class PlacementApi {
   // Starts or cancels moving all replicas off a node, which then leaves the cluster.
   virtual absl::StatusOr<cluster::v1::DecommissionNodeResponse> DecommissionNode(
       const cluster::v1::DecommissionNodeRequest& request, absl::Duration timeout) = 0;
-  // Pauses or resumes rebalancing, changes the replication factor, or splits shards.
+  // Pauses or resumes rebalancing, changes the replication factor, splits shards, or turns pacing off or on.
   virtual absl::Status ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                           absl::Duration timeout) = 0;
   // The cluster version, and what each node supports.
   virtual absl::StatusOr<cluster::v1::Upgrade> GetUpgrade(absl::Duration timeout) = 0;
   // Raises the cluster version. After that, the nodes cannot be rolled back.
   virtual absl::StatusOr<cluster::v1::Upgrade> FinalizeUpgrade(absl::Duration timeout) = 0;
+  // Reserves disk space for a restore, for 30 s. kUnimplemented from nodes of release 0.6 or earlier.
+  virtual absl::StatusOr<cluster::v1::ReserveSpaceResponse> ReserveSpace(
+      const cluster::v1::ReserveSpaceRequest& /*request*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("this PlacementApi cannot reserve space");
+  }
 };
 
 }  // namespace troupe

@@ -97,6 +97,10 @@ absl::Status PlacementClient::ConfigurePlacement(const cluster::v1::ConfigurePla
     return absl::FailedPreconditionError(
         "the node's release cannot split shards; upgrade every node, then run `troupe upgrade finalize`");
   }
+  if (response.ok() && request.has_pace_catch_up() && !request.pace_catch_up() && !response->unpaced_catch_up()) {
+    return absl::FailedPreconditionError(
+        "the node's release cannot turn pacing off; upgrade every node, then run `troupe upgrade finalize`");
+  }
   return response.status();
 }
 
@@ -106,6 +110,14 @@ absl::StatusOr<cluster::v1::Upgrade> PlacementClient::GetUpgrade(absl::Duration 
 
 absl::StatusOr<cluster::v1::Upgrade> PlacementClient::FinalizeUpgrade(absl::Duration timeout) {
   return endpoints_->calls().Call(&PlacementStub::FinalizeUpgrade, {}, {timeout});
+}
+
+absl::StatusOr<cluster::v1::ReserveSpaceResponse> PlacementClient::ReserveSpace(
+    const cluster::v1::ReserveSpaceRequest& request, absl::Duration timeout) {
+  auto response = endpoints_->calls().Call(&PlacementStub::ReserveSpace, request, {timeout});
+  // The usual message names the release that lacked the whole service.
+  if (!absl::IsUnimplemented(response.status())) return response;
+  return absl::UnimplementedError("the node runs release 0.6 or earlier, which cannot reserve space");
 }
 
 void PlacementClient::CancelCalls() { endpoints_->calls().CancelCalls(); }

@@ -39,6 +39,8 @@ class PlacementClient final : public PlacementApi {
                                   absl::Duration timeout) override;
   absl::StatusOr<cluster::v1::Upgrade> GetUpgrade(absl::Duration timeout) override;
   absl::StatusOr<cluster::v1::Upgrade> FinalizeUpgrade(absl::Duration timeout) override;
+  absl::StatusOr<cluster::v1::ReserveSpaceResponse> ReserveSpace(const cluster::v1::ReserveSpaceRequest& request,
+                                                                 absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

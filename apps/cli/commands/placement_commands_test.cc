@@ -116,15 +116,72 @@ TEST_F(PlacementCommandsTest, RebalanceShowsNodesAndMoves) {
             "Leaders    4 to move\n"
             "Map group  n1 n2, led by n2\n"
             "Warning    a\\x1b[2J\n\n"
-            "NODE  ZONE  STATE     REPLICAS  PLANNED  LEADERS\n"
-            "n1    a     active          64       48       20\n"
-            "n2    -     draining         0        0        0  down, no storage\n\n"
-            "SHARD  FROM  TO  REASON       STATE\n"
-            "  map  -     n4  repair       running\n"
-            "    3  n1    n4  zone-spread  planned\n||0");
+            "NODE  ZONE  STATE     REPLICAS  PLANNED  LEADERS  DATA  SPARE\n"
+            "n1    a     active          64       48       20     -      -\n"
+            "n2    -     draining         0        0        0     -      -  down, no storage\n\n"
+            "SHARD  FROM  TO  REASON       STATE    SIZE\n"
+            "  map  -     n4  repair       running     -\n"
+            "    3  n1    n4  zone-spread  planned     -\n||0");
   EXPECT_THAT(Run("rebalance -o plain"), HasSubstr("\nNode\tn1\ta\tactive\t64\t48\t20\n"));
   EXPECT_THAT(Run("rebalance -o json"), AllOf(HasSubstr(R"({"epoch":"7",)"), HasSubstr(R"("balanced":false)"),
                                               HasSubstr(R"("planned_replicas":48)"), Not(HasSubstr("\033"))));
+}
+
+TEST_F(PlacementCommandsTest, RebalanceShowsSizesAndWhatWaitsForSpace) {
+  placement_.placements = {Parse<Placement>(R"(
+      replication_factor: 3 map_nodes: 'n1' map_leader: 'n1' unpaced_catch_up: true
+      space_waits { work: MOVE description: 'a new replica waits' }
+      nodes { name: 'n1' storage: true alive: true state: NODE_PLACEMENT_STATE_ACTIVE
+              data_bytes: 90000000 spare_bytes: -2000000 }
+      nodes { name: 'n2' storage: true alive: true state: NODE_PLACEMENT_STATE_ACTIVE
+              spare_bytes: 70000000 reserved_bytes: 50000000 }
+      moves { shard: 3 from: 'n1' to: 'n2' reason: MOVE_REASON_DISK_SPACE active: true size_bytes: 40000000 })")};
+  EXPECT_THAT(Run("rebalance"),
+              EndsWith("Waiting    a new replica waits\n"
+                       "Pacing     off, so a replica may never catch up under heavy writes\n"
+                       "Map group  n1, led by n1\n\n"
+                       "NODE  ZONE  STATE   REPLICAS  PLANNED  LEADERS     DATA    SPARE\n"
+                       "n1    -     active         0        0        0  90.0 MB  -2.0 MB\n"
+                       "n2    -     active         0        0        0        -  70.0 MB  50.0 MB reserved\n\n"
+                       "SHARD  FROM  TO  REASON      STATE       SIZE\n"
+                       "    3  n1    n2  disk-space  running  40.0 MB\n||0"));
+  EXPECT_THAT(Run("rebalance -o plain"),
+              AllOf(HasSubstr("\nWaiting\ta new replica waits\n"),
+                    EndsWith("\nNode\tn2\t-\tactive\t0\t0\t0\nMove\t3\tn1\tn2\tdisk-space\trunning\n||0")));
+  for (int i = 0; i < 6; ++i) placement_.placements[0]->add_space_waits()->set_description(absl::StrCat("wait ", i));
+  EXPECT_THAT(Run("rebalance"), HasSubstr("wait 3\nWaiting    and 2 more;"));
+  EXPECT_THAT(Run("rebalance -o plain"), HasSubstr("wait 5\nPacing"));
+}
+
+TEST_F(PlacementCommandsTest, StatusNamesTheHistoryOfWatches) {
+  EXPECT_THAT(Run("status"), Not(HasSubstr("History")));
+  api_.status.history_bytes = 120'000'000;
+  EXPECT_THAT(Run("status"), HasSubstr("\nHistory    120.0 MB of past changes for watches"));
+  EXPECT_THAT(Run("status -o json"), HasSubstr(R"("history_bytes":"120000000")"));
+}
+
+TEST_F(PlacementCommandsTest, WaitingCommandsSayWhenWorkWaitsForSpace) {
+  const Placement waiting = WithN2(2, "DECOMMISSIONING replicas: 5",
+                                   "space_waits { node: 'n3' description: 'n3 lacks 2.0 MB' } space_waits {}");
+  placement_.placements = {waiting};
+  UseRebalancingStatus();
+  api_.next_status = {.balanced = true, .cluster_version = 6, .supported_cluster_version = 6};
+  EXPECT_THAT(Run("status --wait=balanced"), HasSubstr("replication factor 3; n3 lacks 2.0 MB (and 1 more)\n"));
+  placement_.placements = {waiting, waiting, waiting, WithN2(3, "REMOVED")};
+  EXPECT_THAT(Run("decommission n2 --timeout=1ms"), HasSubstr("work waits for disk space on n3"));
+}
+
+TEST_F(PlacementCommandsTest, RebalanceTurnsPacingOffAndOn) {
+  EXPECT_THAT(Run("rebalance --pacing=off"), HasSubstr("OK  pacing is off"));
+  EXPECT_EQ(Run("rebalance --pacing=on -o json"), "{\"ok\":true,\"pacing\":true}\n||0");
+  EXPECT_THAT(placement_.changes, ElementsAre("configure pace_catch_up: false", "configure pace_catch_up: true"));
+}
+
+TEST_F(PlacementCommandsTest, ThePresentNumberOfShardsWithdrawsTheSplit) {
+  placement_.placements = {Parse<Placement>("shards: 3 wanted_shards: 6 split { shard: 2 state: COPYING }")};
+  EXPECT_THAT(Run("rebalance --shards=3"), HasSubstr("the split of shard 2 is being withdrawn"));
+  EXPECT_THAT(Run("rebalance --shards=3 -o json"), HasSubstr(R"("withdrawing_shard":2)"));
+  EXPECT_THAT(Run("rebalance --shards=4"), Not(HasSubstr("withdrawn")));
 }
 
 TEST_F(PlacementCommandsTest, OnlyTheTableAbridgesTheMoves) {
@@ -153,7 +210,8 @@ TEST_F(PlacementCommandsTest, UsageErrorsChangeNothing) {
   for (const char* command :
        {"rebalance stop", "rebalance --replicas=2", "rebalance pause --replicas=4294967299", "rebalance --shards=many",
         "rebalance --shards=4 --watch", "rebalance --shards=4 --replicas=3", "rebalance pause --shards=4",
-        "rebalance pause --watch", "upgrade finalise", "drain", "decommission n1 n2"}) {
+        "rebalance pause --watch", "rebalance --pacing=no", "rebalance --pacing=off --watch",
+        "rebalance --pacing=off --replicas=3", "upgrade finalise", "drain", "decommission n1 n2"}) {
     EXPECT_THAT(Run(command), EndsWith("|2")) << command;
   }
   EXPECT_THAT(placement_.changes, ElementsAre());

@@ -43,6 +43,13 @@ std::string BalanceText(const cluster::v1::Placement& placement) {
   return BalanceText(status);
 }
 
+std::string SpaceWaitClause(const cluster::v1::Placement& placement) {
+  if (placement.space_waits().empty()) return "";
+  const int others = placement.space_waits_size() - 1;
+  return absl::StrCat("; ", placement.space_waits(0).description(),
+                      others == 0 ? "" : absl::StrCat(" (and ", Grouped(others), " more)"));
+}
+
 std::string PlacementStateText(cluster::v1::NodePlacementState state) {
   const std::string& name = cluster::v1::NodePlacementState_Name(state);
   return name.empty() ? "unknown" : absl::AsciiStrToLower(absl::StripPrefix(name, "NODE_PLACEMENT_STATE_"));

@@ -16,6 +16,8 @@ namespace troupe {
 // As in "not balanced, 2 moves running, 14 planned, replication factor 3".
 std::string BalanceText(const KvApi::ClusterStatus& status);
 std::string BalanceText(const cluster::v1::Placement& placement);
+// A semicolon and the first work that waits for disk space, to append to a line of progress. Empty if none waits.
+std::string SpaceWaitClause(const cluster::v1::Placement& placement);
 
 // "active", "draining" and so on; "unknown" if the server is newer than this program.
 std::string PlacementStateText(cluster::v1::NodePlacementState state);

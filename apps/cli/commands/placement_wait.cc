@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "apps/cli/commands/placement_output.h"
 
 namespace troupe {
 namespace {
@@ -12,6 +13,8 @@ namespace {
 constexpr absl::Duration kPlacementPollInterval = absl::Milliseconds(200);
 // A long --timeout must not keep the wait at a frozen node.
 constexpr absl::Duration kMaxPlacementPoll = absl::Seconds(5);
+// Nodes measure their disks this often.
+constexpr absl::Duration kSpacePollInterval = absl::Seconds(1);
 
 }  // namespace
 
@@ -62,6 +65,14 @@ ExitCode PlacementWait::GiveUp(const std::string& reason) {
   const ExitCode code = call_.print.Error(reason, ExitCode::kUnhealthy);
   call_.print.Note(note_);
   return code;
+}
+
+const std::string& SpaceWaitPoller::Clause() {
+  if (absl::Now() < next_poll_) return clause_;
+  const auto placement = api_.GetPlacement(kSpacePollInterval);
+  clause_ = placement.ok() ? SpaceWaitClause(*placement) : "";
+  next_poll_ = absl::Now() + kSpacePollInterval;
+  return clause_;
 }
 
 }  // namespace troupe

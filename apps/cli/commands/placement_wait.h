@@ -40,6 +40,20 @@ class PlacementWait {
   absl::Time progressed_;
 };
 
+// Finds out whether work waits for disk space, for a command that otherwise polls only the status.
+class SpaceWaitPoller {
+ public:
+  explicit SpaceWaitPoller(PlacementApi& api) : api_(api) {}
+
+  // The SpaceWaitClause of a recent placement. Empty if the node does not answer.
+  const std::string& Clause();
+
+ private:
+  PlacementApi& api_;
+  std::string clause_;
+  absl::Time next_poll_ = absl::InfinitePast();
+};
+
 }  // namespace troupe
 
 #endif  // TROUPE_APPS_CLI_COMMANDS_PLACEMENT_WAIT_H_

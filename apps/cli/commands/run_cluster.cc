@@ -4,17 +4,16 @@
 #include <optional>
 #include <set>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "apps/cli/commands/cluster_output.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/foreign_endpoints.h"
 #include "apps/cli/commands/placement_output.h"
+#include "apps/cli/commands/placement_wait.h"
 #include "apps/cli/output/wait_progress.h"
 #include "clients/cpp/internal/calls/wire.h"
-#include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -22,22 +21,6 @@ namespace {
 
 constexpr absl::Duration kLookAgain = absl::Milliseconds(100);
 constexpr absl::Duration kMinPollTimeout = absl::Seconds(1);
-
-std::string Slots(const KvApi::ShardView& shard) {
-  return absl::StrFormat("%04x-%04x", shard.first_slot, shard.last_slot);
-}
-
-std::string OrDash(const std::string& text) { return text.empty() ? "-" : Harmless(text); }
-
-void PrintShardJson(CommandCall call, const KvApi::ShardView& shard, uint64_t epoch) {
-  std::vector<std::string> copies;
-  for (const std::string& copy : shard.copies) copies.push_back(JsonString(copy));
-  JsonObject json;
-  json.Number("shard", shard.id).Number("first_slot", shard.first_slot).Number("last_slot", shard.last_slot);
-  json.Text("leader", shard.leader).Raw("copies", JsonArray(copies)).Id("revision", shard.revision);
-  json.Id("entries_behind", shard.entries_behind);
-  call.print.Line(json.Bool("serving", shard.serving).Id("epoch", epoch).ToString());
-}
 
 void PrintMemberJson(CommandCall call, const KvApi::MemberView& member) {
   JsonObject json;
@@ -77,30 +60,6 @@ std::vector<std::string> MessageNames(const KvApi::ActorView& actor) {
 }
 
 namespace {
-
-// Adds a row for people, or prints the same cells with tabs between them for programs.
-void AddRow(CommandCall call, Table& table, std::vector<std::string> row, Table::Tone tone = Table::Tone::kPlain) {
-  if (call.print.format() == Format::kTable) {
-    table.Add(std::move(row), tone);
-  } else {
-    call.print.Line(absl::StrJoin(row, "\t"));
-  }
-}
-
-Table ShardTable() {
-  return Table({{"SHARD", true}, {"SLOTS"}, {"LEADER"}, {"REPLICAS"}, {"BEHIND", true}, {"REVISION", true}});
-}
-
-void AddShard(CommandCall call, Table& table, const KvApi::ShardView& shard) {
-  std::vector<std::string> row = {absl::StrCat(shard.id),
-                                  Slots(shard),
-                                  OrDash(shard.leader),
-                                  OrDash(absl::StrJoin(shard.copies, " ")),
-                                  absl::StrCat(shard.entries_behind),
-                                  absl::StrCat(shard.revision)};
-  if (!shard.serving) row.push_back("not serving");
-  AddRow(call, table, std::move(row));
-}
 
 Table::Tone ToneOf(const std::string& state) {
   if (state == "suspect") return Table::Tone::kWarning;
@@ -158,13 +117,14 @@ absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_bala
   const Settings& settings = call.invocation.settings;
   const absl::Time deadline = absl::Now() + (for_balance ? settings.patience : settings.timeout);
   WaitProgress progress(call.print);
+  SpaceWaitPoller space(call.placement);
   auto status = call.api.GetStatus(settings.timeout);
   const auto done = [&] {
     if (absl::IsUnauthenticated(status.status()) || absl::IsPermissionDenied(status.status())) return true;
     return status.ok() && (for_balance ? status->balanced || !ReportsPlacement(*status) : status->healthy);
   };
   while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
-    if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status));
+    if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status) + space.Clause());
     absl::SleepFor(kLookAgain);
     // A node that is short of time would report its peers as silent.
     auto latest =
@@ -203,7 +163,7 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
   json.Id("approximate_keys", status.approximate_keys).Id("approximate_bytes", status.approximate_bytes);
-  json.Id("keyspace_keys", status.keyspace_keys);
+  json.Id("keyspace_keys", status.keyspace_keys).Id("history_bytes", status.history_bytes);
   json.Id("actors", status.actors).Id("actor_restarts", status.actor_restarts);
   json.Id("dead_letters", status.dead_letters).Id("transaction_locks", status.transaction_locks);
   json.Id("requests_waiting_for_locks", status.requests_waiting_for_locks);
@@ -217,11 +177,6 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Number("cluster_version", status.cluster_version);
   json.Number("supported_cluster_version", status.supported_cluster_version);
   return json.Bool("can_finalize_upgrade", can_finalize).ToString();
-}
-
-std::string Tolerance(uint64_t nodes_may_fail, uint64_t copies, std::string_view of) {
-  return absl::StrCat(Counted(nodes_may_fail, "node", "nodes"), " may fail: ", Counted(copies, "replica", "replicas"),
-                      " of ", Absl(of));
 }
 
 std::string Data(const KvApi::ClusterStatus& status) {
@@ -252,6 +207,9 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
   };
   if (status.keyspace_keys != 0) {
     lines.emplace_back("Keyspaces", Counted(status.keyspace_keys, "key", "keys") + " of that total");
+  }
+  if (status.history_bytes != 0) {
+    lines.emplace_back("History", SizeText(status.history_bytes) + " of past changes for watches, besides the data");
   }
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
   if (!status.split.empty()) lines.emplace_back("Split", Harmless(status.split));
@@ -324,48 +282,6 @@ Command DefineMembers() {
           .examples = "members\nmembers -o json"};
 }
 
-static ExitCode RunShards(CommandCall call) {
-  const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
-  if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
-  // The largest number stands for all shards, since no shard has it.
-  uint64_t only = UINT64_MAX;
-  const bool all = call.invocation.arguments.empty() || !absl::SimpleAtoi(call.invocation.arguments[0].text, &only);
-  Table table = ShardTable();
-  bool found = false;
-  for (const KvApi::ShardView& shard : map->shards) {
-    if (!all && shard.id != only) continue;
-    found = true;
-    if (call.print.format() == Format::kJson) {
-      PrintShardJson(call, shard, map->epoch);
-      continue;
-    }
-    AddShard(call, table, shard);
-  }
-  table.Print(call.print);
-  if (all && found && call.print.format() == Format::kTable) {
-    const auto status = call.api.GetStatus(call.invocation.settings.timeout);
-    if (status.ok()) call.print.Note(Tolerance(status->nodes_may_fail, status->copies_per_shard, "each shard"));
-  }
-  if (found || all) return ExitCode::kDone;
-  const bool has_split = !map->shards.empty() && only < std::ranges::min(map->shards, {}, &KvApi::ShardView::id).id;
-  call.print.Note(absl::StrCat("no: there is no shard ", only, " among the ", map->shards.size(),
-                               has_split ? "; it has split" : ""));
-  return ExitCode::kNo;
-}
-
-Command DefineShards() {
-  return {.name = "shards",
-          .run = RunShards,
-          .arguments = {{.name = "N", .kind = Argument::Kind::kNumber, .optional = true}},
-          .flags = {kWatchFlag},
-          .summary = "list the shards with their leaders and replicas",
-          .details =
-              "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
-              "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.\n"
-              "A shard that splits is replaced by two with new numbers.",
-          .examples = "shards\nshards 2"};
-}
-
 static ExitCode RunForget(CommandCall call) {
   const std::string& node = call.invocation.arguments[0].text;
   const absl::Status done = call.api.ForgetMember(node, call.invocation.settings.timeout);
@@ -384,34 +300,6 @@ Command DefineForget() {
               "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.\n"
               "To remove a node that holds replicas, dead or alive, use decommission.",
           .examples = "forget n3"};
-}
-
-static ExitCode RunWhere(CommandCall call) {
-  const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
-  if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
-  const uint16_t slot = SlotOf(call.invocation.arguments[0].text);
-  for (const KvApi::ShardView& shard : map->shards) {
-    if (slot < shard.first_slot || slot > shard.last_slot) continue;
-    Table table = ShardTable();
-    if (call.print.format() == Format::kJson) {
-      PrintShardJson(call, shard, map->epoch);
-    } else {
-      AddShard(call, table, shard);
-    }
-    table.Print(call.print);
-    return shard.serving ? ExitCode::kDone : ExitCode::kUnhealthy;
-  }
-  return call.print.Error("the server's map has no shard for this key", ExitCode::kRefused);
-}
-
-Command DefineWhere() {
-  return {.name = "where",
-          .run = RunWhere,
-          .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey}},
-          .flags = {kWatchFlag},
-          .summary = "print the shard, leader and replicas of a key",
-          .details = "The key does not have to exist. Exits with 6 if the shard is unavailable.",
-          .examples = "where user:1"};
 }
 
 ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,

@@ -138,6 +138,10 @@ std::string DecommissionObstacles(const cluster::v1::Placement& placement, const
   } else {
     lines += "\n  its moves have not started; repairs and running moves go first";
   }
+  // This leaves out the sizes, because they keep changing and each change would be printed.
+  if (!placement.space_waits().empty()) {
+    absl::StrAppend(&lines, "\n  work waits for disk space on ", Harmless(placement.space_waits(0).node()));
+  }
   return lines + "\n  see: troupe status, troupe rebalance";
 }
 

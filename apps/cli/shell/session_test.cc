@@ -226,16 +226,19 @@ TEST_F(SessionTest, ShardsShowWhoServesWhat) {
   api_.map.epoch = 3;
   api_.status.nodes_may_fail = 1;
   api_.status.copies_per_shard = 3;
-  api_.map.shards = {{0, 0, 1023, "n1", {"n1", "n2"}, 41, true, 2}, {1, 1024, 2047, "", {"n1"}, 0, false}};
-  EXPECT_EQ(Do("shards"), (Seen{"SHARD  SLOTS      LEADER  REPLICAS  BEHIND  REVISION\n"
-                                "    0  0000-03ff  n1      n1 n2          2        41\n"
-                                "    1  0400-07ff  -       n1             0         0  not serving\n",
+  api_.map.shards = {{0, 0, 1023, "n1", {"n1", "n2"}, 41, true, 2, 7000000, 2000},
+                     {1, 1024, 2047, "", {"n1"}, 0, false}};
+  EXPECT_EQ(Do("shards"), (Seen{"SHARD  SLOTS      LEADER  REPLICAS  BEHIND  REVISION    SIZE  HISTORY\n"
+                                "    0  0000-03ff  n1      n1 n2          2        41  7.0 MB   2.0 kB\n"
+                                "    1  0400-07ff  -       n1             0         0       -        -  not serving\n",
                                 "1 node may fail: 3 replicas of each shard\n", 0}));
   EXPECT_EQ(Do("shards 0 -o plain"), (Seen{"0\t0000-03ff\tn1\tn1 n2\t2\t41\n", "", 0}));
-  EXPECT_EQ(Do("shards 1 -o json"), (Seen{"{\"shard\":1,\"first_slot\":1024,\"last_slot\":2047,\"leader\":\"\","
-                                          "\"copies\":[\"n1\"],\"revision\":\"0\",\"entries_behind\":\"0\","
-                                          "\"serving\":false,\"epoch\":\"3\"}\n",
-                                          "", 0}));
+  EXPECT_EQ(Do("shards 1 -o json"),
+            (Seen{"{\"shard\":1,\"first_slot\":1024,\"last_slot\":2047,\"leader\":\"\","
+                  "\"copies\":[\"n1\"],\"revision\":\"0\",\"entries_behind\":\"0\","
+                  "\"serving\":false,\"epoch\":\"3\",\"size_bytes\":\"0\",\"history_bytes\":\"0\"}\n",
+                  "", 0}));
+  EXPECT_THAT(Do("shards 0 -o json").out, testing::HasSubstr(R"("size_bytes":"7000000","history_bytes":"2000")"));
   EXPECT_EQ(Do("shards 9"), (Seen{"", "no: there is no shard 9 among the 2\n", 1}));
 }
 
@@ -453,7 +456,7 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
             "\"format\":1},\"nodes\":3,\"nodes_alive\":2,\"nodes_may_fail\":0,\"shards\":64,\"shards_serving\":64,"
             "\"copies_per_shard\":1,"
             "\"approximate_keys\":\"1204311\",\"approximate_bytes\":\"48200000\","
-            "\"keyspace_keys\":\"0\",\"actors\":\"214\","
+            "\"keyspace_keys\":\"0\",\"history_bytes\":\"0\",\"actors\":\"214\","
             "\"actor_restarts\":\"1\",\"dead_letters\":\"0\",\"transaction_locks\":\"0\","
             "\"requests_waiting_for_locks\":\"0\",\"oldest_transaction_lock_ms\":\"0\"}\n");
 }

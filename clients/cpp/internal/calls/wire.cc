@@ -96,6 +96,7 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.approximate_keys = response.approximate_keys();
   result.approximate_bytes = response.approximate_bytes();
   result.keyspace_keys = response.keyspace_keys();
+  result.history_bytes = response.history_bytes();
   result.actors = response.actors();
   result.actor_restarts = response.actor_restarts();
   result.dead_letters = response.dead_letters();
@@ -128,7 +129,9 @@ KvApi::ShardView FromWire(const cluster::v1::Shard& wire) {
           {wire.copies().begin(), wire.copies().end()},
           wire.revision(),
           wire.serving(),
-          wire.entries_behind()};
+          wire.entries_behind(),
+          wire.size_bytes(),
+          wire.history_bytes()};
 }
 
 KvApi::ActorView FromWire(const actor::v1::ActorInfo& wire) {

@@ -57,7 +57,9 @@ absl::Status KeyspaceRestore::VerifyFiles() {
     if (!rows.ok()) return rows.status();
     for (const BackupApi::SystemRow& row : *rows) {
       const std::string_view name = TagOf(row.key);
-      if (IsKeyspaceHead(row) && (chosen.empty() || std::ranges::count(chosen, name) != 0)) heads_.emplace(name, row);
+      if (!chosen.empty() && std::ranges::count(chosen, name) == 0) continue;
+      selected_bytes_ += row.key.size() + row.value.size();
+      if (IsKeyspaceHead(row)) heads_.emplace(name, row);
     }
   }
   for (const std::string& name : chosen) {

@@ -34,6 +34,8 @@ class KeyspaceRestore {
   absl::Status CreateClosed();
   absl::Status WriteAndOpen();
 
+  // The size of the rows that VerifyFiles has selected.
+  uint64_t selected_bytes() const { return selected_bytes_; }
   size_t written() const { return heads_.size(); }
   size_t kept() const { return kept_; }
 
@@ -49,6 +51,7 @@ class KeyspaceRestore {
   std::map<std::string, BackupApi::SystemRow, std::less<>> heads_;  // of the keyspaces to write, by name
   std::map<std::string, int64_t> cluster_revisions_;                // what each name had reached in this cluster
   size_t kept_ = 0;
+  uint64_t selected_bytes_ = 0;
 };
 
 }  // namespace troupe

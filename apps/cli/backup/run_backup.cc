@@ -22,6 +22,7 @@
 #include "apps/cli/backup/key_restore.h"
 #include "apps/cli/backup/keyspace_restore.h"
 #include "apps/cli/backup/restore_recorder.h"
+#include "apps/cli/backup/restore_space.h"
 #include "apps/cli/backup/restore_splits.h"
 #include "apps/cli/commands/command_call.h"
 #include "apps/cli/commands/local_path.h"
@@ -281,6 +282,7 @@ ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, Back
     return code;
   }
   manifest.set_incomplete(!gaps.empty());
+  manifest.set_stored_bytes(StoredBytesOfCluster(call.api, call.invocation.settings.timeout).value_or(0));
   if (absl::Status committed = writer.Commit(manifest); !committed.ok()) return FilesFailed(call, committed);
   call.print.console().ClearProgress();
   return Summary(summary, "backed up", manifest, {.point_in_time = backup.point_in_time()});
@@ -368,6 +370,9 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (fits.ok()) fits = actors.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
   if (fits.ok()) fits = CheckRolesFit(system_rows, status->cluster_version);
+  const uint64_t key_and_actor_bytes = BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files());
+  RestoreSpace space(call, backup.manifest(), key_and_actor_bytes + keyspaces.selected_bytes());
+  if (fits.ok()) fits = space.Reserve(patience);
   if (!fits.ok()) return RestoreFailed(call, fits, Printer::Effect::kReads);
   const bool kept_actors = actors.complete();
   // These come first, so that a cluster that cannot take them is left unchanged.
@@ -375,8 +380,7 @@ ExitCode RestoreBackup(CommandCall call, const BackupReader& backup, const Backu
   if (users != ExitCode::kDone) return users;
   if (!*has_keys && status->cluster_version >= kSplitVersion) {
     // No split divides a keyspace.
-    const uint64_t bytes = BytesOfFiles(restored.buckets()) + BytesOfFiles(restored.actors().files());
-    SplitBeforeRestore(call, bytes, static_cast<uint32_t>(backup.manifest().shards_size()), patience);
+    SplitBeforeRestore(call, key_and_actor_bytes, static_cast<uint32_t>(backup.manifest().shards_size()), patience);
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
@@ -416,6 +420,8 @@ ExitCode RestoreOnlyKeyspaces(CommandCall call, const std::string& source) {
   KeyspaceRestore keyspaces(call, *backup, patience, progress);
   if (absl::Status whole = keyspaces.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
   absl::Status written = keyspaces.CheckCluster(status->cluster_version, AddsToCluster(call));
+  RestoreSpace space(call, backup->manifest(), keyspaces.selected_bytes());
+  if (written.ok()) written = space.Reserve(patience);
   if (written.ok()) written = keyspaces.CreateClosed();
   if (written.ok()) written = keyspaces.WriteAndOpen();
   if (!written.ok()) return RestoreFailed(call, written, Printer::Effect::kReads);
@@ -529,6 +535,7 @@ Command DefineRestore() {
                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                 {"--skip-keyspaces", "", "keep the cluster's etcd keyspaces instead of restoring the backup's"},
+                {"--skip-space-check", "", "begin even if the nodes seem to lack the disk space"},
                 {"--keyspace", "NAME", "restore only this etcd keyspace, also into a cluster in use; repeatable"},
                 {"--replace", "", "discard the cluster's etcd keyspaces that have the restored ones' names"},
                 {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
@@ -539,6 +546,8 @@ Command DefineRestore() {
           "archive from standard input, and needs room for it in TMPDIR.\n\n"
           "The whole backup is verified before anything is written. The cluster must have no keys, but may\n"
           "have a different number of nodes and shards than the one that was backed up.\n\n"
+          "The restore first reserves disk space on the nodes. If a node lacks the space, the command waits\n"
+          "for --timeout (default 30s), and then fails without having written anything.\n\n"
           "What is restored:\n"
           "  keys       Each keeps its version, and gets the TTL that it had left at the time of the backup.\n"
           "             Later writes get versions that are more than 2^32 above all those in the backup.\n"

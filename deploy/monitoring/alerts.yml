@@ -127,6 +127,14 @@ groups:
         annotations:
           summary: "A replica of shard {{ $labels.shard }} lags by {{ $value }} log entries."
           description: "Run troupe shards {{ $labels.shard }}. Until the replica catches up, the shard tolerates no further failure."
+      - alert: TroupeWritesPaced
+        expr: max by (job, member) (troupe_raft_paced_follower) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Large writes are slowed, so that a replica on {{ $labels.member }} can catch up."
+          description: "Check that node's disk and network, or raise --snapshot-rate. To prefer the writes, run troupe rebalance --pacing=off."
       - alert: TroupeUnderReplicated
         expr: max by (job) (troupe_under_replicated_shards) > 0
         for: 15m
@@ -169,6 +177,14 @@ groups:
         annotations:
           summary: "A split of shards has been waiting for an hour ({{ $labels.reason }})."
           description: "Run troupe rebalance, which names the cause."
+      - alert: TroupeWorkWaitsForSpace
+        expr: max by (job, member, work) (troupe_placement_missing_bytes) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} lacks {{ $value | humanize }}B of disk space for waiting work ({{ $labels.work }})."
+          description: "Run troupe rebalance for the shards. Free space on that node or enlarge its disk, add a node, or delete data."
       - alert: TroupeDiskLow
         expr: troupe_disk_free_bytes / troupe_disk_size_bytes < 0.15
         for: 5m

@@ -1,12 +1,16 @@
 #include <algorithm>
+#include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "kvstore/admin/placement_health.h"
 #include "kvstore/admin/placement_warnings.h"
+#include "kvstore/admin/space_report.h"
 #include "kvstore/admin/split_report.h"
 #include "kvstore/etcd/etcd_service.h"
 #include "kvstore/etcd/owner/keyspace_host.h"
@@ -16,6 +20,7 @@
 #include "kvstore/service/request_stats.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/layout_conversion.h"
+#include "kvstore/store/store_health.h"
 #include "kvstore/txn/txn_service.h"
 #include "kvstore/watch/watch_service.h"
 #include "server/http/metrics.h"
@@ -162,6 +167,45 @@ void AddSplit(const PlacementSnapshot& snapshot, MetricsText& page) {
   }
 }
 
+// Hundreds of shards may wait for one node, so only the largest shortage of each kind of work gets a series.
+void AddSpaceWaits(const PlacementSnapshot& snapshot, MetricsText& page) {
+  std::map<MetricsText::Labels, uint64_t> largest;
+  for (const cluster::v1::SpaceWait& wait : SpaceWaits(snapshot)) {
+    const std::string work = absl::AsciiStrToLower(cluster::v1::SpaceWait::Work_Name(wait.work()));
+    uint64_t& missing = largest[{{"member", wait.node()}, {"work", work}}];
+    missing = std::max(missing, wait.missing_bytes());
+  }
+  for (const auto& [labels, missing] : largest) {
+    page.Gauge("troupe_placement_missing_bytes", "Disk space that a node lacks for the largest work that waits for it.",
+               labels, static_cast<double>(missing));
+  }
+}
+
+void AddSpace(const NodeSpace& space, MetricsText& page) {
+  for (const auto& [shard, size] : space.replicas) {
+    const MetricsText::Labels labels = {{"shard", absl::StrCat(shard)}};
+    page.Gauge("troupe_replica_size_bytes", "Estimated disk space of each replica on this node that has data.", labels,
+               static_cast<double>(size.bytes));
+    if (size.history_bytes == 0) continue;
+    page.Gauge("troupe_replica_history_bytes", "The part of a replica's size that is history for watches, if any.",
+               labels, static_cast<double>(size.history_bytes));
+  }
+  page.Gauge("troupe_disk_reserved_bytes", "Space that running snapshot transfers, splits and restores have reserved.",
+             {}, static_cast<double>(space.reserved_bytes));
+  if (!space.spare_bytes.has_value()) return;
+  page.Gauge("troupe_disk_spare_bytes", "Space that the node can write before it reaches its reserve; may be negative.",
+             {}, static_cast<double>(*space.spare_bytes));
+}
+
+void AddPacing(const Health& health, MetricsText& page) {
+  for (const auto& [subject, warning] : health.Warnings()) {
+    if (!subject.starts_with(kPacingSubject)) continue;
+    page.Gauge("troupe_raft_paced_follower",
+               "1 for each node whose lagging replica makes a leader here slow its writes.",
+               {{"member", subject.substr(std::string_view(kPacingSubject).size())}}, 1);
+  }
+}
+
 // `led` has the states of this node's leaders. No other node is asked.
 void AddPlacement(TroupeNode& node, const States& led, MetricsText& page) {
   const PlacementSnapshot snapshot = node.placement_observer().ObserveLocally(led);
@@ -200,6 +244,7 @@ void AddPlacement(TroupeNode& node, const States& led, MetricsText& page) {
   gauge("troupe_cluster_version", "The cluster version in force.", map.version);
   gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);
   AddSplit(snapshot, page);
+  AddSpaceWaits(snapshot, page);
 }
 
 void AddKeyspaces(etcd::EtcdService& service, MetricsText& page) {
@@ -287,6 +332,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(), page);
   AddTransactions(parts.node.transactions().counters(), states, page);
   AddRaft(states, parts.disk.writer, parts.node.health().events(), page);
+  AddPacing(parts.node.health(), page);
   AddPlacement(parts.node, states, page);
   if (parts.etcd_requests != nullptr) AddEtcdRequests(*parts.etcd_requests, page);
   AddKeyspaces(parts.node.etcd(), page);
@@ -295,6 +341,7 @@ void AddStoreMetrics(const NodeParts& parts, const std::vector<std::optional<Sha
   page.Gauge("troupe_replicas_unconverted", "Replicas here that are not yet converted to the ordered row layout.", {},
              static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
   AddDisk(parts.disk_report(), page);
+  AddSpace(parts.disk.space->Report(), page);
   page.Gauge("troupe_backup_limited_bytes",
              "Durable actors, topics and keyspaces in the shards led here, estimated every minute.", {},
              static_cast<double>(parts.backup_limited_bytes()));

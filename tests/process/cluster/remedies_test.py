@@ -3,6 +3,7 @@
 tests/remedy_coverage_test.py checks that no remedy with a command lacks a case.
 """
 
+import contextlib
 import ctypes
 import ctypes.util
 import hashlib
@@ -11,12 +12,14 @@ import pathlib
 import shutil
 import socket
 import tarfile
+import threading
 import time
 import types
 import urllib.request
 
 import claims
 import etcd_api
+import grpc
 import node
 import openssl_ca
 import python_worker
@@ -467,6 +470,32 @@ class PlacementWarningTest(remedies.RemedyTest):
         self.troupe("decommission", "n3", "--no-wait", via=self.nodes[0])
         with self.remedy("--cancel"):
             self.follow()
+
+
+class PacingTest(remedies.RemedyTest):
+    def test_writes_that_wait_for_a_slow_replica(self):
+        self.common_flags += ["--snapshot-rate=1MiB", "--memory=256MiB"]
+        nodes = self.create_cluster(2, shards=1)
+        self.write({b"%d" % i: os.urandom(1 << 19) for i in range(120)})  # a snapshot transfer of a minute
+        stop = threading.Event()
+
+        def write_large_values():
+            request = kv_pb2.SetRequest(key=b"large", value=os.urandom(1 << 19))
+            while not stop.wait(0.05):
+                with contextlib.suppress(grpc.RpcError):  # a write that is held back may run out of time
+                    nodes[0].kv.Set(request, timeout=5)
+
+        writer = threading.Thread(target=write_large_values)
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(stop.set)
+        self.add_node()
+        with self.remedy("troupe rebalance --pacing=off"):
+            metrics = b"".join(each.http("/metrics")[2] for each in nodes)
+            self.assertIn(b'troupe_raft_paced_follower{member="n3"} 1', metrics)
+            self.follow()
+        self.assertIn("Pacing\toff", self.troupe("rebalance", via=nodes[0]))
+        self.assertFalse(self.placement(nodes[0]).balanced, "the warning ended only because n3 caught up")
 
 
 class WaitingSplitTest(remedies.RemedyTest):

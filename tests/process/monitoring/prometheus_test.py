@@ -79,6 +79,14 @@ class PrometheusTest(tls_cluster.TlsTest):
                   for job, gib in {"well": 29, "near": 30}.items() for i in range(3)]
         self.assert_firing(series, "job", [{"labels": '{alertname="TroupeBackupNearLimit",job="near"}', "value": 1}])
 
+    def test_work_that_waits_for_space_and_paced_writes_name_the_node(self):
+        values = {'placement_missing_bytes{member="n3",work="move"}': "5000000+0x30",
+                  'raft_paced_follower{member="n2"}': "1+0x30", 'raft_paced_follower{member="n1"}': "_x15 1+0x15"}
+        series = [{"series": "troupe_" + name, "values": each} for name, each in values.items()]
+        firing = [{"labels": f'{{alertname="Troupe{alert}",member="{member}"}}', "value": 1}
+                  for alert, member in (("WorkWaitsForSpace", "n3"), ("WritesPaced", "n2"))]
+        self.assert_firing(series, "member", firing)
+
     def test_etcds_api_alerts_on_errors_latency_and_quotas_but_not_on_waiting(self):
         values = {
             'etcd_requests_total{job="failing",method="Range",code="OK"}': "0+100000x30",

@@ -33,7 +33,10 @@ METRICS_SOURCES = [Path(f"server/http/{name}.cc") for name in ("metrics", "metri
 RARE_METRICS = {
     "troupe_actor_dead_letters_total": {"name", "reason"},
     **{f"troupe_keyspace_{n}": {"keyspace", "shard"} for n in ("bytes", "closed", "leases", "quota_bytes", "revision")},
+    "troupe_placement_missing_bytes": {"member", "work"},
     "troupe_problem_active": {"subject"},
+    "troupe_raft_paced_follower": {"member"},
+    "troupe_replica_history_bytes": {"shard"},
     "troupe_shard_stalled": {"shard"},
     "troupe_swim_round_trip_seconds": {"member"},
     "troupe_warning_active": {"subject"},

@@ -60,6 +60,7 @@ function nodeRow(node) {
 const storeFigures = (status) => figures(
   ['Keys (estimated)', number(Number(status.approximate_keys) + Number(status.keyspace_keys ?? 0))],
   ['Data size', bytes(status.approximate_bytes)],
+  Number(status.history_bytes) > 0 && ['History for watches', bytes(status.history_bytes)],
   ['Shards serving', `${status.shards_serving} of ${status.shards}`],
   status.split && ['Splitting', h('a', {href: '#placement'}, `${status.shards} of ${status.wanted_shards} shards`)],
   ['Replicas per shard', status.copies_per_shard],

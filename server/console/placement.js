@@ -1,12 +1,18 @@
 // Where the replicas and leaders are, which moves remain, and what puts them at risk.
-import {counted, h, number, show, table} from './dom.js';
+import {bytes, bytesOrDash, counted, h, number, show, table} from './dom.js';
 import {store} from './store.js';
 
 const MAP_GROUP = 65535;
 const MOVES_SHOWN = 100;
+const WAITS_SHOWN = 10;
 
 // NODE_PLACEMENT_STATE_ACTIVE becomes "active", and MOVE_REASON_ZONE_SPREAD "zone spread".
 const words = (name) => String(name).replace(/^(NODE_PLACEMENT_STATE|MOVE_REASON)_/, '').replace('_', ' ').toLowerCase();
+
+function spare({spare_bytes: count}) {
+  if (count === undefined) return '–';
+  return Number(count) < 0 ? h('span', {class: 'bad'}, `−${bytes(-count)}`) : bytes(count);
+}
 
 function summary(report) {
   const running = report.moves.filter((move) => move.active).length;
@@ -16,6 +22,8 @@ function summary(report) {
     report.split && `Splitting: ${report.shards} of ${report.wanted_shards} shards; ${report.split.description}.`,
     report.moves.length > 0 &&
       `${counted(running, 'move', 'moves')} running, ${number(report.moves.length - running)} planned.`,
+    report.space_waits.length > 0 && 'Work waits for disk space.',
+    report.unpaced_catch_up && 'Pacing is off, so a replica may never catch up under heavy writes.',
     report.leader_moves > 0 && `${counted(report.leader_moves, 'leader', 'leaders')} to move.`,
     under > 0 && `${counted(under, 'shard is', 'shards are')} under-replicated.`,
   ];
@@ -44,27 +52,43 @@ function nodeRow(node) {
   const notes = [state, !node.storage && 'no storage', !node.alive && 'down'].filter(Boolean).join(', ');
   const tone = !node.alive ? 'bad' : state === 'active' ? undefined : 'warn';
   return [h('strong', null, node.name), node.zone || '–', h('span', {class: tone}, notes), number(node.replicas),
-    number(node.planned_replicas), number(node.leaders)];
+    number(node.planned_replicas), number(node.leaders), bytesOrDash(node.data_bytes), spare(node), bytesOrDash(node.reserved_bytes)];
 }
 
-const moveRow = (move) => [move.shard === MAP_GROUP ? 'map' : String(move.shard), move.from || '–', move.to || '–',
-  words(move.reason), move.active ? 'running' : 'planned'];
+const shardName = (shard) => (shard === MAP_GROUP ? 'map' : String(shard));
+const moveRow = (move) => [shardName(move.shard), move.from || '–', move.to || '–',
+  words(move.reason), move.active ? 'running' : 'planned', bytesOrDash(move.size_bytes)];
+
+const waitRow = (wait) => [words(wait.work), wait.work === 'RESTORE' ? '–' : shardName(wait.shard), wait.node,
+  bytesOrDash(wait.needed_bytes), h('span', {class: 'bad'}, bytesOrDash(wait.missing_bytes))];
+
+function spaceWaits(waits) {
+  const hidden = waits.length - WAITS_SHOWN;
+  return [h('h2', null, 'Waiting for disk space'),
+    h('p', {class: 'quiet'}, 'Free space on the node or enlarge its disk, add a node, or delete data. The work then resumes by itself.'),
+    table(['Work', 'Shard', 'Node', '#Needs', '#Lacks'], waits.slice(0, WAITS_SHOWN).map(waitRow)),
+    hidden > 0 && h('p', {class: 'quiet'}, `And ${number(hidden)} more.`)];
+}
 
 export function placement(place) {
   const top = h('section', {'aria-live': 'polite'});
+  const waits = h('section', {id: 'waits', hidden: true});
   const nodes = h('section', {id: 'placed'});
   const moves = h('section', {id: 'moves'});
-  place.append(top, nodes, moves);
+  place.append(top, waits, nodes, moves);
   return () => {
     const report = store.placement;
     if (report === null) return;
     show(top, summary(report), settings(report), warnings(report));
-    show(nodes, h('h2', null, 'Nodes'), table(['Node', 'Zone', 'State', '#Replicas', '#After moves', '#Leaders'],
+    waits.hidden = report.space_waits.length === 0;
+    show(waits, spaceWaits(report.space_waits));
+    show(nodes, h('h2', null, 'Nodes'), table(
+      ['Node', 'Zone', 'State', '#Replicas', '#After moves', '#Leaders', '#Data', '#Spare', '#Reserved'],
       report.nodes.filter((node) => words(node.state) !== 'removed').map(nodeRow)));
     const hidden = report.moves.length - MOVES_SHOWN;
     show(moves, h('h2', null, 'Moves'), report.moves.length === 0
       ? h('p', {class: 'quiet'}, 'No replica needs to move.')
-      : table(['Shard', 'From', 'To', 'Reason', 'State'], report.moves.slice(0, MOVES_SHOWN).map(moveRow)),
+      : table(['Shard', 'From', 'To', 'Reason', 'State', '#Size'], report.moves.slice(0, MOVES_SHOWN).map(moveRow)),
     hidden > 0 && h('p', {class: 'quiet'}, `And ${number(hidden)} more.`));
   };
 }

@@ -1,8 +1,11 @@
 // Which shard lives where, how much it does, and which copy is behind.
-import {counted, h, number, show, table} from './dom.js';
+import {bytes, bytesOrDash, counted, h, number, show, table} from './dom.js';
 import {store} from './store.js';
 
 const CELL = 16;
+// In columns that are narrower than this, the shard numbers are turned on their side.
+const LABEL_WIDTH = 32;
+const LARGEST_SHOWN = 10;
 // A copy that lacks more entries than this would have to catch up before it could lead.
 const BEHIND = 64;
 // Fewer calls a second than this are shown as few, also if no shard has more.
@@ -59,7 +62,15 @@ function cell(shard, name, most, gone) {
     class: classes.join(' '), type: 'button', 'data-shard': shard.id, 'data-node': name,
     'aria-label': `shard ${shard.id} on ${name}: ${says}`, title: `shard ${shard.id} on ${name}: ${says}`,
     'aria-pressed': String(chosen === shard.id), tabindex: '-1',
-  }, gone ? '×' : leads ? '●' : shard.serving ? '' : '?');
+  }, gone ? '×' : leads ? '●' : shard.serving ? '○' : '?');
+}
+
+function largestShards(all) {
+  const sized = all.filter((shard) => Number(shard.size_bytes) > 0).sort((a, b) => b.size_bytes - a.size_bytes);
+  return sized.length > 0 && [h('h2', null, 'Largest shards'),
+    h('p', {class: 'quiet'}, 'The estimated disk space of one replica, and the part of it that is history for watches.'),
+    table(['Shard', '#Size', '#History'],
+      sized.slice(0, LARGEST_SHOWN).map((shard) => [String(shard.id), bytesOrDash(shard.size_bytes), bytesOrDash(shard.history_bytes)]))];
 }
 
 function details(shard) {
@@ -71,12 +82,16 @@ function details(shard) {
       ? `Leader ${shard.leader}, term ${shard.term}. `
       : 'No leader: the shard is unavailable. ',
     `Slots ${slots}, revision ${number(shard.revision)}. `,
+    Number(shard.size_bytes) > 0 && `Size ${bytes(shard.size_bytes)}`,
+    Number(shard.history_bytes) > 0 && `, including ${bytes(shard.history_bytes)} of history for watches`,
+    Number(shard.size_bytes) > 0 && '. ',
     `${number(load.reads)} reads/s, ${number(load.writes)} writes/s. `,
     underReplicated().includes(shard.id) && h('span', {class: 'bad'}, 'The shard is under-replicated. '),
     runningMoves(shard.id).map(describeMove)),
-    table(['Replica', 'In sync', '#Lag (entries)'], shard.copies.map((name) => {
+    table(['Replica', 'In sync', '#Lag (entries)', '#Size'], shard.copies.map((name) => {
       const copy = shard.copy_states.find((each) => each.node === name);
-      return [name, copy ? (copy.ready ? 'yes' : 'no') : 'unknown', copy ? number(copy.entries_behind) : '–'];
+      return [name, copy ? (copy.ready ? 'yes' : 'no') : 'unknown', copy ? number(copy.entries_behind) : '–',
+        bytesOrDash(copy?.size_bytes)];
     })),
   ];
 }
@@ -96,11 +111,12 @@ function move(event, map) {
 export function shards(place) {
   const map = h('div', {id: 'heat'});
   const about = h('section', {'aria-live': 'polite'});
-  const marks = ['● leader', 'stronger color: more requests', '? no leader', '× node unreachable', 'thick border: lagging',
-    'dashed border: moving', 'red underline: under-replicated'];
+  const largest = h('section', {id: 'largest'});
+  const marks = ['● leader', '○ follower', 'stronger color: more requests', '? no leader', '× node unreachable',
+    'thick border: lagging', 'dashed border: moving', 'red underline: under-replicated'];
   place.append(h('section', null, h('h2', null, 'Replicas by node'),
     h('p', {class: 'quiet'}, 'Each column is a shard and each row is a node. Select a cell for details.'),
-    map, h('ul', {class: 'marks'}, marks.map((mark) => h('li', null, mark)))), about);
+    map, h('ul', {class: 'marks'}, marks.map((mark) => h('li', null, mark)))), about, largest);
   let update = () => {};
   map.addEventListener('click', (event) => {
     const button = event.target.closest('button.cell');
@@ -117,10 +133,12 @@ export function shards(place) {
     const most = Math.max(BUSY, ...known.shards.map(loadOf));
     const room = Math.floor((map.clientWidth - 60) / CELL);
     const columns = Math.min(64, 2 ** Math.floor(Math.log2(Math.max(8, room))), known.shards.length);
+    const narrow = (map.clientWidth - 60) / columns < LABEL_WIDTH;
     const bands = [];
     for (let first = 0; first < known.shards.length; first += columns) {
       const band = known.shards.slice(first, first + columns);
-      bands.push(h('div', {class: 'band', 'data-columns': columns}, names.map((name) => [
+      const labels = band.map((shard) => h('span', {class: narrow ? 'label sideways' : 'label'}, String(shard.id)));
+      bands.push(h('div', {class: 'band', 'data-columns': columns}, h('span', {class: 'node quiet'}, 'Shard'), labels, names.map((name) => [
         h('span', {class: 'node'}, name), ...band.map((shard) => cell(shard, name, most, gone.has(name)))])));
     }
     show(map, bands);
@@ -130,6 +148,9 @@ export function shards(place) {
     const shard = known.shards.find((each) => each.id === chosen);
     about.hidden = !shard;
     if (shard) show(about, details(shard));
+    const sizes = largestShards(known.shards);
+    largest.hidden = !sizes;
+    show(largest, sizes);
   };
   return update;
 }

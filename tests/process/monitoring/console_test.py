@@ -6,6 +6,7 @@ console_orders_test.py looks at every page of a cluster that runs an application
 import base64
 import hashlib
 import json
+import os
 import subprocess
 import time
 
@@ -19,7 +20,7 @@ from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase
 from https_client import HttpsCase, samples
 
 from troupe.actor.v1 import actor_pb2, virtual_pb2
-from troupe.cluster.v1 import cluster_pb2
+from troupe.cluster.v1 import cluster_pb2, placement_pb2, placement_pb2_grpc
 from troupe.internal.v1 import remote_pb2
 from troupe.keyspace.v1 import keyspace_pb2, keyspace_pb2_grpc
 from troupe.kv.v1 import kv_pb2
@@ -281,6 +282,30 @@ class ConsoleTest(BrowserCase):
         self.open("shards")
         self.find('#heat .cell[data-shard="65"]').click()
         self.find("#shards", "Slots 0200–03ff")
+        self.assert_no_complaints()
+
+    def test_shards_have_labels_followers_and_sizes(self):
+        for i in range(4):
+            self.n1.kv.Set(kv_pb2.SetRequest(key=b"{tag}%d" % i, value=os.urandom(500_000)), timeout=node.DEADLINE)
+        shard = str(json.loads(self.cli("where", "{tag}", "-o", "json"))["shard"])
+        self.open("shards")
+        self.await_texts("#heat .label", *map(str, range(64)))
+        node.wait_until("each shard has two followers", lambda: self.texts("#heat .cell").count("○") == 128)
+        self.find("#largest tbody tr:first-child", shard + " 2.0 MB")
+        self.find(f'#heat .cell[data-shard="{shard}"]').click()
+        self.find("#shards", "Size 2.0 MB.")
+        self.keep_picture("shards", "sizes")
+        self.open("placement")
+        self.find("#placed tr", " 2.0 MB ")
+        placement = placement_pb2_grpc.PlacementServiceStub(self.n1.channel)
+
+        def shows_the_wait():
+            placement.ReserveSpace(placement_pb2.ReserveSpaceRequest(bytes=1 << 50), timeout=node.DEADLINE)
+            return "restore" in self.texts("#waits tbody td")
+
+        node.wait_until("a restore that cannot fit is listed", shows_the_wait)
+        self.find("#balance", "Work waits for disk space.")
+        self.keep_picture("placement", "waits")
         self.assert_no_complaints()
 
     def test_the_tree_shows_a_crash_and_its_reason(self):

@@ -1,5 +1,6 @@
 #include "server/runtime/disk_monitor.h"
 
+#include <cerrno>
 #include <chrono>
 #include <future>
 #include <set>
@@ -7,9 +8,11 @@
 #include <utility>
 #include <vector>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/store/store_health.h"
+#include "support/file.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -27,18 +30,32 @@ std::string FirstLineShown(absl::string_view text) {
   return Harmless(line);
 }
 
-const char* RemedyAfterBackup(const absl::Status& cause, const ClusterMap& map) {
+// systemd's StateDirectory and a container's volume are mounts that only the node sees. Once such a directory is
+// deleted from outside, the node is left with the deleted one, or with the read-only tree around the former mount.
+bool MayHaveLostMount(const absl::Status& cause, bool directory_is_deleted) {
+  return directory_is_deleted || absl::StrContains(cause.message(), file::ErrnoStatus(EROFS).message());
+}
+
+std::string RemedyAfterBackup(const absl::Status& cause, const ClusterMap& map, bool directory_is_deleted) {
   if (absl::IsResourceExhausted(cause)) return "free space on its disk, and it resumes by itself";
+  if (MayHaveLostMount(cause, directory_is_deleted)) {
+    return absl::StrCat(
+        "undo that change, and it resumes by itself. Under systemd or in a container, creating a deleted data "
+        "directory "
+        "again does not help: ",
+        IsReplicated(map) ? "restart the node with --join, so that it gets its data from the other replicas"
+                          : "restore the backup into a new cluster");
+  }
   if (!absl::IsDataLoss(cause)) return "undo that change, and it resumes by itself";
   return IsReplicated(map) ? "restart it with --reinitialize, so that it gets the lost data from the other replicas"
                            : "restore that into a new cluster. If the backup fails, this file's keys are lost: read "
                              "the others one by one before you stop the node";
 }
 
-Problem LostFilesProblem(TroupeNode& node, const absl::Status& cause) {
+Problem LostFilesProblem(TroupeNode& node, const absl::Status& cause, bool directory_is_deleted) {
   return {.summary = absl::StrCat("node ", node.identity().name, " has lost data files, and acknowledges no writes"),
           .remedy = absl::StrCat("run `troupe backup DIR` while the node still runs; then ",
-                                 RemedyAfterBackup(cause, node.map())),
+                                 RemedyAfterBackup(cause, node.map(), directory_is_deleted)),
           .details = FirstLineShown(cause.message()),
           .own = true};
 }
@@ -142,7 +159,7 @@ absl::Status DiskMonitor::CheckFiles(TroupeNode& node) {
   if (removed_) return absl::OkStatus();
   files_lost_ = !status.ok();
   if (files_lost_) {
-    health.Report(Instant(), kFilesSubject, LostFilesProblem(node, status));
+    health.Report(Instant(), kFilesSubject, LostFilesProblem(node, status, guard_->directories().RootWasDeleted()));
     return status;
   }
   health.End(kFilesSubject, "all data files are in place again");

@@ -1642,8 +1642,8 @@ type BatchWriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000, with 2 MiB of keys and values.
 	Writes []*BatchWriteRequest_Write `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
-	// By default all writes are done or none is; if their keys are in several shards, the values of conditions count
-	// towards the 2 MiB. If true, each write is done for itself.
+	// By default all writes are done or none is. If true, each write is done for itself. Below cluster version 14, the
+	// values of conditions count towards the 2 MiB of an atomic batch whose keys are in several shards.
 	NotAtomic     bool       `protobuf:"varint,2,opt,name=not_atomic,json=notAtomic,proto3" json:"not_atomic,omitempty"`
 	RequestId     *RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields

@@ -10,8 +10,13 @@ namespace troupe {
 absl::Status MeasureResize(const BenchRun& run);
 // Adds a fourth node to an idle cluster, and again with ten times the data.
 absl::Status MeasureDataSizes(const BenchRun& run);
-// Splits three shards into twelve at half of the peak load, and again with ten times the keys.
+// Splits three shards into twelve at half of the peak load: with a tenth of the keys or on the baseline, and then with
+// all keys.
 absl::Status MeasureSplits(const BenchRun& run);
+// Splits an idle node's three shards into six, and reports the bytes written, the CPU time and the extra disk space.
+absl::Status MeasureDoubling(const BenchRun& run);
+// Measures the speed of sets while no shard splits.
+absl::Status MeasureSets(const BenchRun& run);
 // Times the placement planner on large synthetic clusters.
 absl::Status MeasurePlanner(const BenchRun& run);
 // Reports the traffic, detection time and false positives of simulated SWIM clusters of three sizes.
@@ -22,6 +27,8 @@ inline absl::Status RunScaleBenchmark(const BenchRun& run) {
                           {{"resize", MeasureResize},
                            {"data", MeasureDataSizes},
                            {"split", MeasureSplits},
+                           {"doubling", MeasureDoubling},
+                           {"sets", MeasureSets},
                            {"planner", MeasurePlanner},
                            {"swim", MeasureSwim}},
                           run.config.runs);

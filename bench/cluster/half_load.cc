@@ -18,7 +18,7 @@ absl::StatusOr<double> MeasureAtHalfLoad(const BenchRun& run, const std::vector<
   run.results.Add(prefix + ".peak.per_s", peak_rate, "1/s");
 
   // The smoke test must pass on a busy machine, where the peak says little about the next second.
-  const double rate = run.config.quick ? 200 : peak_rate / 2;
+  const double rate = run.config.quick ? 200 : (measured.peak_rate > 0 ? measured.peak_rate : peak_rate) / 2;
   std::atomic<bool> changed = false;
   const LoadResult quiet = load.RunOpenLoop(rate, 5 * unit, changed);
   std::future<LoadResult> background =

@@ -16,6 +16,7 @@ struct HalfLoadCase {
   std::string prefix;  // of the names of all results
   std::string phase;   // names the latencies during the change; those before it are "quiet"
   size_t keys = 0;
+  double peak_rate = 0;  // if set, the load is half of this instead of half of the cluster's own peak
 };
 
 // Reports latencies, failed requests and wrong keys. Returns the seconds that `change` took.

@@ -9,13 +9,14 @@ import tempfile
 import unittest
 
 BENCH = sys.argv.pop(1)
+BASELINE = "--baseline-node=" + os.path.join(os.path.dirname(BENCH), "troupe-node")
 
 
 class ScaleSmokeTest(unittest.TestCase):
-    def measure(self, part):
+    def measure(self, part, *flags):
         """The values of one part, by their names without "scale.PART."."""
         with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as directory:
-            output = subprocess.check_output([BENCH, "scale", "--quick", "--json", "--only=" + part],
+            output = subprocess.check_output([BENCH, "scale", "--quick", "--json", "--only=" + part, *flags],
                                              env={**os.environ, "TMPDIR": directory}, timeout=600)
             self.assertEqual(os.listdir(directory), [])
         machine, *results = map(json.loads, output.splitlines())
@@ -51,6 +52,27 @@ class ScaleSmokeTest(unittest.TestCase):
         self.assertCountEqual(values, positive + errors)
         self.assertGreater(min(values[name] for name in positive), 0, values)
         self.assertEqual(max(values[name] for name in errors), 0, values)
+
+    def test_split_is_compared_with_a_baseline_instead_of_fewer_keys(self) -> None:
+        values = self.measure("split", BASELINE)
+        self.assertEqual({name.split(".")[0] for name in values}, {"baseline", "large", "time"})
+        self.assertAlmostEqual(values["time.baseline_ratio"] * values["baseline.s"] / values["large.s"], 1, delta=0.05)
+
+    def test_doubling(self) -> None:
+        values = self.measure("doubling", BASELINE)
+        builds = ("", "baseline.")
+        figures = ("s", "cpu_s", "written.ratio", "reserved_mib", "extra_space.ratio", "one_split.extra_space.ratio")
+        positive = [build + what for build in builds for what in figures] + ["cpu.baseline_ratio"]
+        self.assertCountEqual(values, positive + [build + "wrong_keys" for build in builds])
+        self.assertGreater(min(values[name] for name in positive), 0, values)
+        # Less would mean that the benchmark misses writes, since the children are a copy of incompressible data.
+        self.assertGreaterEqual(values["written.ratio"], 1, values)
+
+    def test_sets(self) -> None:
+        self.assertGreater(self.measure("sets", "--seconds=0.2")["per_s"], 0)
+        values = self.measure("sets", "--seconds=0.2", BASELINE)
+        for name in ("per_s", "baseline.per_s", "baseline_ratio", "in_step.cpu_ratio"):
+            self.assertGreater(values[name], 0, name)
 
     def test_planner(self):
         values = self.measure("planner")

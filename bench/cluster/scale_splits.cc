@@ -9,31 +9,34 @@ namespace {
 constexpr int kShardsBeforeSplits = 3;
 constexpr int kShardsAfterSplits = 12;
 
-absl::Status SplitUnderLoad(const BenchRun& run, size_t keys, const std::string& prefix, double& seconds) {
-  TroupeCluster cluster(run, {.shards = kShardsBeforeSplits, .flags = {"--memory=256MiB"}});
+absl::Status SplitUnderLoad(const BenchRun& run, const HalfLoadCase& measured, bool baseline) {
+  TroupeCluster cluster(run, {.shards = kShardsBeforeSplits, .flags = {"--memory=256MiB"}, .baseline = baseline});
   if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
   const auto split = [&] { return cluster.SplitTo(kShardsAfterSplits); };
-  const absl::StatusOr<double> took =
-      MeasureAtHalfLoad(run, cluster.endpoints(), {.prefix = prefix, .phase = "splitting", .keys = keys}, split);
+  const absl::StatusOr<double> took = MeasureAtHalfLoad(run, cluster.endpoints(), measured, split);
   if (!took.ok()) return took.status();
-  seconds = *took;
-  run.results.Add(prefix + ".peak_mib", cluster.Max(PeakResidentMib), "MiB");
+  run.results.Add(measured.prefix + ".peak_mib", cluster.Max(PeakResidentMib), "MiB");
   return absl::OkStatus();
 }
 
 }  // namespace
 
 absl::Status MeasureSplits(const BenchRun& run) {
-  const auto measure = [&](size_t keys, const std::string& prefix, double& seconds) {
-    return run.InNewDirectory([&](const BenchRun& here) { return SplitUnderLoad(here, keys, prefix, seconds); });
+  const auto measure = [&](const HalfLoadCase& measured, bool baseline) {
+    return run.InNewDirectory([&](const BenchRun& here) { return SplitUnderLoad(here, measured, baseline); });
   };
-  const size_t keys = run.config.quick ? 200 : 100'000;
-  double small_seconds = 0;
-  double large_seconds = 0;
-  if (absl::Status status = measure(keys, "split.small", small_seconds); !status.ok()) return status;
-  if (absl::Status status = measure(10 * keys, "split.large", large_seconds); !status.ok()) return status;
-  run.results.Add("split.time.ratio", large_seconds / small_seconds, "x");
-  return absl::OkStatus();
+  const size_t keys = run.config.quick ? 2'000 : run.config.keys;
+  HalfLoadCase large{.prefix = "split.large", .phase = "splitting", .keys = keys};
+  const bool has_baseline = !run.config.baseline_node.empty();
+  const HalfLoadCase other{.prefix = has_baseline ? "split.baseline" : "split.small",
+                           .phase = large.phase,
+                           .keys = has_baseline ? keys : keys / 10};
+  if (absl::Status status = measure(other, has_baseline); !status.ok()) return status;
+  // Both builds get the same load, since a measured peak varies from run to run.
+  if (has_baseline) large.peak_rate = run.results.Of("split.baseline.peak.per_s").runs.back();
+  run.results.Compare(has_baseline ? "split.time.baseline_ratio" : "split.time.ratio", "split.large.s",
+                      other.prefix + ".s");
+  return measure(large, /*baseline=*/false);
 }
 
 }  // namespace troupe

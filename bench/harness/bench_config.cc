@@ -26,7 +26,7 @@ troupe-bench etcd [--etcd=PATH]             the etcd endpoint of three nodes, co
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
-troupe-bench scale [--json]                 rebalancing, splits, the planner and gossip, in about 5 minutes
+troupe-bench scale [--json]                 rebalancing, splits, the planner and gossip, in about 7 minutes
 troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
 troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 18 minutes
 troupe-bench load --help                    a load tester for durable actors, which has its own flags
@@ -47,7 +47,8 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
                     kv3.get_512, kv3.contention, kv3.values_10kb or kv3.beyond_memory;
-                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,split,planner,swim;
+                    remote: any of tell,ask_64,ask_1,stall;
+                    scale: any of resize,data,split,doubling,sets,planner,swim;
                     production: any of tls,memory; etcd: any of put,update,get,range,watch,list,memory;
                     virtual: any of ask,durable,hot,memory,failover,backlog,drain,status
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
@@ -58,9 +59,11 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     with "off", neither etcd nor Redis is run
 --troupe-node=PATH  kv, etcd, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
 --baseline-node=PATH  kv with --nodes=3: compare with this node instead of other stores. Both clusters get equally
-                    many calls at the same time, and *.cpu_ratio is the nodes' CPU time per call over the baseline's
+                    many calls at the same time, and *.cpu_ratio is the nodes' CPU time per call over the baseline's;
+                    scale: also run split, doubling and sets with this node, and report *.baseline_ratio
 --shards=N          kv with --nodes=3: the number of shards (default 3), except for kv3.contention and kv3.idle
---keys=N            kv with --nodes=3: the number of keys that are written for listings (default 1000000)
+--keys=N            kv with --nodes=3: the number of keys that are written for listings (default 1000000);
+                    scale: the number of keys for split, and for doubling, whose values have 1,000 bytes
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
@@ -162,7 +165,12 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   if (config.watched && config.nodes == 1 && suite != "actors") {
     return absl::InvalidArgumentError("--watched: belongs to actors, and to --nodes=3");
   }
-  for (const std::string flag : {"--down", "--shards", "--keys", "--baseline-node"}) {
+  for (const std::string flag : {"--keys", "--baseline-node"}) {
+    if (config.nodes == 1 && suite != "scale" && given->flags.contains(flag)) {
+      return absl::InvalidArgumentError(flag + ": belongs to --nodes=3, and to scale");
+    }
+  }
+  for (const std::string flag : {"--down", "--shards"}) {
     if (config.nodes == 1 && given->flags.contains(flag)) {
       return absl::InvalidArgumentError(flag + ": belongs to --nodes=3");
     }

@@ -28,11 +28,11 @@ struct BenchConfig : bench::CommonBenchFlags {
   std::string etcd;
   // The program of the nodes that a benchmark starts: an absolute path, or a name in the directory of this program.
   std::string troupe_node = "troupe-node";
-  // For kv with three nodes only: another build of the node, which is compared with instead of other stores.
+  // For scale, and kv with three nodes: another build of the node, which is compared with instead of other stores.
   std::string baseline_node;
   // For kv with three nodes only: the shards of clusters whose workload needs no particular number; 0 for the default.
   int shards = 0;
-  // For kv with three nodes only: the size of the store for listings.
+  // For kv with three nodes: the size of the store for listings. For scale: the keys of the shards that split.
   int keys = 1'000'000;
   // For kv with three nodes only: measures nothing but how one of them catches up that was down for so long under load.
   absl::Duration down;

@@ -114,6 +114,12 @@ TEST(BenchConfigTest, ShardsKeysAndABaselineBelongToTheClusterBenchmark) {
             "--baseline-node: cannot be combined with --etcd");
 }
 
+TEST(BenchConfigTest, ScaleTakesKeysAndABaseline) {
+  EXPECT_TRUE(ParseBenchConfig({"scale", "--keys=500", "--baseline-node=/bin/true"}).ok());
+  EXPECT_EQ(ErrorOf({"production", "--keys=500"}), "--keys: belongs to --nodes=3, and to scale");
+  EXPECT_EQ(ErrorOf({"scale", "--shards=12"}), "--shards: belongs to --nodes=3");
+}
+
 TEST(BenchConfigTest, AQuickClusterBenchmarkRunsOnce) {
   const absl::StatusOr<BenchConfig> config = ParseBenchConfig({"kv", "--nodes=3", "--quick"});
   ASSERT_TRUE(config.ok()) << config.status();

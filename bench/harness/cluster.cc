@@ -133,7 +133,7 @@ absl::Status TroupeCluster::Decommission(size_t node) {
   return accepted.ok() ? AwaitBalance() : accepted.status();
 }
 
-absl::Status TroupeCluster::SplitTo(uint32_t shards) {
+absl::Status TroupeCluster::SplitTo(uint32_t shards, const std::function<void(uint32_t)>& on_poll) {
   PlacementClient client(endpoints(), setup_.admin);
   cluster::v1::ConfigurePlacementRequest request;
   request.set_shards(shards);
@@ -141,6 +141,7 @@ absl::Status TroupeCluster::SplitTo(uint32_t shards) {
   return Await("the shards have split", absl::Minutes(10), absl::Milliseconds(100), [&] {
     const absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(kAdminTimeout);
     if (!placement.ok()) return placement.status();
+    on_poll(placement->shards());
     return placement->shards() == shards ? absl::OkStatus() : absl::UnavailableError(placement->split().description());
   });
 }

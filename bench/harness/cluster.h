@@ -102,8 +102,10 @@ class TroupeCluster : public ProcessCluster {
   absl::Status StartBalanced(size_t nodes = kNodes);
   // Returns once the others are balanced without the node. The nodes after it move up.
   absl::Status Decommission(size_t node);
-  // Returns once the cluster map has that many shards. Leaders may still move.
-  absl::Status SplitTo(uint32_t shards);
+  // Returns once the cluster map has that many shards. Leaders may still move. It passes their current number to
+  // `on_poll` every 100 ms.
+  absl::Status SplitTo(
+      uint32_t shards, const std::function<void(uint32_t)>& on_poll = [](uint32_t) {});
 
   // Whether one node may fail, as the last node sees it.
   absl::Status CheckHealth();

@@ -51,6 +51,16 @@ double CpuSecondsOf(pid_t process) {
   return TicksToSeconds(user + system);
 }
 
+// 0 if the file has no such label.
+double NumberAfter(const std::string& label, const std::string& path) {
+  std::ifstream file(path);
+  double number = 0;
+  for (std::string word; file >> word;) {
+    if (word == label && file >> number) break;
+  }
+  return number;
+}
+
 // The idle time of all cores together.
 double IdleSeconds() {
   std::ifstream file("/proc/stat");
@@ -97,13 +107,10 @@ double ResidentMegabytes(pid_t process) {
 }
 
 double PeakResidentMib(pid_t process) {
-  std::ifstream file(absl::StrCat("/proc/", process, "/status"));
-  double kib = 0;
-  for (std::string word; file >> word;) {
-    if (word == "VmHWM:" && file >> kib) break;
-  }
-  return kib / 1024;
+  return NumberAfter("VmHWM:", absl::StrCat("/proc/", process, "/status")) / 1024;
 }
+
+double WrittenBytes(pid_t process) { return NumberAfter("wchar:", absl::StrCat("/proc/", process, "/io")); }
 
 double CpuSeconds(pid_t process) {
   clockid_t clock = 0;

@@ -26,6 +26,9 @@ double PeakResidentMib(pid_t process);
 // The CPU time that all threads of a process have used, those that have ended too; 0 if there is no such process.
 double CpuSeconds(pid_t process);
 
+// The bytes that a process has passed to write calls, on any file system; 0 if there is no such process.
+double WrittenBytes(pid_t process);
+
 // Measures how busy all other processes keep this machine, from its construction on.
 //   Limits:   the kernel counts in hundredths of a second, so for less than half a second the figure is only a hint.
 //             The kernel's own threads that write out our data count as foreign, about 20 % beside a busy disk.

@@ -82,6 +82,7 @@ void Results::AddPeer(const std::string& name, const std::string& peer, int thre
 }
 
 void Results::Compare(const std::string& name, const std::string& dividend, const std::string& divisor) {
+  if (std::ranges::count(quotients_, prefix_ + name, &Quotient::name) > 0) return;
   quotients_.push_back({prefix_ + name, dividend, divisor});
 }
 

@@ -53,7 +53,7 @@ class Results {
   // Adds a peer's run to a result that we have measured. The report gets NAME.PEER, with its best number of threads.
   void AddPeer(const std::string& name, const std::string& peer, int threads, double value);
   // Asks for the ratio of two results' medians, with the range of the runs' ratios. It is left out if either has no
-  // run.
+  // run. Asking again for the same name, as each run may, changes nothing.
   void Compare(const std::string& name, const std::string& dividend, const std::string& divisor);
 
   // Errors make the benchmark exit with 1.

@@ -197,6 +197,12 @@ def long_tests(job: Job, bazel_flags: str) -> None:
     Tests("opt", tags=f"long-{job.name}", flags=flags)(job)
 
 
+def gigabytes(job: Job) -> None:
+    long_tests(job, "--test_env=TROUPE_MEGABYTES={megabytes} --test_output=all")
+    for line in re.findall(r"(?m)^result: (.*)", log_of(job.name)):
+        print(line)
+
+
 def catch_up(job: Job) -> None:
     if build(job, "opt", "//apps:troupe-bench"):
         with job.line(summary="a node that was down has caught up"):

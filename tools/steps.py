@@ -166,6 +166,8 @@ LONG = [
     tagged("damage", "--rounds=400", "--test_env=TROUPE_DAMAGES={rounds}", "flipped bytes in the files of one node"),
     tagged("snapshots", "--rounds=1", "--test_arg=--megabytes=1024 --test_arg=--quick-ms=20 --runs_per_test={rounds}",
            "a snapshot transfer of a gigabyte, while both ends are killed and others write"),
+    Step("gigabytes", actions.gigabytes, flags="--megabytes=2000",
+         about="splits, moves, a replacement and a backup on volumes that are two thirds full"),
     tagged("crash", "--rounds=100 or --minutes=N", ROUNDS + " --test_arg=--minutes={minutes}",
            "kill -9 of a node, and of three at once"),
     tagged("failover", "--minutes=10", SECONDS, "kill -9 of one of three nodes after the other, under checked load"),

@@ -74,6 +74,15 @@ ExtraSpace SampleExtraSpace(const std::string& directory, const std::atomic<uint
   return extra;
 }
 
+// A node that has just started has not measured its replicas yet.
+absl::Status AwaitReportedSize(TroupeCluster& node) {
+  return node.Await("the node reports its size", absl::Minutes(1), absl::Milliseconds(100), [&] {
+    if (absl::Status balanced = node.AwaitBalance(); !balanced.ok()) return balanced;
+    const cluster::v1::NodePlacement& report = node.placement().nodes(0);
+    return report.has_spare_bytes() && report.data_bytes() == 0 ? absl::UnavailableError("it is 0") : absl::OkStatus();
+  });
+}
+
 // What one split reserves. NodePlacement.reserved_bytes cannot tell, because it shrinks while the split writes.
 double ReservationOfSplit(const cluster::v1::NodePlacement& node, const std::string& directory) {
   if (node.has_spare_bytes()) {
@@ -92,7 +101,7 @@ absl::Status DoubleIdleNode(const BenchRun& run, bool baseline) {
   absl::Status status = load.Fill();
   if (status.ok()) status = node.Restart(0);
   if (status.ok()) status = AwaitCompactions(run, node);
-  if (status.ok()) status = node.AwaitBalance();
+  if (status.ok()) status = AwaitReportedSize(node);
   if (!status.ok()) return status;
 
   const std::string directory = absl::StrCat(run.directory, "/", node.name(0));

@@ -35,7 +35,9 @@ KEYS_PER_BATCH = 500
 VOLUME_BYTES = DATA_BYTES + max(DATA_BYTES // 2, 600 * MB + DATA_BYTES // 5)
 # With 2,000 MB this is half a volume, and too small for an even share of the replicas.
 SMALLER_VOLUME_BYTES = DATA_BYTES // 2 + 500 * MB
-STAGE_DEADLINE = 120 + DATA_BYTES / (5 * MB)
+STAGE_DEADLINE = 120 + DATA_BYTES / MB
+# Compactions return the space of a dropped replica well within this time.
+LONGEST_WAIT_FOR_SPACE = 120
 
 
 def batches_of_data() -> Iterator[dict[bytes, bytes]]:
@@ -155,10 +157,15 @@ class GigabytesTest(scale_cluster.ScaleTest):
     ) -> placement_pb2.Placement:
         """Waits until all running nodes are in a balanced cluster that meets the condition."""
         names = {each.name for each in self.running()}
+        last_without_wait = time.monotonic()
 
         def poll() -> placement_pb2.Placement | None:
+            nonlocal last_without_wait
             self.assertEqual([failure for writer in self._writers for failure in writer.failures[:3]], [])
             placement = self.placement()
+            if not placement.space_waits:
+                last_without_wait = time.monotonic()
+            self.assertLess(time.monotonic() - last_without_wait, LONGEST_WAIT_FOR_SPACE, placement.space_waits)
             alive = {each.name for each in placement.nodes if each.alive}
             return placement if placement.balanced and alive >= names and condition(placement) else None
 

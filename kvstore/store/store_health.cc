@@ -290,7 +290,8 @@ void StoreHealth::Outrun(ShardId shard, raft::ReplicaId follower) {
   cluster_.health().Report(
       Now(), absl::StrCat("catch-up of ", node),
       {.summary = absl::StrCat("a replica on node ", node, " cannot catch up: writes outrun its snapshot transfer"),
-       .remedy = absl::StrCat("check the disk and network of ", node, ", raise --snapshot-rate, or write less"),
+       .remedy = absl::StrCat("check the disk and network of ", node, ", raise --snapshot-rate, ",
+                              routes_.shared_map()->unpaced_catch_up ? "turn pacing on again, " : "", "or write less"),
        .details = ShardName(shard),
        .own = true},
       kUntilNextLook);

@@ -18,6 +18,7 @@ SplitHost Store::SplitHostFor(ShardId shard, bool takes_over, Context& context) 
   return {.reserve = [store](ReserveChildStates request) { return store.Ask(request, kSplitStepTimeout); },
           .divide = [store](DivideReplica request) { return store.Ask(std::move(request), kSplitStepTimeout); },
           .sealed = [&routes = around_.routes, shard] { routes.LearnSplit(shard); },
+          .now = [&executor = context.system().executor()] { return executor.Now(); },
           .copy_rate = around_.copy_rate,
           .import_bytes = around_.budget.snapshot_import_bytes,
           .takes_over = takes_over};

@@ -39,6 +39,7 @@ struct SplitHost {
   std::function<Future<ChildStates>(ReserveChildStates)> reserve = nullptr;  // null: the replica does not divide
   std::function<Future<void>(DivideReplica)> divide = nullptr;
   std::function<void()> sealed = [] {};
+  std::function<Instant()> now = [] { return Instant(); };  // for any thread; times the pieces of the copy
   uint64_t copy_rate = 64 << 20;  // in bytes per second
   size_t import_bytes = 8 << 20;  // as in StateDivider
   bool takes_over = false;        // the replica is a new child of a leader

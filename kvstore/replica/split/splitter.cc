@@ -72,7 +72,7 @@ SplitOutcome Splitter::OnReserved(absl::StatusOr<ChildStates> children) {
   return {};
 }
 
-std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction action, const Executor& executor) {
+std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction action) {
   copy_->divider.queue().Append(collected_);
   handed_bytes_ = copy_->divider.queue().bytes();
   // The last few rows are not worth keeping the shard's keys waiting.
@@ -87,11 +87,11 @@ std::function<absl::StatusOr<SplitOutcome>()> Splitter::DiskWork(SplitAction act
       return outcome(copy->divider.Finish(applied, answers));
     };
   }
-  return [&executor, copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
-    const Instant began = executor.Now();
+  return [now = host_.splits.now, copy = copy_, bytes = machine_.piece_bytes()]() -> absl::StatusOr<SplitOutcome> {
+    const Instant began = now();
     const absl::StatusOr<split::CopiedPiece> piece = copy->divider.CopyPiece(bytes);
     if (!piece.ok()) return piece.status();
-    return SplitOutcome{.bytes = piece->bytes, .last = piece->last, .work = executor.Now() - began};
+    return SplitOutcome{.bytes = piece->bytes, .last = piece->last, .work = now() - began};
   };
 }
 

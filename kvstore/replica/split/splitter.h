@@ -52,7 +52,7 @@ class Splitter {
               split::SplitOutcome{divided.ok() ? split::SplitOutcome::Kind::kDone : split::SplitOutcome::Kind::kRetry});
         });
       default:
-        return context.RunBlocking(DiskWork(action, context.system().executor()), std::move(finish));
+        return context.RunBlocking(DiskWork(action), std::move(finish));
     }
   }
   // If this returns a time, Advance must be called then.
@@ -104,7 +104,7 @@ class Splitter {
   SpaceClaim Claim() const;
   Future<ChildStates> Reserve();
   split::SplitOutcome OnReserved(absl::StatusOr<ChildStates> children);
-  std::function<absl::StatusOr<split::SplitOutcome>()> DiskWork(split::SplitAction action, const Executor& executor);
+  std::function<absl::StatusOr<split::SplitOutcome>()> DiskWork(split::SplitAction action);
   void ProposeWithdrawal(raft::Raft& raft, Instant now);
   Future<void> Divide(const raft::Raft& raft) const;
   void OnDone(const absl::StatusOr<split::SplitOutcome>& outcome, Instant now);

@@ -8,16 +8,15 @@
 namespace troupe::replica {
 
 bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, Instant now) {
-  if (message.kind == raft::MessageKind::kHeartbeat) {
-    committed_ = std::max(committed_, message.committed);
-    if (!IsOutdated(raft)) paused_since_.reset();
-    // Without any space, the store drops appends before they get here.
-    const bool store_drops = host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone;
-    if (IsOutdated(raft) && store_drops && !paused_since_.has_value()) paused_since_ = now;
-  }
+  // A heartbeat's `committed` would not do: a new leader puts the end of its log there.
+  if (message.kind == raft::MessageKind::kAppend) committed_ = std::max(committed_, message.commit);
+  if (message.kind == raft::MessageKind::kSnapshot) committed_ = std::max(committed_, message.snapshot.at.index);
+  if (!IsOutdated(raft)) paused_since_.reset();
   if (message.kind != raft::MessageKind::kAppend || message.entries.empty()) return true;
   if (state_dropped_) return false;
   if (message.index > raft.log().last_index()) return true;  // Raft refuses it, and tells the leader where the log ends
+  // A failed write to the log would stop the node.
+  if (host_.beats != nullptr && host_.beats->own_disk().room == DiskRoom::kNone) return Pause(now);
   // New entries may be needed for the quorum, and the leader has checked that a quorum has the space for them.
   const bool catches_up = message.entries.front()->index <= message.commit && shard_ != kMapShard;
   uint64_t bytes = 0;
@@ -25,12 +24,14 @@ bool CatchUpGate::Admits(const raft::Raft& raft, const raft::Message& message, I
     for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
   }
   // If the others reject writes too, then the shard needs this replica for the deletes that free their space.
-  if (catches_up && !host_.disk.space->AdmitCatchUp(bytes) && OthersAcceptWrites(raft, now)) {
-    if (!paused_since_.has_value()) paused_since_ = now;
-    return false;
-  }
+  if (catches_up && !host_.disk.space->AdmitCatchUp(bytes) && OthersAcceptWrites(raft, now)) return Pause(now);
   paused_since_.reset();
   return true;
+}
+
+bool CatchUpGate::Pause(Instant now) {
+  if (!paused_since_.has_value()) paused_since_ = now;
+  return false;
 }
 
 bool CatchUpGate::OthersAcceptWrites(const raft::Raft& raft, Instant now) const {
@@ -47,12 +48,12 @@ std::optional<raft::Message> CatchUpGate::OfferFor(const raft::Raft& raft, const
                                                    Instant now) const {
   if (heartbeat.kind != raft::MessageKind::kHeartbeat || heartbeat.term != raft.term()) return std::nullopt;
   const bool gave_up = state_dropped_ || (paused_since_.has_value() && now - *paused_since_ >= kMaxPause);
-  if (!gave_up || heartbeat.committed <= raft.log().last_index()) return std::nullopt;
+  if (!gave_up || !IsOutdated(raft)) return std::nullopt;
   return raft::Message{.kind = raft::MessageKind::kSnapshot,
                        .from = heartbeat.from,
                        .to = heartbeat.to,
                        .term = heartbeat.term,
-                       .snapshot = {.at = {.index = heartbeat.committed}}};
+                       .snapshot = {.at = {.index = committed_}}};
 }
 
 void CatchUpGate::OnInstalled() {

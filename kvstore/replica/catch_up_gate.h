@@ -35,6 +35,8 @@ class CatchUpGate {
   void OnInstalled();
 
  private:
+  // Returns false, as Admits does for the message that it drops.
+  bool Pause(Instant now);
   bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
 
   const ShardId shard_;

@@ -121,6 +121,11 @@ void Replica::Handle(RaftTick, Context& context) {
   Parts& p = *parts_;
   if (p.repair.active()) return Repair(context);
   if (!p.raft.has_value()) return;
+  // A restarted leader may need this replica's log to commit anything newer. A repair puts its snapshot under that log.
+  if (p.snapshots.TakeDiscarded() && p.gate.state_dropped()) {
+    return context.Fail(
+        absl::UnavailableError("the replica has dropped its data, and the snapshot is older than its log"));
+  }
   const Instant now = context.Now();
   p.quiescence.SetStall(p.progress.Tick(*p.raft, p.state.applied_index()));
   p.quiescence.Tick(*p.raft, p.IsIdle(now), p.expiry.next(), now);

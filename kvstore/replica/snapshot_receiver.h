@@ -46,11 +46,15 @@ class SnapshotReceiver {
   Install TakeInstall(const raft::Raft& raft, raft::Ready& ready);
 
   bool fetching() const { return fetching_; }
+  // Whether a snapshot was discarded since the last call, because the log already had all of its entries.
+  bool TakeDiscarded() { return std::exchange(discarded_, false); }
 
  private:
   template <typename Context>
   void Deliver(raft::Raft& raft, Context& context) {
-    if (!StepOffer(raft)) DropState(host_.disk, std::exchange(fetched_, std::nullopt)->state, context);
+    if (StepOffer(raft)) return;
+    discarded_ = true;
+    DropState(host_.disk, std::exchange(fetched_, std::nullopt)->state, context);
   }
   bool MayPrecedeAcknowledgement(const raft::Message& offer, const raft::Raft& raft);
   // Returns whether the snapshot is still needed.
@@ -62,6 +66,7 @@ class SnapshotReceiver {
   raft::Message offer_;  // the newest one
   bool fetching_ = false;
   bool just_installed_ = false;
+  bool discarded_ = false;
   std::optional<FetchedState> fetched_;  // on disk, but not installed
 };
 

@@ -26,8 +26,8 @@ struct DiskReserve {
 struct DiskUse {
   uint64_t free = 0;
   uint64_t total = 0;
-  uint64_t pending = 0;  // what is in memory, and will be written
-  uint64_t stored = 0;   // the node's own tables on this disk
+  uint64_t pending = 0;     // what is in memory, and will be written
+  uint64_t stored = 0;      // the node's own tables on this disk
   bool compacting = false;  // whether the node is reclaiming space there, which takes some for a moment
 };
 

@@ -82,16 +82,33 @@ bool SpaceAccount::FitsOrWait(const SpaceClaim& claim, uint64_t written) {
 std::unique_ptr<SpaceReservation> SpaceAccount::Reserve(SpaceClaim claim, std::optional<StateId> begun) {
   MutexLock lock(mutex_);
   if (!FitsOrWait(claim, begun.has_value() ? BytesOf(*begun) : 0)) return nullptr;
-  const auto work = running_.insert(running_.end(), {.claim = claim});
-  if (begun.has_value()) work->states.push_back(*begun);
-  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), work));
+  Running work{.claim = claim};
+  if (begun.has_value()) work.states.push_back(*begun);
+  return Begin(std::move(work));
+}
+
+std::unique_ptr<SpaceReservation> SpaceAccount::ReserveWithinReserve(SpaceClaim claim) {
+  MutexLock lock(mutex_);
+  if (std::cmp_less(BytesUntil(Limit::kUsableReserve), claim.bytes + ReservedBytes())) return nullptr;
+  return Begin({.claim = claim, .limit = Limit::kUsableReserve});
 }
 
 std::unique_ptr<SpaceReservation> SpaceAccount::ReserveRegardless(SpaceClaim claim) {
   MutexLock lock(mutex_);
-  waiting_.erase({claim.use, claim.shard});
-  const auto work = running_.insert(running_.end(), {.claim = claim, .may_use_reserve = true});
-  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), work));
+  return Begin({.claim = claim, .limit = Limit::kNone});
+}
+
+std::unique_ptr<SpaceReservation> SpaceAccount::Begin(Running work) {
+  waiting_.erase({work.claim.use, work.claim.shard});
+  const auto begun = running_.insert(running_.end(), std::move(work));
+  return std::unique_ptr<SpaceReservation>(new SpaceReservation(shared_from_this(), begun));
+}
+
+int64_t SpaceAccount::BytesUntil(Limit limit) const {
+  if (!volumes_.has_value() || limit == Limit::kNone) return INT64_MAX;
+  if (limit == Limit::kSpareSpace) return volumes_->spare_bytes;
+  return std::max<int64_t>(volumes_->spare_bytes, 0) +
+         static_cast<int64_t>(std::min(volumes_->usable_reserve, volumes_->reserve_bytes));
 }
 
 void SpaceAccount::Expect(SpaceClaim claim) {
@@ -111,15 +128,15 @@ uint64_t SpaceAccount::ReserveForRestore(uint64_t bytes) {
 
 Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   MutexLock lock(mutex_);
-  if (!volumes_.has_value()) return Admission::kGranted;
   // The reservation counts bytes after compression, so it may cover a write that looks larger. Once it is used up, the
   // work may go on with space that no other work has reserved.
   const uint64_t unwritten = UnwrittenBytes(work);
   const uint64_t covered = MinusOrZero(unwritten, work.recent.bytes());
   const uint64_t cost = covered > 0 ? std::min(bytes, covered) : bytes;
   const uint64_t of_others = covered > 0 ? 0 : ReservedBytes() - unwritten;
-  if (!work.may_use_reserve && std::cmp_less(volumes_->spare_bytes, cost + of_others + recent_.bytes())) {
-    return recent_.bytes() > 0 && volumes_->spare_bytes > 0 ? Admission::kRetry : Admission::kNoSpace;
+  const int64_t left = BytesUntil(work.limit);
+  if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
+    return recent_.bytes() > 0 && left > 0 ? Admission::kRetry : Admission::kNoSpace;
   }
   work.recent.since_measurement += cost;
   recent_.since_measurement += cost;
@@ -130,7 +147,7 @@ Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
 bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes) {
   MutexLock lock(mutex_);
   const uint64_t cost = kDiskBytesPerEntryByte * entry_bytes;
-  const bool fits = !volumes_.has_value() || std::cmp_greater_equal(volumes_->spare_bytes, cost + recent_.bytes());
+  const bool fits = std::cmp_greater_equal(BytesUntil(Limit::kSpareSpace), cost + recent_.bytes());
   if (fits) recent_.since_measurement += cost;
   // The entries have probably overwritten rows, whose space a compaction can free.
   if (std::exchange(catching_up_, fits) && !fits) wants_compaction_ = true;

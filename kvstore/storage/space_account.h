@@ -4,7 +4,7 @@
 //   Snapshot transfers and splits   reserve their peak need before they begin, and have each write admitted.
 //   Restores                        reserve what they have yet to write. Their writes are ordinary ones.
 //   Catching up by log              has each append admitted, since nobody knows in advance what it will take.
-//   The history of watches          may take as much as remains free. Beyond that, the shards' leaders trim it.
+//   The history of watches          may take half as much as is spare. Beyond that, the shards' leaders trim it.
 //
 // Users' writes reserve nothing, so they can use up reserved space. The work that had reserved it then gives up.
 //
@@ -57,6 +57,9 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   // Returns null if the claim does not fit, and then counts it as waiting. `begun` is a state that an earlier attempt
   // has partly written.
   std::unique_ptr<SpaceReservation> Reserve(SpaceClaim claim, std::optional<StateId> begun = std::nullopt);
+  // For a transfer that its shard cannot do without. It may also use the part of the disk reserve that deletes may use.
+  // Returns null if even that is not enough.
+  std::unique_ptr<SpaceReservation> ReserveWithinReserve(SpaceClaim claim);
   // For work that others wait for, and that may therefore use the disk reserve. Its writes are always admitted.
   std::unique_ptr<SpaceReservation> ReserveRegardless(SpaceClaim claim);
   // Counts the claim as waiting if it does not fit, but reserves nothing.
@@ -89,10 +92,11 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     uint64_t since_measurement = 0;
     uint64_t before_measurement = 0;
   };
+  enum class Limit : uint8_t { kSpareSpace, kUsableReserve, kNone };
   struct Running {
     SpaceClaim claim;
     std::vector<StateId> states = {};  // what they hold has been written
-    bool may_use_reserve = false;
+    Limit limit = Limit::kSpareSpace;
     RecentWrites recent = {};
   };
   struct Waiting {
@@ -103,6 +107,8 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
 
   Admission Admit(Running& work, uint64_t bytes);
   void End(std::list<Running>::iterator work);
+  std::unique_ptr<SpaceReservation> Begin(Running work) TROUPE_REQUIRES(mutex_);
+  int64_t BytesUntil(Limit limit) const TROUPE_REQUIRES(mutex_);
   bool FitsOrWait(const SpaceClaim& claim, uint64_t written) TROUPE_REQUIRES(mutex_);
   uint64_t BytesOf(StateId state) const TROUPE_REQUIRES(mutex_);
   uint64_t UnwrittenBytes(const Running& work) const TROUPE_REQUIRES(mutex_);

@@ -334,7 +334,7 @@ void Store::Handle(RaftFrameIn in, Context& context) {
   }
   around_.clock->AtLeast(content->clock, context.Now());
   const DiskRoom room = around_.beats->own_disk().room;
-  const bool too_much = around_.disk.writer.queued_bytes() > around_.budget.queued_log_bytes || room == DiskRoom::kNone;
+  const bool too_much = around_.disk.writer.queued_bytes() > around_.budget.queued_log_bytes;
   for (auto& [shard, of_shard] : content->messages) {
     // There may be no copy here (yet). Whoever wrote learns nothing from that, and tries again.
     const auto replica = replicas_.find(shard);

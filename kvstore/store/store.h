@@ -150,7 +150,7 @@ class Store : public Actor<Store> {
   // store_space.cc
   void LookAtDisk(Context& context);
   void OnDiskMeasured(DiskRoom room, Context& context);
-  // Fills in FetchState::bytes. The result may be called on any thread.
+  // Fills in the last two fields of FetchState. The result may be called on any thread.
   std::function<Future<FetchedState>(FetchState)> SizedFetch() const;
   void ExpectNextSplit();
   void EraseParentsForSpace(Context& context);

@@ -1,16 +1,16 @@
 // A store's part in planning its disk (kvstore/storage/space_account.h): it measures, reports, and frees what it can.
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <utility>
 #include <vector>
-#include <optional>
-#include <functional>
 
 #include "kvstore/placement/local_plan.h"
-#include "kvstore/store/store.h"
 #include "kvstore/storage/reclaim_policy.h"
+#include "kvstore/store/store.h"
 
 namespace troupe {
 namespace {
@@ -27,6 +27,16 @@ DiskRoom MeasureDisk(const Disk& disk, const std::function<DiskRoom()>& look_at_
   const DiskRoom room = look_at_volumes();
   disk.space->SetStates(std::move(replicas), std::move(sizes));
   return room;
+}
+
+// Without a quorum, a shard serves no reads, and cannot even commit the deletes that would free space.
+bool IsNeededForQuorum(const ClusterMap& map, ShardId shard, uint32_t self, const Beats& beats, Instant now) {
+  const ClusterMap::Group* const group = map.GroupFor(shard);
+  if (group == nullptr || std::ranges::count(group->members, self, NodeOf) == 0) return false;
+  const auto others = std::ranges::count_if(group->members, [&](raft::ReplicaId voter) {
+    return beats.Heard(NodeOf(voter), now) && beats.DiskOf(NodeOf(voter), now).room < DiskRoom::kNone;
+  });
+  return others <= std::ssize(group->members) / 2;
 }
 
 bool IsTight(const SpaceAccount& account) {
@@ -69,17 +79,20 @@ void Store::OnDiskMeasured(DiskRoom room, Context& context) {
 // The planner has chosen this node by the typical size. The sender's replica may be larger only because of rows that
 // await compaction, and a transfer that reserved more than was planned would be cancelled and planned again.
 std::function<Future<FetchedState>(FetchState)> Store::SizedFetch() const {
-  return [&executor = around_.cluster.system().executor(), &routes = around_.routes, beats = around_.beats,
+  return [&cluster = around_.cluster, &routes = around_.routes, beats = around_.beats,
           snapshots = around_.snapshots](FetchState what) {
+    const Instant now = cluster.system().executor().Now();
     SpaceByNode others;
     const std::shared_ptr<const ClusterMap> map = routes.shared_map();
     for (const ClusterMap::Node& node : map->nodes) {
-      if (auto space = beats->SpaceOf(node.number, executor.Now())) others[node.number] = std::move(space);
+      if (auto space = beats->SpaceOf(node.number, now)) others[node.number] = std::move(space);
     }
     what.bytes = TypicalSize(others, what.shard).bytes;
     if (others.contains(what.from) && others.at(what.from)->replicas.contains(what.shard)) {
       what.bytes = std::min(what.bytes, others.at(what.from)->SizeOf(what.shard).bytes);
     }
+    const ClusterMap::Node* const self = map->Find(cluster.self().id);
+    what.needed_for_quorum = self != nullptr && IsNeededForQuorum(*map, what.shard, self->number, *beats, now);
     return snapshots.Ask(what, kTransferTimeout);
   };
 }
@@ -95,8 +108,8 @@ void Store::ExpectNextSplit() {
   account.Expect({.use = SpaceUse::kSplit, .shard = shard, .bytes = SplitPeakBytes(size)});
 }
 
-// A split is published only after each child has committed an entry. If this node's replica of a child has no data, a
-// quorum of other replicas has done that, and so has a newer state than the parent here.
+// A split is published only after each child has committed an entry. If this node's replica of a child waits for a
+// snapshot, a quorum of other replicas is ahead of it, and so has a newer state than the parent here.
 void Store::EraseParentsForSpace(Context& context) {
   if (replicas_.empty() || !around_.routes.HasSplit(replicas_.begin()->first)) return;
   for (const auto& [shard, replica] : around_.disk.logs.Copies()) {

@@ -13,9 +13,8 @@
 //   7  the phases and rows of transactions across shards
 //   8  Locks with an age and shared keys, and the rows of etcd keyspaces
 //   9  the seal of a shard that splits; any such entry sets AppliedPoint::scaled_limits, so writes get it when they may
-//  10  the withdrawal of a split and the attempt that a seal belongs to, an early trim of the history, the cleanup
-//  after
-//      a split, and the verdict kGuardOutdated
+//  10  the withdrawal of a split and the attempt that a seal belongs to, an early trim of the history, the cleanup of
+//      what a child has inherited, and the verdict kGuardOutdated
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_OPERATION_H_
 

@@ -1,5 +1,5 @@
 // Withdraws the order to split a shard. The log decides between this and the Seal: whichever comes first makes the
-// other void. Replicas discard their copies only when they apply this, so a seal never finds them without one.
+// other void. A replica that has the space keeps its copy until it applies this, since a seal may still come first.
 #ifndef TROUPE_KVSTORE_REPLICA_COMMANDS_WITHDRAW_SPLIT_COMMAND_H_
 #define TROUPE_KVSTORE_REPLICA_COMMANDS_WITHDRAW_SPLIT_COMMAND_H_
 

@@ -40,9 +40,9 @@ struct SplitHost {
   std::function<Future<void>(DivideReplica)> divide = nullptr;
   std::function<void()> sealed = [] {};
   std::function<Instant()> now = [] { return Instant(); };  // for any thread; times the pieces of the copy
-  uint64_t copy_rate = 64 << 20;  // in bytes per second
-  size_t import_bytes = 8 << 20;  // as in StateDivider
-  bool takes_over = false;        // the replica is a new child of a leader
+  uint64_t copy_rate = 64 << 20;                            // in bytes per second
+  size_t import_bytes = 8 << 20;                            // as in StateDivider
+  bool takes_over = false;                                  // the replica is a new child of a leader
 };
 
 }  // namespace troupe

@@ -23,8 +23,10 @@ constexpr Duration kRetryUntilMeasured = absl::Milliseconds(250);
 constexpr Duration kRetryWhenDamaged = absl::Minutes(10);
 // A smaller snapshot is not worth files of its own.
 constexpr size_t kMinImportBytes = 1 << 20;
-// A need that was learned is forgotten after this time, because the shard may have shrunk.
+// A need that was learned is forgotten after this time, because the shard may have shrunk. If no node reports the
+// shard's size, only another transfer can find that out.
 constexpr Duration kLearnedNeedLasts = absl::Minutes(1);
+constexpr Duration kUnreportedNeedLasts = absl::Minutes(30);
 constexpr char kSnapshotDoesNotFit[] = "the snapshot does not fit above the disk reserve";
 constexpr char kGone[] = "the other node is gone";
 
@@ -138,20 +140,27 @@ std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& wha
   const auto begun = unfinished_.find(what.shard);
   std::unique_ptr<SpaceReservation> space =
       disk_.space->Reserve(claim, begun == unfinished_.end() ? std::nullopt : std::optional(begun->second));
-  if (space == nullptr) DropUnfinished(what.shard, context);
-  return space;
+  if (space != nullptr) return space;
+  DropUnfinished(what.shard, context);
+  return what.needed_for_quorum ? disk_.space->ReserveWithinReserve(claim) : nullptr;
 }
 
 void SnapshotFetcher::DropUnfinished(ShardId shard, Context& context) {
-  if (const auto state = unfinished_.extract(shard)) replica::DropState(disk_, state.mapped(), context);
+  if (const auto state = unfinished_.extract(shard)) Discard(shard, state.mapped(), context);
+}
+
+void SnapshotFetcher::Discard(ShardId shard, StateId state, Context& context) {
+  // With a new number, the log no longer offers the dropped state to a transfer that resumes after a restart.
+  disk_.writer.TakeState(shard, [](StateId) {});
+  replica::DropState(disk_, state, context);
 }
 
 // The sender's release may not report sizes. Without what was learned here, the same transfer would begin again.
 void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& context) {
   const ShardId shard = fetch.what.shard;
   learned_needs_[shard] = {PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
-                           context.Now() + kLearnedNeedLasts};
-  replica::DropState(disk_, state, context);
+                           context.Now() + (fetch.what.bytes == 0 ? kUnreportedNeedLasts : kLearnedNeedLasts)};
+  Discard(shard, state, context);
   fetches_.extract(state).mapped().reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
   BeginFetches(context);
 }
@@ -292,6 +301,7 @@ void SnapshotFetcher::End(StateId state, absl::StatusOr<FetchedState> outcome, C
   Fetch fetch = std::move(fetches_.extract(state).mapped());
   fetch.space = nullptr;  // the next fetch may need it
   if (outcome.ok()) {
+    learned_needs_.erase(fetch.what.shard);
     cluster_.health().events().Add({NodeEvent::Kind::kSnapshot, ReplicaName(fetch.what.shard, cluster_.self().name),
                                     absl::StrCat("has got its state from ", fetch.peer)});
   } else {
@@ -340,6 +350,11 @@ void SnapshotFetcher::OnPeerLost(const std::string& peer, Context& context) {
 void SnapshotFetcher::Tick(Context& context) {
   for (auto& [shard, reply] : std::exchange(cancelling_, {})) Cancel(shard, std::move(reply), context);
   std::erase_if(learned_needs_, [&](const auto& need) { return need.second.until <= context.Now(); });
+  // The planner must hear of these, or it would move the replica here again as soon as it has moved it away.
+  for (const auto& [shard, need] : learned_needs_) {
+    const auto is_fetched = [id = shard](const auto& each) { return each.second.what.shard == id; };
+    if (std::ranges::none_of(fetches_, is_fetched)) disk_.space->Expect({.shard = shard, .bytes = need.bytes});
+  }
   // Users' writes need the space more than a transfer that may never resume.
   if (const std::optional<VolumeSpace> volumes = disk_.space->volumes(); volumes && volumes->spare_bytes < 0) {
     while (!unfinished_.empty()) DropUnfinished(unfinished_.begin()->first, context);

@@ -78,6 +78,7 @@ class SnapshotFetcher {
   // Null if the state does not fit.
   std::unique_ptr<SpaceReservation> Reserve(const FetchState& what, Context& context);
   void DropUnfinished(ShardId shard, Context& context);
+  void Discard(ShardId shard, StateId state, Context& context);
   void GiveUpForSpace(StateId state, Fetch& fetch, Context& context);
   void Fill(StateId state, Fetch fetch, Context& context);
   // Gathers the pieces that have arrived, writes them when a part is complete, and requests more.

@@ -22,13 +22,14 @@
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STATE_STORE_H_
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
-#include <map>
 
+#include "actor/base/mutex.h"
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
@@ -36,7 +37,6 @@
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/sparse_prefixes.h"
 #include "kvstore/storage/state_store.h"
-#include "actor/base/mutex.h"
 
 namespace rocksdb {
 class DB;

@@ -2,9 +2,9 @@
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STORES_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STORES_H_
 
+#include <functional>
 #include <memory>
 #include <string>
-#include <functional>
 
 #include "absl/status/statusor.h"
 #include "kvstore/storage/log_store.h"

@@ -18,8 +18,9 @@ from outcomes import Row
 from steps import (
     add_node_in_place_of, change_address, create_state_pool, etcd_puts, etcd_watch_must_list_again, fill_volume, follow,
     free_volume, freeze, hang_disks, interrupt, kill, kill_worker, leak_connections, loses_locks, loses_recent_writes,
-    mount_volume, put_into_keyspace, refuses_writes, release_disks, restart, rewrites, run, serves_no_data, sh, start,
-    start_fails, start_worker, status_says, stop, stranger_fails, swap_addresses, told,
+    mount_empty_volume, mount_volume, put_into_keyspace, refuses_writes, release_disks, restart, rewrites, run,
+    serves_no_data, sh, start, start_fails, start_worker, status_says, stop, stranger_fails, swap_addresses, told,
+    write_large_values,
 )
 
 ALL = "n1 n2 n3"
@@ -158,6 +159,19 @@ TABLE = [
     Row("clocks_jump", [restart(ALL, env=JUMPING_CLOCK)]),
     # https://github.com/hashicorp/consul/issues/907
     Row("client_leaks_connections", [leak_connections("n3", 600)], given=[restart("n3", descriptors=512)]),
+
+    # A disk is too small for what the cluster has to do.
+    Row("replacement_disk_too_small", [kill("n3"), mount_empty_volume("n3", leave=70 << 20), start("n3")],
+        given=[write_large_values(50, tag="{a}")], cause="new replica of shard/. waits for disk space: n3 needs",
+        alert="TroupeWorkWaitsForSpace", remedy=[told("free space"), free_volume("n3")]),
+    Row("node_returns_to_a_tight_disk",
+        [stop("n3"), write_large_values(50), fill_volume("n3", leave=48 << 20), start("n3")],
+        given=[mount_volume("n3"), write_large_values(50)]),
+    Row("watch_on_small_disks", [write_large_values(200, keys=10)], given=[mount_volume(ALL)]),
+    Row("split_that_cannot_fit_is_given_up", [fill_volume("n3"), status_says("n3 is nearly full"), SPLIT],
+        given=[mount_volume("n3")], cause="split of shard 0 waits for disk space on n3", alert="TroupeSplitWaiting",
+        remedy=[run("troupe rebalance --shards=3"), free_volume("n3"),
+                status_says(r"Data\t3 shards.*\nPlacement\tbalanced")]),
 
     # Shards split at a bad time, or by mistake.
     Row("split_during_a_forgotten_pause", [SPLIT], given=[run("troupe rebalance pause")],

@@ -6,6 +6,7 @@ import os
 import shutil
 import socket
 import subprocess
+import time
 
 import etcd_api
 import node
@@ -138,6 +139,24 @@ def mount_volume(test, member, folder=""):
     volume = test.volumes[member.name] = SmallDisk(test, path)
     shutil.copytree(old, volume.seen_at, dirs_exist_ok=True)
     test.start(member)
+
+
+@node_step
+def mount_empty_volume(test, member, leave):
+    """Gives a node that is down a new volume, on which another program leaves only so many bytes."""
+    shutil.rmtree(member.data_dir)
+    volume = test.volumes[member.name] = SmallDisk(test, member.data_dir)
+    volume.filler = os.path.join(volume.seen_at, "lost+found")  # a new node refuses a directory with other files
+    volume.fill(leave)
+
+
+@step
+def write_large_values(test, megabytes, keys=None, tag=""):
+    """Writes 10 MB a second. With `keys`, it keeps overwriting that many."""
+    began = time.monotonic()
+    for i in range(10 * megabytes):
+        test.write({f"{tag}large{i % (keys or i + 1)}".encode(): os.urandom(100_000)}, via=test.named("n2"))
+        time.sleep(max(0.0, began + i / 100 - time.monotonic()))
 
 
 @node_step

@@ -13,6 +13,7 @@ namespace {
 // entry.
 constexpr Duration kTimeToMeasure = absl::Seconds(2);
 constexpr Duration kTimeToTrim = absl::Seconds(8);
+constexpr Duration kTimeToTransfer = absl::Seconds(5);
 
 // A sealed split always finishes, if need be in the reserve.
 bool HasSealedState(const MemoryDisk& disk) {
@@ -29,6 +30,7 @@ void SpaceChecker::Look() {
   }
   for (auto& [name, node] : nodes_) {
     if (std::exchange(node.changes, node.disk->states->changes()) != node.disk->states->changes()) LookAt(name, node);
+    if (node.is_exhausted || !machines_.up(name)) outage_ = machines_.simulator().Now();
   }
 }
 
@@ -62,10 +64,11 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
     return bytes;
   };
 
+  node.is_exhausted = SpareBytes(name) < -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
   // A crash changes the disk without anybody writing.
   if (!finding_.empty() || !machines_.up(name)) return;
   const int64_t spare = SpareBytes(name);
-  if (background_grew && spare + written_within(kTimeToMeasure) < 0 && !HasSealedState(*node.disk)) {
+  if (background_grew && spare + written_within(kTimeToMeasure) < 0 && !MayUseReserve(name)) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
   }
   // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
@@ -75,6 +78,13 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   if (history_grew && spare < 0 && history - always_allowed - written_within(kTimeToTrim) >= -spare) {
     finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);
   }
+}
+
+// A shard cannot commit without this node while one of the others cannot write.
+bool SpaceChecker::MayUseReserve(const std::string& name) const {
+  const auto last_quarter = -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
+  const bool quorum_was_short = machines_.simulator().Now() - outage_ < kTimeToTransfer;
+  return HasSealedState(*nodes_.at(name).disk) || (quorum_was_short && SpareBytes(name) >= last_quarter);
 }
 
 int64_t SpaceChecker::SpareBytes(const std::string& node) const {

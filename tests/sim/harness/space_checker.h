@@ -41,16 +41,19 @@ class SpaceChecker {
   struct Node {
     const MemoryDisk* disk = nullptr;
     size_t changes = 0;
+    bool is_exhausted = false;  // it has less than a quarter of its reserve, and so writes nothing
     uint64_t run = 0;
     Instant run_began;  // when the disk first changed in that run
     std::map<StateId, StateSize> sizes;
     std::deque<Growth> recent;
   };
 
+  bool MayUseReserve(const std::string& name) const;
   void LookAt(const std::string& name, Node& node);
 
   SimMachines& machines_;
   std::map<std::string, Node> nodes_;
+  Instant outage_ = Instant() + -absl::Hours(1);  // when a node was last down or exhausted
   std::string finding_;
 };
 

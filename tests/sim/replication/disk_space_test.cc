@@ -272,6 +272,30 @@ TEST_F(FiniteDisksTest, OutdatedDataStaysIfDroppingItWouldNotHelp) {
   ExpectBalance();
 }
 
+TEST_F(FiniteDisksTest, EntriesThatANewLeaderHasNotCommittedOutdateNobody) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) ASSERT_TRUE(Fill(shard, 40));
+  cluster.disk_capacities["n3"] = 125 * kKiB;  // it can append nothing
+  RunFor(absl::Seconds(5));
+  cluster.Kill("n2");
+  RunFor(absl::Minutes(1));
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) EXPECT_GT(space.SizeOf("n3", shard).bytes, 39 * kKiB);
+  Resize("n3", 900);
+  for (ShardId shard = 0; shard < kFoundingShards; ++shard) {
+    EXPECT_TRUE(Eventually([&] { return Write(shard, 0).ok(); }, absl::Seconds(30)));
+  }
+}
+
+TEST_F(FiniteDisksTest, AReplicaThatTheQuorumNeedsMayUseTheReserve) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  cluster.Kill("n3");
+  ASSERT_TRUE(Fill(0, 14));
+  Resize("n3", 0);
+  cluster.Kill("n2");
+  cluster.Start("n3");
+  EXPECT_TRUE(Eventually([&] { return Write(0, 0, /*deletes=*/true).ok(); }));
+}
+
 TEST_F(FiniteDisksTest, ANodeThatMissedSplitsErasesTheParentsEarly) {
   StopANodeThatIsTight();
   ASSERT_TRUE(SetShards(6).ok());

@@ -135,7 +135,12 @@ std::unique_ptr<SpaceReservation> SnapshotFetcher::Reserve(const FetchState& wha
   // The map is small, and a full cluster needs it to add nodes.
   if (what.shard == kMapShard) return disk_.space->ReserveRegardless(claim);
   if (const auto learned = learned_needs_.find(what.shard); learned != learned_needs_.end()) {
-    claim.bytes = std::max(claim.bytes, learned->second.bytes);
+    // A size that is reported now is better than one that was guessed without a report, as just after a start.
+    if (learned->second.unreported && what.bytes > 0) {
+      learned_needs_.erase(learned);
+    } else {
+      claim.bytes = std::max(claim.bytes, learned->second.bytes);
+    }
   }
   const auto begun = unfinished_.find(what.shard);
   std::unique_ptr<SpaceReservation> space =
@@ -158,8 +163,10 @@ void SnapshotFetcher::Discard(ShardId shard, StateId state, Context& context) {
 // The sender's release may not report sizes. Without what was learned here, the same transfer would begin again.
 void SnapshotFetcher::GiveUpForSpace(StateId state, Fetch& fetch, Context& context) {
   const ShardId shard = fetch.what.shard;
-  learned_needs_[shard] = {PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
-                           context.Now() + (fetch.what.bytes == 0 ? kUnreportedNeedLasts : kLearnedNeedLasts)};
+  const bool unreported = fetch.what.bytes == 0;
+  learned_needs_[shard] = {.bytes = PeakBytes(disk_.space->SizeOf(state).bytes + fetch.part_bytes),
+                           .until = context.Now() + (unreported ? kUnreportedNeedLasts : kLearnedNeedLasts),
+                           .unreported = unreported};
   Discard(shard, state, context);
   fetches_.extract(state).mapped().reply(absl::ResourceExhaustedError(kSnapshotDoesNotFit));
   BeginFetches(context);
@@ -350,10 +357,12 @@ void SnapshotFetcher::OnPeerLost(const std::string& peer, Context& context) {
 void SnapshotFetcher::Tick(Context& context) {
   for (auto& [shard, reply] : std::exchange(cancelling_, {})) Cancel(shard, std::move(reply), context);
   std::erase_if(learned_needs_, [&](const auto& need) { return need.second.until <= context.Now(); });
-  // The planner must hear of these, or it would move the replica here again as soon as it has moved it away.
+  // The planner must hear of a need that no report shows, or it would move the replica here again as soon as it has
+  // moved it away.
   for (const auto& [shard, need] : learned_needs_) {
     const auto is_fetched = [id = shard](const auto& each) { return each.second.what.shard == id; };
-    if (std::ranges::none_of(fetches_, is_fetched)) disk_.space->Expect({.shard = shard, .bytes = need.bytes});
+    if (!need.unreported || std::ranges::any_of(fetches_, is_fetched)) continue;
+    disk_.space->Expect({.shard = shard, .bytes = need.bytes});
   }
   // Users' writes need the space more than a transfer that may never resume.
   if (const std::optional<VolumeSpace> volumes = disk_.space->volumes(); volumes && volumes->spare_bytes < 0) {

@@ -72,6 +72,7 @@ class SnapshotFetcher {
   struct LearnedNeed {
     uint64_t bytes = 0;
     Instant until;
+    bool unreported = false;  // no node had reported the shard's size
   };
 
   void BeginFetches(Context& context);

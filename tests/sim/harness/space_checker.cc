@@ -28,9 +28,13 @@ void SpaceChecker::Look() {
   if (nodes_.size() != machines_.disk_capacities.size()) {
     for (const auto& [name, disk] : machines_.disks_by_node()) nodes_[name].disk = disk;
   }
+  const Instant now = machines_.simulator().Now();
   for (auto& [name, node] : nodes_) {
+    const bool restarted = std::exchange(node.run, machines_.runs(name)) != machines_.runs(name);
+    if (restarted) node.run_began = now;
     if (std::exchange(node.changes, node.disk->states->changes()) != node.disk->states->changes()) LookAt(name, node);
-    if (node.is_exhausted || !machines_.up(name)) outage_ = machines_.simulator().Now();
+    if (node.is_exhausted) exhaustion_ = now;
+    if (node.is_exhausted || restarted || !machines_.up(name)) outage_ = now;
   }
 }
 
@@ -72,8 +76,9 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
   }
   // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
-  if (std::exchange(node.run, machines_.runs(name)) != machines_.runs(name)) node.run_began = now;
   if (now - node.run_began < kTimeToTrim) return;
+  // A trim is a log entry, which a shard may be unable to commit while one of its nodes writes nothing at all.
+  if (now - exhaustion_ < kTimeToTrim) return;
   const auto always_allowed = static_cast<int64_t>(machines_.disk_reserve.bytes / 16);
   if (history_grew && spare < 0 && history - always_allowed - written_within(kTimeToTrim) >= -spare) {
     finding_ = absl::StrCat("history: ", name, " is ", -spare, " bytes into its reserve, with a history of ", history);

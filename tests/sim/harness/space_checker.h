@@ -43,7 +43,7 @@ class SpaceChecker {
     size_t changes = 0;
     bool is_exhausted = false;  // it has less than a quarter of its reserve, and so writes nothing
     uint64_t run = 0;
-    Instant run_began;  // when the disk first changed in that run
+    Instant run_began;
     std::map<StateId, StateSize> sizes;
     std::deque<Growth> recent;
   };
@@ -54,6 +54,7 @@ class SpaceChecker {
   SimMachines& machines_;
   std::map<std::string, Node> nodes_;
   Instant outage_ = Instant() + -absl::Hours(1);  // when a node was last down or exhausted
+  Instant exhaustion_ = outage_;                  // when a node was last exhausted
   std::string finding_;
 };
 

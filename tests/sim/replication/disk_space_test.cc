@@ -425,6 +425,7 @@ class RandomTrial : FiniteCluster {
     }
     if (!down_.empty()) cluster.Start(down_);
     std::string progress = CheckProgress();
+    if (progress.empty()) progress = CheckRecovery();
     if (progress.empty()) progress = moves.finding();
     if (const std::string key = progress.empty() ? LostKey() : ""; !key.empty()) progress = "lost: " + key;
     return {space.finding(), progress};
@@ -473,6 +474,9 @@ class RandomTrial : FiniteCluster {
   std::string Stuck() {
     const cluster::v1::Placement placement = Placed();
     if (placement.balanced()) return "";
+    const std::string status = Status();
+    // Users' writes can exhaust so many disks that no quorum is left to move a replica.
+    if (absl::StrContains(status, "takes no writes at all") && absl::StrContains(status, "cannot commit")) return "";
     const auto shards = Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards();
     for (const cluster::v1::Shard& shard : shards) {
       if (std::ranges::count(placement.under_replicated_shards(), shard.id()) == 0) continue;
@@ -481,7 +485,6 @@ class RandomTrial : FiniteCluster {
                             placement.DebugString());
       }
     }
-    const std::string status = Status();
     return absl::StrContains(status, "waits for disk space")
                ? ""
                : "status gives no reason\n" + status + placement.DebugString();
@@ -497,6 +500,12 @@ class RandomTrial : FiniteCluster {
     };
     Eventually(has_settled, absl::Minutes(3));
     return wrong;
+  }
+
+  // The remedy that `status` gives always works.
+  std::string CheckRecovery() {
+    for (auto& [name, capacity] : cluster.disk_capacities) capacity += 2048 * kKiB;
+    return Eventually([&] { return Placed().balanced(); }) ? "" : "larger disks do not help\n" + Status();
   }
 
   Random random_;

@@ -28,7 +28,8 @@ SplitAction SplitMachine::Next(const SplitFacts& facts, Instant now) {
     sealed_at_ = now;
   }
   may_use_reserve_ = sealed_ && facts.order != SplitOrder::kPublished && now >= sealed_at_ + kTimeBeforeUsingReserve;
-  busy_ |= facts.unmirrored_bytes > 0;
+  // With pauses, a copy can be slower than a steady load, which then fills the disk until no shard can split any more.
+  yields_ = !facts.space_is_scarce && (yields_ || facts.unmirrored_bytes > 0);
   const SplitAction action = Choose(facts, now);
   if (action != SplitAction::kRelease) running_ = action;
   began_ = now;
@@ -127,7 +128,7 @@ void SplitMachine::OnSuccess(SplitAction action, const SplitOutcome& outcome, In
       const Duration took = now - began_;
       const Duration pause =
           std::min({kPausePerWait * (took - outcome.work), kMaxPausePerWork * took, kMaxPauseForWork});
-      if (!sealed_) next_piece_ = std::max(began_ + at_rate, std::exchange(busy_, false) ? now + pause : now);
+      if (!sealed_) next_piece_ = std::max(began_ + at_rate, std::exchange(yields_, false) ? now + pause : now);
       if (outcome.last) stage_ = Stage::kCopied;
       break;
     }

@@ -30,7 +30,8 @@ struct SplitFacts {
   bool may_begin = true;  // the replica votes, and no rows are moving to another layout
   bool replaced = false;  // a snapshot has replaced the state that is being copied
   DiskRoom room = DiskRoom::kEnough;
-  size_t unmirrored_bytes = 0;  // applied changes that the copy lacks
+  size_t unmirrored_bytes = 0;   // applied changes that the copy lacks
+  bool space_is_scarce = false;  // users' writes could soon take the space that this split or the next one needs
 };
 
 enum class SplitAction : uint8_t {
@@ -108,7 +109,7 @@ class SplitMachine {
   bool may_use_reserve_ = false;
   bool needs_space_ = false;   // for a copy that it does not have
   bool out_of_space_ = false;  // for the next write to the copy that it has
-  bool busy_ = false;          // whether the shard has applied anything since the last piece
+  bool yields_ = false;        // whether the next piece may be followed by a pause for the sake of clients
   Instant retry_at_;
   Instant next_piece_;
   Duration backoff_;

@@ -114,7 +114,7 @@ TEST_F(SplitMachineTest, ASealedCopyWithoutSpaceIsKeptUntilTheOthersHaveFinished
   EXPECT_EQ(Step(), kRelease);
 }
 
-TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreads) {
+TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreadsAndHasSpace) {
   Step();
   facts_.unmirrored_bytes = 1;
   const auto pause_after = [&](int work_ms, int wait_ms) {
@@ -127,6 +127,8 @@ TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreads) {
   EXPECT_EQ(pause_after(10, 0), absl::ZeroDuration());
   EXPECT_EQ(pause_after(10, 1), absl::Milliseconds(8));
   EXPECT_EQ(pause_after(10, 10), absl::Milliseconds(60));
+  facts_.space_is_scarce = true;
+  EXPECT_EQ(pause_after(10, 10), absl::ZeroDuration());
 }
 
 TEST_F(SplitMachineTest, ASnapshotRestartsTheCopy) {

@@ -187,15 +187,27 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vect
 // The row types that can fill whole tables.
 constexpr char kRecordKinds[] = {kOrdered, kData, kSystem};
 
-// Whether DeleteFilesInRange would find a table with nothing but records of the state. It leaves level 0 alone.
+// Whether DeleteFilesInRange would find a table with nothing but records of the state. It leaves level 0 alone, and
+// also the tables that are being compacted.
 bool HasOwnTables(StateId state, rocksdb::DB& db) {
   std::vector<rocksdb::LiveFileMetaData> tables;
   db.GetLiveFilesMetaData(&tables);
   return std::ranges::any_of(kRecordKinds, [&](char kind) {
     const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
     return std::ranges::any_of(tables, [&](const rocksdb::LiveFileMetaData& table) {
-      return table.level > 0 && table.smallestkey >= first && table.largestkey < last;
+      return table.level > 0 && !table.being_compacted && table.smallestkey >= first && table.largestkey < last;
     });
+  });
+}
+
+// Whether the tables hold so many records of the state that a compaction could give them a table of their own.
+bool MayGetOwnTables(StateId state, rocksdb::DB& db) {
+  constexpr uint64_t kMinBytes = 1 << 20;
+  return std::ranges::any_of(kRecordKinds, [&](char kind) {
+    const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
+    const rocksdb::Range records(first, last);
+    uint64_t bytes = 0;
+    return db.GetApproximateSizes(&records, 1, &bytes).ok() && bytes >= kMinBytes;
   });
 }
 
@@ -521,9 +533,14 @@ void RocksDbStateStore::DeleteDroppedTables() {
       // An older snapshot still reads the state.
       if (oldest_snapshot == 0 || oldest_snapshot >= dropped_at) unread.push_back(state);
     }
-    for (const StateId state : unread) dropped_with_tables_.erase(state);
   }
-  for (const StateId state : unread) DeleteTablesOf(state, *db_);
+  for (const StateId state : unread) {
+    DeleteTablesOf(state, *db_);
+    // A compaction that began before the drop writes the records again, so a later call has to delete its output.
+    if (MayGetOwnTables(state, *db_)) continue;
+    MutexLock lock(dropped_mutex_);
+    dropped_with_tables_.erase(state);
+  }
 }
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }

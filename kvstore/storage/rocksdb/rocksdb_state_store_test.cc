@@ -16,6 +16,7 @@
 #include <set>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb/rocksdb_support.h"
 #include "kvstore/storage/rocksdb/state_row_types.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 #include "kvstore/storage/testing/stores_fixture.h"
@@ -86,6 +87,22 @@ TEST_F(AppliedPointTest, IsDurablyGoneWhenADropDeletesTables) {
   ASSERT_EQ(stores_.states->Import(kState, {.writes = {{"a", "value", 1}}, .applied = At(1)}), absl::OkStatus());
   ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
   EXPECT_FALSE(stores_.states->Flushed(kState)->has_value());
+}
+
+using DroppedTablesTest = StoresFixture;
+
+TEST_F(DroppedTablesTest, AreDeletedEvenIfACompactionWritesThemAfterTheDrop) {
+  rocksdb::DB& db = *stores_.state_db;
+  for (int i = 0; i < 30; ++i) Apply({.writes = {{std::to_string(i), RandomBytes(100'000), 1}}});
+  ASSERT_EQ(stores_.states->Flush(), absl::OkStatus());
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  db.GetLiveFilesMetaData(&tables);
+  ASSERT_EQ(tables.size(), 1);
+  ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
+  ASSERT_TRUE(db.CompactFiles({}, {tables[0].name}, db.NumberLevels() - 1).ok());
+  ASSERT_GT(LiveTableBytes(db), 3'000'000);
+  stores_.delete_dropped_tables();
+  EXPECT_LT(LiveTableBytes(db), 1'500'000);
 }
 
 class KeyCountTest : public StoresFixture {

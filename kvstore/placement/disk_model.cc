@@ -1,6 +1,7 @@
 #include "kvstore/placement/disk_model.h"
 
 #include <algorithm>
+#include <cmath>
 
 namespace troupe {
 
@@ -17,6 +18,16 @@ void DiskModel::Receive(uint64_t bytes) {
 
 uint64_t DiskModel::MissingFor(uint64_t bytes) const {
   return NodeSpace{.spare_bytes = spare_bytes_}.MissingFor(PeakBytes(bytes));
+}
+
+uint64_t DiskModel::MissingForFill(uint64_t bytes, double fill) const {
+  if (!measured()) return 0;
+  const auto needed = static_cast<int64_t>(std::ceil(static_cast<double>(planned_bytes_ + bytes) / fill));
+  return std::max<int64_t>(needed - usable_bytes_, 0);
+}
+
+uint64_t DiskModel::SpareAfterAdding(uint64_t bytes) const {
+  return std::max<int64_t>(spare_bytes_.value_or(0) + static_cast<int64_t>(bytes), 0);
 }
 
 double DiskModel::Fill(uint64_t added_bytes) const {

@@ -37,6 +37,9 @@ class DiskModel {
   bool measured() const { return spare_bytes_.has_value(); }
   // The spare space that the node lacks to receive such a replica.
   uint64_t MissingFor(uint64_t bytes) const;
+  // The space that the node lacks to be at most so full with such a replica.
+  uint64_t MissingForFill(uint64_t bytes, double fill) const;
+  uint64_t SpareAfterAdding(uint64_t bytes) const;
   // The planned replicas' share of the space that the node can use above its reserve. It may exceed 1.
   double Fill(uint64_t added_bytes = 0) const;
 

@@ -101,7 +101,7 @@ class MovePlanner {
   static bool Fits(const Shard& shard, const Host& host);
   static bool KeepsZoneSpread(const Shard& shard, const Host& from, const Host& to);
   // Records that the shard would move to the host if that had the space.
-  void NoteShortage(const Shard& shard, const Host& host);
+  void NoteShortage(const Shard& shard, const Host& host, uint64_t missing_for_fill = 0);
   // For a replica that has to move or be added, and has no Destination.
   void NoteShortages(const Shard& shard);
   // The best node for a replica that replaces the one on `from`, or is added if that is null. Null if there is none.
@@ -242,8 +242,12 @@ bool MovePlanner::KeepsZoneSpread(const Shard& shard, const Host& from, const Ho
   return to.zone == from.zone || shard.InZone(to.zone) < shard.InZone(from.zone);
 }
 
-void MovePlanner::NoteShortage(const Shard& shard, const Host& host) {
-  const SpaceShortage shortage{shard.id, host.number, PeakBytes(shard.bytes), host.disk.MissingFor(shard.bytes)};
+void MovePlanner::NoteShortage(const Shard& shard, const Host& host, uint64_t missing_for_fill) {
+  SpaceShortage shortage{shard.id, host.number, PeakBytes(shard.bytes), host.disk.MissingFor(shard.bytes)};
+  if (missing_for_fill > shortage.missing_bytes) {
+    shortage.needed_bytes = host.disk.SpareAfterAdding(missing_for_fill);
+    shortage.missing_bytes = missing_for_fill;
+  }
   if (shard.id == kMapShard || shortage.missing_bytes == 0) return;
   const auto [known, is_new] = shortages_.try_emplace(shard.id, shortage);
   if (shortage.missing_bytes < known->second.missing_bytes) known->second = shortage;
@@ -323,25 +327,26 @@ bool MovePlanner::GiveOneReplica(Host& source, const std::vector<Host*>& by_load
     if (to->shards.size() + 2 > source.shards.size()) return false;
     if (!to->is_candidate() || to->full || closed_zones.contains(to->zone)) continue;
     Shard* best = nullptr;
-    const Shard* too_large = nullptr;
+    const Shard* too_large = nullptr;  // the smallest of those
+    const double max_fill = std::max(DiskModel::kComfortableFill, source.disk.Fill() - DiskModel::kMinUrgentGain);
     bool zone_is_open = false;
     for (Shard* shard : source.shards) {
       if (!shard->rebalances || (best != nullptr && shard->busy)) continue;
       if (!KeepsZoneSpread(*shard, source, *to)) continue;
       zone_is_open = true;
       if (shard->IsOn(*to)) continue;
-      if (!Fits(*shard, *to)) {
-        too_large = shard;
+      if (!Fits(*shard, *to) || to->disk.Fill(shard->bytes) > max_fill) {
+        if (too_large == nullptr || shard->bytes < too_large->bytes) too_large = shard;
         continue;
       }
-      const double max_fill = std::max(DiskModel::kComfortableFill, source.disk.Fill() - DiskModel::kMinUrgentGain);
-      if (to->disk.Fill(shard->bytes) > max_fill) continue;
       best = shard;
       if (!best->busy) break;
     }
     if (!zone_is_open) closed_zones.insert(to->zone);
     // A node that was added in vain deserves an explanation. One that has taken what it can hold does not.
-    if (best == nullptr && too_large != nullptr && to->shards.empty()) NoteShortage(*too_large, *to);
+    if (best == nullptr && too_large != nullptr && to->shards.empty()) {
+      NoteShortage(*too_large, *to, to->disk.MissingForFill(too_large->bytes, max_fill));
+    }
     if (best == nullptr) continue;
     Move(*best, &source, to, MoveReason::kBalance);
     return true;

@@ -14,6 +14,7 @@
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
+#include "kvstore/placement/recent_capacities.h"
 #include "kvstore/placement/reconcile.h"
 #include "kvstore/placement/split_orders.h"
 #include "kvstore/placement/split_policy.h"
@@ -163,7 +164,31 @@ TEST_F(DiskPlannerTest, ANodeThatIsTooSmallGetsNothingAndIsNamed) {
   EXPECT_EQ(Replicas(4), 0);
   const std::vector<SpaceShortage> shortages = MoveShortages(map_, Conditions());
   ASSERT_FALSE(shortages.empty());
-  EXPECT_EQ(shortages[0], (SpaceShortage{shortages[0].shard, 4, 500, 50}));
+  EXPECT_EQ(shortages[0], (SpaceShortage{shortages[0].shard, 4, 667, 217}));
+  capacities_[4] += 216;
+  SettleDisks();
+  EXPECT_EQ(Replicas(4), 0);
+  capacities_[4] += 1;
+  SettleDisks();
+  EXPECT_EQ(Replicas(4), 1) << "the missing bytes are exactly what it takes";
+}
+
+TEST_F(DiskPlannerTest, ADiskThatFillsForAMomentKeepsItsReplicas) {
+  Create(4, /*replicas=*/3, /*zones=*/0, /*shards=*/4);
+  for (ShardId shard = 0; shard < 4; ++shard) sizes_[shard] = 100;
+  capacities_ = {{1, 600}, {2, 600}, {3, 600}, {4, 600}};
+  SettleDisks();
+  RecentCapacities recent;
+  const auto moves_after = [&](Duration time) {
+    Report();
+    recent.Smooth(observed_.space, Instant() + time);
+    return PlanMoves(map_, Conditions()).size();
+  };
+  EXPECT_EQ(moves_after(absl::Seconds(1)), 0);
+  capacities_[1] = 290;
+  EXPECT_EQ(moves_after(absl::Seconds(2)), 0);
+  EXPECT_EQ(moves_after(RecentCapacities::kPeriod), 0);
+  EXPECT_EQ(moves_after(RecentCapacities::kPeriod + absl::Seconds(2)), 1);
 }
 
 TEST_F(DiskPlannerTest, AMuchFullerDiskGivesUpItsLargestReplica) {

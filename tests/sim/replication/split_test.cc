@@ -20,7 +20,8 @@ class SplitProtocolTest : public ClusterFixture {
  protected:
   SplitProtocolTest() {
     cluster_.shards = 1;
-    cluster_.snapshot_rate = 8000;  // the copy takes a second, and several pieces
+    cluster_.snapshot_rate = 8000;              // the copy takes a second, and several pieces
+    cluster_.budget.snapshot_import_bytes = 1;  // and each piece reaches the disk at once
   }
 
   void StartAndFill() {

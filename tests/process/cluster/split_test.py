@@ -130,6 +130,7 @@ class SplitCommandTest(ScaleTest):
         n1, n2, n3 = self.create_cluster(3, shards=1)
         self.write({b"large%d" % i: os.urandom(1 << 16) for i in range(48)})
         self.troupe("rebalance", "--shards=2", via=n1)
+        node.wait_until("the split is ordered", lambda: "is planned" not in self.status().split)
         self.assertIn("is copying rows", self.status().split)
         n2.kill()
         n3.kill()

@@ -475,8 +475,9 @@ class RandomTrial : FiniteCluster {
     const cluster::v1::Placement placement = Placed();
     if (placement.balanced()) return "";
     const std::string status = Status();
-    // Users' writes can exhaust so many disks that no quorum is left to move a replica.
-    if (absl::StrContains(status, "takes no writes at all") && absl::StrContains(status, "cannot commit")) return "";
+    // Users' writes can exhaust so many disks that no quorum is left to move a replica. Nothing else may do that.
+    const bool exhausted = absl::StrContains(status, "no writes at all") && absl::StrContains(status, "cannot commit");
+    if (exhausted && space.finding().empty()) return "";
     const auto shards = Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards();
     for (const cluster::v1::Shard& shard : shards) {
       if (std::ranges::count(placement.under_replicated_shards(), shard.id()) == 0) continue;

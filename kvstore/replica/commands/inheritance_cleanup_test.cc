@@ -134,6 +134,7 @@ class InheritanceCleanupTest : public ReplicaPartsTest {
     const ScanRequest all{.max_entries = 100'000, .max_bytes = 64 << 20, .kind = kind};
     const ScanResult rows = states_.OpenView(shard.machine.id()).value()->Scan(shard.slots, all).value();
     std::vector<std::string> keys;
+    keys.reserve(rows.entries.size());
     for (const KeyRecord& row : rows.entries) keys.push_back(row.key);
     return keys;
   }

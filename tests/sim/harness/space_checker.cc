@@ -72,7 +72,8 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
   // A crash changes the disk without anybody writing.
   if (!finding_.empty() || !machines_.up(name)) return;
   const int64_t spare = SpareBytes(name);
-  if (background_grew && spare + written_within(kTimeToMeasure) < 0 && !MayUseReserve(name)) {
+  const int64_t measured_spare = spare + written_within(kTimeToMeasure);
+  if (background_grew && measured_spare < 0 && !MayUseReserve(name, measured_spare)) {
     finding_ = absl::StrCat("background: ", name, " is ", -spare, " bytes into its reserve");
   }
   // A crash brings back history that was trimmed, and the node has to apply its log again to get to the trim.
@@ -86,10 +87,10 @@ void SpaceChecker::LookAt(const std::string& name, Node& node) {
 }
 
 // A shard cannot commit without this node while one of the others cannot write.
-bool SpaceChecker::MayUseReserve(const std::string& name) const {
+bool SpaceChecker::MayUseReserve(const std::string& name, int64_t spare) const {
   const auto last_quarter = -static_cast<int64_t>(machines_.disk_reserve.bytes / 4 * 3);
   const bool quorum_was_short = machines_.simulator().Now() - outage_ < kTimeToTransfer;
-  return HasSealedState(*nodes_.at(name).disk) || (quorum_was_short && SpareBytes(name) >= last_quarter);
+  return HasSealedState(*nodes_.at(name).disk) || (quorum_was_short && spare >= last_quarter);
 }
 
 int64_t SpaceChecker::SpareBytes(const std::string& node) const {

@@ -48,7 +48,7 @@ class SpaceChecker {
     std::deque<Growth> recent;
   };
 
-  bool MayUseReserve(const std::string& name) const;
+  bool MayUseReserve(const std::string& name, int64_t spare) const;
   void LookAt(const std::string& name, Node& node);
 
   SimMachines& machines_;

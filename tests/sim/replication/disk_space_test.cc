@@ -481,6 +481,10 @@ class RandomTrial : FiniteCluster {
     const auto shards = Call(node().cluster_service(), &ClusterService::GetShardMap, {}).value().shards();
     for (const cluster::v1::Shard& shard : shards) {
       if (std::ranges::count(placement.under_replicated_shards(), shard.id()) == 0) continue;
+      // With one replica lost and another one unable to catch up, there is no quorum to add a third.
+      const std::string waits = absl::StrCat("an outdated replica of shard/", shard.id(), " waits for disk space");
+      const std::string stalled = absl::StrCat("shard/", shard.id(), " on ", shard.leader(), " cannot commit");
+      if (absl::StrContains(status, waits) && absl::StrContains(status, stalled)) continue;
       if (const std::string name = NodeWithSpaceFor(shard); !name.empty()) {
         return absl::StrCat("shard ", shard.id(), " is under-replicated, but fits ", name, "\n",
                             placement.DebugString());

@@ -3,6 +3,7 @@
 import collections
 import os
 import pathlib
+import re
 import subprocess
 
 import claims
@@ -22,7 +23,9 @@ def files(directory):
 
 
 def listed_buckets(directory):
-    return (directory / "MANIFEST").read_text().splitlines()[0].partition('"buckets":')[2]
+    """The manifest from its buckets on, without the size on disk, which the node measures anew every second."""
+    listed = (directory / "MANIFEST").read_text().splitlines()[0].partition('"buckets":')[2]
+    return re.sub(r',"stored_bytes":"\d+"', "", listed)
 
 
 class BackupPathsTest(node.NodeTest):

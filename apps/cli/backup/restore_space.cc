@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "actor/base/mutex.h"
+#include "apps/cli/backup/periodic_thread.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -93,7 +93,7 @@ absl::Status RestoreSpace::Reserve(Patience& patience) {
   if (!shortage.empty()) {
     call_.print.Note(absl::StrCat("note: the backup may not fit: ", shortage, "; restoring anyway"));
   } else if (status.ok()) {
-    renewals_ = std::jthread([this](const std::stop_token& stop) { RenewUntil(stop); });
+    renewals_ = StartPeriodicThread(kSpaceRenewalInterval, [this](const std::stop_token&) { Renew(); });
   } else if (!absl::IsUnimplemented(status)) {
     call_.print.Note("note: restoring without reserving disk space: " + Harmless(std::string(status.message())));
   }
@@ -109,20 +109,6 @@ absl::StatusOr<cluster::v1::ReserveSpaceResponse> RestoreSpace::Request(uint64_t
 uint64_t RestoreSpace::RemainingBytes(uint64_t stored_bytes) const {
   const uint64_t restored = stored_bytes - std::min(other_bytes_, stored_bytes);
   return needed_bytes_ - std::min(restored, needed_bytes_);
-}
-
-void RestoreSpace::RenewUntil(const std::stop_token& stop) const {
-  Mutex mutex;
-  CondVar stopped;
-  const std::stop_callback wake(stop, [&] {
-    const MutexLock lock(mutex);
-    stopped.NotifyAll();
-  });
-  const MutexLock lock(mutex);
-  while (!stopped.WaitFor(mutex, kSpaceRenewalInterval, [&] { return stop.stop_requested(); })) {
-    const MutexUnlock unlock(mutex);
-    Renew();
-  }
 }
 
 // Errors are ignored, because the restore's own writes meet them too.

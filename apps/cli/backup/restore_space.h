@@ -8,7 +8,6 @@
 #define TROUPE_APPS_CLI_BACKUP_RESTORE_SPACE_H_
 
 #include <cstdint>
-#include <stop_token>
 #include <thread>
 
 #include "absl/status/status.h"
@@ -40,7 +39,6 @@ class RestoreSpace {
  private:
   absl::StatusOr<cluster::v1::ReserveSpaceResponse> Request(uint64_t bytes, absl::Duration timeout) const;
   uint64_t RemainingBytes(uint64_t stored_bytes) const;
-  void RenewUntil(const std::stop_token& stop) const;
   void Renew() const;
 
   const CommandCall call_;

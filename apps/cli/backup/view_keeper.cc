@@ -4,8 +4,8 @@
 #include <cstddef>
 
 #include "absl/time/time.h"
-#include "actor/base/mutex.h"
 #include "apps/cli/backup/backup_parallel.h"
+#include "apps/cli/backup/periodic_thread.h"
 
 namespace troupe {
 namespace {
@@ -20,26 +20,16 @@ constexpr absl::Duration kRenewalTimeout = absl::Seconds(2);
 ViewKeeper::ViewKeeper(BackupApi& api, const std::vector<BackupApi::HeldShard>& views)
     : api_(api), moments_(views.size()) {
   for (size_t shard = 0; shard < views.size(); ++shard) moments_[shard] = views[shard].moment;
-  thread_ = std::jthread([this](const std::stop_token& stop) { RenewUntil(stop); });
+  thread_ = StartPeriodicThread(kViewRenewal, [this](const std::stop_token& stop) { Renew(stop); });
 }
 
-void ViewKeeper::RenewUntil(const std::stop_token& stop) {
-  Mutex mutex;
-  CondVar stopped;
-  const std::stop_callback wake(stop, [&] {
-    const MutexLock lock(mutex);
-    stopped.NotifyAll();
-  });
-  const MutexLock lock(mutex);
-  while (!stopped.WaitFor(mutex, kViewRenewal, [&] { return stop.stop_requested(); })) {
-    const MutexUnlock unlock(mutex);
-    CallInParallel(moments_.size(), [&](size_t shard) {
-      const BackupApi::SystemQuery query{
-          .shard = static_cast<uint32_t>(shard), .moment = moments_[shard], .renew_only = true};
-      if (query.moment != 0 && !stop.stop_requested()) api_.ReadSystemRows(query, kRenewalTimeout).IgnoreError();
-      return absl::OkStatus();
-    }).IgnoreError();
-  }
+void ViewKeeper::Renew(const std::stop_token& stop) {
+  CallInParallel(moments_.size(), [&](size_t shard) {
+    const BackupApi::SystemQuery query{
+        .shard = static_cast<uint32_t>(shard), .moment = moments_[shard], .renew_only = true};
+    if (query.moment != 0 && !stop.stop_requested()) api_.ReadSystemRows(query, kRenewalTimeout).IgnoreError();
+    return absl::OkStatus();
+  }).IgnoreError();
 }
 
 }  // namespace troupe

@@ -22,7 +22,7 @@ class ViewKeeper {
   void Drop(uint32_t shard) { moments_[shard] = 0; }
 
  private:
-  void RenewUntil(const std::stop_token& stop);
+  void Renew(const std::stop_token& stop);
 
   BackupApi& api_;
   std::vector<std::atomic<uint64_t>> moments_;

@@ -19,6 +19,12 @@ constexpr Duration kRetryDelay = absl::Milliseconds(10);
 constexpr Duration kMinBackoff = absl::Seconds(1);
 constexpr Duration kMaxBackoff = absl::Minutes(1);
 
+// Whether users' writes could soon take the space that this split or the next one needs.
+bool IsSpaceScarce(const SplitFacts& facts) {
+  constexpr uint64_t kAmpleSparePerNeededByte = 4;
+  return std::cmp_less(facts.spare_bytes, kAmpleSparePerNeededByte * facts.needed_bytes);
+}
+
 }  // namespace
 
 SplitAction SplitMachine::Next(const SplitFacts& facts, Instant now) {
@@ -29,7 +35,7 @@ SplitAction SplitMachine::Next(const SplitFacts& facts, Instant now) {
   }
   may_use_reserve_ = sealed_ && facts.order != SplitOrder::kPublished && now >= sealed_at_ + kTimeBeforeUsingReserve;
   // With pauses, a copy can be slower than a steady load, which then fills the disk until no shard can split any more.
-  yields_ = !facts.space_is_scarce && (yields_ || facts.unmirrored_bytes > 0);
+  yields_ = !IsSpaceScarce(facts) && (yields_ || facts.unmirrored_bytes > 0);
   const SplitAction action = Choose(facts, now);
   if (action != SplitAction::kRelease) running_ = action;
   began_ = now;

@@ -30,8 +30,9 @@ struct SplitFacts {
   bool may_begin = true;  // the replica votes, and no rows are moving to another layout
   bool replaced = false;  // a snapshot has replaced the state that is being copied
   DiskRoom room = DiskRoom::kEnough;
-  size_t unmirrored_bytes = 0;   // applied changes that the copy lacks
-  bool space_is_scarce = false;  // users' writes could soon take the space that this split or the next one needs
+  size_t unmirrored_bytes = 0;      // applied changes that the copy lacks
+  int64_t spare_bytes = INT64_MAX;  // what the node can write before it reaches its disk reserve
+  uint64_t needed_bytes = 0;        // the most that the split takes of that space
 };
 
 enum class SplitAction : uint8_t {

@@ -127,7 +127,8 @@ TEST_F(SplitMachineTest, TheCopyPausesOnlyIfItHasWaitedForThreadsAndHasSpace) {
   EXPECT_EQ(pause_after(10, 0), absl::ZeroDuration());
   EXPECT_EQ(pause_after(10, 1), absl::Milliseconds(8));
   EXPECT_EQ(pause_after(10, 10), absl::Milliseconds(60));
-  facts_.space_is_scarce = true;
+  facts_.needed_bytes = 100;
+  facts_.spare_bytes = 300;
   EXPECT_EQ(pause_after(10, 10), absl::ZeroDuration());
 }
 

@@ -14,26 +14,23 @@ using split::SplitOutcome;
 
 static absl::Status NoSpaceForCopy() { return absl::FailedPreconditionError("the disk has no space for the copy"); }
 
-static bool IsScarce(const SpaceAccount& account, const SpaceClaim& claim) {
-  constexpr uint64_t kAmpleSparePerClaim = 4;
-  const std::optional<VolumeSpace> volumes = account.volumes();
-  return volumes.has_value() && std::cmp_less(volumes->spare_bytes, kAmpleSparePerClaim * claim.bytes);
-}
-
 SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
   if (host_.splits.reserve == nullptr) return SplitAction::kWait;
   const AppliedPoint& applied = state_.applied();
   const bool votes =
       (applied.sealed.has_value() ? *applied.sealed : applied.point).configuration.IsVoter(raft.options().id);
-  const SplitAction action =
-      machine_.Next({.order = order(),
-                     .sealed = state_.sealed(),
-                     .may_begin = votes && !state_.paused(),
-                     .replaced = copy_ != nullptr && copy_->parent != state_.id(),
-                     .room = host_.beats->own_disk().room,
-                     .unmirrored_bytes = unmirrored_bytes(),
-                     .space_is_scarce = copy_ != nullptr && IsScarce(*host_.disk.space, Claim())},
-                    now);
+  split::SplitFacts facts{.order = order(),
+                          .sealed = state_.sealed(),
+                          .may_begin = votes && !state_.paused(),
+                          .room = host_.beats->own_disk().room,
+                          .unmirrored_bytes = unmirrored_bytes()};
+  if (copy_ != nullptr) {
+    facts.replaced = copy_->parent != state_.id();
+    facts.needed_bytes = Claim().bytes;
+    if (const std::optional<VolumeSpace> volumes = host_.disk.space->volumes())
+      facts.spare_bytes = volumes->spare_bytes;
+  }
+  const SplitAction action = machine_.Next(facts, now);
   if (std::exchange(announced_, machine_.status()) != machine_.status()) host_.beats->SetCopyStatus(shard_, announced_);
   if (action != SplitAction::kRelease) return action;
   copy_ = nullptr;

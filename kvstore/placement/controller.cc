@@ -224,14 +224,13 @@ bool PlacementController::SplitIsDone(Instant now) const {
   });
 }
 
-NodeObservations PlacementController::Observe(const ClusterMap& map) {
+NodeObservations PlacementController::Observe(const ClusterMap& map) const {
   NodeObservations observed = ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
   for (const auto& [id, peer] : peers_) {
     const ClusterMap::Node* const node = map.Find(id);
     const bool has_report = node != nullptr && peer.profile.has_value() && peer.profile->space != nullptr;
     if (has_report) observed.space.try_emplace(node->number, peer.profile->space);  // unless a heartbeat had one
   }
-  recent_capacities_.Smooth(observed.space, observed.now);
   return observed;
 }
 

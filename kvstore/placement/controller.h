@@ -19,7 +19,6 @@
 #include "cluster/cluster.h"
 #include "kvstore/placement/node_conditions.h"
 #include "kvstore/placement/placement.h"
-#include "kvstore/placement/recent_capacities.h"
 #include "kvstore/placement/reconcile.h"
 #include "kvstore/placement/replacement.h"
 #include "kvstore/replica/host/beats.h"
@@ -89,7 +88,7 @@ class PlacementController : public Actor<PlacementController> {
   void AskSplittingShard(Context& context);
   void AskNewChildren(Context& context);
   bool SplitIsDone(Instant now) const;
-  NodeObservations Observe(const ClusterMap& map);
+  NodeObservations Observe(const ClusterMap& map) const;
   void PlanNextMap(Context& context);
   void PlanLegacyMap(Context& context);
   void ForgetRemovedNodes(const ClusterMap& map, Context& context);
@@ -111,7 +110,6 @@ class PlacementController : public Actor<PlacementController> {
   std::map<ShardId, Instant> publish_at_;       // for the unpublished children that serve
   uint64_t reports_ = 0;                        // counts the changes of the profiles, `settled_` and `split_attempt_`
   Inputs planned_for_;
-  RecentCapacities recent_capacities_;
 };
 
 }  // namespace troupe

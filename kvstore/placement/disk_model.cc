@@ -8,7 +8,7 @@ namespace troupe {
 DiskModel::DiskModel(const NodeSpace* report) {
   if (report == nullptr || !report->spare_bytes.has_value()) return;
   spare_bytes_ = *report->spare_bytes - static_cast<int64_t>(report->reserved_bytes);
-  usable_bytes_ = *report->spare_bytes + static_cast<int64_t>(report->stored_bytes);
+  usable_bytes_ = static_cast<int64_t>(report->capacity_bytes);
 }
 
 void DiskModel::Receive(uint64_t bytes) {

@@ -14,7 +14,6 @@
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
-#include "kvstore/placement/recent_capacities.h"
 #include "kvstore/placement/reconcile.h"
 #include "kvstore/placement/split_orders.h"
 #include "kvstore/placement/split_policy.h"
@@ -126,13 +125,12 @@ class DiskPlannerTest : public PlannerTest {
  protected:
   void Report() {
     for (const auto& [node, capacity] : capacities_) {
-      NodeSpace space;
+      NodeSpace space{.spare_bytes = capacity, .capacity_bytes = static_cast<uint64_t>(capacity)};
       for (const auto& [shard, bytes] : sizes_) {
         if (std::ranges::count(map_.groups.at(shard).members, node, NodeOf) == 0) continue;
         space.replicas[shard] = {.bytes = bytes};
-        space.stored_bytes += bytes;
+        *space.spare_bytes -= static_cast<int64_t>(bytes);
       }
-      space.spare_bytes = capacity - static_cast<int64_t>(space.stored_bytes);
       observed_.full_disks.erase(node);
       if (space.spare_bytes < 0) observed_.full_disks.insert(node);
       observed_.space[node] = std::make_shared<const NodeSpace>(space);
@@ -178,17 +176,16 @@ TEST_F(DiskPlannerTest, ADiskThatFillsForAMomentKeepsItsReplicas) {
   for (ShardId shard = 0; shard < 4; ++shard) sizes_[shard] = 100;
   capacities_ = {{1, 600}, {2, 600}, {3, 600}, {4, 600}};
   SettleDisks();
-  RecentCapacities recent;
-  const auto moves_after = [&](Duration time) {
-    Report();
-    recent.Smooth(observed_.space, Instant() + time);
+  const auto moves_with = [&](int64_t spare, uint64_t capacity) {
+    NodeSpace space = *observed_.space.at(1);
+    space.spare_bytes = spare;
+    space.capacity_bytes = capacity;
+    observed_.space[1] = std::make_shared<const NodeSpace>(space);
+    observed_.full_disks = {1};
     return PlanMoves(map_, Conditions()).size();
   };
-  EXPECT_EQ(moves_after(absl::Seconds(1)), 0);
-  capacities_[1] = 290;
-  EXPECT_EQ(moves_after(absl::Seconds(2)), 0);
-  EXPECT_EQ(moves_after(RecentCapacities::kPeriod), 0);
-  EXPECT_EQ(moves_after(RecentCapacities::kPeriod + absl::Seconds(2)), 1);
+  EXPECT_EQ(moves_with(/*spare=*/-10, /*capacity=*/600), 0);
+  EXPECT_EQ(moves_with(/*spare=*/-10, /*capacity=*/290), 1);
 }
 
 TEST_F(DiskPlannerTest, AMuchFullerDiskGivesUpItsLargestReplica) {

@@ -45,7 +45,7 @@ struct NodeSpace {
   // space, and absent if the node cannot measure its disk.
   std::optional<int64_t> spare_bytes = std::nullopt;
   uint64_t reserved_bytes = 0;                 // what the running work has yet to write
-  uint64_t stored_bytes = 0;                   // the node's tables, including rows that await compaction
+  uint64_t capacity_bytes = 0;                 // how much data the node can hold above its reserve
   std::map<ShardId, StateSize> replicas = {};  // those that have data
   std::set<ShardId> excess_history = {};       // the shards whose leaders should trim their history
   std::vector<SpaceClaim> running = {};

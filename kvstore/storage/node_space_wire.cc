@@ -45,7 +45,7 @@ std::string EncodeNodeSpace(const NodeSpace& space) {
   NodeSpaceReport report;
   if (space.spare_bytes.has_value()) report.set_spare_bytes(*space.spare_bytes);
   report.set_reserved_bytes(space.reserved_bytes);
-  report.set_stored_bytes(space.stored_bytes);
+  report.set_capacity_bytes(space.capacity_bytes);
   for (const auto& [shard, size] : space.replicas) {
     report.add_shards(shard);
     report.add_replica_kib((size.bytes + kKiB - 1) / kKiB);
@@ -64,7 +64,7 @@ std::shared_ptr<const NodeSpace> DecodeNodeSpace(const std::string& bytes) {
     return nullptr;
   }
   NodeSpace space{.reserved_bytes = Bounded(report.reserved_bytes()),
-                  .stored_bytes = Bounded(report.stored_bytes()),
+                  .capacity_bytes = Bounded(report.capacity_bytes()),
                   .running = DecodeClaims(report.running()),
                   .waiting = DecodeClaims(report.waiting())};
   constexpr auto kLimit = static_cast<int64_t>(kMaxReportedBytes);

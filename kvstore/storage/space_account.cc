@@ -22,6 +22,8 @@ uint64_t MinusOrZero(uint64_t a, uint64_t b) { return a - std::min(a, b); }
 void SpaceAccount::SetVolumes(const VolumeSpace& volumes) {
   MutexLock lock(mutex_);
   volumes_ = volumes;
+  capacities_.push_back(volumes.spare_bytes + static_cast<int64_t>(volumes.stored_bytes));
+  if (capacities_.size() > kMeasurementsOfCapacity) capacities_.pop_front();
 }
 
 void SpaceAccount::SetStates(std::map<ShardId, StateId> replicas, std::map<StateId, StateSize> sizes) {
@@ -202,7 +204,7 @@ NodeSpace SpaceAccount::Report() const {
   NodeSpace report{.reserved_bytes = ReservedBytes()};
   if (volumes_.has_value()) {
     report.spare_bytes = volumes_->spare_bytes;
-    report.stored_bytes = volumes_->stored_bytes;
+    report.capacity_bytes = std::max<int64_t>(std::ranges::max(capacities_), 0);
   }
   uint64_t history_bytes = 0;
   std::multimap<uint64_t, ShardId, std::greater<>> by_history;

@@ -16,6 +16,7 @@
 #define TROUPE_KVSTORE_STORAGE_SPACE_ACCOUNT_H_
 
 #include <cstdint>
+#include <deque>
 #include <list>
 #include <map>
 #include <memory>
@@ -46,6 +47,9 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   // The time that a dropped state takes to free its space (space_reclaimer.h).
   static constexpr int kMeasurementsToReclaim = 8;
   static constexpr int kMeasurementsPerRestoreClaim = 30;
+  // A burst of writes fills a disk with logs, which are truncated soon afterwards. The node reports its largest
+  // capacity of this period, or the planner would add the copying of replicas just when space is shortest.
+  static constexpr size_t kMeasurementsOfCapacity = 30;
 
   // One measurement is a call of SetVolumes, if the disk has any, and then one of SetStates. Measure the states before
   // the volumes, so that a write in between counts twice instead of not at all.
@@ -121,6 +125,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   mutable Mutex mutex_;
   int64_t now_ TROUPE_GUARDED_BY(mutex_) = 0;  // the number of measurements
   std::optional<VolumeSpace> volumes_ TROUPE_GUARDED_BY(mutex_);
+  std::deque<int64_t> capacities_ TROUPE_GUARDED_BY(mutex_);  // the latest sums of spare and stored bytes
   std::map<ShardId, StateId> replicas_ TROUPE_GUARDED_BY(mutex_);
   std::map<StateId, StateSize> sizes_ TROUPE_GUARDED_BY(mutex_);
   RecentWrites recent_ TROUPE_GUARDED_BY(mutex_);

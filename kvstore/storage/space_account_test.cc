@@ -107,10 +107,22 @@ TEST_F(SpaceAccountTest, TheLargestHistoriesGiveWayUntilTheRestIsHalfOfTheSpareS
   EXPECT_THAT(account_->Report().excess_history, IsEmpty());
 }
 
+TEST_F(SpaceAccountTest, TheCapacityRisesAtOnceAndFallsOnlyWhenTheLossLasts) {
+  spare_ = 400;
+  Measure(SpaceAccount::kMeasurementsOfCapacity - 1);
+  EXPECT_EQ(account_->Report().spare_bytes, 400);
+  EXPECT_EQ(account_->Report().capacity_bytes, 1000);
+  Measure();
+  EXPECT_EQ(account_->Report().capacity_bytes, 400);
+  spare_ = 700;
+  Measure();
+  EXPECT_EQ(account_->Report().capacity_bytes, 700);
+}
+
 TEST(NodeSpaceTest, AReportSurvivesTheWireAndJunkIsRefused) {
   const NodeSpace space{.spare_bytes = -5,
                         .reserved_bytes = 7,
-                        .stored_bytes = 9,
+                        .capacity_bytes = 9,
                         .replicas = {{4, {2048, 1024}}},
                         .excess_history = {4},
                         .running = {{SpaceUse::kSplit, 4, 3}},

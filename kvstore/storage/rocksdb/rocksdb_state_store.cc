@@ -24,6 +24,7 @@
 #include "kvstore/storage/rocksdb/rocksdb_guarded_files.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_view.h"
 #include "kvstore/storage/rocksdb/rocksdb_support.h"
+#include "kvstore/storage/rocksdb/state_batch_writer.h"
 #include "kvstore/storage/rocksdb/state_row_types.h"
 #include "kvstore/storage/rocksdb/state_rows.h"
 #include "kvstore/storage/rows.h"
@@ -53,13 +54,6 @@ int MaxOpenFiles() {
 rocksdb::ReadOptions OptionsFor(StateStore::ReadFrom from) {
   rocksdb::ReadOptions options;
   if (from == StateStore::ReadFrom::kMemory) options.read_tier = rocksdb::kBlockCacheTier;
-  return options;
-}
-
-rocksdb::WriteOptions WithoutLog() {
-  rocksdb::WriteOptions options;
-  options.disableWAL = true;
-  options.no_slowdown = true;
   return options;
 }
 
@@ -135,21 +129,6 @@ size_t ExpectedChangeBytes(const StateChange& change) {
   return bytes;
 }
 
-class BatchWriter final : public RowWriter {
- public:
-  explicit BatchWriter(size_t reserved_bytes = 0) : batch_(reserved_bytes) {}
-
-  void PutParts(std::string_view key, std::string_view header, std::string_view body) override {
-    PutJoined(batch_, key, header, body);
-  }
-  void Delete(std::string_view key) override { Must(batch_.Delete(key)); }
-  void DeleteRange(std::string_view begin, std::string_view end) override { Must(batch_.DeleteRange(begin, end)); }
-  rocksdb::WriteBatch* batch() { return &batch_; }
-
- private:
-  rocksdb::WriteBatch batch_;
-};
-
 // An import only adds rows, so it has nothing to delete.
 class ImportWriter final : public RowWriter {
  public:
@@ -182,51 +161,6 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vect
     }
   }
   return std::vector<StateId>(states.begin(), states.end());
-}
-
-// The row types that can fill whole tables.
-constexpr char kRecordKinds[] = {kOrdered, kData, kSystem};
-
-// Whether DeleteFilesInRange would find a table with nothing but records of the state. It leaves level 0 alone, and
-// also the tables that are being compacted.
-bool HasOwnTables(StateId state, rocksdb::DB& db) {
-  std::vector<rocksdb::LiveFileMetaData> tables;
-  db.GetLiveFilesMetaData(&tables);
-  return std::ranges::any_of(kRecordKinds, [&](char kind) {
-    const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
-    return std::ranges::any_of(tables, [&](const rocksdb::LiveFileMetaData& table) {
-      return table.level > 0 && !table.being_compacted && table.smallestkey >= first && table.largestkey < last;
-    });
-  });
-}
-
-// Whether the tables hold so many records of the state that a compaction could give them a table of their own.
-bool MayGetOwnTables(StateId state, rocksdb::DB& db) {
-  constexpr uint64_t kMinBytes = 1 << 20;
-  return std::ranges::any_of(kRecordKinds, [&](char kind) {
-    const std::string first = StateKey(kind, state), last = StateKey(kind, state + 1);
-    const rocksdb::Range records(first, last);
-    uint64_t bytes = 0;
-    return db.GetApproximateSizes(&records, 1, &bytes).ok() && bytes >= kMinBytes;
-  });
-}
-
-// Frees the tables that hold only records of a dropped state: on a full disk there may be no space to compact them.
-// After an error, they are left to compactions.
-void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
-  // Without the flush, a crash would bring back the applied point, and a recovery would take the state for complete.
-  rocksdb::FlushOptions flush;
-  flush.allow_write_stall = true;  // otherwise it may wait for a compaction
-  if (!HasOwnTables(dropped, db)) return;
-  // The first deletion may have been compacted into one of these tables, and must not vanish with it.
-  BatchWriter deletion;
-  DeleteState(dropped, deletion);
-  if (!db.Write(WithoutLog(), deletion.batch()).ok() || !db.Flush(flush).ok()) return;
-  for (const char kind : kRecordKinds) {
-    const std::string first = StateKey(kind, dropped), last = StateKey(kind, dropped + 1);
-    const rocksdb::Slice begin(first), end(last);
-    (void)rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
-  }
 }
 
 // No state from this one on has records. If that cannot be found out, any state may have some.
@@ -511,36 +445,12 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   etcd_row_counter_.Forget(state);
   layouts_.Forget(state);
   sizes_.Forget(state);
-  {
-    MutexLock lock(dropped_mutex_);
-    dropped_with_tables_[state] = db_->GetLatestSequenceNumber();
-  }
-  DeleteDroppedTables();
+  dropped_tables_.Add(state);
+  dropped_tables_.DeleteUnread();
   for (const RowType& type : RowTypes()) {
     dropped_.Add({StateKey(type.kind, state), StateKey(type.kind, state + 1), db_->GetLatestSequenceNumber()});
   }
   return absl::OkStatus();
-}
-
-void RocksDbStateStore::DeleteDroppedTables() {
-  std::vector<StateId> unread;
-  {
-    // Under the lock, so that no state is dropped after the snapshots were checked.
-    MutexLock lock(dropped_mutex_);
-    uint64_t oldest_snapshot = 0;
-    if (!db_->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest_snapshot)) return;
-    for (const auto& [state, dropped_at] : dropped_with_tables_) {
-      // An older snapshot still reads the state.
-      if (oldest_snapshot == 0 || oldest_snapshot >= dropped_at) unread.push_back(state);
-    }
-  }
-  for (const StateId state : unread) {
-    DeleteTablesOf(state, *db_);
-    // A compaction that began before the drop writes the records again, so a later call has to delete its output.
-    if (MayGetOwnTables(state, *db_)) continue;
-    MutexLock lock(dropped_mutex_);
-    dropped_with_tables_.erase(state);
-  }
 }
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }

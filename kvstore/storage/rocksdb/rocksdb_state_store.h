@@ -29,8 +29,8 @@
 #include <utility>
 #include <vector>
 
-#include "actor/base/mutex.h"
 #include "kvstore/storage/rocksdb/deleted_ranges.h"
+#include "kvstore/storage/rocksdb/dropped_tables.h"
 #include "kvstore/storage/rocksdb/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb/rocksdb_state_sizes.h"
@@ -83,9 +83,7 @@ class RocksDbStateStore final : public StateStore {
 
   // For maintenance that does not change any row.
   rocksdb::DB& db() { return *db_; }
-  // Frees the tables of dropped states that no view reads any more. Drop does that too, but a view may still be open
-  // then. To be called about once a second.
-  void DeleteDroppedTables();
+  DroppedTables& dropped_tables() { return dropped_tables_; }
   DeletedRanges& dropped() { return dropped_; }
   DeletedRanges& slow_ranges() { return slow_ranges_; }
 
@@ -107,8 +105,7 @@ class RocksDbStateStore final : public StateStore {
   const std::shared_ptr<CompactionDamage> damage_;
   std::atomic<bool> tolerates_damage_ = false;
   LayoutCache layouts_;
-  Mutex dropped_mutex_;
-  std::map<StateId, rocksdb::SequenceNumber> dropped_with_tables_ TROUPE_GUARDED_BY(dropped_mutex_);
+  DroppedTables dropped_tables_{*db_};
   StateSizes sizes_{*db_};
   KeyCounter key_counter_;
   KeyCounter actor_row_counter_;

@@ -101,7 +101,7 @@ TEST_F(DroppedTablesTest, AreDeletedEvenIfACompactionWritesThemAfterTheDrop) {
   ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
   ASSERT_TRUE(db.CompactFiles({}, {tables[0].name}, db.NumberLevels() - 1).ok());
   ASSERT_GT(LiveTableBytes(db), 3'000'000);
-  stores_.delete_dropped_tables();
+  stores_.dropped_tables->DeleteUnread();
   EXPECT_LT(LiveTableBytes(db), 1'500'000);
 }
 

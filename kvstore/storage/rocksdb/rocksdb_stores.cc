@@ -122,7 +122,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
                 .erased_logs = &log_store.erased(),
                 .dropped_states = &state_store.dropped(),
                 .slow_ranges = &state_store.slow_ranges(),
-                .delete_dropped_tables = [&state_store] { state_store.DeleteDroppedTables(); }};
+                .dropped_tables = &state_store.dropped_tables()};
 }
 
 }  // namespace troupe

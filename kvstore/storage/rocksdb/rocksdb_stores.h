@@ -2,7 +2,6 @@
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STORES_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_ROCKSDB_STORES_H_
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -18,6 +17,8 @@ class Env;
 
 namespace troupe {
 
+class DroppedTables;
+
 class DeletedRanges;
 
 struct Stores {
@@ -29,7 +30,7 @@ struct Stores {
   DeletedRanges* erased_logs = nullptr;
   DeletedRanges* dropped_states = nullptr;
   DeletedRanges* slow_ranges = nullptr;
-  std::function<void()> delete_dropped_tables = [] {};  // RocksDbStateStore::DeleteDroppedTables
+  DroppedTables* dropped_tables = nullptr;
 };
 
 struct StoresOptions {

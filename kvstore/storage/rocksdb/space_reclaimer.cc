@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/storage/rocksdb/dropped_tables.h"
+
 namespace troupe {
 namespace {
 
@@ -28,7 +30,7 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
       erased_logs_(*stores.erased_logs),
       dropped_states_(*stores.dropped_states),
       slow_ranges_(*stores.slow_ranges),
-      delete_dropped_tables_(stores.delete_dropped_tables),
+      dropped_tables_(*stores.dropped_tables),
       dead_ranges_(*stores.state_db),
       // A flush of the log store preallocates a new write-ahead log while the old one still exists.
       logs_(*stores.log_db,
@@ -53,7 +55,7 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, boo
   // Where RocksDB compacts by itself, a pass could rewrite a large store to free very little.
   bool reclaim = policy_->Tick(room, automatic ? UINT64_MAX : spare) || (space_wanted && !automatic);
 
-  delete_dropped_tables_();
+  dropped_tables_.DeleteUnread();
   // A failure of one stage must not keep the others from freeing space.
   absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
   status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));

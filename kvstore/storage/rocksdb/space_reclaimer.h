@@ -53,7 +53,7 @@ class SpaceReclaimer {
   DeletedRanges& erased_logs_;
   DeletedRanges& dropped_states_;
   DeletedRanges& slow_ranges_;
-  const std::function<void()> delete_dropped_tables_;
+  DroppedTables& dropped_tables_;
   DeadRangeFinder dead_ranges_;
   int64_t ticks_before_slow_ranges_ = 0;
   Compactor logs_;

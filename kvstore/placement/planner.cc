@@ -71,7 +71,7 @@ class MovePlanner {
 
     bool up() const { return liveness == Liveness::kUp; }
     bool is_candidate() const { return up() && stores && !provisional; }
-    bool LacksSpaceFor(ShardId shard) const { return report != nullptr && HasTransfer(report->waiting, shard); }
+    bool LacksSpaceFor(ShardId shard) const { return report != nullptr && report->WaitingTransferOf(shard) != nullptr; }
     bool balances() const { return up() && stores && !draining; }
   };
   struct Shard {

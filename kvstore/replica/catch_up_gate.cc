@@ -34,6 +34,11 @@ bool CatchUpGate::Pause(Instant now) {
   return false;
 }
 
+Duration CatchUpGate::MaxPause() const {
+  const auto space = host_.beats == nullptr ? nullptr : host_.beats->own_space();
+  return space != nullptr && space->excess_history.contains(shard_) ? kMaxPauseWithExcessHistory : kMaxPause;
+}
+
 bool CatchUpGate::OthersAcceptWrites(const raft::Raft& raft, Instant now) const {
   const raft::Configuration& members = raft.configuration();
   if (host_.beats == nullptr || !members.IsVoter(raft.options().id)) return true;
@@ -47,7 +52,7 @@ bool CatchUpGate::OthersAcceptWrites(const raft::Raft& raft, Instant now) const 
 std::optional<raft::Message> CatchUpGate::OfferFor(const raft::Raft& raft, const raft::Message& heartbeat,
                                                    Instant now) const {
   if (heartbeat.kind != raft::MessageKind::kHeartbeat || heartbeat.term != raft.term()) return std::nullopt;
-  const bool gave_up = state_dropped_ || (paused_since_.has_value() && now - *paused_since_ >= kMaxPause);
+  const bool gave_up = state_dropped_ || (paused_since_.has_value() && now - *paused_since_ >= MaxPause());
   if (!gave_up || !IsOutdated(raft)) return std::nullopt;
   return raft::Message{.kind = raft::MessageKind::kSnapshot,
                        .from = heartbeat.from,

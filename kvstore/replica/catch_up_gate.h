@@ -19,6 +19,8 @@ class CatchUpGate {
  public:
   // How long the follower waits for compaction before it turns to a snapshot.
   static constexpr Duration kMaxPause = absl::Seconds(10);
+  // The same while its history is too large. No compaction frees that, and the trim is among the entries that wait.
+  static constexpr Duration kMaxPauseWithExcessHistory = absl::Seconds(3);
 
   CatchUpGate(ShardId shard, const ReplicaHost& host) : shard_(shard), host_(host) {}
 
@@ -37,6 +39,7 @@ class CatchUpGate {
  private:
   // Returns false, as Admits does for the message that it drops.
   bool Pause(Instant now);
+  Duration MaxPause() const;
   bool OthersAcceptWrites(const raft::Raft& raft, Instant now) const;
 
   const ShardId shard_;

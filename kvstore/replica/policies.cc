@@ -28,10 +28,10 @@ bool HasQuorumAfter(const GroupStatus& group, const MemberStatus& changed) {
 }
 
 // A learner's snapshot would take bandwidth from that of a voter, and keep the shard under-replicated for longer. The
-// replacement of a dead member is just as urgent, and an unfit voter may never finish.
+// replacement of a dead member is just as urgent, and a voter that is unfit or lacks space may never finish.
 bool LearnersMustWait(const GroupStatus& group, const DesiredPlacement& desired) {
   const auto recovers = [&](const MemberStatus& member) {
-    return member.voter && member.needs_snapshot && member.fit && desired.Wants(member.id);
+    return member.voter && member.needs_snapshot && member.fit && !member.waits_for_space && desired.Wants(member.id);
   };
   return std::ranges::all_of(group.members, &MemberStatus::responsive) && std::ranges::any_of(group.members, recovers);
 }

@@ -22,6 +22,7 @@ struct MemberStatus {
   bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
   bool lags = false;           // it lacks more than a few entries, however recent
   bool needs_snapshot = false;
+  bool waits_for_space = false;  // its node has reported that the snapshot does not fit
 };
 
 struct GroupStatus {

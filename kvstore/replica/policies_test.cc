@@ -174,6 +174,14 @@ TEST(DiskSpaceTest, WhileFilesAreLostOnlyRenewalsOfEitherKindOfLeaseAreAccepted)
   EXPECT_FALSE(accepts({head, renewal, lease(SystemKind::kEtcd, {})}));
 }
 
+TEST(LearnerWaitTest, AVoterWhoseSnapshotDoesNotFitHoldsUpNoLearner) {
+  GroupStatus group = Scenario{.voters = "abc", .fetching = "b"}.Status();
+  const auto target = Ids("abd");
+  EXPECT_EQ(NextMembershipStep(group, {target}).kind, MembershipStep::Kind::kWait);
+  group.members[1].waits_for_space = true;
+  EXPECT_EQ(NextMembershipStep(group, {target}).kind, MembershipStep::Kind::kAddLearner);
+}
+
 TEST(TruncationPointTest, KeepsWhatResponsiveFollowersNeedWithinTheBudget) {
   const auto point = [](FollowerPosition follower, uint64_t over_budget) {
     return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, raft::LogIndex(over_budget)).value();

@@ -210,7 +210,7 @@ void Replica::DropOutdatedState(Context& context) {
   p.gate.OnStateDropped();
   p.state.Pause();
   *host_.condemned = p.state.id().value();  // if this actor restarts, it may still find the state intact
-  host_.healed(shard_, "drops its outdated data, to make space for a snapshot");
+  host_.healed(shard_, "drops its outdated data to make space, and waits for a snapshot");
   replica::DropState(host_.disk, p.state.id(), context);
 }
 

@@ -43,7 +43,7 @@ struct Replica::Parts {
         changes(shard, host, state, reads),
         notifier(shard, slots, host.listener.get()),
         freshness(shard, host, state),
-        peers(host),
+        peers(shard, host),
         pacer(host, peers),
         quiescence(shard, host, peers, freshness),
         membership(peers, *host.shard_clock),

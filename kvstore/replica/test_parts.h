@@ -148,7 +148,7 @@ class ReplicaPartsTest : public testing::Test {
   ReplicaHost host_{.disk = {logs_, writer_, states_, writer_.exit()}};
   raft::Raft raft_{{.id = Id(1)}, {.start = At(0)}};
   ShardStateMachine state_{kId, {0, kSlots - 1}, host_};
-  PeerTracker peers_{host_};
+  PeerTracker peers_{/*shard=*/0, host_};
   std::function<void(raft::Ready&)> on_ready_ = [](raft::Ready&) {};
 };
 

@@ -53,7 +53,7 @@ SplitAction SplitMachine::Choose(const SplitFacts& facts, Instant now) {
   if (sealed_) return Continue(facts, now);
   // Once the split is published, the peers that could send the seal may be gone.
   if (facts.order == SplitOrder::kNone || facts.order == SplitOrder::kPublished) return Release(Stage::kIdle);
-  if (facts.room == DiskRoom::kEnough && !out_of_space_) return Continue(facts, now);
+  if (facts.room == DiskRoom::kEnough && !out_of_space_ && !facts.transfer_needs_space) return Continue(facts, now);
   // The copy itself may have filled the disk, and would do so again.
   needs_space_ = true;
   BackOff(now);

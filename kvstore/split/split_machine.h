@@ -27,12 +27,13 @@ namespace troupe::split {
 struct SplitFacts {
   SplitOrder order = SplitOrder::kNone;
   bool sealed = false;
-  bool may_begin = true;  // the replica votes, and no rows are moving to another layout
+  bool may_begin = true;  // the replica votes, its size is known, and no rows are moving to another layout
   bool replaced = false;  // a snapshot has replaced the state that is being copied
   DiskRoom room = DiskRoom::kEnough;
-  size_t unmirrored_bytes = 0;      // applied changes that the copy lacks
-  int64_t spare_bytes = INT64_MAX;  // what the node can write before it reaches its disk reserve
-  uint64_t needed_bytes = 0;        // the most that the split takes of that space
+  size_t unmirrored_bytes = 0;        // applied changes that the copy lacks
+  int64_t spare_bytes = INT64_MAX;    // what the node can write before it reaches its disk reserve
+  uint64_t needed_bytes = 0;          // the most that the split takes of that space
+  bool transfer_needs_space = false;  // a snapshot transfer waits for the space that the copy holds
 };
 
 enum class SplitAction : uint8_t {

@@ -76,6 +76,16 @@ TEST_F(SplitMachineTest, ACopyThatFillsTheDiskIsDroppedAndRetriedEverLater) {
   }
 }
 
+TEST_F(SplitMachineTest, OnlyAnUnsealedCopyGivesWayToATransfer) {
+  EXPECT_EQ(Step(), kReserve);
+  facts_.transfer_needs_space = true;
+  EXPECT_EQ(Step(), kRelease);
+  EXPECT_EQ(machine_->status(), CopyStatus::kNeedsSpace);
+  facts_.sealed = true;
+  EXPECT_EQ(Step(), kReserve);
+  EXPECT_EQ(Step(), kCopy);
+}
+
 TEST_F(SplitMachineTest, ACopyThatWouldNotFitDoesNotBegin) {
   Step({Kind::kNoSpace});
   EXPECT_EQ(Step(), kWait);

@@ -11,7 +11,7 @@ namespace {
 uint64_t ShareOfDisk(const DiskUse& use, const DiskReserve& reserve) { return use.total / 100 * reserve.percent; }
 
 // The free space at which a full disk accepts writes again.
-uint64_t BytesToResume(uint64_t reserved) { return reserved + reserved / 4; }
+uint64_t BytesToResume(uint64_t reserved) { return reserved + MarginToResume(reserved); }
 
 // A volume that cannot be measured counts as empty, and sums of such sizes must not overflow.
 constexpr uint64_t kMaxSpareBytes = uint64_t{1} << 60;

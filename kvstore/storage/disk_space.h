@@ -58,10 +58,20 @@ struct VolumeSpace {
   bool filled_by_others = false;  // whether each volume that is full HoldsLittleData
 };
 
+// What the background work in a node's SpaceAccount asks of compactions.
+struct SpaceDemand {
+  bool wants_compaction = false;  // some work waits for space
+  bool replaces_states = false;   // a split or a transfer runs or has just ended, and no work waits
+  uint64_t reserved_bytes = 0;    // what the running work has yet to write
+};
+
 // Also sets each volume's `reserved_bytes`. `rooms` has the DiskRoom of each volume, which is kept between calls.
 VolumeSpace AssessVolumes(std::vector<Volume>& volumes, const DiskReserve& reserve, std::vector<DiskRoom>& rooms);
 
 uint64_t ReservedBytes(const DiskUse& use, const DiskReserve& reserve);
+
+// How much more than its reserve a full disk must have free to accept writes again.
+inline uint64_t MarginToResume(uint64_t reserved_bytes) { return reserved_bytes / 4; }
 
 // How much of the reserve deletions may still use before DiskRoom::kNone.
 uint64_t UsableReserve(const DiskUse& use, const DiskReserve& reserve);

@@ -30,6 +30,12 @@ StateSize NodeSpace::SizeOf(ShardId shard) const {
   return found == replicas.end() ? StateSize() : found->second;
 }
 
+const SpaceClaim* NodeSpace::WaitingTransferOf(ShardId shard) const {
+  const auto found = std::ranges::find_if(
+      waiting, [shard](const SpaceClaim& claim) { return claim.use == SpaceUse::kTransfer && claim.shard == shard; });
+  return found == waiting.end() ? nullptr : &*found;
+}
+
 std::map<ShardId, StateSize> TypicalSizes(const SpaceByNode& nodes) {
   std::map<ShardId, std::vector<StateSize>> reported;
   for (const auto& [node, space] : nodes) {

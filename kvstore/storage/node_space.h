@@ -55,6 +55,8 @@ struct NodeSpace {
   uint64_t MissingFor(uint64_t bytes) const;
   // Zeros if the node has no data of the shard.
   StateSize SizeOf(ShardId shard) const;
+  // Null unless a snapshot transfer of the shard waits for space.
+  const SpaceClaim* WaitingTransferOf(ShardId shard) const;
   bool operator==(const NodeSpace&) const = default;
 };
 

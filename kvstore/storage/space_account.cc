@@ -140,6 +140,7 @@ Admission SpaceAccount::Admit(Running& work, uint64_t bytes) {
   if (std::cmp_less(left, cost + of_others + recent_.bytes())) {
     return recent_.bytes() > 0 && left > 0 ? Admission::kRetry : Admission::kNoSpace;
   }
+  work.has_written = true;
   work.recent.since_measurement += cost;
   recent_.since_measurement += cost;
   return Admission::kGranted;
@@ -159,13 +160,53 @@ bool SpaceAccount::AdmitCatchUp(uint64_t entry_bytes) {
 void SpaceAccount::End(std::list<Running>::iterator work) {
   MutexLock lock(mutex_);
   // Work that has finished drops the state that it replaces, and work that has failed drops its own.
-  if (work->claim.shard != kMapShard) reclaiming_until_ = now_ + kMeasurementsToReclaim;
+  if (work->has_written && work->claim.shard != kMapShard) reclaiming_until_ = now_ + kMeasurementsToReclaim;
   running_.erase(work);
 }
 
+uint64_t SpaceAccount::OutdatedBytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [state, offered] : outdated_) bytes += BytesOf(state);
+  return bytes;
+}
+
+bool SpaceAccount::MayFreeSpaceFor(const Running& running, const Waiting& waiting) const {
+  // A transfer that holds nothing may be asking again and again for a shard that no other node has any more.
+  if (running.claim.use != SpaceUse::kSplit) return running.claim.bytes > 0 || running.has_written;
+  // A split can last for any time, as during a pause, so it must not hide a shortage that it does not cause.
+  uint64_t held = UnwrittenBytes(running);
+  for (const StateId state : running.states) held += BytesOf(state);
+  return MissingFor(waiting.claim.bytes) <= held + OutdatedBytes();
+}
+
 bool SpaceAccount::IsStuck(const Waiting& work) const {
-  return running_.empty() && now_ >= std::max(reclaiming_until_, work.since + kMeasurementsUntilReported) &&
+  for (const Running& running : running_) {
+    if (MayFreeSpaceFor(running, work)) return false;
+  }
+  return now_ >= std::max(reclaiming_until_, work.since + kMeasurementsUntilReported) &&
          MissingFor(work.claim.bytes) > 0;
+}
+
+bool SpaceAccount::SplitShouldGiveWay() const {
+  MutexLock lock(mutex_);
+  for (const auto& [key, waiting] : waiting_) {
+    if (waiting.claim.use != SpaceUse::kTransfer || MissingFor(waiting.claim.bytes) == 0) continue;
+    for (const Running& running : running_) {
+      if (running.claim.use == SpaceUse::kSplit && MayFreeSpaceFor(running, waiting)) return true;
+    }
+  }
+  return false;
+}
+
+// A trim is a log entry, which an outdated replica cannot apply. So its history can only go with its whole state.
+bool SpaceAccount::OutdatedHistoryFillsDisk() const {
+  if (!volumes_.has_value()) return false;
+  uint64_t history = 0;
+  for (const auto& [state, size] : sizes_) history += outdated_.contains(state) ? size.history_bytes : 0;
+  if (history <= volumes_->reserve_bytes / kReservePerMinHistory) return false;
+  if (volumes_->spare_bytes >= 0) return std::cmp_less(volumes_->spare_bytes, history);
+  // If the disk would be full even without that history, then something else has filled it.
+  return std::cmp_less_equal(-volumes_->spare_bytes, history + MarginToResume(volumes_->reserve_bytes));
 }
 
 bool SpaceAccount::ShouldDrop(ShardId shard, StateId outdated) {
@@ -173,18 +214,21 @@ bool SpaceAccount::ShouldDrop(ShardId shard, StateId outdated) {
   const auto transfer = waiting_.find({SpaceUse::kTransfer, shard});
   if (transfer == waiting_.end() || BytesOf(outdated) == 0) return false;
   outdated_[outdated] = now_;
-  uint64_t droppable = 0;
-  for (const auto& [state, offered] : outdated_) droppable += BytesOf(state);
   // Outdated data is still better than none after a disaster, so it stays unless dropping it helps.
-  if (!IsStuck(transfer->second) || MissingFor(transfer->second.claim.bytes) > droppable) return false;
+  const bool helps_transfer = IsStuck(transfer->second) && MissingFor(transfer->second.claim.bytes) <= OutdatedBytes();
+  const bool helps_writes = sizes_.at(outdated).history_bytes > 0 && OutdatedHistoryFillsDisk();
+  if (!helps_transfer && !helps_writes) return false;
   outdated_.erase(outdated);
   reclaiming_until_ = now_ + kMeasurementsToReclaim;
   return true;
 }
 
-bool SpaceAccount::TakeCompactionRequest() {
+SpaceDemand SpaceAccount::TakeDemand() {
   MutexLock lock(mutex_);
-  return std::exchange(wants_compaction_, false);
+  const bool writes = std::ranges::any_of(running_, &Running::has_written);
+  return {.wants_compaction = std::exchange(wants_compaction_, false),
+          .replaces_states = waiting_.empty() && (writes || now_ < reclaiming_until_),
+          .reserved_bytes = ReservedBytes()};
 }
 
 // Trimmed history frees its space only after a compaction. So it gives way while twice as much is still free.
@@ -235,6 +279,11 @@ StateSize SpaceAccount::SizeOf(StateId state) const {
   MutexLock lock(mutex_);
   const auto found = sizes_.find(state);
   return found == sizes_.end() ? StateSize() : found->second;
+}
+
+bool SpaceAccount::AwaitsSizeOf(StateId state) const {
+  MutexLock lock(mutex_);
+  return volumes_.has_value() && !sizes_.contains(state);
 }
 
 void SpaceReservation::Track(StateId state) {

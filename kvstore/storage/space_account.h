@@ -74,15 +74,21 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   bool AdmitCatchUp(uint64_t entry_bytes);
 
   // Call this repeatedly while a transfer of `shard` waits, and a quorum has confirmed that `outdated` is not needed.
-  // Returns true if that state should be dropped now, because nothing else will make the transfer fit.
+  // Returns true if that state should be dropped now: because nothing else will make the transfer fit, or because its
+  // history is filling the disk.
   bool ShouldDrop(ShardId shard, StateId outdated);
-  // Whether work has begun to wait since the last call, so that a compaction should free what it can.
-  bool TakeCompactionRequest();
+  // Whether a transfer waits for the space that a split holds. A replica that is behind puts its shard at risk, and the
+  // split may even be waiting for that replica.
+  bool SplitShouldGiveWay() const;
+  // Each wish for a compaction is returned only once.
+  SpaceDemand TakeDemand();
 
   NodeSpace Report() const;
   std::optional<VolumeSpace> volumes() const;
   // As of the last measurement; zeros for a state that it did not include.
   StateSize SizeOf(StateId state) const;
+  // Whether a claim for the state would be too small, because no measurement has included the state yet.
+  bool AwaitsSizeOf(StateId state) const;
 
  private:
   friend class SpaceReservation;
@@ -102,6 +108,7 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
     std::vector<StateId> states = {};  // what they hold has been written
     Limit limit = Limit::kSpareSpace;
     RecentWrites recent = {};
+    bool has_written = false;
   };
   struct Waiting {
     SpaceClaim claim;
@@ -118,6 +125,10 @@ class SpaceAccount : public std::enable_shared_from_this<SpaceAccount> {
   uint64_t UnwrittenBytes(const Running& work) const TROUPE_REQUIRES(mutex_);
   uint64_t ReservedBytes() const TROUPE_REQUIRES(mutex_);
   uint64_t MissingFor(uint64_t bytes) const TROUPE_REQUIRES(mutex_);
+  uint64_t OutdatedBytes() const TROUPE_REQUIRES(mutex_);
+  bool OutdatedHistoryFillsDisk() const TROUPE_REQUIRES(mutex_);
+  // Whether `waiting` may fit once `running` has ended.
+  bool MayFreeSpaceFor(const Running& running, const Waiting& waiting) const TROUPE_REQUIRES(mutex_);
   // Whether the work will not get its space from other work that ends, or from a state that was just dropped.
   bool IsStuck(const Waiting& work) const TROUPE_REQUIRES(mutex_);
   uint64_t HistoryAllowance(uint64_t history_bytes) const TROUPE_REQUIRES(mutex_);

@@ -92,6 +92,40 @@ TEST_F(SpaceAccountTest, OutdatedStatesAreDroppedOneAtATimeAndOnlyIfThatHelps) {
   EXPECT_FALSE(should_drop(2));
 }
 
+TEST_F(SpaceAccountTest, AnOutdatedStateIsDroppedForItsHistoryOnlyIfThatFillsTheDisk) {
+  sizes_ = {{StateId(1), {.bytes = 150, .history_bytes = 50}}};
+  const auto should_drop_at = [&](int64_t spare) {
+    spare_ = spare;
+    Measure();
+    EXPECT_EQ(Transfer(1, 5000), nullptr);
+    return account_->ShouldDrop(1, StateId(1));
+  };
+  EXPECT_FALSE(should_drop_at(50));
+  EXPECT_FALSE(should_drop_at(-91));
+  EXPECT_TRUE(should_drop_at(49));
+  EXPECT_TRUE(should_drop_at(-90));
+}
+
+TEST_F(SpaceAccountTest, ASplitGivesWayToATransferThatWouldFitWithoutIt) {
+  const auto split = account_->Reserve({.use = SpaceUse::kSplit, .shard = 2, .bytes = 600});
+  EXPECT_EQ(Transfer(1, 1001), nullptr);
+  EXPECT_FALSE(account_->SplitShouldGiveWay());
+  Measure(SpaceAccount::kMeasurementsUntilReported);
+  EXPECT_NE(account_->Report().WaitingTransferOf(1), nullptr) << "the split hides no shortage";
+  EXPECT_EQ(Transfer(1, 1000), nullptr);
+  EXPECT_TRUE(account_->SplitShouldGiveWay());
+}
+
+TEST_F(SpaceAccountTest, ATransferThatNeverGetsAnythingHidesNoShortage) {
+  std::unique_ptr<SpaceReservation> in_vain;
+  for (int i = 0; i < SpaceAccount::kMeasurementsUntilReported; ++i) {
+    in_vain = Transfer(2, 0);
+    EXPECT_EQ(Transfer(1, 1200), nullptr);
+    Measure();
+  }
+  EXPECT_NE(account_->Report().WaitingTransferOf(1), nullptr);
+}
+
 TEST_F(SpaceAccountTest, TheLargestHistoriesGiveWayUntilTheRestIsHalfOfTheSpareSpace) {
   sizes_ = {{StateId(1), {200, 200}}, {StateId(2), {300, 300}}};
   Measure();

@@ -19,13 +19,22 @@ bool HistoryTrimmer::Tick(raft::Raft& raft, const HistoryExtent& history, Instan
 
 bool HistoryTrimmer::IsWanted(const raft::Raft& raft, Instant now) const {
   if (host_.beats == nullptr || host_.map->cluster_version < kHistoryTrimVersion) return false;
-  const auto has_excess = [this](const std::shared_ptr<const NodeSpace>& space) {
-    return space != nullptr && space->excess_history.contains(shard_);
-  };
-  // A follower that is behind would not apply the trim, and so would ask for it again and again.
-  return has_excess(host_.beats->own_space()) || std::ranges::any_of(raft.progress(), [&](const auto& peer) {
-           return has_excess(host_.beats->SpaceOf(NodeOf(peer.first), now)) && peers_.IsCaughtUp(raft, peer.first, now);
-         });
+  const std::shared_ptr<const NodeSpace> own = host_.beats->own_space();
+  if (own == nullptr) return false;
+  if (own->excess_history.contains(shard_)) return true;
+  const StateSize size = own->SizeOf(shard_);
+  return std::ranges::any_of(raft.progress(), [&](const auto& peer) {
+    const std::shared_ptr<const NodeSpace> space = host_.beats->SpaceOf(NodeOf(peer.first), now);
+    if (space == nullptr) return false;
+    if (const SpaceClaim* const transfer = space->WaitingTransferOf(shard_)) {
+      // The snapshot includes the history. Watchers lose that only if the snapshot then fits, if need be in the place
+      // of the follower's outdated state.
+      const uint64_t saved = PeakBytes(size.bytes) - PeakBytes(size.bytes - size.history_bytes);
+      return transfer->missing_bytes <= saved + space->SizeOf(shard_).bytes;
+    }
+    // A follower that is behind would not apply the trim, and so would ask for it again and again.
+    return space->excess_history.contains(shard_) && peers_.IsCaughtUp(raft, peer.first, now);
+  });
 }
 
 }  // namespace troupe::replica

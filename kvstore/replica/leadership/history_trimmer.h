@@ -1,5 +1,6 @@
 // Makes the history of watches give way on a disk that is filling up. A node's heartbeats name the shards whose history
-// it cannot afford (space_account.h), and each of their leaders then logs a trim.
+// it cannot afford (space_account.h), and each of their leaders then logs a trim. A leader also does so when the
+// history makes a snapshot too large for a follower.
 //
 // The changes of the last second stay, so that watchers who keep up notice nothing. Others get kOutOfRange, as they do
 // beyond the usual retention.

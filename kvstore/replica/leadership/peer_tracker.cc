@@ -72,6 +72,7 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
         progress != raft.progress().end() && progress->second.match + kMaxEntriesBehind < raft.log().last_index();
     const bool needs_snapshot =
         progress != raft.progress().end() && progress->second.state == raft::Progress::State::kSnapshot;
+    const auto space = needs_snapshot && host_.beats != nullptr ? host_.beats->SpaceOf(NodeOf(id), now) : nullptr;
     group.members.push_back({.id = id,
                              .voter = voter,
                              .responsive = self || IsResponsive(id, now),
@@ -79,7 +80,8 @@ GroupStatus PeerTracker::Group(const raft::Raft& raft, Instant now) const {
                              .fit = IsFit(raft, id, now),
                              .shortens_ttls = ShortensTtls(id, now),
                              .lags = lags,
-                             .needs_snapshot = needs_snapshot});
+                             .needs_snapshot = needs_snapshot,
+                             .waits_for_space = space != nullptr && space->WaitingTransferOf(shard_) != nullptr});
   };
   const raft::Configuration& members = raft.configuration();
   group.members.reserve(members.voters.size() + members.learners.size());

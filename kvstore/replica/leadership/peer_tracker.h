@@ -17,7 +17,7 @@ class PeerTracker {
   // A peer is responsive for this many ticks after a message.
   static constexpr uint64_t kResponsiveTicks = 12;
 
-  explicit PeerTracker(const ReplicaHost& host) : host_(host) {}
+  PeerTracker(ShardId shard, const ReplicaHost& host) : shard_(shard), host_(host) {}
 
   void Tick(const raft::Raft& raft);
   uint64_t ticks() const { return ticks_; }
@@ -49,6 +49,7 @@ class PeerTracker {
 
   Beats::DiskNews NodeNews(const raft::Raft& raft, raft::ReplicaId member, Instant now) const;
 
+  const ShardId shard_;
   const ReplicaHost& host_;
   uint64_t ticks_ = 0;
   bool quiescent_ = false;

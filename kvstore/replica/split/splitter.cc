@@ -22,13 +22,16 @@ SplitAction Splitter::NextAction(const raft::Raft& raft, Instant now) {
   split::SplitFacts facts{.order = order(),
                           .sealed = state_.sealed(),
                           .may_begin = votes && !state_.paused(),
+                          .replaced = copy_ != nullptr && copy_->parent != state_.id(),
                           .room = host_.beats->own_disk().room,
                           .unmirrored_bytes = unmirrored_bytes()};
-  if (copy_ != nullptr) {
-    facts.replaced = copy_->parent != state_.id();
+  // Every step of every replica passes here, and they would all contend for the account's lock.
+  if (!idle()) {
+    const SpaceAccount& account = *host_.disk.space;
+    facts.may_begin &= !account.AwaitsSizeOf(state_.id());
     facts.needed_bytes = Claim().bytes;
-    if (const std::optional<VolumeSpace> volumes = host_.disk.space->volumes())
-      facts.spare_bytes = volumes->spare_bytes;
+    facts.transfer_needs_space = account.SplitShouldGiveWay();
+    if (const std::optional<VolumeSpace> volumes = account.volumes()) facts.spare_bytes = volumes->spare_bytes;
   }
   const SplitAction action = machine_.Next(facts, now);
   if (std::exchange(announced_, machine_.status()) != machine_.status()) host_.beats->SetCopyStatus(shard_, announced_);

@@ -73,7 +73,7 @@ DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   const DiskRoom room = space.room;
   if (!reclaiming_.exchange(true)) {
     reclaim_thread_.Run([this, room, reserve] {
-      const absl::Status status = reclaimer_->Tick(room, reserve, space_->TakeCompactionRequest());
+      const absl::Status status = reclaimer_->Tick(room, reserve, space_->TakeDemand());
       static LogLimit limit;
       LOG_IF(WARNING, !status.ok() && limit.NextWithoutTimer() != 0)
           << "reclaiming disk space will be retried: " << status.message();

@@ -189,6 +189,14 @@ bool Compactor::has_backlog() const {
          std::stoi(tables) >= db_.GetOptions().level0_file_num_compaction_trigger;
 }
 
+bool Compactor::has_small_level0() const {
+  constexpr size_t kMaxTables = 16;  // writes stall at 36
+  constexpr uint64_t kMaxBytes = 16 << 20;
+  rocksdb::ColumnFamilyMetaData metadata;
+  db_.GetColumnFamilyMetaData(&metadata);
+  return metadata.levels[0].files.size() < kMaxTables && metadata.levels[0].size < kMaxBytes;
+}
+
 absl::Status Compactor::SetAutoCompaction(bool enabled) {
   if (std::exchange(auto_compaction_, enabled) == enabled) return absl::OkStatus();
   return ToStatus(db_.SetOptions({{"disable_auto_compactions", enabled ? "false" : "true"}}), "configure",

@@ -28,6 +28,8 @@ class Compactor {
   uint64_t memtable_bytes() const;
   // Whether level 0 has so many tables that RocksDB would compact it.
   bool has_backlog() const;
+  // Whether level 0 has so few tables and bytes that its compaction can wait.
+  bool has_small_level0() const;
 
   absl::Status SetAutoCompaction(bool enabled);
   // Applies to new tables. It also lowers the size of memtables, since each becomes one table.

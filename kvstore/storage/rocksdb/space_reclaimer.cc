@@ -41,7 +41,7 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, const std::function<DiskUse
         return BudgetBeside(2 * logs_.memtable_bytes() + states_.memtable_bytes(), measure_states_());
       }) {}
 
-absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, bool space_wanted) {
+absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, const SpaceDemand& demand) {
   DiskUse log_use = measure_logs_(), state_use = measure_states_();
   // The stores usually share a volume. If they do not, this overstates a reserve that follows the data.
   log_use.stored = state_use.stored = logs_.table_bytes() + states_.table_bytes();
@@ -53,15 +53,18 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, boo
   state_use.pending = log_use.pending = logs_.memtable_bytes() + states_.memtable_bytes();
   const uint64_t spare = std::min(SpareBytes(log_use, reserve), SpareBytes(state_use, reserve));
   // Where RocksDB compacts by itself, a pass could rewrite a large store to free very little.
-  bool reclaim = policy_->Tick(room, automatic ? UINT64_MAX : spare) || (space_wanted && !automatic);
+  bool reclaim = policy_->Tick(room, automatic ? UINT64_MAX : spare) || (demand.wants_compaction && !automatic);
+  // Each split flushes a few tiny tables. Merging those rewrites the whole level below them, which would add to the
+  // split's peak, and mostly copy rows that the next splits replace anyway.
+  const bool postponed = automatic && demand.replaces_states && states_.has_small_level0();
 
   dropped_tables_.DeleteUnread();
   // A failure of one stage must not keep the others from freeing space.
   absl::Status status = states_.SetTargetTableBytes(TargetTableBytes(state_use, reserve));
   status.Update(logs_.SetTargetTableBytes(std::max(TargetTableBytes(log_use, reserve), kMinLogTableBytes)));
   status.Update(logs_.SetAutoCompaction(automatic));
-  status.Update(states_.SetAutoCompaction(automatic));
-  if (erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
+  status.Update(states_.SetAutoCompaction(automatic && !postponed));
+  if (!postponed && erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
     if (automatic) {
       status.Update(CompactErasedReplicas());
     } else {
@@ -79,8 +82,10 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve, boo
     if (states_.memtable_bytes() < measure_states_().free) status.Update(states_.Flush());
   }
   if (reclaim || (!automatic && states_.has_backlog())) {
-    // The node would reject writes while a step borrowed too much of the reserve (RoomOf).
-    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? std::max(spare, reserved / 8 * 3) : UINT64_MAX));
+    // The node would reject writes while a step borrowed too much of the reserve (RoomOf), and background work would
+    // give up if a step took its reserved space.
+    const uint64_t step_bytes = std::max(spare - std::min(spare, demand.reserved_bytes), reserved / 8 * 3);
+    status.Update(states_.CompactInSteps(room == DiskRoom::kEnough ? step_bytes : UINT64_MAX));
   }
   if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
   return status;

@@ -9,7 +9,8 @@
 // stepped over many deleted rows, and those that are mostly dead (rocksdb_dead_ranges.h).
 //
 // An erased replica's space returns about 3 s after the last erasure, or every 20 s during a rebalance. An earlier
-// snapshot transfer or listing delays that until it ends.
+// snapshot transfer or listing delays that until it ends. On an idle node with ample space, splits and transfers also
+// delay it, except for the tables that hold nothing else (dropped_tables.h).
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_SPACE_RECLAIMER_H_
 
@@ -34,8 +35,8 @@ class SpaceReclaimer {
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
   // To be called about once a second, by one thread at a time. Blocks while it compacts. A later tick retries what
-  // has failed. `space_wanted` says that background work waits for space.
-  absl::Status Tick(DiskRoom room, const DiskReserve& reserve, bool space_wanted = false);
+  // has failed.
+  absl::Status Tick(DiskRoom room, const DiskReserve& reserve, const SpaceDemand& demand = {});
   // Stops RocksDB's own compactions until the next Tick. For the thread that calls that.
   void Pause();
 

@@ -123,6 +123,20 @@ TEST_F(SpaceReclaimerTest, OnALargeDiskOnlyMostlyDeadTablesAreRewritten) {
   EXPECT_LT(Used(), kMiB);
 }
 
+TEST_F(SpaceReclaimerTest, CompactionsWaitForASplitOnlyWhileLittleElseIsWritten) {
+  capacity_ = 100'000 * kMiB;
+  const auto compacts = [this](const SpaceDemand& demand) {
+    EXPECT_EQ(reclaimer_->Tick(DiskRoom::kEnough, kReserve, demand), absl::OkStatus());
+    return !stores_.state_db->GetOptions().disable_auto_compactions;
+  };
+  EXPECT_FALSE(compacts({.replaces_states = true}));
+  EXPECT_TRUE(compacts({}));
+  EXPECT_FALSE(compacts({.replaces_states = true}));
+  for (int i = 0; i < kKeys; ++i) Put(i);
+  ASSERT_TRUE(stores_.states->Flush().ok());
+  EXPECT_TRUE(compacts({.replaces_states = true}));
+}
+
 TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
   const auto slow_scans = [this] {
     const ScanRequest scan{.prefix = "{q}", .max_entries = 10, .max_bytes = kMiB};

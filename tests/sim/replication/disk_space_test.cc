@@ -337,6 +337,41 @@ TEST_F(FiniteDisksTest, TheHistoryGivesWayBeforeAWriteIsRejected) {
   EXPECT_TRUE(absl::IsOutOfRange(changes_after(first).status()));
 }
 
+TEST_F(FiniteDisksTest, TheHistoryOfAQuiescentShardGivesWayToo) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  Watch();
+  for (int round = 0; round < 6; ++round) ASSERT_TRUE(Fill(0, 10));
+  RunFor(absl::Seconds(10));
+  ASSERT_GT(space.SizeOf("n3", 0).history_bytes, 59 * kKiB);
+  Resize("n3", 100);
+  EXPECT_TRUE(RunUntil(absl::Seconds(4), [&] { return space.SizeOf("n3", 0).history_bytes == 0; }));
+}
+
+TEST_F(FiniteDisksTest, TheHistoryGivesWayToASnapshotThatItWouldMakeTooLarge) {
+  ASSERT_TRUE(Form({900, 900, 50}));
+  cluster.Kill("n3");
+  RunFor(absl::Seconds(5));
+  Watch();
+  for (int round = 0; round < 8; ++round) ASSERT_TRUE(Fill(0, 10));
+  cluster.Start("n3");
+  EXPECT_TRUE(Eventually([&] { return Placed().balanced(); }, absl::Seconds(30))) << Status();
+}
+
+TEST_F(FiniteDisksTest, AnOutdatedReplicaIsDroppedIfItsHistoryFillsTheDisk) {
+  ASSERT_TRUE(Form({900, 900, 900}));
+  Watch();
+  for (int round = 0; round < 6; ++round) ASSERT_TRUE(Fill(0, 10));
+  ASSERT_TRUE(cluster.open_disk("n3").states.Flush().ok());
+  cluster.Kill("n3");
+  RunFor(absl::Seconds(5));
+  ASSERT_TRUE(Fill(0, 100));
+  Resize("n3", 60);
+  cluster.Start("n3");
+  ASSERT_LT(space.SpareBytes("n3"), 0);
+  EXPECT_TRUE(RunUntil(absl::Seconds(8), [&] { return space.SpareBytes("n3") > 0; }));
+  ExpectStatus("an outdated replica of shard/0 waits for disk space: n3 needs");
+}
+
 TEST_F(FiniteDisksTest, ASplitIsOrderedOnlyOnceEveryReplicaHasTheSpace) {
   ASSERT_TRUE(Form({900, 900, 150}));
   ASSERT_TRUE(Fill(0, 80));

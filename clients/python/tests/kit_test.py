@@ -1,14 +1,17 @@
 """One set of scenarios for both levels of troupe.testing. The second needs TROUPE_NODE."""
 
 import asyncio
+import concurrent.futures
 import contextlib
 import dataclasses
 import datetime
 import importlib.util
 import json
 import logging
+import multiprocessing
 import os
 import pathlib
+import pickle
 import signal
 import subprocess
 import sys
@@ -26,6 +29,31 @@ CRON_CASES = pathlib.Path(__file__).absolute().parent.parent.parent / "conforman
 needs_node = unittest.skipUnless(os.environ.get("TROUPE_NODE"), "TROUPE_NODE is not set")
 needs_cronsim = unittest.skipUnless(importlib.util.find_spec("cronsim"), "cronsim is not installed")
 logging.getLogger("troupe").addHandler(logging.NullHandler())
+
+
+def caused(error: Exception, cause: BaseException) -> Exception:
+    error.__cause__ = cause
+    return error
+
+
+def call_busy_service() -> None:
+    raise troupe.RetryLaterError(3600, "busy") from caused(OSError("status 429"), KeyError("quota"))
+
+
+class DeclinedError(troupe.DoNotRetryError):
+    def __init__(self, card: str, *, cents: int) -> None:
+        super().__init__(f"{card} lacks {cents}")
+        self.cents = cents
+
+
+class PickleTest(unittest.TestCase):
+    def test_every_error_survives(self) -> None:
+        classes = [each for each in troupe.TroupeError.__subclasses__() if each is not troupe.RetryLaterError]
+        errors = [each("text", code=troupe.Code.DATA_LOSS, reason="APPLICATION") for each in classes]
+        for error in (*errors, troupe.RetryLaterError(2), DeclinedError("visa", cents=5)):
+            with self.subTest(error=error):
+                copy = pickle.loads(pickle.dumps(error))
+                self.assertEqual((type(copy), copy.args, vars(copy)), (type(error), error.args, vars(error)))
 
 
 class Scenarios:
@@ -94,6 +122,11 @@ class Scenarios:
             function(*arguments, **options)
         self.assertEqual((caught.exception.code.name, caught.exception.reason), (code, reason), caught.exception)
         return str(caught.exception)
+
+    def handler_text(self, code: str, turn: int) -> str:
+        """The text of a failed ask, without what a node appends to it."""
+        text = self.assert_fails(code, "APPLICATION", self.kit.ask, "box:a", "do", turn)
+        return text.removesuffix("; the message was delivered")
 
     def test_state_is_committed_unless_the_turn_fails(self):
         self.assertEqual(self.kit.state("box:a"), {"n": 0})
@@ -415,6 +448,54 @@ class Scenarios:
             self.assertEqual(self.events, [self.events[0]] * 2)
             for each in (self.events[0], self.do(lambda ctx: ctx.message_id, actor, idempotency_key="é" * 128)):
                 self.assertRegex(each, "^[!-~]{1,100}$")
+
+    def test_a_task_of_a_group_can_retry_later(self) -> None:
+        async def call() -> None:
+            self.events.append("called")
+            if len(self.events) < 5:
+                raise troupe.RetryLaterError(0.01, "too many requests")
+
+        async def run(_: troupe.Context) -> None:
+            async with asyncio.TaskGroup() as tasks:
+                tasks.create_task(call())
+
+        self.kit.tell("box:a", "do_async", self.turn(run))
+        self.kit.advance_until(lambda: len(self.events) == 5 or self.kit.dead_letters("box:a"))
+        self.assertEqual(self.kit.dead_letters("box:a"), [])
+
+    def test_do_not_retry_prevails_in_nested_groups(self) -> None:
+        inner = ExceptionGroup("cards", [troupe.DoNotRetryError("declined")])
+        self.kit.tell("box:a", "do", self.failing(ExceptionGroup("pay", [troupe.RetryLaterError(9, "busy"), inner])))
+        self.assertEqual([each.error for each in self.kit.dead_letters("box:a")], ["pay: [busy; cards: [declined]]"])
+
+    def test_an_error_shows_its_members_and_causes(self) -> None:
+        gone, later, cycle = troupe.NotFoundError("gone"), troupe.RetryLaterError(1, "busy"), OSError("a")
+        for error, code, text in (
+            (ExceptionGroup("all", [KeyError(1), gone]), "NOT_FOUND", "all: [KeyError: 1; gone]"),
+            (ExceptionGroup("all", [gone, later]), "UNAVAILABLE", "all: [gone; busy]"),
+            (ExceptionGroup("all", [KeyError(1), KeyError(1)]), "INTERNAL", "all: [KeyError: 1]"),
+            (caused(OSError("gave up"), later), "INTERNAL", "OSError: gave up, caused by busy"),
+            (caused(OSError("failed: gone"), gone), "INTERNAL", "OSError: failed: gone"),
+            (caused(cycle, caused(OSError("b"), cycle)), "INTERNAL", "OSError: a, caused by OSError: b"),
+        ):
+            with self.subTest(text):
+                self.assertEqual(self.handler_text(code, self.failing(error)), text)
+
+    def test_a_long_chain_of_causes_is_cut(self) -> None:
+        error: Exception = KeyError()
+        for number in range(2000):
+            error = caused(KeyError(number), error)
+        text = self.handler_text("INTERNAL", self.failing(error))
+        self.assertIn("caused by KeyError: 1998", text)
+        self.assertLessEqual(len(text), 1000)
+
+    def test_an_error_from_a_process_pool_keeps_its_code_and_causes(self) -> None:
+        with concurrent.futures.ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
+            call = pool.submit(call_busy_service)
+            concurrent.futures.wait([call])
+            text = self.handler_text("UNAVAILABLE", self.turn(lambda _: call.result()))
+            self.assertEqual(text, "busy, caused by OSError: status 429, caused by KeyError: 'quota'")
+            self.assertEqual(pool.submit(abs, -1).result(), 1)
 
     def test_an_option_of_a_reminder_that_would_have_no_effect_is_refused(self):
         for when in ({"at": datetime.datetime(2140, 1, 1, 9)}, {"after": 60}, {"every": 60}):

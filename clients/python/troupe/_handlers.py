@@ -13,6 +13,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from ._encoding import BadValueError
+from ._failures import deciding_error, members_of, text_of
 from ._places import Occupant, Places
 from ._streams import log
 from .errors import Code, RetryLaterError, TroupeError
@@ -163,18 +164,12 @@ def _concerns_the_program(error: BaseException, task: asyncio.Task[Any]) -> bool
 
 def describe(error: Exception, what: str = "a handler", *, expected: bool = True) -> tuple[Code, str]:
     """Returns the status of a failed handler, and logs the traceback: as an error, unless it failed on purpose."""
-    on_purpose = expected and isinstance(error, TroupeError) and not isinstance(error, BadValueError)
-    if not isinstance(error, RetryLaterError):
-        log.log(logging.INFO if on_purpose else logging.ERROR, "%s failed", what, exc_info=error)
-    try:
-        text = str(error)
-    except Exception:
-        text = ""
-    if isinstance(error, TroupeError):
-        code, text = error.code, text or error.code.name
-    else:
-        code, text = Code.INTERNAL, f"{type(error).__name__}: {text}"
-    return code, text[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
+    if failures := [each for each in members_of(error) if not isinstance(each, RetryLaterError)]:
+        on_purpose = all(isinstance(each, TroupeError) and not isinstance(each, BadValueError) for each in failures)
+        log.log(logging.INFO if expected and on_purpose else logging.ERROR, "%s failed", what, exc_info=error)
+    deciding = deciding_error(error)
+    code = deciding.code if isinstance(deciding, TroupeError) else Code.INTERNAL
+    return code, text_of(error)[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
 
 
 def process_name() -> str:

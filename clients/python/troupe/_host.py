@@ -15,6 +15,7 @@ from ._callers import calling_as
 from ._connection import JOBS_VERSION, Connection, Rpc
 from ._context import Context, InvalidEffectError
 from ._encoding import BadValueError, Duration, to_count, to_millis
+from ._failures import deciding_error
 from ._handlers import Handlers, Job, describe, process_name
 from ._instances import Instance, Passivations, run_hook
 from ._messages import from_message, to_message
@@ -185,17 +186,18 @@ class _Invocation:
         try:
             return await self._turn(turn, state)
         except Exception as error:
-            return self._failure(turn, error, invalid_result=isinstance(error, InvalidEffectError))
+            return self._failure(turn, error, invalid_result=isinstance(deciding_error(error), InvalidEffectError))
         finally:
             self._asks.end()
 
     def _failure(self, turn: pb.Invocation.Turn, error: Exception, *, invalid_result: bool) -> pb.InvocationResult.Turn:
         code, text = describe(error, f"the method {turn.method!r} of {self._wire.actor!r}")
+        deciding = deciding_error(error)
         return pb.InvocationResult.Turn(
             code=code,
             error=text,
-            retry_after_ms=to_millis(error.delay) if isinstance(error, RetryLaterError) else 0,
-            no_retry=isinstance(error, DoNotRetryError),
+            retry_after_ms=to_millis(deciding.delay) if isinstance(deciding, RetryLaterError) else 0,
+            no_retry=isinstance(deciding, DoNotRetryError),
             undecodable=isinstance(error, _UndecodableError),
             invalid_result=invalid_result,
         )

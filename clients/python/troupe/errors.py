@@ -2,6 +2,7 @@
 
 import datetime
 import enum
+from typing import Any
 
 
 class Code(enum.IntEnum):
@@ -36,6 +37,15 @@ class TroupeError(Exception):
         self.reason = reason
         if code:
             self.code = code
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        # By default, pickle passes `args` to __init__. That fails for a subclass with other parameters, and a process
+        # pool that cannot unpickle an error is broken for good.
+        return _without_init, (type(self),), {**vars(self), "args": self.args}
+
+
+def _without_init(cls: type[TroupeError]) -> TroupeError:
+    return cls.__new__(cls)
 
 
 class UnknownOutcomeError(TroupeError):

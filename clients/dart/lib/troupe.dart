@@ -8,7 +8,7 @@ export 'src/caller.dart' show CallOptions;
 export 'src/client.dart' show TroupeClient;
 export 'src/durable_topic.dart'
     show ConsumerBatch, DurableTopic, Fetched, NewMessage, Retention, StoredMessage, TopicInfo;
-export 'src/errors.dart' hide describeFailure, exceptionFor;
+export 'src/errors.dart' hide codeOfFailure, describeFailure, exceptionFor;
 export 'src/kv.dart' show Condition, Entry, Kv;
 export 'src/log.dart' show Log;
 export 'src/pubsub.dart' show Gap, Message, PubSub, Receipt, Subscription, SubscriptionEvent;

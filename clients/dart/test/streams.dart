@@ -162,6 +162,22 @@ void streamTests() {
     }
   });
 
+  test('the errors of parallel futures keep their code and text', () async {
+    final (client, a, _) = await startCluster();
+    Future<int> bug() => Future.error('bug');
+    Future<int> gone() => Future.error(const ApplicationException(Code.notFound, 'gone'));
+    Future<List<int>> handle(Task task) => switch (task.id) {
+      'list' => [bug(), Future.value(1), gone()].wait,
+      _ => (bug(), [gone(), gone()].wait).wait.then((_) => []),
+    };
+    final (_, call) = await opened(client.workerPool('p').work(handle), a);
+    for (final id in ['list', 'record']) {
+      call.send(one('tasks', {'id': id, 'token': '1'}));
+      final result = (await call.frameWith('message')).message('message')!.list<Fields>('results').single;
+      expect([result.number('code'), result.string('error')], [Code.notFound.index, 'bug; gone']);
+    }
+  });
+
   test('the result of an abandoned task does not go to the new stream', () async {
     final logged = <String>[];
     final (client, a, b) = await startCluster(log: (message, [_, _]) => logged.add(message));

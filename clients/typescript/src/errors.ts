@@ -1,4 +1,7 @@
 import type { CallError_Reason } from "./gen/troupe/actor/v1/actor_pb.js";
+import { membersOf, messageOf, textOf } from "./thrown.js";
+
+export { messageOf };
 
 // In the order of their numbers, from 1.
 const CODES = [
@@ -127,16 +130,6 @@ export function hasCode(error: unknown, ...codes: Code[]): boolean {
   return error instanceof TroupeError && !(error instanceof UnknownOutcomeError) && codes.includes(error.code);
 }
 
-/** Anything can be thrown, also a value whose conversion to text throws. */
-export function messageOf(error: unknown): string {
-  try {
-    const message: unknown = error instanceof Error ? error.message : error;
-    return String(message);
-  } catch {
-    return "a value that has no text was thrown";
-  }
-}
-
 /** Wraps a user's callback, which may be async, so that its failure stops nothing. */
 export function guarded<A extends unknown[]>(
   callback: (...values: A) => unknown,
@@ -155,20 +148,41 @@ interface HandlerFailure {
   invalidResult?: boolean;
 }
 
+/** The error that chooses the code and the retry. A cause never does, because the handler has replaced it. */
+function decidingError(thrown: unknown): TroupeError | undefined {
+  const members = membersOf(thrown).filter((each) => each instanceof TroupeError);
+  return (
+    members.find((each) => each instanceof DoNotRetryError) ??
+    members.find((each) => each instanceof RetryLaterError) ??
+    members[0]
+  );
+}
+
+/** Whether a handler has only asked for a delay, so that there is no failure to log. */
+export function onlyRetriesLater(thrown: unknown): boolean {
+  try {
+    const members = membersOf(thrown);
+    return members.length > 0 && members.every((each) => each instanceof RetryLaterError);
+  } catch {
+    return false;
+  }
+}
+
 /** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
 export function handlerFailure(thrown: unknown): HandlerFailure {
-  const text = messageOf(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
+  const text = textOf(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
   const error = text.replace(/\p{Surrogate}/gu, "\ufffd") || "the handler failed";
   const failure = (code: Code) => ({ code: CODES.indexOf(code) + 1, error });
   try {
-    if (thrown instanceof RetryLaterError) {
-      const retryAfterMs = Math.min(Math.max(Math.ceil(thrown.delayMs), 1), MAX_RETRY_DELAY_MS);
+    const deciding = decidingError(thrown);
+    if (deciding instanceof RetryLaterError) {
+      const retryAfterMs = Math.min(Math.max(Math.ceil(deciding.delayMs), 1), MAX_RETRY_DELAY_MS);
       return { ...failure("UNAVAILABLE"), retryAfterMs };
     }
-    if (thrown instanceof DoNotRetryError) return { ...failure(codeNamed(thrown.code)), noRetry: true };
-    if (thrown instanceof UndecodableError) return { ...failure(thrown.code), undecodable: true };
-    if (thrown instanceof InvalidResultError) return { ...failure(thrown.code), invalidResult: true };
-    if (thrown instanceof TroupeError && CODES.includes(thrown.code)) return failure(thrown.code);
+    if (deciding instanceof DoNotRetryError) return { ...failure(codeNamed(deciding.code)), noRetry: true };
+    if (deciding instanceof UndecodableError) return { ...failure(deciding.code), undecodable: true };
+    if (deciding instanceof InvalidResultError) return { ...failure(deciding.code), invalidResult: true };
+    if (deciding instanceof TroupeError && CODES.includes(deciding.code)) return failure(deciding.code);
   } catch {
     // Even `instanceof` throws for a revoked proxy.
   }

@@ -2,7 +2,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
 import { JOBS_VERSION, needsVersion } from "./cluster-version.js";
-import { checkingResult, handlerFailure, invalid, TroupeError } from "./errors.js";
+import { checkingResult, handlerFailure, invalid, onlyRetriesLater, TroupeError } from "./errors.js";
 import {
   type Invocation,
   type Invocation_Turn,
@@ -162,9 +162,10 @@ export class Run {
   }
 
   private failureOf({ method }: Invocation_Turn, error: unknown): TurnResult {
-    const failure = handlerFailure(error);
-    if (!failure.retryAfterMs && !this.abandoned) this.host.log(`${method} of ${this.invocation.actor} failed`, error);
-    return failure;
+    if (!onlyRetriesLater(error) && !this.abandoned) {
+      this.host.log(`${method} of ${this.invocation.actor} failed`, error);
+    }
+    return handlerFailure(error);
   }
 
   private async activate(message: Invocation_Turn): Promise<void> {

@@ -276,6 +276,12 @@ scenario("a handler can refuse further attempts, and a replay keeps the ID", asy
   }
 });
 
+scenario("a member of a group can refuse further attempts", async ({ kit, faults }) => {
+  faults.push(new AggregateError([new Error("fetch failed", { cause: "reset" }), new DoNotRetryError("no such card")]));
+  await kit.client.actor("d:1").tell("flaky");
+  assert.equal((await kit.deadLetters("d:1"))[0]?.error, "[fetch failed, caused by reset; no such card]");
+});
+
 scenario("a handler can ask while its worker drains", async ({ kit, ask, hooks }) => {
   const argument = { to: "d:2", method: "get" };
   const reply = ask("d:1", "ask", { to: "v:1", method: "ask", argument, ms: 200 });

@@ -1,3 +1,4 @@
+import 'dart:async';
 import 'dart:convert';
 import 'dart:math';
 
@@ -112,11 +113,38 @@ TroupeException exceptionFor(Code code, String message, [Reason? reason]) => swi
   _ => RequestException(code, message, reason),
 };
 
+/// The errors of futures that were awaited together with `wait`, or else the error itself.
+Iterable<Object> _membersOf(Object error) => switch (error) {
+  AsyncError(:final error) => _membersOf(error),
+  ParallelWaitError<Object?, Object?>(:final errors) => _fieldsOf(errors).nonNulls.expand(_membersOf),
+  _ => [error],
+};
+
+// `wait` exists for lists and for records of two to nine futures, and a record cannot be iterated.
+List<Object?> _fieldsOf(Object? errors) => switch (errors) {
+  List<Object?>() => errors,
+  (final a, final b) => [a, b],
+  (final a, final b, final c) => [a, b, c],
+  (final a, final b, final c, final d) => [a, b, c, d],
+  (final a, final b, final c, final d, final e) => [a, b, c, d, e],
+  (final a, final b, final c, final d, final e, final f) => [a, b, c, d, e, f],
+  (final a, final b, final c, final d, final e, final f, final g) => [a, b, c, d, e, f, g],
+  (final a, final b, final c, final d, final e, final f, final g, final h) => [a, b, c, d, e, f, g, h],
+  (final a, final b, final c, final d, final e, final f, final g, final h, final i) => [a, b, c, d, e, f, g, h, i],
+  _ => [errors],
+};
+
+/// The code for what a handler threw: that of the first error which has one.
+Code codeOfFailure(Object error) {
+  final codes = _membersOf(error).whereType<TroupeException>().map((each) => each.code);
+  return codes.firstWhere((code) => code != Code.ok, orElse: () => Code.internal);
+}
+
 /// A short text for what a handler threw. It is never empty, because an empty one means success in an ack.
 String describeFailure(Object error) {
   String text;
   try {
-    text = error is TroupeException ? error.message : '$error';
+    text = _membersOf(error).map((each) => each is TroupeException ? each.message : '$each').toSet().join('; ');
   } on Object {
     text = Error.safeToString(error);
   }

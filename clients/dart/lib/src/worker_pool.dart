@@ -104,8 +104,7 @@ final class Worker {
       result = {'data': encodeBytes(data)};
     } on Object catch (error, trace) {
       _log('the task ${task.id} failed', error, trace);
-      final code = error is TroupeException && error.code != Code.ok ? error.code : Code.internal;
-      result = {'code': code.index, 'error': describeFailure(error)};
+      result = {'code': codeOfFailure(error).index, 'error': describeFailure(error)};
     }
     task._link.send({
       'results': [

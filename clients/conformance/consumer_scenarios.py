@@ -96,6 +96,15 @@ class TopicProgressTest(Scenario):
         self.assert_fails(self.append(b"d", idempotency_key="k" * 257), "INVALID_ARGUMENT", "OUT_OF_RANGE")
         self.assertEqual(self.unconsumed(), [b"a", b"b", b"a"])
 
+    def test_a_new_consumer_has_a_cursor_before_it_has_handled_a_record(self) -> None:
+        topic, message = self.name + ".short", {"subject": "", "data": b"x"}
+        self.sdk.call("topic_create", topic=topic, max_messages=1)
+        self.sdk.call("append", topic=topic, messages=[message])
+        self.sdk.call("take", topic=topic, consumer="c", count=0)
+        self.sdk.call("append", topic=topic, messages=[message] * 2)
+        # Without a cursor, the fetch would begin at the oldest record and skip nothing.
+        self.assertEqual(self.peer.call("fetch", topic=topic, consumer="c", filter="", wait_ms=0).int64("skipped"), 2)
+
     def test_leaving_a_loop_commits_what_was_handled_and_no_more(self) -> None:
         data = [b"%d" % i for i in range(10)]
         self.append(*data).result()

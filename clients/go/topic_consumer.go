@@ -3,6 +3,7 @@ package troupe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"iter"
 	"time"
 
@@ -13,10 +14,13 @@ import (
 
 const consumerPoll = 20 * time.Second
 
-// ConsumeOptions modifies Consume and ConsumeRecords. Its fields are those of FetchOptions.
+// ConsumeOptions modifies Consume and ConsumeRecords. Filter and MaxMessages are as in FetchOptions.
 type ConsumeOptions struct {
 	Filter      string
 	MaxMessages uint32
+	// HandlesGaps says that the loop reads Skipped. Otherwise the client logs a warning when retention has deleted
+	// records before the consumer could fetch them.
+	HandlesGaps bool
 }
 
 // Consume yields batches of records from the consumer's cursor on, and waits for more. It commits a batch when the
@@ -69,8 +73,9 @@ func (t DurableTopic) ConsumeRecords(ctx context.Context, consumer string,
 
 // topicConsumer always fetches at the stored cursor, so it continues wherever a rewind has put that.
 type topicConsumer struct {
-	topic   DurableTopic
-	options FetchOptions
+	topic       DurableTopic
+	options     FetchOptions
+	handlesGaps bool
 	// The cursor as last seen. Nodes of release 0.3 do not report it.
 	cursor    *uint64
 	committed uint64
@@ -82,8 +87,9 @@ type topicConsumer struct {
 
 func (t DurableTopic) newConsumer(name string, options ConsumeOptions) *topicConsumer {
 	return &topicConsumer{
-		topic:   t,
-		options: FetchOptions{Consumer: name, Filter: options.Filter, MaxMessages: options.MaxMessages},
+		topic:       t,
+		options:     FetchOptions{Consumer: name, Filter: options.Filter, MaxMessages: options.MaxMessages},
+		handlesGaps: options.HandlesGaps,
 	}
 }
 
@@ -95,13 +101,17 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 	// The first fetch does not wait: without a known cursor, it would not notice a rewind.
 	for ; ; c.options.Wait = consumerPoll {
 		response, err := outlastOutages(ctx, func() (*messagingv1.FetchResponse, error) {
-			return c.topic.fetch(ctx, c.options, c.cursor)
+			return c.fetchAtCursor(ctx)
 		})
 		if err != nil {
 			return err
 		}
 		if c.cursor, c.rewinds = response.Cursor, response.Rewinds; c.cursor != nil {
 			c.committed = *c.cursor
+		}
+		if response.Skipped > 0 && !c.handlesGaps {
+			c.topic.client.logger.Warn("troupe: a consumer has missed records, which retention has deleted",
+				"topic", c.topic.name, "consumer", c.options.Consumer, "skipped", response.Skipped)
 		}
 		if (len(response.Messages) > 0 || response.Skipped > 0) && !handle(fetchedOf(response)) {
 			return nil
@@ -111,6 +121,27 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 		}
 		c.handled = 0
 	}
+}
+
+// fetchAtCursor gives a new consumer a cursor at the oldest record, so that its lag shows even if it never commits.
+func (c *topicConsumer) fetchAtCursor(ctx context.Context) (*messagingv1.FetchResponse, error) {
+	response, err := c.topic.fetch(ctx, c.options, c.cursor)
+	if err != nil || response.Cursor == nil || *response.Cursor != 0 {
+		return response, err
+	}
+	creation := &messagingv1.CommitCursorRequest{Consumer: c.options.Consumer, IfCursor: response.Cursor}
+	if _, err = c.topic.moveCursor(ctx, creation); err == nil {
+		// Another client may have created the cursor first, at another record.
+		return c.topic.fetch(ctx, c.options, c.cursor)
+	}
+	outage := classify(err).transient && !errors.Is(err, ErrOverloaded)
+	if outage || ctx.Err() != nil || errors.Is(err, ErrClosed) {
+		return nil, err
+	}
+	// A refusal, as for a full disk, must not keep the program from reading.
+	c.topic.client.logger.Warn("troupe: a consumer cannot create its cursor",
+		"topic", c.topic.name, "consumer", c.options.Consumer, "error", err)
+	return response, nil
 }
 
 func (c *topicConsumer) commitHandled(ctx context.Context) {

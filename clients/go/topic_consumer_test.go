@@ -1,12 +1,17 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
@@ -30,7 +35,7 @@ func fakeTopic(t *testing.T, cursor, rewinds *atomic.Uint64, reportsCursor bool)
 		stream.RecvMsg(commit)
 		if (commit.IfCursor == nil || *commit.IfCursor == cursor.Load()) &&
 			(commit.IfRewinds == nil || *commit.IfRewinds == rewinds.Load()) {
-			cursor.Store(commit.Next)
+			cursor.Store(max(1, commit.Next))
 		}
 		return stream.SendMsg(&messagingv1.CommitCursorResponse{Cursor: reported(cursor)})
 	})).DurableTopic("t")
@@ -95,6 +100,55 @@ func TestLeavingTheLoopCommitsTheHandledRecords(t *testing.T) {
 		}()
 		if cursor.Load() != want {
 			t.Errorf("%s: the cursor is %d, want %d", exit, cursor.Load(), want)
+		}
+	}
+}
+
+func TestNewConsumerCreatesItsCursorBeforeItsFirstRecord(t *testing.T) {
+	for name, test := range map[string]struct{ rival, record, cursor uint64 }{
+		"alone":   {record: 5, cursor: 5},
+		"raced":   {rival: 2, record: 2, cursor: 2},
+		"refused": {record: 5},
+	} {
+		var cursor atomic.Uint64
+		client := clientOf(t, fakeNode(t, func(method string, stream grpc.ServerStream) error {
+			if method == messagingv1.DurableTopicService_Fetch_FullMethodName {
+				seen := cursor.Load()
+				cursor.CompareAndSwap(0, test.rival)
+				messages := []*messagingv1.StoredMessage{{Sequence: cmp.Or(seen, 5)}}
+				return stream.SendMsg(&messagingv1.FetchResponse{Cursor: &seen, Messages: messages})
+			}
+			if name == "refused" {
+				return status.Error(codes.OutOfRange, "too many consumers")
+			}
+			commit := &messagingv1.CommitCursorRequest{}
+			stream.RecvMsg(commit)
+			if commit.IfCursor == nil || *commit.IfCursor == cursor.Load() {
+				cursor.Store(cmp.Or(commit.Next, 5))
+			}
+			return stream.SendMsg(&messagingv1.CommitCursorResponse{Cursor: proto.Uint64(cursor.Load())})
+		}))
+		for record, err := range client.DurableTopic("t").ConsumeRecords(t.Context(), "c", ConsumeOptions{}) {
+			if must(record, err).Sequence != test.record || cursor.Load() != test.cursor {
+				t.Errorf("%s: got record %d with the cursor at %d", name, record.Sequence, cursor.Load())
+			}
+			break
+		}
+	}
+}
+
+func TestGapIsLoggedUnlessTheProgramHandlesIt(t *testing.T) {
+	for _, handles := range []bool{false, true} {
+		client := clientOf(t, fakeNode(t, func(_ string, stream grpc.ServerStream) error {
+			return stream.SendMsg(&messagingv1.FetchResponse{Skipped: 4, Next: 5})
+		}))
+		var log strings.Builder
+		client.logger = slog.New(slog.NewTextHandler(&log, nil))
+		for batch, err := range client.DurableTopic("t").Consume(t.Context(), "c", ConsumeOptions{HandlesGaps: handles}) {
+			if must(batch, err).Skipped != 4 || strings.Contains(log.String(), "topic=t consumer=c skipped=4") == handles {
+				t.Errorf("HandlesGaps is %v: skipped %d, and logged %q", handles, batch.Skipped, log.String())
+			}
+			break
 		}
 	}
 }

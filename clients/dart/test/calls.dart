@@ -198,6 +198,37 @@ void callTests() {
     expect(commit.request.string('if_rewinds'), '0');
   });
 
+  test('a new consumer creates its cursor unless a rival has, and reads from there', () async {
+    final (client, a, _) = await startCluster();
+    final fetching = client.topic('t').nextBatch('c');
+    (await a.nextCall()).reply({'cursor': '0', 'next': '5'});
+    final creation = (await a.nextCall())..reply({'cursor': '7'});
+    expect([creation.request.string('if_cursor'), creation.request.uint64('next')], ['0', BigInt.zero]);
+    (await a.nextCall()).reply({'cursor': '7', 'next': '9'});
+    expect((await fetching).next, BigInt.from(9));
+  });
+
+  test('a new consumer reads even if its cursor is refused', () async {
+    final logged = <String>[];
+    final (client, a, _) = await startCluster(log: (line, [_, _]) => logged.add(line));
+    final fetching = client.topic('t').nextBatch('c');
+    (await a.nextCall()).reply({'cursor': '0', 'next': '5'});
+    (await a.nextCall()).fail(Code.outOfRange);
+    expect((await fetching).next, BigInt.from(5));
+    expect(logged, ['the consumer c of t cannot create its cursor']);
+  });
+
+  test('a consumer logs a gap unless it has onGap', () async {
+    final reports = <Object>[];
+    final (client, a, _) = await startCluster(log: (line, [_, _]) => reports.add(line));
+    for (final onGap in [null, reports.add]) {
+      final fetching = client.topic('t').nextBatch('c', onGap: onGap);
+      (await a.nextCall()).reply({'cursor': '1', 'next': '5', 'skipped': '4'});
+      await fetching;
+    }
+    expect(reports, ['the consumer c of t has missed 4 messages, which retention has deleted', BigInt.from(4)]);
+  });
+
   test('a redirect is not followed', () async {
     final (a, b) = (await FakeNode.start(), await FakeNode.start());
     a.redirectTo = b;

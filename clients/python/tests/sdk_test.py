@@ -1,6 +1,7 @@
 """The rules of the SDK that clients/conformance cannot observe, against a scripted node."""
 
 import asyncio
+import contextlib
 import datetime
 import itertools
 import json
@@ -742,6 +743,39 @@ class MessagingTest(ScriptedNode):
         for sequence, cursors in ((5, []), (6, []), (7, [7])):
             self.assertEqual(((await anext(items)).sequence, [each.next for each in commits]), (sequence, cursors))
         self.assertEqual(fetches[-1].wait_ms, 20_000)
+
+    async def start_new_consumer(self, *, rival: int = 0, refused: bool = False) -> tuple[int, int]:
+        """Returns the first record's number and the cursor. `rival` is committed just after the first fetch."""
+        cursors = [0]
+
+        async def fetch(*_):
+            cursor = cursors[-1]
+            cursors.append(cursor or rival)
+            start = cursor or 5
+            return durable_topics_pb2.FetchResponse(messages=[{"sequence": start}], next=start + 1, cursor=cursor)
+
+        async def commit(requests, context):
+            if refused:
+                await fail(context, "OUT_OF_RANGE")
+            if not requests[-1].HasField("if_cursor") or requests[-1].if_cursor == cursors[-1]:
+                cursors.append(requests[-1].next or 5)
+            return durable_topics_pb2.CommitCursorResponse(cursor=cursors[-1])
+
+        self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
+        self.serve("CommitCursor", durable_topics_pb2.CommitCursorRequest, commit)
+        async with contextlib.aclosing(self.client.topic("t").consume("c")) as records:
+            return (await anext(records)).sequence, cursors[-1]
+
+    async def test_a_new_consumer_has_a_cursor_before_its_first_record(self) -> None:
+        self.assertEqual(await self.start_new_consumer(), (5, 5))
+
+    async def test_a_new_consumer_leaves_the_cursor_of_a_rival(self) -> None:
+        self.assertEqual(await self.start_new_consumer(rival=2), (2, 2))
+
+    async def test_a_new_consumer_reads_even_if_its_cursor_is_refused(self) -> None:
+        with self.assertLogs("troupe") as logs:
+            self.assertEqual(await self.start_new_consumer(refused=True), (5, 0))
+        self.assertIn("cannot create its cursor", logs.output[0])
 
     async def test_a_consumer_follows_a_rewind_during_its_batch(self):
         cursor = [5]

@@ -36,6 +36,7 @@ _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, R
 
 _CONSUMER_POLL = 20.0
 _RETENTION_VERSION = 11
+_OUTAGES = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -120,6 +121,21 @@ class _Progress:
                 task.add_done_callback(lambda _: flushes.pop(self._flush))
                 return task
         return None
+
+    async def create_cursor(self) -> bool:
+        """Gives a new consumer a cursor at the oldest record, so that its lag shows even if it never commits.
+
+        Returns false if the node refuses, as for a full disk. That must not keep the program from reading.
+        """
+        request = pb.CommitCursorRequest(topic=self._topic, consumer=self._consumer, next=0, if_cursor=0)
+        try:
+            await self._connection.write(_COMMIT, request, None)
+        except (*_OUTAGES, ClosedError):
+            raise
+        except TroupeError as error:
+            log.warning("the consumer %r of %r cannot create its cursor: %r", self._consumer, self._topic, error)
+            return False
+        return True
 
     async def commit(self) -> int:
         """Returns where to continue, which is not `position` if another client has moved the cursor."""
@@ -304,7 +320,10 @@ class AsyncTopic:
                     fetch.if_cursor = progress.cursor
                 budget = _CONSUMER_POLL + self._connection.budget(None)
                 batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
-            except (UnavailableError, DeadlineExceededError, UnknownOutcomeError) as error:
+                if batch.HasField("cursor") and batch.cursor == 0 and await progress.create_cursor():
+                    # Another client may have created the cursor first, at another record.
+                    batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
+            except _OUTAGES as error:
                 log.info("the consumer %r of %r tries again: %r", fetch.consumer, self._name, error)
                 continue
             progress.position = 0

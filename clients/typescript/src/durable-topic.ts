@@ -1,7 +1,7 @@
 import type { Appender } from "./appender.js";
 import type { Caller, CallOptions } from "./caller.js";
 import { JOBS_VERSION, requireVersion, sinceVersion } from "./cluster-version.js";
-import { hasCode, UnknownOutcomeError } from "./errors.js";
+import { hasCode, messageOf, UnknownOutcomeError } from "./errors.js";
 import { DurableTopicService, type TopicInfo as WireInfo } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 
@@ -40,7 +40,7 @@ export interface CommitOptions extends CallOptions {
 }
 
 export interface ConsumeOptions extends Pick<FetchOptions, "filter" | "maxMessages" | "signal"> {
-  /** Retention had deleted so many messages before they could be fetched. */
+  /** Retention had deleted so many messages before they could be fetched. By default, the client logs that. */
   onGap?: (skipped: bigint) => void;
 }
 
@@ -97,6 +97,10 @@ function infoOf(info: WireInfo): TopicInfo {
   const consumers = info.consumers.map(({ name, next }) => ({ name, next }));
   const size = info.bytes !== undefined && { bytes: info.bytes };
   return { maxMessages, maxAgeMs: Number(info.maxAgeMs), maxBytes, ...size, first, last, consumers };
+}
+
+function isOutage(error: unknown): boolean {
+  return error instanceof UnknownOutcomeError || hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED");
 }
 
 /** A replicated log with consumer cursors. */
@@ -164,19 +168,21 @@ export class DurableTopic {
    * when the next is asked for. It outlasts outages, and ends with `signal`.
    */
   async *consume(consumer: string, options: ConsumeOptions = {}): AsyncGenerator<StoredMessage, void> {
-    const { signal, onGap } = options;
+    const { signal } = options;
+    const onGap =
+      options.onGap ?? ((skipped) => this.log(consumer, `has missed ${skipped} messages, which retention has deleted`));
     let cursor: bigint | undefined;
     // The first fetch does not wait, because it could not tell a rewind without knowing the cursor.
     for (let waitMs = 0, committed = 0n; !signal?.aborted; waitMs = CONSUME_WAIT_MS) {
       const request = { ...options, consumer, ifCursor: cursor, waitMs, timeoutMs: Infinity };
-      const fetched = await this.fetchPage(request).catch((error: unknown) => {
+      const fetched = await this.fetchAtCursor(request).catch((error: unknown) => {
         if (!signal?.aborted) throw error;
       });
       if (!fetched) return;
       const { page, rewinds } = fetched;
       cursor = page.cursor;
       committed = cursor ?? committed;
-      if (page.skipped > 0n) onGap?.(page.skipped);
+      if (page.skipped > 0n) onGap(page.skipped);
       let next = committed;
       let finished = false;
       try {
@@ -191,6 +197,30 @@ export class DurableTopic {
         if (next !== committed) cursor = await this.save(consumer, next, seen, () => finished && !signal?.aborted);
         committed = next;
       }
+    }
+  }
+
+  private log(consumer: string, event: string): void {
+    this.caller.settings.log(`the consumer ${consumer} of ${this.name} ${event}`);
+  }
+
+  /** Gives a new consumer a cursor at the oldest message, so that its lag shows even if it never commits. */
+  private async fetchAtCursor(request: FetchOptions & { consumer: string }) {
+    const { consumer, signal } = request;
+    for (;;) {
+      const fetched = await this.fetchPage(request);
+      if (fetched.page.cursor !== 0n) return fetched;
+      try {
+        await this.commitCursor(consumer, 0n, { ifCursor: 0n, signal });
+      } catch (error) {
+        if (signal?.aborted || hasCode(error, "CANCELLED")) throw error;
+        if (isOutage(error)) continue;
+        // A refusal, as for a full disk, must not keep the program from reading.
+        this.log(consumer, `cannot create its cursor: ${messageOf(error)}`);
+        return fetched;
+      }
+      // Another client may have created the cursor first, at another message.
+      return this.fetchPage(request);
     }
   }
 
@@ -224,8 +254,7 @@ export class DurableTopic {
       try {
         return (await this.commitCursor(consumer, next, seen)).cursor;
       } catch (error) {
-        const outage = error instanceof UnknownOutcomeError || hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED");
-        if (!outage) throw error;
+        if (!isOutage(error)) throw error;
         // The messages come again.
         if (!persist()) return undefined;
       }

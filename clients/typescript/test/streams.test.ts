@@ -157,3 +157,42 @@ test("a rewind to the start of the batch in hand replays it", async (t) => {
   }
   assert.deepEqual(seen, [1n, 1n, 2n]);
 });
+
+test("a consumer logs a gap unless it has onGap", async (t) => {
+  const page = { cursor: "1", skipped: "4", messages: [{ sequence: "5" }], next: "6" };
+  const node = accepting(({ id, method }, socket) => {
+    if (method) socket.reply({ id, message: page, status: {} });
+  });
+  const reports: unknown[] = [];
+  const topic = connectTo(t, [node], { log: (line) => reports.push(line) }).client.topic("t");
+  await topic.consume("c").next();
+  await topic.consume("c", { onGap: (skipped) => reports.push(skipped) }).next();
+  assert.deepEqual(reports, ["the consumer c of t has missed 4 messages, which retention has deleted", 4n]);
+});
+
+for (const { claim, rival, refused, expected } of [
+  { claim: "has a cursor before its first message", expected: [5n, "5", 0] },
+  { claim: "leaves the cursor of a rival", rival: "2", expected: [2n, "2", 0] },
+  { claim: "reads even if its cursor is refused", refused: true, expected: [5n, undefined, 1] },
+]) {
+  test(`a new consumer ${claim}`, async (t) => {
+    let cursor: string | undefined;
+    const node = accepting(({ id, method, message }, socket) => {
+      if (method?.endsWith("CommitCursor")) {
+        if (refused) {
+          socket.reply({ id, status: { code: 11 } });
+          return;
+        }
+        const { next = "5", if_cursor } = message as { next?: string; if_cursor?: string };
+        if (if_cursor === undefined || if_cursor === (cursor ?? "0")) cursor = next;
+      }
+      if (!method) return;
+      socket.reply({ id, message: { cursor: cursor ?? "0", messages: [{ sequence: cursor ?? "5" }] }, status: {} });
+      cursor ??= rival;
+    });
+    const logged: string[] = [];
+    const { client } = connectTo(t, [node], { log: (line) => logged.push(line) });
+    const { value } = await client.topic("t").consume("c").next();
+    assert.deepEqual([value?.sequence, cursor, logged.length], expected);
+  });
+}

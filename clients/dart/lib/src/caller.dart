@@ -83,6 +83,11 @@ final class Caller {
         '$feature needs cluster version $version; upgrade all nodes, and then run `troupe upgrade finalize`',
       );
     }
+    return remaining(options, clock);
+  }
+
+  /// The options for the next step of a call that began when [clock] was started.
+  CallOptions remaining(CallOptions? options, Stopwatch clock) {
     final left = timeoutOf(options) - clock.elapsed;
     if (left <= Duration.zero) throw const UnavailableException(Code.deadlineExceeded, 'the call has timed out');
     return CallOptions(timeout: left, traceparent: options?.traceparent);

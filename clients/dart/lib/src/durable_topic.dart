@@ -1,6 +1,7 @@
 import 'dart:typed_data';
 
 import 'caller.dart';
+import 'errors.dart';
 import 'wire.dart';
 
 const _service = '/troupe.messaging.v1.DurableTopicService';
@@ -158,20 +159,32 @@ final class DurableTopic {
   }
 
   /// Like [fetch] at the cursor of [consumer], but a rewind ends the wait, and the batch's commit cannot undo one.
+  ///
+  /// A new consumer gets its cursor first. If retention has deleted messages before the consumer could fetch them,
+  /// [onGap] gets their number. By default, the client logs it.
   Future<ConsumerBatch> nextBatch(
     String consumer, {
     String? filter,
     int? maxMessages,
     Duration wait = Duration.zero,
+    void Function(BigInt skipped)? onGap,
     CallOptions? options,
   }) async {
     final request = {'consumer': consumer, 'filter': ?filter, 'max_messages': ?maxMessages};
     final clock = Stopwatch()..start();
     // Waiting for a rewind needs the present cursor.
-    final present = ConsumerBatch._(this, consumer, await _fetch(request, Duration.zero, options));
+    var batch = await _fetchAtCursor(consumer, request, options);
     final left = wait - clock.elapsed;
-    if (present.messages.isNotEmpty || left <= Duration.zero) return present;
-    return ConsumerBatch._(this, consumer, await _fetch({...request, 'if_cursor': ?present._cursor}, left, options));
+    if (batch.messages.isEmpty && left > Duration.zero) {
+      batch = ConsumerBatch._(this, consumer, await _fetch({...request, 'if_cursor': ?batch._cursor}, left, options));
+    }
+    if (batch.skipped == BigInt.zero) return batch;
+    if (onGap != null) {
+      onGap(batch.skipped);
+    } else {
+      _caller.log('the consumer $consumer of $name has missed ${batch.skipped} messages, which retention has deleted');
+    }
+    return batch;
   }
 
   /// Moves a consumer's cursor; backwards only with [rewind].
@@ -181,6 +194,24 @@ final class DurableTopic {
   /// Returns whether the consumer existed.
   Future<bool> deleteConsumer(String consumer, {CallOptions? options}) async =>
       (await _write('DeleteConsumer', {'consumer': consumer}, options)).flag('deleted');
+
+  /// Gives a new consumer a cursor at the oldest message, so that its lag shows even if it never commits.
+  Future<ConsumerBatch> _fetchAtCursor(String consumer, Json request, CallOptions? options) async {
+    final clock = Stopwatch()..start();
+    final batch = ConsumerBatch._(this, consumer, await _fetch(request, Duration.zero, options));
+    if (batch._cursor != '0') return batch;
+    try {
+      await _write('CommitCursor', {'consumer': consumer, 'if_cursor': '0'}, _caller.remaining(options, clock));
+    } on ClosedException {
+      rethrow;
+    } on TroupeException catch (error) {
+      // A failed write, as to a full disk, must not keep the program from reading.
+      _caller.log('the consumer $consumer of $name cannot create its cursor', error);
+      return batch;
+    }
+    // Another client may have created the cursor first, at another message.
+    return ConsumerBatch._(this, consumer, await _fetch(request, Duration.zero, _caller.remaining(options, clock)));
+  }
 
   Future<Fields> _fetch(Json request, Duration wait, CallOptions? options) => _caller.call(
     '$_service/Fetch',

@@ -27,6 +27,8 @@ struct RetryPolicy {
   Duration initial_backoff = absl::Milliseconds(100);
   double backoff_multiplier = 4;
   Duration max_backoff = {};  // zero means a minute, or `initial_backoff` if that is longer
+  // Varies each pause by up to 20%, so that messages that have failed together do not return together.
+  bool jitter = true;
 };
 
 struct VirtualOptions {

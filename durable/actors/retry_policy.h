@@ -15,7 +15,8 @@ actor::v1::RetryPolicy RetryPolicyToProto(const RetryPolicy& policy);
 RetryPolicy RetryPolicyFromProto(const actor::v1::RetryPolicy& proto);
 
 // The pause after the latest of `failures`, of which the first was `elapsed` ago. None if the policy gives up.
-std::optional<Duration> NextRetryPause(const RetryPolicy& policy, uint32_t failures, Duration elapsed);
+// `random` chooses the jitter.
+std::optional<Duration> NextRetryPause(const RetryPolicy& policy, uint32_t failures, Duration elapsed, uint64_t random);
 
 // Whether a handler that has returned this error may succeed with the same message.
 bool IsTransientCode(absl::StatusCode code);

@@ -6,10 +6,23 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
 
 namespace troupe::durable {
+namespace {
+
+constexpr char kUndoneTurnNote[] = "; the handler may have run, but this attempt committed nothing";
+
+absl::Status MaybeDeliveredWithText(const absl::Status& error, absl::string_view text) {
+  CallError::Reason reason = ErrorOfCall(error).reason();
+  // Python's SDK of release 0.6 takes MAILBOX_FULL to mean that nothing was done, whatever the delivery says.
+  if (reason == CallError::MAILBOX_FULL) reason = CallError::OVERLOADED;
+  return WithCallError(absl::Status(error.code(), text), reason, CallError::MAYBE_DELIVERED);
+}
+
+}  // namespace
 
 actor::v1::Call PayloadOf(const actor::v1::Call& call) {
   actor::v1::Call payload;
@@ -20,11 +33,15 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call) {
   return payload;
 }
 
+std::string FormatMessageId(const std::string& actor, uint64_t source, uint64_t number) {
+  return absl::StrCat(actor, "#", absl::Hex(source, absl::kZeroPad16), "-", number);
+}
+
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn) {
   if (!turn.id().empty()) return turn.id();
   if (turn.sequence() != 0) return absl::StrCat(actor, "#", turn.sequence());
   if (turn.id_high() == 0 && turn.id_low() == 0) return "";
-  return absl::StrCat(actor, "#", absl::Hex(turn.id_high(), absl::kZeroPad16), "-", turn.id_low());
+  return FormatMessageId(actor, turn.id_high(), turn.id_low());
 }
 
 absl::InlinedVector<const std::string*, 4> MessagesNeededBy(const pb::TurnBatch& batch) {
@@ -111,5 +128,16 @@ CallError ErrorOfCall(const absl::Status& error) { return CallErrorOf(error).val
 absl::Status WithDelivery(const absl::Status& error, CallError::Delivery delivery) {
   return WithCallError(absl::Status(error.code(), CauseOf(error)), ErrorOfCall(error).reason(), delivery);
 }
+
+absl::Status MaybeDelivered(const absl::Status& error) {
+  return MaybeDeliveredWithText(error, absl::StripSuffix(CauseWithoutDelivery(error), kUndoneTurnNote));
+}
+
+absl::Status AfterUndoneTurn(const absl::Status& error) {
+  if (ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED) return error;
+  return MaybeDeliveredWithText(error, CauseOf(error) + kUndoneTurnNote);
+}
+
+bool IsAfterUndoneTurn(const absl::Status& error) { return CauseOf(error).ends_with(kUndoneTurnNote); }
 
 }  // namespace troupe::durable

@@ -27,6 +27,8 @@ using CallResult = absl::StatusOr<actor::v1::Reply>;
 // The message and its trace context, without its target and IDs.
 actor::v1::Call PayloadOf(const actor::v1::Call& call);
 
+// `source` stands for the client or the owner that has numbered the message.
+std::string FormatMessageId(const std::string& actor, uint64_t source, uint64_t number);
 // The same each time that the turn's message is handled. Empty for an ask from an owner of release 0.3.
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
 inline uint32_t AttemptOf(const pb::TurnBatch::Turn& turn) { return turn.sequence() == 0 ? 1 : turn.attempt(); }
@@ -56,6 +58,13 @@ std::string CauseOf(const absl::Status& error);
 // Its fields are unspecified for any other error.
 actor::v1::CallError ErrorOfCall(const absl::Status& error);
 absl::Status WithDelivery(const absl::Status& error, actor::v1::CallError::Delivery delivery);
+
+// "Not delivered" promises that no handler has started, and users repeat such a call under a new message ID. These two
+// take that promise out of an error. The first is for a call that may also have been committed.
+absl::Status MaybeDelivered(const absl::Status& error);
+// This one says that nothing was committed. It changes only errors that are NOT_DELIVERED.
+absl::Status AfterUndoneTurn(const absl::Status& error);
+bool IsAfterUndoneTurn(const absl::Status& error);
 
 }  // namespace troupe::durable
 

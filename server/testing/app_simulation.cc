@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "durable/actors/owner/owner_table.h"
 #include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
@@ -110,6 +111,7 @@ void AppSimulation::Fail(const std::string& what) {
 void AppSimulation::Start(const std::string& node) {
   if (machines_.up(node)) return;
   machines_.Start(node);
+  machines_.node(node)->virtual_actors().owners().set_retry_jitter(false);
   StartAppWhenReady(node, machines_.runs(node));
 }
 

@@ -49,7 +49,10 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
   if (durable_) {
     record_.set_shortage(shortage);
     inbox_.AdvancePage();
-    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) inbox_.AddOutcome(std::move(outcome));
+    for (pb::QueuedMessage& outcome : outbox_.requests().Advance(now)) {
+      FireReminders(record_, inbox_, outcome.deadline().time_ms(), now);
+      inbox_.AddOutcome(std::move(outcome));
+    }
     outbox_.set_congested(conditions.congested);
     if (shortage.refusal.ok()) effects_.OnDiskSpace();
     if (!shortage.total) outbox_.Advance(now, output.deliveries);
@@ -73,7 +76,10 @@ Activation::Output Activation::Advance(const ActorTime& now, const ActorConditio
     RowKey row(record_.keys().Due(*woken_by_), SystemKind::kActorDue);
     if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
   }
-  if (!record_.commits().full() && !HostIsMissing()) FireReminders(record_, inbox_, now);
+  // Waiting for a host writes nothing. But a call must not pass a reminder that was due before it, such as a deadline.
+  if (!record_.commits().full() && (!HostIsMissing() || calls_.has_arrivals())) {
+    FireReminders(record_, inbox_, now.wall_ms, now);
+  }
   calls_.Admit(inbox_, turns_, deletion_, now);
   output.drops_instance = deletion_.TakeBegun();
   output.withdraws = output.drops_instance || turns_.TakeWithdrawal();

@@ -55,7 +55,7 @@ class Activation {
   // An actor that is not durable needs no Load.
   Activation(std::string name, bool durable, OwnerIdentity& owner, TypeStats& stats)
       : durable_(durable),
-        record_(std::move(name), owner.settings, stats),
+        record_(std::move(name), owner, stats),
         turns_(durable, owner, record_, calls_, inbox_, effects_) {}
 
   // See Inbox::Load for `in_process`.

@@ -210,7 +210,9 @@ TEST_F(ActivationTest, OnlyTheCallsOfTheCommitInFlightHaveAnUnknownOutcome) {
   Ask(3, 2);
   activation_.Abort(Undelivered(CallError::HOST_UNAVAILABLE, "deposed"), /*unknown=*/true);
   EXPECT_EQ(DeliveryIn(0), CallError::MAYBE_DELIVERED);
-  EXPECT_EQ(DeliveryIn(1), CallError::NOT_DELIVERED);
+  EXPECT_FALSE(IsAfterUndoneTurn(results_[0]->status()));
+  EXPECT_EQ(DeliveryIn(1), CallError::MAYBE_DELIVERED);
+  EXPECT_TRUE(IsAfterUndoneTurn(results_[1]->status()));
   EXPECT_EQ(DeliveryIn(2), CallError::NOT_DELIVERED);
 }
 

@@ -4,6 +4,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 
@@ -11,6 +12,12 @@ void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
   head_ = std::move(head);
   if (!CountsOutcomes(head_)) head_.clear_outcomes();
   commits_.set_version(version);
+}
+
+// No stored counter would do, because a restore or a recovery sets it back.
+void ActorRecord::AssignId(pb::QueuedMessage& message, const std::string& target) {
+  if (!message.id().empty() || settings().cluster_version < kProgressVersion) return;
+  message.set_id(FormatMessageId(ShortNameOf(target).value_or(target), owner_.token, ++owner_.last_number));
 }
 
 absl::Status ActorRecord::AdmitChange(bool adds_data) {

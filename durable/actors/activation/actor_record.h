@@ -45,17 +45,20 @@ class ActorRecord {
  public:
   using Row = std::optional<std::string>;
 
-  ActorRecord(std::string name, const OwnerSettings& settings, TypeStats& stats)
-      : name_(std::move(name)), keys_(name_), settings_(settings), stats_(stats) {}
+  ActorRecord(std::string name, OwnerIdentity& owner, TypeStats& stats)
+      : name_(std::move(name)), keys_(name_), owner_(owner), stats_(stats) {}
 
   void Load(pb::ActorHead head, uint64_t version);
 
   const std::string& name() const { return name_; }
   const ActorKeys& keys() const { return keys_; }
-  const OwnerSettings& settings() const { return settings_; }
+  const OwnerSettings& settings() const { return owner_.settings; }
   TypeStats& stats() const { return stats_; }
   CommitQueue& commits() { return commits_; }
   const CommitQueue& commits() const { return commits_; }
+
+  // Gives a message for the actor `target` its ID, unless it has one.
+  void AssignId(pb::QueuedMessage& message, const std::string& target);
 
   const DiskShortage& shortage() const { return shortage_; }
   void set_shortage(const DiskShortage& shortage) { shortage_ = shortage; }
@@ -102,7 +105,7 @@ class ActorRecord {
 
   const std::string name_;
   const ActorKeys keys_;
-  const OwnerSettings& settings_;
+  OwnerIdentity& owner_;
   TypeStats& stats_;
   pb::ActorHead head_;
   CommitQueue commits_;

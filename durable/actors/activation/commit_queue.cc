@@ -78,12 +78,15 @@ std::vector<RowKey> CommitQueue::Complete(uint64_t version) {
 }
 
 void CommitQueue::Abort(const absl::Status& error, bool unknown) {
-  if (in_flight()) {
-    const bool maybe = unknown && flying_->changed;
-    const absl::Status outcome = maybe ? WithDelivery(error, actor::v1::CallError::MAYBE_DELIVERED) : error;
-    for (Waiter& waiter : flying_->waiters) waiter.reply(outcome);
+  const auto fail_uncommitted = [&](Batch& batch) {
+    for (Waiter& waiter : batch.waiters) waiter.reply(waiter.handler_may_have_run ? AfterUndoneTurn(error) : error);
+  };
+  if (in_flight() && unknown && flying_->changed) {
+    for (Waiter& waiter : flying_->waiters) waiter.reply(MaybeDelivered(error));
+  } else if (in_flight()) {
+    fail_uncommitted(*flying_);
   }
-  for (Waiter& waiter : open_.waiters) waiter.reply(error);
+  fail_uncommitted(open_);
   flying_.reset();
   open_ = {};
 }

@@ -28,6 +28,7 @@ class CommitQueue {
     Reply<actor::v1::Reply> reply;
     CallResult result;
     std::shared_ptr<void> hold;  // kept until the reply
+    bool handler_may_have_run = false;
   };
 
   // The version of the committed head; 0 if there is none.

@@ -39,9 +39,11 @@ void FailAskInCycle(const pb::CycleProbe& probe, ProbePath::const_iterator waite
   const std::string others = absl::StrJoin(probe.awaited().rbegin(), std::make_reverse_iterator(waiter), " -> ");
   const std::string text = absl::StrCat("call cycle; send a message in place of one ask: ", probe.actor(), " -> ",
                                         others, " -> ", probe.actor());
+  absl::Status error = Undelivered(CallError::CALL_CYCLE, text);
+  if (ask.HandlerMayHaveRun()) error = AfterUndoneTurn(error);
   // Only a durable turn can be undone.
-  const bool may_run = ask.at_host && !ask.call.durable();
-  ask.reply(CallFailure(CallError::CALL_CYCLE, may_run ? CallError::MAYBE_DELIVERED : CallError::NOT_DELIVERED, text));
+  if (ask.at_host && !ask.call.durable()) error = MaybeDelivered(error);
+  ask.reply(std::move(error));
   ask.failed_in_cycle = true;
 }
 

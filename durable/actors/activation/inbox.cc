@@ -35,9 +35,13 @@ bool IsFinalError(const absl::Status& error) {
   return reason == CallError::MALFORMED || reason == CallError::TOO_LARGE;
 }
 
+uint64_t JitterSource(const std::string& actor, uint32_t attempt) {
+  return XXH3_64bits_withSeed(actor.data(), actor.size(), attempt);
+}
+
 // With jitter, or actors that have failed together would return together.
 Duration LoadBackoff(const std::string& actor, uint32_t deferrals) {
-  const auto percent = static_cast<int>(50 + XXH3_64bits_withSeed(actor.data(), actor.size(), deferrals) % 100);
+  const auto percent = static_cast<int>(50 + JitterSource(actor, deferrals) % 100);
   return kStallPause * (1 << std::min(deferrals, kMaxLoadDoublings)) * percent / 100;
 }
 
@@ -71,9 +75,7 @@ bool Inbox::full() const {
 }
 
 void Inbox::Push(pb::QueuedMessage message) {
-  if (const auto name = ShortNameOf(record_.name()); name.has_value() && upgraded() && message.id().empty()) {
-    message.set_id(absl::StrCat(*name, "#", queue_.status().last() + 1));
-  }
+  record_.AssignId(message, record_.name());
   const bool overflows = !overflow_.empty() || (queue_.full() && upgraded());
   overflows ? overflow_.Push(std::move(message)) : queue_.Push(std::move(message));
   if (record_.head().has_outcomes()) record_.mutable_head().mutable_outcomes()->set_inbox_last(queue_.status().last());
@@ -327,8 +329,11 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
   }
   status.set_failures(status.failures() + 1);
   if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
-  const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.failures(),
-                                                       absl::Milliseconds(now.wall_ms - status.failing_since_ms()));
+  RetryPolicy policy = RetryPolicyFromProto(turn.retry());
+  policy.jitter &= record_.settings().retry_jitter;
+  const std::optional<Duration> pause =
+      NextRetryPause(policy, status.failures(), absl::Milliseconds(now.wall_ms - status.failing_since_ms()),
+                     JitterSource(record_.name(), status.failures()));
   const bool hopeless = turn.invalid_result() && status.failures() >= kMaxTurnAttempts;
   if (!pause.has_value() || hopeless || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
   Pause(error, *pause, now);

@@ -49,6 +49,8 @@ void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
   message.set_sent_ms(now.wall_ms);
   if (message.has_tag()) ExpectOutcome(record_, message);
   if (message.timeout_ms() != 0) requests_.Open(message, TimeoutOutcomeOf(message), now);
+  // The sender assigns the ID, so that a backup has it even if the message has not reached its target yet.
+  record_.AssignId(message, message.call().actor());
   queue_.Push(std::move(message));
 }
 

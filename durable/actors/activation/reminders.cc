@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -95,7 +96,7 @@ void MakeSpaceForReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResu
   const ReminderList& set = record.head().reminders();
   if (std::cmp_greater(set.size() + turn.reminders_size(), kMaxReminders) ||
       BytesOfReminders(set) + BytesOfReminders(turn.reminders()) > kMaxReminderBytes) {
-    FireReminders(record, inbox, now);
+    FireReminders(record, inbox, now.wall_ms, now);
   }
 }
 
@@ -105,18 +106,21 @@ void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& tu
   for (const std::string& name : ChangeReminders(reminders, turn.reminders())) inbox.RemoveTicks(name);
 }
 
-void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {
+void FireReminders(ActorRecord& record, Inbox& inbox, int64_t due_by_ms, const ActorTime& now) {
   // A tick adds data, since the turn that takes it from the inbox is committed even on a full disk.
   const auto fires = [&](const pb::ActorReminder& reminder) {
-    return reminder.due_ms() <= now.wall_ms && record.AdmitChange(!record.MayUseDiskReserve(reminder.call())).ok();
+    return reminder.due_ms() <= std::min(due_by_ms, now.wall_ms) &&
+           record.AdmitChange(!record.MayUseDiskReserve(reminder.call())).ok();
   };
   if (std::ranges::none_of(record.head().reminders(), fires)) return;
   ReminderList& reminders = *record.mutable_head().mutable_reminders();
+  std::multimap<int64_t, pb::QueuedMessage> ticks_by_time;
   for (auto reminder = reminders.begin(); reminder != reminders.end();) {
     if (!fires(*reminder)) {
       ++reminder;
       continue;
     }
+    const int64_t due_ms = reminder->due_ms();
     const bool repeats = Repeats(*reminder);
     const uint64_t ticks = repeats ? Reschedule(*reminder, now) : 1;
     reminder->set_missed_ticks(reminder->missed_ticks() + ticks);
@@ -127,11 +131,12 @@ void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {
       tick.set_reminder(reminder->name());
       tick.set_missed_ticks(reminder->missed_ticks() - 1);
       reminder->clear_missed_ticks();
-      inbox.AddTick(std::move(tick));
+      ticks_by_time.emplace(due_ms, std::move(tick));
       ++record.stats().reminders;
     }
     reminder = repeats ? std::next(reminder) : reminders.erase(reminder);
   }
+  for (auto& [due_ms, tick] : ticks_by_time) inbox.AddTick(std::move(tick));
 }
 
 int64_t NextReminder(const pb::ActorHead& head) {

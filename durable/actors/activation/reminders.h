@@ -16,8 +16,9 @@ absl::Status CheckReminders(const ActorRecord& record, const Inbox& inbox, const
 // Fires those that are due if the turn may need their space. Otherwise they would pile up within a batch of turns.
 void MakeSpaceForReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn, const ActorTime& now);
 void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& turn);
-// A reminder has at most one tick in the inbox. The next one reports those that were skipped.
-void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now);
+// Moves the ticks that were due by that time into the inbox, the earliest first. A reminder has at most one tick there.
+// The next one reports those that were skipped.
+void FireReminders(ActorRecord& record, Inbox& inbox, int64_t due_by_ms, const ActorTime& now);
 // 0 if there is none.
 int64_t NextReminder(const pb::ActorHead& head);
 

@@ -20,7 +20,9 @@ constexpr uint64_t kMaxTruncatedEvents = 200;
 
 // A handler's error is stored too, or a retry could succeed after the caller has been told of a failure.
 bool NeedsReceipt(const pb::TurnOutcome& outcome) {
-  return !outcome.has_failure() || outcome.failure().error().delivery() != CallError::NOT_DELIVERED;
+  const CallError& error = outcome.failure().error();
+  // A handler passes on the CALL_CYCLE of its own ask, whatever that ask's delivery was.
+  return error.delivery() != CallError::NOT_DELIVERED && error.reason() != CallError::CALL_CYCLE;
 }
 
 }  // namespace

@@ -53,6 +53,7 @@ AskId CrashKeyOf(const actor::v1::Call& call) {
 
 void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner) {
   if (!std::exchange(waiting.at_host, true)) waiting.number = ++owner.last_number;
+  ++waiting.possible_starts;
   const pb::OwnerCall& ask = waiting.call;
   // Only an actor that is not durable gets asks without an ID, and those never run twice.
   const AskId id = StableIdOf(ask.call()).value_or(AskId(owner.token, waiting.number));
@@ -67,6 +68,13 @@ void AddAskTurn(pb::TurnBatch& batch, WaitingCall& waiting, OwnerIdentity& owner
       name.has_value() && owner.settings.cluster_version >= kProgressVersion) {
     turn.set_id(MessageIdOf(*name, turn));
   }
+}
+
+// From a host, NOT_DELIVERED means only that the batch may be repeated. With HOST_UNAVAILABLE, it may have been
+// interrupted in a handler (InterruptedError).
+bool PrecedesHandlers(const absl::Status& host_error) {
+  const CallError details = ErrorOfCall(host_error);
+  return details.delivery() == CallError::NOT_DELIVERED && details.reason() != CallError::HOST_UNAVAILABLE;
 }
 
 int ClosenessOf(const pb::TurnResults& refusal) {
@@ -95,6 +103,7 @@ pb::TurnBatch BatchOfDirectCall(WaitingCall& call, OwnerIdentity& owner, int64_t
 
 void TurnRunner::AdoptDirectCall() {
   batch_.turns.push_back({false, calls_.asks().front().number});
+  batch_.sent_turns = 1;
   batch_.priority = kAskPriority;
   phase_ = Phase::kAtHost;
 }
@@ -124,6 +133,7 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now, bool ch
       if (idle()) refusals_ = nullptr;
       return std::nullopt;
     }
+    batch.sent_turns = batch.turns.size();
     batch_ = std::move(batch);
     Describe(wire, now);
   }
@@ -267,10 +277,14 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
   if (results.ok() && std::cmp_greater(results->results_size(), batch_.turns.size())) {
     results = CrashError("the host of " + record_.name() + " has reported too many turns");
   }
-  if (!results.ok()) return OnHostFailed(results.status(), now);
+  if (!results.ok()) {
+    if (!batch_.begun && PrecedesHandlers(results.status())) DiscountStartsAfter(0);
+    return OnHostFailed(results.status(), now);
+  }
   results_ = *std::move(results);
   applied_ = 0;
   if (results_.withdrawn() || results_.has_refused_by() || results_.no_host_left() || results_.needs_load()) {
+    DiscountStartsAfter(0);
     instance_.state = results_.needs_load() ? 0 : batch_.state_before;
     rows_.Need({});
     if (results_.no_host_left()) return OnNoHostLeft(now);
@@ -283,11 +297,23 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const Acto
     if (ClosenessOf(results_) > ClosenessOf(refusals_->closest)) refusals_->closest = results_;
     return;
   }
+  if (results_.has_started_turns()) DiscountStartsAfter(results_.started_turns());
   if (!results_.has_unfinished() || !results_.results().empty()) OnAccepted();
   batch_.begun = !results_.waiting();
   needs_commit_ = results_.needs_commit();
   max_turns_ = std::min(2 * max_turns_, kMaxTurnsInBatch);
   phase_ = Phase::kApplying;
+}
+
+void TurnRunner::DiscountStartsAfter(size_t started_turns) {
+  size_t position = batch_.sent_turns - batch_.turns.size();
+  auto ask = calls_.asks().begin();
+  for (const Turn& turn : batch_.turns) {
+    const bool started = position++ < started_turns;
+    if (turn.queued) continue;
+    if (!started) --ask->possible_starts;
+    ++ask;
+  }
 }
 
 void TurnRunner::OnAccepted() {

@@ -18,7 +18,6 @@
 #define TROUPE_DURABLE_ACTORS_ACTIVATION_TURN_RUNNER_H_
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -31,18 +30,6 @@
 #include "durable/actors/actor_limits.h"
 
 namespace troupe::durable {
-
-using AskId = std::pair<uint64_t, uint64_t>;
-
-// Shared by the activations of one owner.
-struct OwnerIdentity {
-  uint64_t token = 0;
-  OwnerSettings settings = {};
-  uint64_t last_number = 0;  // given to a state or an ask
-  // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
-  std::map<AskId, uint32_t> crashes = {};
-  int64_t crashes_expire_ms = 0;
-};
 
 // The one instance that may run an actor's next turn.
 struct InstanceRef {
@@ -97,6 +84,7 @@ class TurnRunner {
     enum class Purpose : uint8_t { kTurns, kReservation, kStateCheck };
     Purpose purpose = Purpose::kTurns;
     std::vector<Turn> turns;  // those whose results are still to be applied
+    size_t sent_turns = 0;    // how many it had at first
     uint64_t state_before = 0;
     uint32_t priority = 0;
     uint32_t crashes = 0;
@@ -122,6 +110,8 @@ class TurnRunner {
   Turn FirstTurn() const;
   void Describe(pb::TurnBatch& wire, const ActorTime& now);
   bool IsOutdated() const;
+  // The host has started no handler for the turns after the batch's first `started_turns`.
+  void DiscountStartsAfter(size_t started_turns);
   void OnAccepted();
   void OnNoHostLeft(const ActorTime& now);
   void OnHostFailed(const absl::Status& error, const ActorTime& now);

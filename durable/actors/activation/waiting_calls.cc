@@ -6,12 +6,14 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/health/capacity.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/activation/deletion.h"
 #include "durable/actors/activation/receipts.h"
 #include "durable/actors/activation/turn_runner.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/reserved_types.h"
 
 namespace troupe::durable {
 namespace {
@@ -31,6 +33,11 @@ bool HasReceipt(const pb::OwnerCall& call) {
 size_t WaitingCall::BytesOf(const pb::OwnerCall& call) {
   const size_t payload = call.messages().empty() ? PayloadBytes(call.call()) : call.ByteSizeLong();
   return payload + call.call().traceparent().size() + call.call().tracestate().size();
+}
+
+// The handlers of topics and state pools have no effects outside their turn.
+bool WaitingCall::HandlerMayHaveRun() const {
+  return possible_starts > 0 && call.durable() && !IsReservedActorType(TypeOfActor(call.call().actor()));
 }
 
 void WaitingCalls::Add(WaitingCall&& call) {
@@ -114,7 +121,10 @@ void WaitingCalls::FailAll(const absl::Status& error) {
 WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator call, CallResult&& result) {
   if (call->call.durable()) {
     record_.commits().AddTrace(TraceContextOf(call->call.call()));
-    record_.commits().ReplyAfterCommit({std::move(call->reply), std::move(result), std::move(call->hold)});
+    const bool may_have_run = call->HandlerMayHaveRun();
+    if (may_have_run && !result.ok()) result = AfterUndoneTurn(result.status());
+    record_.commits().ReplyAfterCommit(
+        {std::move(call->reply), std::move(result), std::move(call->hold), may_have_run});
   } else {
     call->reply(std::move(result));
   }
@@ -122,7 +132,7 @@ WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator cal
 }
 
 WaitingCalls::List::iterator WaitingCalls::Fail(List& list, List::iterator call, const absl::Status& error) {
-  call->reply(error);
+  call->reply(call->HandlerMayHaveRun() ? AfterUndoneTurn(error) : error);
   return Remove(list, call);
 }
 

@@ -29,6 +29,8 @@ struct WaitingCall {
   // For an ask: the last message that the inbox had when it arrived. That one and all before it run first.
   uint64_t after_inbox = 0;
   uint64_t number = 0;  // unique at its owner, once it has been in a batch
+  // The batches that have had this ask, without those whose host has confirmed that the ask's handler never started.
+  uint32_t possible_starts = 0;
   // See cycle_probes.h.
   uint8_t cycle_ticks = 0;
   bool at_host = false;
@@ -36,6 +38,8 @@ struct WaitingCall {
 
   // What counts towards kMaxQueueBytes.
   static size_t BytesOf(const pb::OwnerCall& call);
+  // Whether users' code may have run for this durable ask, so that no error may say that it was not delivered.
+  bool HandlerMayHaveRun() const;
   // The tell of an actor that is not durable is acknowledged when it arrives.
   bool abandoned() const { return !reply.awaited() && (call.durable() || call.kind() != pb::OwnerCall::TELL); }
 };
@@ -63,6 +67,7 @@ class WaitingCalls {
   List::iterator Fail(List::iterator ask, const absl::Status& error) { return Fail(asks_, ask, error); }
   void FailAll(const absl::Status& error);
 
+  bool has_arrivals() const { return !arrivals_.empty(); }
   bool empty() const { return arrivals_.empty() && asks_.empty(); }
 
  private:

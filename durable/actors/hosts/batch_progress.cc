@@ -91,6 +91,7 @@ void BatchProgress::Finish(const pb::TurnResults& last) {
   if (ended_.exchange(true)) return;
   if (last.needs_load() || last.has_refused_by()) reserves_ = false;
   results_.MergeFrom(last);
+  results_.set_started_turns(started_turns_);
   Report();
 }
 

@@ -46,6 +46,8 @@ class BatchProgress {
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
   bool Add(pb::TurnResult&& result, Instant now);
+  // Call this before the handlers of so many of the first turns can start.
+  void SetStartedTurns(int count) { started_turns_.store(count, std::memory_order_relaxed); }
   // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
   void SetTurnKnown(bool known) { turn_known_ = known; }
   // Another host may be able to run the batch. This rules out its worker, or without one the whole node.
@@ -94,6 +96,7 @@ class BatchProgress {
   const Instant created_;
   std::stop_source stop_;
   std::atomic<uint64_t> worker_ = kUnplaced;
+  std::atomic<int> started_turns_ = 0;
   std::atomic<bool> turn_known_ = true;
   std::atomic<bool> reserves_ = batch_.turns().empty() && batch_.crashes() != 0 && batch_.movable();
   std::atomic<bool> stopped_ = false;

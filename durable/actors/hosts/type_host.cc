@@ -70,6 +70,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
     pb::TurnResult result;
     const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {
+      progress.SetStartedTurns(i + 1);
       TurnContext turn(batch, i, result, *hosted_.services, &progress.stop());
       absl::StatusOr<std::string> reply;
       try {
@@ -107,6 +108,8 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
     if (failed || !wanted) ++hosted_.stats->failed_turns;
     // The next message of the inbox must wait for one that has failed.
     if (!wanted || (failed && batch.turns(i).sequence() != 0)) break;
+    // If a later turn started, the owner would take this one for started too.
+    if (!call.ok()) break;
   }
   instance->running = nullptr;
   rows.AddTo(last);

@@ -181,6 +181,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
   const bool overtaken = concurrency_ != 0 && running_.size() + abandoned_.size() >= concurrency_;
   if (overtaken && callers.empty()) *callers.Add() = batch.actor();
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
+  progress.SetStartedTurns(invocation.turns_size());
   progress.SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
   running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();

@@ -57,6 +57,7 @@ class OwnerTable final : public ShardListener, public LocalOwners {
 
   // For simulations: replaces kMaxQueueMessages as the limit of inboxes and outboxes, in the terms that begin later.
   void set_queue_limit(size_t messages) { settings_.queue_limit = messages; }
+  void set_retry_jitter(bool enabled) { settings_.retry_jitter = enabled; }
 
   // Empty unless this node leads the shard.
   Address<ShardOwner> Find(uint32_t shard) const;

@@ -144,7 +144,11 @@ void VirtualRouter::RoutedCall::OnResult(int attempt, ShardId shard, raft::Repli
   const CallError details = ErrorOfCall(error);
   if (from_owner && details.delivery() == CallError::DELIVERED) return Finish(error);
   const bool undelivered = details.delivery() == CallError::NOT_DELIVERED;
-  if (!undelivered) maybe_delivered_ = true;
+  if (IsAfterUndoneTurn(error)) {
+    turn_was_undone_ = true;
+  } else if (!undelivered) {
+    maybe_delivered_ = true;
+  }
   --unanswered_;
   const bool transient = details.reason() == CallError::HOST_UNAVAILABLE ||
                          details.reason() == CallError::CONNECTION_LOST || details.delivery() == CallError::DELIVERED;
@@ -174,9 +178,11 @@ void VirtualRouter::RoutedCall::RetryLater(int attempt, const absl::Status& erro
 void VirtualRouter::RoutedCall::Fail(int attempt, const absl::Status& error) {
   if (!attempts_.compare_exchange_strong(attempt, kNoMoreAttempts)) return;
   // In this order, because an attempt that ends meanwhile sets maybe_delivered_ before it counts as answered.
-  const bool unknown =
-      (unanswered_ > 0 || maybe_delivered_) && ErrorOfCall(error).delivery() == CallError::NOT_DELIVERED;
-  Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
+  const bool may_commit = unanswered_ > 0 || maybe_delivered_;
+  if (!may_commit) return Finish(turn_was_undone_ ? AfterUndoneTurn(error) : error);
+  if (ErrorOfCall(error).delivery() == CallError::DELIVERED) return Finish(error);
+  // The node's own calls keep their reason, by which their senders tell a full inbox from other errors.
+  Finish(IsUserMessage(call_) ? MaybeDelivered(error) : WithDelivery(error, CallError::MAYBE_DELIVERED));
 }
 
 void VirtualRouter::RoutedCall::Finish(CallResult&& result) {

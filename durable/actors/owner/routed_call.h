@@ -49,7 +49,8 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   TraceSpan span_;
   Done<actor::v1::Reply> done_;  // for whoever sets finished_
   std::atomic<bool> finished_ = false;
-  std::atomic<bool> maybe_delivered_;
+  std::atomic<bool> maybe_delivered_;          // an attempt may have been committed
+  std::atomic<bool> turn_was_undone_ = false;  // a handler may have run in an attempt that was not committed
   std::atomic<bool> watched_ = false;
   std::atomic<int> attempts_ = 0;
   std::atomic<int> unanswered_ = 0;

@@ -388,6 +388,7 @@ void Inbox::Pause(const absl::Status& error, Duration pause, const ActorTime& no
   start_batch_ = 0;
   NoteError(error);
   queue_.mutable_status().set_retry_ms(now.After(pause));
+  if (queue_.status().retrying_since_ms() == 0) queue_.mutable_status().set_retrying_since_ms(now.wall_ms);
 }
 
 void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {

@@ -96,7 +96,8 @@ const (
 	CallError_TOO_LARGE CallError_Reason = 4
 	// RESOURCE_EXHAUSTED: the actor's mailbox is full, or a durable actor's inbox or outbox.
 	CallError_MAILBOX_FULL CallError_Reason = 5
-	// RESOURCE_EXHAUSTED: a queue on the way to or from the actor is full.
+	// RESOURCE_EXHAUSTED: a queue on the way to or from the actor is full. This replaces MAILBOX_FULL once a handler may
+	// have started.
 	CallError_OVERLOADED CallError_Reason = 6
 	// UNAVAILABLE: the host is dead, unreachable or stopping, or the actor has terminated.
 	CallError_HOST_UNAVAILABLE CallError_Reason = 7
@@ -189,9 +190,9 @@ type CallError_Delivery int32
 
 const (
 	CallError_DELIVERY_UNSPECIFIED CallError_Delivery = 0
-	// The actor has not handled the message and never will. A retry is safe.
+	// No handler has started for this call, and none will. A retry is safe.
 	CallError_NOT_DELIVERED CallError_Delivery = 1
-	// The actor may have handled the message, or may still do so.
+	// The actor may have handled the message, or may still do so. A handler whose turn was undone counts too.
 	CallError_MAYBE_DELIVERED CallError_Delivery = 2
 	CallError_DELIVERED       CallError_Delivery = 3
 )

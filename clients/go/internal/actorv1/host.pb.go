@@ -36,7 +36,10 @@ type RetryPolicy struct {
 	// Each further pause is this many times as long. 0 means 4; otherwise at least 1.
 	BackoffMultiplier float64 `protobuf:"fixed64,4,opt,name=backoff_multiplier,json=backoffMultiplier,proto3" json:"backoff_multiplier,omitempty"`
 	// 0 means a minute, or `initial_backoff_ms` if that is longer. Both are at most an hour.
-	MaxBackoffMs  uint32 `protobuf:"varint,5,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
+	MaxBackoffMs uint32 `protobuf:"varint,5,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
+	// Without this, the node varies each pause by up to 20%, within `max_backoff_ms`, so that messages that have failed
+	// together do not return together. Nodes of release 0.6 and earlier never vary a pause.
+	NoJitter      bool `protobuf:"varint,6,opt,name=no_jitter,json=noJitter,proto3" json:"no_jitter,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -104,6 +107,13 @@ func (x *RetryPolicy) GetMaxBackoffMs() uint32 {
 		return x.MaxBackoffMs
 	}
 	return 0
+}
+
+func (x *RetryPolicy) GetNoJitter() bool {
+	if x != nil {
+		return x.NoJitter
+	}
+	return false
 }
 
 type HostRequest struct {
@@ -1245,13 +1255,14 @@ var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\n" +
-	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\xdb\x01\n" +
+	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\xf8\x01\n" +
 	"\vRetryPolicy\x12!\n" +
 	"\fmax_attempts\x18\x01 \x01(\rR\vmaxAttempts\x12&\n" +
 	"\x0fmax_duration_ms\x18\x02 \x01(\x04R\rmaxDurationMs\x12,\n" +
 	"\x12initial_backoff_ms\x18\x03 \x01(\rR\x10initialBackoffMs\x12-\n" +
 	"\x12backoff_multiplier\x18\x04 \x01(\x01R\x11backoffMultiplier\x12$\n" +
-	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xb3\x06\n" +
+	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\x12\x1b\n" +
+	"\tno_jitter\x18\x06 \x01(\bR\bnoJitter\"\xb3\x06\n" +
 	"\vHostRequest\x125\n" +
 	"\x04open\x18\x01 \x01(\v2!.troupe.actor.v1.HostRequest.OpenR\x04open\x12;\n" +
 	"\aresults\x18\x02 \x03(\v2!.troupe.actor.v1.InvocationResultR\aresults\x12\x14\n" +

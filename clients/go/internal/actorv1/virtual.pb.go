@@ -47,8 +47,10 @@ type VirtualTypeInfo struct {
 	Blocked uint64 `protobuf:"varint,11,opt,name=blocked,proto3" json:"blocked,omitempty"`
 	// The reminders that have a ReminderInfo.error. After a change of leader, they are counted within a minute.
 	UnschedulableReminders uint64 `protobuf:"varint,12,opt,name=unschedulable_reminders,json=unschedulableReminders,proto3" json:"unschedulable_reminders,omitempty"`
-	unknownFields          protoimpl.UnknownFields
-	sizeCache              protoimpl.SizeCache
+	// The actors whose first queued message has been failing or put off for five minutes, unless their inbox is blocked.
+	Retrying      uint64 `protobuf:"varint,13,opt,name=retrying,proto3" json:"retrying,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VirtualTypeInfo) Reset() {
@@ -161,6 +163,13 @@ func (x *VirtualTypeInfo) GetBlocked() uint64 {
 func (x *VirtualTypeInfo) GetUnschedulableReminders() uint64 {
 	if x != nil {
 		return x.UnschedulableReminders
+	}
+	return 0
+}
+
+func (x *VirtualTypeInfo) GetRetrying() uint64 {
+	if x != nil {
+		return x.Retrying
 	}
 	return 0
 }
@@ -827,7 +836,9 @@ type DescribeActorResponse struct {
 	Journal     *JournalInfo `protobuf:"bytes,14,opt,name=journal,proto3" json:"journal,omitempty"`
 	DeadLetters uint32       `protobuf:"varint,15,opt,name=dead_letters,json=deadLetters,proto3" json:"dead_letters,omitempty"`
 	// Why no host could read its state at the last attempt; empty unless it is suspended.
-	Suspended     string `protobuf:"bytes,16,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	Suspended string `protobuf:"bytes,16,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	// Its requests to other actors that have no outcome yet. Nodes before release 0.7 give 0.
+	OpenRequests  uint64 `protobuf:"varint,17,opt,name=open_requests,json=openRequests,proto3" json:"open_requests,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -972,6 +983,13 @@ func (x *DescribeActorResponse) GetSuspended() string {
 		return x.Suspended
 	}
 	return ""
+}
+
+func (x *DescribeActorResponse) GetOpenRequests() uint64 {
+	if x != nil {
+		return x.OpenRequests
+	}
+	return 0
 }
 
 type GetActorStatusRequest struct {
@@ -2190,7 +2208,7 @@ var File_troupe_actor_v1_virtual_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\n" +
-	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xb6\x05\n" +
+	"\x1dtroupe/actor/v1/virtual.proto\x12\x0ftroupe.actor.v1\x1a\x1btroupe/actor/v1/actor.proto\"\xd2\x05\n" +
 	"\x0fVirtualTypeInfo\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12;\n" +
@@ -2206,7 +2224,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	" \x01(\bR\n" +
 	"incomplete\x12\x18\n" +
 	"\ablocked\x18\v \x01(\x04R\ablocked\x127\n" +
-	"\x17unschedulable_reminders\x18\f \x01(\x04R\x16unschedulableReminders\x1aU\n" +
+	"\x17unschedulable_reminders\x18\f \x01(\x04R\x16unschedulableReminders\x12\x1a\n" +
+	"\bretrying\x18\r \x01(\x04R\bretrying\x1aU\n" +
 	"\x04Host\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x16\n" +
 	"\x06active\x18\x02 \x01(\x04R\x06active\x12!\n" +
@@ -2275,7 +2294,7 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x1a\n" +
 	"\bsnapshot\x18\x03 \x01(\x04R\bsnapshot\",\n" +
 	"\x14DescribeActorRequest\x12\x14\n" +
-	"\x05actor\x18\x01 \x01(\tR\x05actor\"\xc9\x04\n" +
+	"\x05actor\x18\x01 \x01(\tR\x05actor\"\xee\x04\n" +
 	"\x15DescribeActorResponse\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12\x14\n" +
@@ -2295,7 +2314,8 @@ const file_troupe_actor_v1_virtual_proto_rawDesc = "" +
 	"\treminders\x18\r \x03(\v2\x1d.troupe.actor.v1.ReminderInfoR\treminders\x126\n" +
 	"\ajournal\x18\x0e \x01(\v2\x1c.troupe.actor.v1.JournalInfoR\ajournal\x12!\n" +
 	"\fdead_letters\x18\x0f \x01(\rR\vdeadLetters\x12\x1c\n" +
-	"\tsuspended\x18\x10 \x01(\tR\tsuspended\"F\n" +
+	"\tsuspended\x18\x10 \x01(\tR\tsuspended\x12#\n" +
+	"\ropen_requests\x18\x11 \x01(\x04R\fopenRequests\"F\n" +
 	"\x15GetActorStatusRequest\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x17\n" +
 	"\await_ms\x18\x02 \x01(\rR\x06waitMs\"\xfa\x02\n" +

@@ -196,15 +196,17 @@ class InvocationResult(_message.Message):
     def __init__(self, id: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[InvocationResult.Turn, _Mapping]]] = ..., state_error: _Optional[str] = ..., more: bool = ...) -> None: ...
 
 class RetryPolicy(_message.Message):
-    __slots__ = ["backoff_multiplier", "initial_backoff_ms", "max_attempts", "max_backoff_ms", "max_duration_ms"]
+    __slots__ = ["backoff_multiplier", "initial_backoff_ms", "max_attempts", "max_backoff_ms", "max_duration_ms", "no_jitter"]
     BACKOFF_MULTIPLIER_FIELD_NUMBER: _ClassVar[int]
     INITIAL_BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     MAX_BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_DURATION_MS_FIELD_NUMBER: _ClassVar[int]
+    NO_JITTER_FIELD_NUMBER: _ClassVar[int]
     backoff_multiplier: float
     initial_backoff_ms: int
     max_attempts: int
     max_backoff_ms: int
     max_duration_ms: int
-    def __init__(self, max_attempts: _Optional[int] = ..., max_duration_ms: _Optional[int] = ..., initial_backoff_ms: _Optional[int] = ..., backoff_multiplier: _Optional[float] = ..., max_backoff_ms: _Optional[int] = ...) -> None: ...
+    no_jitter: bool
+    def __init__(self, max_attempts: _Optional[int] = ..., max_duration_ms: _Optional[int] = ..., initial_backoff_ms: _Optional[int] = ..., backoff_multiplier: _Optional[float] = ..., max_backoff_ms: _Optional[int] = ..., no_jitter: bool = ...) -> None: ...

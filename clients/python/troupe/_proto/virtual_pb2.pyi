@@ -74,7 +74,7 @@ class DescribeActorRequest(_message.Message):
     def __init__(self, actor: _Optional[str] = ...) -> None: ...
 
 class DescribeActorResponse(_message.Message):
-    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "outbox", "owner", "reminders", "shard", "state", "suspended", "version", "written_ms"]
+    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "open_requests", "outbox", "owner", "reminders", "shard", "state", "suspended", "version", "written_ms"]
     ACTIVE_FIELD_NUMBER: _ClassVar[int]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
@@ -83,6 +83,7 @@ class DescribeActorResponse(_message.Message):
     HOST_FIELD_NUMBER: _ClassVar[int]
     INBOX_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_FIELD_NUMBER: _ClassVar[int]
+    OPEN_REQUESTS_FIELD_NUMBER: _ClassVar[int]
     OUTBOX_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     REMINDERS_FIELD_NUMBER: _ClassVar[int]
@@ -99,6 +100,7 @@ class DescribeActorResponse(_message.Message):
     host_error: str
     inbox: QueueInfo
     journal: JournalInfo
+    open_requests: int
     outbox: QueueInfo
     owner: str
     reminders: _containers.RepeatedCompositeFieldContainer[ReminderInfo]
@@ -107,7 +109,7 @@ class DescribeActorResponse(_message.Message):
     suspended: str
     version: int
     written_ms: int
-    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[str] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[str] = ..., open_requests: _Optional[int] = ...) -> None: ...
 
 class ForgetTypeRequest(_message.Message):
     __slots__ = ["type"]
@@ -332,7 +334,7 @@ class StoredPayload(_message.Message):
     def __init__(self, type: _Optional[str] = ..., schema_version: _Optional[int] = ..., size_bytes: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
 
 class VirtualTypeInfo(_message.Message):
-    __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "unschedulable_reminders", "workers"]
+    __slots__ = ["active", "backlog", "blocked", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "retrying", "suspended", "unschedulable_reminders", "workers"]
     class Host(_message.Message):
         __slots__ = ["active", "active_bytes", "node"]
         ACTIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -362,6 +364,7 @@ class VirtualTypeInfo(_message.Message):
     INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    RETRYING_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     UNSCHEDULABLE_REMINDERS_FIELD_NUMBER: _ClassVar[int]
     WORKERS_FIELD_NUMBER: _ClassVar[int]
@@ -374,7 +377,8 @@ class VirtualTypeInfo(_message.Message):
     incomplete: bool
     messages: _containers.RepeatedCompositeFieldContainer[_actor_pb2.MessageType]
     name: str
+    retrying: int
     suspended: int
     unschedulable_reminders: int
     workers: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Worker]
-    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ..., blocked: _Optional[int] = ..., unschedulable_reminders: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ..., blocked: _Optional[int] = ..., unschedulable_reminders: _Optional[int] = ..., retrying: _Optional[int] = ...) -> None: ...

@@ -23,7 +23,7 @@ class MessageIdsTest(actor_backups.ActorBackupCase):
         ledger = pathlib.Path(self.directory, item)
         worker = python_worker.start(self, at, WALLET % str(ledger))
         self.troupe(at, "tell", "wallet:a", "pay", f'"{item}"')
-        self.troupe(at, "actor", "status", "wallet:a", "--wait")
+        self.troupe(at, "actor", "status", "wallet:a", "--wait=30s")
         worker.kill()
         worker.wait()
         return dict(line.split() for line in node.read_text(ledger).splitlines())

@@ -71,10 +71,19 @@ void SurveyShards(Cluster& cluster, const ClusterMap& map, const SurveyAnswers& 
   }
 }
 
+uint64_t LeastCapacity(const ClusterMap& map, const NodeConditions& conditions) {
+  uint64_t least = UINT64_MAX;
+  for (const auto& [node, space] : conditions.space) {
+    if (map.Find(node)->Stores() && space->spare_bytes.has_value()) least = std::min(least, space->capacity_bytes);
+  }
+  return least;
+}
+
 Future<ClusterSurvey> SurveyCluster(Cluster& cluster, const ClusterMap& map, const NodeConditions& conditions) {
   auto [survey, reply] = MakeFuture<ClusterSurvey>();
   const auto answers = std::make_shared<FanIn<ClusterSurvey>>(
-      ClusterSurvey{.size = {.fewest_cores = INT_MAX}, .releases = {}},
+      ClusterSurvey{.size = {.fewest_cores = INT_MAX, .least_capacity = LeastCapacity(map, conditions)},
+                    .releases = {}},
       [reply = std::move(reply)](ClusterSurvey all) mutable { reply(std::move(all)); });
   SurveyNodes(cluster, map, conditions, answers);
   SurveyShards(cluster, map, answers);

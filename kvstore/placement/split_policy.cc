@@ -17,6 +17,16 @@ constexpr int kMaxShardsForCores = 12;
 // At the default --snapshot-rate, such a replica moves in 4 s, or in about a minute.
 uint64_t MaxShardBytes(int shards) { return shards < 48 ? uint64_t{256} << 20 : uint64_t{4} << 30; }
 
+// A split needs spare space for a copy of its shard, so 3 shards can no longer split on a disk that is 70% full. They
+// must begin much earlier, since writes continue through the delay and all three splits. With 12 shards, a tenth of the
+// disk is enough.
+bool OutgrowsDisk(int shards, uint64_t shard_bytes, uint64_t capacity) {
+  constexpr int kEnoughShards = 12;
+  constexpr uint64_t kShardsInCapacity = 20;
+  constexpr uint64_t kMinShardBytes = 64 << 20;
+  return shards < kEnoughShards && shard_bytes > std::max(capacity / kShardsInCapacity, kMinShardBytes);
+}
+
 int FirstDoubling(const ShardMap& shards, absl::FunctionRef<bool(int)> is_too_few) {
   int count = shards.founding();
   while (count < shards.max_size() && (count < shards.size() || is_too_few(count))) count *= 2;
@@ -38,7 +48,8 @@ int ShardsForCluster(const ShardMap& shards, ClusterSize size) {
     // Splits cannot be undone, so idle cores alone are no reason for one.
     const bool for_cores = count < kMaxShardsForCores && size.fewest_cores > kCoresPerShard * count &&
                            size.busy_cores > kBusyCoresPerShard * count;
-    const bool for_data = count == shards.size() && median > MaxShardBytes(count);
+    const bool for_data =
+        count == shards.size() && (median > MaxShardBytes(count) || OutgrowsDisk(count, median, size.least_capacity));
     return for_nodes || for_cores || for_data;
   });
 }

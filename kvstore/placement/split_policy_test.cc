@@ -41,6 +41,17 @@ TEST(SplitPolicyTest, OnlyTheMedianShardsSizeCounts) {
   EXPECT_EQ(ShardsForBytes(GrownTo(3), UINT64_MAX), 768);
 }
 
+TEST(SplitPolicyTest, OnSmallDisksTheFirstShardsSplitWhileTheyStillCan) {
+  const auto shards_for = [](int shards, uint64_t shard_mib, uint64_t capacity_mib) {
+    return ShardsForCluster(GrownTo(shards), {.shard_bytes = {shard_mib << 20}, .least_capacity = capacity_mib << 20});
+  };
+  EXPECT_EQ(shards_for(3, 100, 2000), 3);
+  EXPECT_EQ(shards_for(3, 101, 2000), 6);
+  EXPECT_EQ(shards_for(6, 101, 2000), 12);
+  EXPECT_EQ(shards_for(12, 150, 2000), 12);
+  EXPECT_EQ(shards_for(3, 64, 0), 3) << "a disk that other programs have filled splits no small shard";
+}
+
 TEST(SplitPolicyTest, ADoublingIsCompletedAndNeverUndone) {
   EXPECT_EQ(ShardsForCluster(GrownTo(7), {}), 12);
   EXPECT_EQ(ShardsForCluster(ShardMap::Founding(64), {.storage_nodes = 5}), 64);

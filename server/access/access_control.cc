@@ -102,6 +102,11 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
     case AccessKind::kReadKeyspace:
       if (permissions.admin || !principal.user->keyspace.empty()) return absl::OkStatus();
       return Lacks(principal, "has no keyspace");
+    case AccessKind::kBrowseKeyspace: {
+      const bool granted = !access.target.empty() && access.target == principal.user->keyspace;
+      // An administrator can read every keyspace in a backup anyway.
+      return granted || permissions.admin ? absl::OkStatus() : denied("may not read the keyspace ");
+    }
   }
   return denied("may not use ");
 }

@@ -61,11 +61,12 @@ enum class AccessKind {
   // These two have no target, since a user reaches only one keyspace.
   kReadKeyspace,
   kWriteKeyspace,
+  kBrowseKeyspace,  // a read over HTTP, which names its keyspace
 };
 
 struct Access {
   AccessKind kind;
-  std::string_view target;  // a key, a prefix, a pattern, or the name of an actor, type, topic or pool
+  std::string_view target;  // a key, a prefix, a pattern, or the name of an actor, type, topic, pool or keyspace
 };
 
 // The token in the value of an Authorization header. Any other value is returned whole, so that it is rejected.

@@ -85,6 +85,8 @@ constexpr ReviewedRule kReviewedRules[] = {
     {"GET /api/v1/", allow::kMonitor,
      "status members shards placement nodes events config tree actors actors/* stream trace virtual/types keyspaces *"},
     {"GET /api/v1/messaging/", allow::kMonitor, "subscriptions topics worker_pools state_pools *"},
+    {"GET /api/v1/messaging/", allow::kGranted, "topic records state state_keys"},
+    {"GET /api/v1/keyspace/", allow::kGranted, "keys key"},
     {"GET /api/v1/", allow::kGranted, "keys folders watch"},
     {"GET /api/v1/", allow::kOwner, "leases lease locks"},
     {"GET /api/v1/", allow::kAdmin, "traces"},

@@ -8,8 +8,10 @@
 #include "server/http/cluster_api.h"
 #include "server/http/folder_api.h"
 #include "server/http/key_api.h"
+#include "server/http/keyspace_api.h"
 #include "server/http/lock_api.h"
 #include "server/http/login.h"
+#include "server/http/messaging_api.h"
 #include "server/http/metrics.h"
 #include "server/http/request_options.h"
 #include "server/http/rpc_route.h"
@@ -56,6 +58,20 @@ void ServeTree(const RouteCall& call) { AnswerTree(call.node().actor_service(), 
 void ServeKey(const RouteCall& call) { AnswerAboutKey(call.node().kv(), call.request, call.respond); }
 void ServeFolders(const RouteCall& call) { AnswerFolders(call.node().kv(), call.request, call.respond); }
 void ServeLocks(const RouteCall& call) { AnswerLocks(call.node(), call.principal, call.request, call.respond); }
+void ServePoolState(const RouteCall& call) { AnswerPoolState(call.node().state_pools(), call.request, call.respond); }
+void ServePoolKeys(const RouteCall& call) { AnswerPoolKeys(call.node().state_pools(), call.request, call.respond); }
+
+void ServeTopicRecords(const RouteCall& call) {
+  AnswerTopicRecords(call.node().durable_topics(), call.request, call.respond);
+}
+
+void ServeKeyspaceKeys(const RouteCall& call) {
+  AnswerKeyspaceKeys(call.node().kv().router(), call.request, call.respond);
+}
+
+void ServeKeyspaceKey(const RouteCall& call) {
+  AnswerKeyspaceKey(call.node().kv().router(), call.request, call.respond);
+}
 
 void ServeReadiness(const RouteCall& call) {
   call.Answer(call.backend.readiness.Answer(call.request, MaySeeCluster(call.backend.access, call.request)));
@@ -131,7 +147,7 @@ void ServeUnknownVirtual(const RouteCall& call) {
 
 void ServeUnknownMessaging(const RouteCall& call) {
   call.Answer(NoSuchPath(Quoted(RestOfPath(call), kMaxQuotedParameterBytes),
-                         "subscriptions, topics, worker_pools, state_pools"));
+                         "subscriptions, topics, worker_pools, state_pools, topic, records, state, state_keys"));
 }
 
 void ServeUnknown(const RouteCall& call) {
@@ -151,6 +167,8 @@ std::vector<HttpRoute> OwnRoutes() {
   const RouteOptions monitoring{.audited_as = kMonitoringRoutes};
   const RouteOptions calling{.authorize = AuthorizeActorCall, .deny = CallDenialAnswer, .counted = false};
   const RouteOptions inspecting{.rpc = ApiMethods().at("/troupe.actor.v1.VirtualActorService/ListDeadLetters")};
+  const RouteOptions fetching{.rpc = ApiMethods().at("/troupe.messaging.v1.DurableTopicService/Fetch")};
+  const RouteOptions reading_pool{.rpc = ApiMethods().at("/troupe.messaging.v1.StatePoolService/GetState")};
   return {
       {"GET /v1/kv/*", ServeKey, allow::kGranted, {.authorize = AuthorizeKey}},
       {"PUT /v1/kv/*", ServeKey, allow::kGranted, {.authorize = AuthorizeKey}},
@@ -169,6 +187,11 @@ std::vector<HttpRoute> OwnRoutes() {
       {"GET /api/v1/watch", ServeWatch, allow::kGranted, {.audited_as = kKeyReadRoutes, .authorize = AuthorizeWatch}},
       {"GET /api/v1/folders", ServeFolders, allow::kGranted, {.rpc = ApiMethods().at("/troupe.kv.v1.KvService/List")}},
       {"GET /api/v1/locks", ServeLocks, allow::kOwner, {.rpc = ApiMethods().at("/troupe.kv.v1.LeaseService/List")}},
+      {"GET /api/v1/keyspace/keys", ServeKeyspaceKeys, allow::kGranted, {.authorize = AuthorizeKeyspace}},
+      {"GET /api/v1/keyspace/key", ServeKeyspaceKey, allow::kGranted, {.authorize = AuthorizeKeyspace}},
+      {"GET /api/v1/messaging/records", ServeTopicRecords, allow::kGranted, fetching},
+      {"GET /api/v1/messaging/state", ServePoolState, allow::kGranted, reading_pool},
+      {"GET /api/v1/messaging/state_keys", ServePoolKeys, allow::kGranted, reading_pool},
       {"GET /api/v1/stream", ServeLiveUpdates, allow::kMonitor, monitoring},
       {"GET /api/v1/config", ServeConfig, allow::kMonitor, monitoring},
       {"GET /api/v1/tree", ServeTree, allow::kMonitor, monitoring},
